@@ -57,14 +57,13 @@ go-version:
 run: build ## run the demo cluster on PORT=5353; status page on PORT + 2700
 	@bin/geodns demo --here --port $(PORT) --traffic=$(TRAFFIC)
 
-# -short omits the tests that run other programs, and shortens the random ones. Each test of daemon
+# -short omits the tests that are slow or run other programs, and shortens the random ones. Each test of daemon
 # starts a whole server, which takes too long.
-SLOW       = $(shell sed -n 's/^[a-z][^ ]* //p' tests/slow.txt | tr ' \n' '||' | sed 's/|$$//')
 QUICK     ?= $(filter-out %/daemon,$(shell $(GO) list ./internal/...))
-QUICK_TEST = RAPID_SEED=$(SEED) GEODNS_TEST_SEED=$(SEED) $(GO) test -short -vet=off -skip '^($(SLOW))$$' -p $$(($$(nproc) + 1))
+QUICK_TEST = RAPID_SEED=$(SEED) GEODNS_TEST_SEED=$(SEED) $(GO) test -short -vet=off -p $$(($$(nproc) + 1))
 test-quick: ## the fast tests, which need only Go: no root, no network
 	@$(QUICK_TEST) $(QUICK)
-	@echo 'Skipped: cmd, internal/daemon, tests, the list in tests/slow.txt, and tests that need other programs. make test runs them.'
+	@echo 'Skipped: cmd, internal/daemon, tests, tests that call suite.Slow, and tests that need other programs. make test runs them.'
 
 # Random tests use a fixed seed, so that a failure points to the change under test.
 # make conformance uses a new seed. Many tests mostly wait, so one more package runs than there

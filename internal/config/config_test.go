@@ -18,6 +18,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"geodns/internal/base/mistake"
+	"geodns/tests/harness/suite"
 )
 
 var compareAddrs = cmp.Options{
@@ -344,6 +345,7 @@ func TestLoadNamesTheLocalFile(t *testing.T) {
 
 // Input that is too large or too deeply nested is rejected before the YAML parser runs.
 func TestTooMuch(t *testing.T) {
+	suite.Slow(t)
 	tests := []struct{ name, text, want string }{
 		{"brackets", "keys: " + strings.Repeat("[", 100_000), "nested too deeply"},
 		{"braces", "keys: " + strings.Repeat("{a: ", 100_000), "nested too deeply"},

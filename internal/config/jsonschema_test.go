@@ -118,6 +118,7 @@ func TestSchemaAcceptsExamples(t *testing.T) {
 
 // An editor must not mark what the server accepts, whichever key has whichever value.
 func TestSchemaAcceptsWhatTheServerDoes(t *testing.T) {
+	suite.Slow(t)
 	t.Parallel()
 	validate, accepted := validator(t), 0
 	values := []any{

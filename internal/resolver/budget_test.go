@@ -9,6 +9,7 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/internal/resolver"
+	"geodns/tests/harness/suite"
 	"geodns/tests/harness/zonegen"
 )
 
@@ -173,6 +174,7 @@ func (l *load) requests(t fataler) (reqs [][]byte) {
 
 // Parsing, resolving and encoding must not allocate.
 func TestNoAllocations(t *testing.T) {
+	suite.Slow(t)
 	paths := loadPaths(t, loadHosts)
 	for i := range loads {
 		l := &loads[i]

@@ -85,6 +85,7 @@ moved DNAME z
 // Last resorts and hints have the addresses, and at most the TTL, that a query for their host gets.
 // Their scope holds only clients that get the same, and additional data is the same for all.
 func TestEveryPathEqualsTheHost(t *testing.T) {
+	suite.Slow(t)
 	const hosts = 5
 	k := steeredWorld(t, steeredPlaces)
 	additional := 0

@@ -16,6 +16,7 @@ import (
 	"geodns/internal/resolver"
 	"geodns/internal/steer"
 	"geodns/internal/steer/tables"
+	"geodns/tests/harness/suite"
 	"geodns/tests/harness/zonegen"
 )
 
@@ -34,6 +35,7 @@ func clientShares(t *testing.T, program *steer.Program) map[string]float64 {
 
 // Signing keeps the shares of weighted addresses, or else the warning gives the true ones.
 func TestSignedShares(t *testing.T) {
+	suite.Slow(t)
 	t.Parallel()
 	for tags, kept := range map[string]bool{
 		"weight=100@10.0.0.1; weight=100@10.0.0.2; answers=2": true,

@@ -216,6 +216,7 @@ func sketchQuestion(do bool, draw *rand.Rand) *dns.Msg {
 // exists, and is the answer of the unsigned zone or a part of it with the same first record. That holds
 // on the primary, on a secondary that follows its changes, and after a restart.
 func TestSteeredAnswersValidate(t *testing.T) {
+	suite.Slow(t)
 	k, proofs := steeredWorld(t, 10), map[string]int{}
 	for seed := range suite.Seeds(t, suite.Count(t, 6, 30)) {
 		x := &steeredSketch{Rand: rand.New(rand.NewPCG(seed, 33))}

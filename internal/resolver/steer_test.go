@@ -20,6 +20,7 @@ import (
 	"geodns/internal/resolver"
 	"geodns/internal/steer"
 	"geodns/internal/steer/world"
+	"geodns/tests/harness/suite"
 )
 
 // steeredPlaces is the number of networks in the test geolocation data.
@@ -198,6 +199,7 @@ func steeredLoads() []load {
 
 // Steered answers must not allocate, regardless of ECS and node health.
 func TestNoAllocationsSteered(t *testing.T) {
+	suite.Slow(t)
 	k := steeredWorld(t, steeredPlaces)
 	for _, sites := range []int{4, 40} {
 		p := newSteeredPath(t, steeredHosts(t, sites), k)

@@ -9,6 +9,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"geodns/tests/harness/suite"
 )
 
 // batchClient sends batches of up to batchSize queries over one connected socket, without
@@ -99,6 +101,7 @@ func (c *batchClient) exchange(n int) {
 
 // Serving batches does not allocate, on bound and wildcard sockets, over IPv4 and IPv6.
 func TestUDPAllocatesNothing(t *testing.T) {
+	suite.Slow(t)
 	for _, at := range []string{"127.0.0.1:0", "0.0.0.0:0", "[::1]:0", "[::]:0"} {
 		t.Run(at, func(t *testing.T) {
 			s := start(t, Config{Listen: listen(at), Workers: 1}, nil)

@@ -19,6 +19,7 @@ import (
 	"geodns/internal/config"
 	"geodns/internal/server/rrl"
 	"geodns/internal/server/verified"
+	"geodns/tests/harness/suite"
 )
 
 // floodWorker returns a worker with the default defences, and a zone that amplifies in many ways.
@@ -63,6 +64,7 @@ func burst(t *testing.T, w *worker, udp bool, query func(i int) ([]byte, string)
 }
 
 func TestRateLimitCategories(t *testing.T) {
+	suite.Slow(t)
 	for _, tt := range []struct {
 		name, from string // # stands for a changing number
 		qtype      uint16 // 0 for changing types

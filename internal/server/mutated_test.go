@@ -28,6 +28,7 @@ import (
 // TestMutatedPackets sends damaged packets to the sample zones and a signed zone.
 // Nothing on their path recovers from a panic.
 func TestMutatedPackets(t *testing.T) {
+	suite.Slow(t)
 	packets := suite.Count(t, 40_000, 400_000)
 	for i, scenario := range []string{"rfc4035-signed-nsec", "rfc5155-signed-nsec3"} {
 		file := filepath.Join(t.TempDir(), "example.zone")

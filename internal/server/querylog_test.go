@@ -10,10 +10,12 @@ import (
 
 	"geodns/internal/base/limit"
 	"geodns/internal/config"
+	"geodns/tests/harness/suite"
 )
 
 // The writer allocates a little every 100 ms, which an average over single queries rounds down to 0.
 func TestLoggingAllocatesNothing(t *testing.T) {
+	suite.Slow(t)
 	log := config.Default().Dnstap
 	log.File, log.MaskIPv4 = filepath.Join(t.TempDir(), "dnstap"), 16
 	s, err := Listen(Config{Listen: listen("127.0.0.1:0"), Workers: 1, Live: signedWorld(t), Dnstap: log, Reached: new(limit.Counts)})

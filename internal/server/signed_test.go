@@ -24,6 +24,7 @@ import (
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/world"
 	"geodns/tests/harness/needs"
+	"geodns/tests/harness/suite"
 )
 
 var tsigAlgorithms = []string{"hmac-md5", "hmac-sha1", "hmac-sha224", "hmac-sha256", "hmac-sha384", "hmac-sha512"}
@@ -421,6 +422,7 @@ func TestSignedPipelining(t *testing.T) {
 
 // Keys can be replaced under load. Each query is handled with either the old or the new keys.
 func TestSetKeys(t *testing.T) {
+	suite.Slow(t)
 	s := startSigned(t)
 	old := allKeys(t)
 	req, _ := signedQuery(t, newQuestion("www.example.", dns.TypeA, 1232), "hmac-sha256", time.Now())

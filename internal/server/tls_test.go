@@ -28,6 +28,7 @@ import (
 
 	"geodns/internal/base/limit"
 	"geodns/internal/config"
+	"geodns/tests/harness/suite"
 )
 
 // certificate generates a certificate that can be identified by its serial.
@@ -504,6 +505,7 @@ func TestTLSPadding(t *testing.T) {
 
 // A connection that is idle after a query uses less than 64 KiB on the server.
 func TestTLSIdleMemory(t *testing.T) {
+	suite.Slow(t)
 	const conns = 100
 	s := startTLS(t, config.Limits{TCPClients: conns, TCPPerClient: conns, TCPIdle: time.Minute}, nil, loopback4)
 	memory := func() uint64 {

@@ -10,6 +10,7 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/health"
 	"geodns/internal/steer"
+	"geodns/tests/harness/suite"
 )
 
 // workload is a policy used in allocation tests and benchmarks.
@@ -124,6 +125,7 @@ func randomClient(random *rand.Rand, n int) netip.Addr {
 
 // Record selection never allocates, for any policy or health state.
 func TestNoAllocations(t *testing.T) {
+	suite.Slow(t)
 	k := rankings(tableOf(t, t.TempDir(), randomWorld(2000)))
 	random := rand.New(rand.NewPCG(1, 1))
 	for _, w := range workloads() {

@@ -10,6 +10,7 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/health"
 	"geodns/internal/steer"
+	"geodns/tests/harness/suite"
 )
 
 // quickest returns the fastest of many answer times for each cluster. They take turns, so that noise
@@ -31,6 +32,7 @@ func quickest(t *testing.T, a, b *cluster) (time.Duration, time.Duration) {
 // Regression test: with 200 sites of 500 tags each, a query took thousands of comparisons, so a few
 // queries could starve the server.
 func TestCostOfWords(t *testing.T) {
+	suite.Slow(t)
 	k := rankings(tableOf(t, t.TempDir(), "prefix,country,subdivision,lat,lon\n11.0.0.0/24,US,CA,37,-122\n"))
 	serving := func(words string) *cluster {
 		var b strings.Builder

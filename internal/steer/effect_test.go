@@ -280,6 +280,7 @@ func (c *cluster) describe(w *strings.Builder, r *steer.Rule) {
 // Every tag, with every policy, pick, kind of check and kind of record, is refused, or changes the
 // answers, or gets a warning that the status also shows. A tag that changes the answers gets none.
 func TestEveryTagWorksOrWarns(t *testing.T) {
+	suite.Slow(t)
 	sample, rest := settings()
 	t.Run("sample", func(t *testing.T) { tryEveryTag(t, sample) })
 	t.Run("rest", func(t *testing.T) {

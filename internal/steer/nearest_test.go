@@ -97,6 +97,7 @@ func (n *near) nearestTo(p *geo.Place) (labels []string) {
 // Random clients get the same site as a brute-force search finds. Each answer is valid for its
 // whole scope, and scopes do not overlap.
 func TestNearest(t *testing.T) {
+	suite.Slow(t)
 	const places = 5000
 	testNearest(t, tableOf(t, t.TempDir(), randomWorld(places)), func(r *rand.Rand) netip.Addr { return randomClient(r, places) })
 }
@@ -104,6 +105,7 @@ func TestNearest(t *testing.T) {
 // TestNearestWorld repeats TestNearest with the built-in geolocation data, and with a database if
 // one is available.
 func TestNearestWorld(t *testing.T) {
+	suite.Slow(t)
 	worlds := []geo.Options{{BuiltIn: builtin.World, Centre: country.Centre, Towns: true, Continent: country.Continent}}
 	if *cityFile != "" {
 		worlds = append(worlds, geo.Options{Databases: []string{*cityFile}})
@@ -309,6 +311,7 @@ func TestDefaultDown(t *testing.T) {
 
 // If all sites in the precomputed ranking are down, the next nearest is still found.
 func TestBeyondTheNearest(t *testing.T) {
+	suite.Slow(t)
 	const places = 300
 	table := tableOf(t, t.TempDir(), randomWorld(places))
 	n := newNear(t, table, rankings(table), 40)

@@ -397,6 +397,7 @@ func TestAgents(t *testing.T) {
 // Under any load, all clients in a scope get the same site. A scope is never wider than the
 // networks that are shed as a unit, and scopes do not overlap.
 func TestScopesWhileSpilling(t *testing.T) {
+	suite.Slow(t)
 	for _, sites := range []int{4, 12} {
 		for _, share := range []float64{1, 0.5, 0.02} {
 			w := workload{policy: "policy=nearest; answers=1", sites: sites, each: 2, moment: "spill"}

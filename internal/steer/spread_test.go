@@ -57,6 +57,7 @@ func TestRotationIsEven(t *testing.T) {
 
 // The share of a down node is spread evenly over the others, not given to its neighbour.
 func TestRotationOfLive(t *testing.T) {
+	suite.Slow(t)
 	c := serve(t, top+pool("www", 8)+"c._check TXT \"v=check1; type=tcp; port=80\"\nwww._steer TXT \"v=steer1; check=c\"\n", noWorld(t))
 	c.down("192.0.2.1", "192.0.2.2", "192.0.2.5")
 	first, _ := spread(t, c, netip.MustParseAddr("192.0.2.1"))
@@ -97,6 +98,7 @@ func TestFewOfAnyNumber(t *testing.T) {
 
 // Each node comes first in proportion to its weight.
 func TestWeights(t *testing.T) {
+	suite.Slow(t)
 	weights := []int{1, 2, 3, 10, 4, 0}
 	var b strings.Builder
 	sum := 0.0
@@ -141,6 +143,7 @@ www._steer TXT "v=steer1; pick=weighted; weight=3@lon; weight=1@198.51.100.1"
 
 // A 5% canary gets 5%, however many other nodes there are and even if some are down.
 func TestCanary(t *testing.T) {
+	suite.Slow(t)
 	const n = 100_000
 	for _, nodes := range []int{1, 2, 7, 40} {
 		for answers := range 3 {
@@ -252,6 +255,7 @@ func networks(n int) (out []netip.Addr) {
 // Losing one of ten nodes moves only that node's clients, and spreads them over all remaining
 // nodes.
 func TestStickyMovesOnlyTheirs(t *testing.T) {
+	suite.Slow(t)
 	c := serve(t, top+pool("www", 10)+stickyZone, noWorld(t))
 	clients, first := networks(20_000), c.stickyFirst(t)
 	c.down()

@@ -12,6 +12,7 @@ import (
 	"geodns/internal/dns/zone"
 	"geodns/internal/health"
 	"geodns/internal/steer"
+	"geodns/tests/harness/suite"
 
 	"pgregory.net/rapid"
 )
@@ -74,6 +75,7 @@ func drawText(t *rapid.T, head string) string {
 // Any steering records either produce errors or compile to a Program that never fails and returns
 // only existing records.
 func TestWhatCompilesChooses(t *testing.T) {
+	suite.Slow(t)
 	table := tableOf(t, t.TempDir(), world)
 	compiled := 0
 	rapid.Check(t, func(t *rapid.T) {

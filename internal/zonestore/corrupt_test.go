@@ -165,6 +165,7 @@ func (in *sample) countBlobsHit(file []byte) (hit int) {
 // Regression: one corrupt octet rolled all zones back to their files, lowering their serials, while
 // the server reported ready. This happened in 85 of 100 random corruptions.
 func TestDamaged(t *testing.T) {
+	suite.Slow(t)
 	in := sampleStore(t)
 	if lost := in.open(t, in.file, "nothing"); lost != 0 {
 		t.Fatalf("%d zones of a sound file are lost", lost)
@@ -329,6 +330,7 @@ func TestCutShortInUse(t *testing.T) {
 
 // A page that points to itself would crash bbolt.
 func TestEndlessTree(t *testing.T) {
+	suite.Slow(t)
 	in := sampleStore(t)
 	branches := 0
 	for at := 2 * samplePage; at < len(in.file); at += samplePage {
@@ -359,6 +361,7 @@ func FuzzVerify(f *testing.F) {
 // A long freelist stores its length in a different field. The page size may also differ from this
 // machine's.
 func TestManyFreePages(t *testing.T) {
+	suite.Slow(t)
 	path := filepath.Join(t.TempDir(), "geodns.db")
 	db, err := bolt.Open(path, fileMode, &bolt.Options{PageSize: minPageSize, NoSync: true, NoGrowSync: true})
 	must(t, err)

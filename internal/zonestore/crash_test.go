@@ -16,6 +16,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"geodns/tests/harness/suite"
 )
 
 // runChild is the entry point for child processes, which the tests kill or run with resource
@@ -132,6 +134,7 @@ func killAfter(t *testing.T, role, path string, lines int) string {
 
 // A crash may lose the write in flight, but never an acknowledged one.
 func TestKilledWhileWriting(t *testing.T) {
+	suite.Slow(t)
 	var log logged
 	path := filepath.Join(t.TempDir(), "geodns.db")
 	for range 25 {
@@ -158,6 +161,7 @@ func TestKilledWhileWriting(t *testing.T) {
 
 // A crash while the file is being created leaves nothing that looks corrupt.
 func TestKilledWhileCreating(t *testing.T) {
+	suite.Slow(t)
 	var log logged
 	path := filepath.Join(t.TempDir(), "geodns.db")
 	for range 15 {

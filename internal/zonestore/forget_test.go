@@ -10,11 +10,13 @@ import (
 	"time"
 
 	"geodns/internal/dns/wire"
+	"geodns/tests/harness/suite"
 )
 
 // Regression: a zone that was deleted during compaction remained in the serials file, so the next
 // start treated the store as corrupt.
 func TestForgetWhileWriting(t *testing.T) {
+	suite.Slow(t)
 	path := filepath.Join(t.TempDir(), "geodns.db")
 	s := mustOpen(t, path, &logged{})
 	for i := range 300 {

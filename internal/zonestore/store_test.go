@@ -20,6 +20,8 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 	bolt "go.etcd.io/bbolt"
 	"pgregory.net/rapid"
+
+	"geodns/tests/harness/suite"
 )
 
 var compare = cmp.Options{cmpopts.EquateComparable(netip.Addr{}), cmpopts.IgnoreUnexported(Entry{}), cmpopts.EquateEmpty()}
@@ -156,6 +158,7 @@ func TestRestart(t *testing.T) {
 
 // After any sequence of operations, the store matches an in-memory model.
 func TestModel(t *testing.T) {
+	suite.Slow(t)
 	dir := fastDir(t)
 	runs := 0
 	rapid.Check(t, func(rt *rapid.T) {
@@ -255,6 +258,7 @@ func TestConcurrent(t *testing.T) {
 
 // Data that can't be stored is refused, and existing data is unaffected.
 func TestBounds(t *testing.T) {
+	suite.Slow(t)
 	var log logged
 	s := mustOpen(t, filepath.Join(t.TempDir(), "geodns.db"), &log)
 	defer s.Close()

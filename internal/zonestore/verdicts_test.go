@@ -10,10 +10,13 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"geodns/tests/harness/suite"
 )
 
 // The verdicts that FitVerdicts keeps can be stored, and those it drops have the longest checks.
 func TestFitVerdicts(t *testing.T) {
+	suite.Slow(t)
 	s, err := Open(filepath.Join(t.TempDir(), "geodns.db"), slog.New(slog.DiscardHandler))
 	must(t, err)
 	defer s.Close()

@@ -152,6 +152,7 @@ func killAtRandom(t *testing.T, path string, working bool) map[int]uint32 {
 // A crash never loses an acknowledged change or leaves a partial one. Each zone loads at its last
 // acknowledged serial or the next one, with a consistent journal.
 func TestKilledWhileChangingZones(t *testing.T) {
+	suite.Slow(t)
 	var log logged
 	path := filepath.Join(t.TempDir(), "geodns.db")
 	kept := map[int]uint32{}
@@ -345,6 +346,7 @@ func holdsSerial(s *Store, apex []byte, serial uint32) error {
 
 // A full disk causes a clear error but no data loss. Writes resume once space is available.
 func TestFullDisk(t *testing.T) {
+	suite.Slow(t)
 	c := exec.Command(os.Args[0], t.TempDir())
 	c.Env = append(os.Environ(), child+"=disk")
 	c.SysProcAttr = &syscall.SysProcAttr{Cloneflags: unix.CLONE_NEWNS}

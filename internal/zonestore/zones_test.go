@@ -17,9 +17,11 @@ import (
 	"geodns/internal/base/limit/limittest"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
+	"geodns/tests/harness/suite"
 )
 
 func TestContentRoundTrip(t *testing.T) {
+	suite.Slow(t)
 	s, path := openTemp(t)
 	apex := name("example.org.")
 	v := Version{Serial: 7, At: day, Origin: FromTransfer, By: "192.0.2.53", Note: "AXFR"}
@@ -55,6 +57,7 @@ func equalRR(a, b wire.RR) bool {
 
 // Invalid contents are refused, and existing data is unaffected.
 func TestContentRefused(t *testing.T) {
+	suite.Slow(t)
 	s, _ := openTemp(t)
 	apex := name("example.org.")
 	must(t, s.PutContent(apex, Current, Version{Serial: 1}, Hash{}, small(apex, 1)))
@@ -135,6 +138,7 @@ func TestAppendRefused(t *testing.T) {
 
 // A change of any size survives a round trip.
 func TestLargeChange(t *testing.T) {
+	suite.Slow(t)
 	s, path := openTemp(t)
 	apex := name("example.org.")
 	must(t, s.PutContent(apex, Current, Version{Serial: 1}, Hash{}, small(apex, 1)))
@@ -258,6 +262,7 @@ func TestMustCompact(t *testing.T) {
 
 // A reader sees one consistent version despite concurrent writes.
 func TestReadWhileChanged(t *testing.T) {
+	suite.Slow(t)
 	s, _ := openTemp(t)
 	apex := name("example.org.")
 	want := collect(t, largeZone(apex, 1, 200_000))
@@ -492,6 +497,7 @@ func TestTimers(t *testing.T) {
 // History is dropped to make room for current data. A write that still does not fit changes
 // nothing.
 func TestTotal(t *testing.T) {
+	suite.Slow(t)
 	s, _ := openTemp(t)
 	s.db.NoSync = true // nothing crashes here
 	const total = 48 << 20

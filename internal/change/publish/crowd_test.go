@@ -8,11 +8,13 @@ import (
 	"geodns/internal/change/publish"
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/world"
+	"geodns/tests/harness/suite"
 )
 
 // Regression: every change scanned all served zones, so a catalog with 40,000 members blocked other
 // work for most of a minute.
 func TestChangeAmongMany(t *testing.T) {
+	suite.Slow(t)
 	quickest := func(zones int) time.Duration {
 		p := publish.New(conditions.New(world.NewCurrent(), conditions.Options{}), publish.Options{})
 		apexes := make([][]byte, zones)

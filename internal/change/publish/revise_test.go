@@ -222,6 +222,7 @@ func (x *twins) describe(i int) (lines []string) {
 
 // Revisions must give the same answers, probes, state and refusals as compiling the whole zone.
 func TestRevisionsMatchCompile(t *testing.T) {
+	suite.Slow(t)
 	const acts = 120
 	seeds := suite.Count(t, 8, 16)
 	revised := 0

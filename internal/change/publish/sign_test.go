@@ -259,6 +259,7 @@ func TestSignedStrict(t *testing.T) {
 }
 
 func TestAYearOfRenewals(t *testing.T) {
+	suite.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := newSigningServer(t, ZoneSettings{}, testKeys(1), hostsNamed("abcdef")+twoSites)
 		for range 365 / 2 {

@@ -17,6 +17,7 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/steer"
+	"geodns/tests/harness/suite"
 )
 
 // store is a fake Edit for the example. zone, with a write delay and injectable failures.
@@ -300,6 +301,7 @@ func TestBusy(t *testing.T) {
 
 // The number of records per batch is limited, regardless of the backlog.
 func TestLargeBatch(t *testing.T) {
+	suite.Slow(t)
 	bubble(t, func(t *testing.T, s *store, u *Updater, a *answers) {
 		var ops []string
 		for i := range 3000 {

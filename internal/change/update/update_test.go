@@ -8,6 +8,7 @@ import (
 
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
+	"geodns/tests/harness/suite"
 )
 
 // updateTest describes an update, the zone's initial records, and the expected RCODE and final
@@ -280,6 +281,7 @@ func TestTwice(t *testing.T) {
 
 // 1,000 changes in one message produce one version, and lookups work in a large RRset.
 func TestMany(t *testing.T) {
+	suite.Slow(t)
 	var ops, want []string
 	for i := range 1000 {
 		ops = append(ops, fmt.Sprintf("+ h%d.example. 60 A 192.0.2.%d", i, i%250))

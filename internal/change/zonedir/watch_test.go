@@ -18,6 +18,7 @@ import (
 
 	"geodns/internal/base/limit"
 	"geodns/internal/base/limit/limittest"
+	"geodns/tests/harness/suite"
 )
 
 // patience is the timeout for expected events.
@@ -156,6 +157,7 @@ func TestWatchIgnores(t *testing.T) {
 
 // A burst of changes triggers a single scan.
 func TestWatchBurst(t *testing.T) {
+	suite.Slow(t)
 	const files = 10_000
 	f := newFolder(t)
 	o := quick()

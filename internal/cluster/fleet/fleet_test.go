@@ -80,6 +80,7 @@ func TestNewSiteArrivesWithoutGossip(t *testing.T) {
 }
 
 func TestPartitionHeals(t *testing.T) {
+	suite.Slow(t)
 	for _, length := range []time.Duration{time.Minute, 10 * time.Minute, 2 * time.Hour} {
 		t.Run(length.String(), func(t *testing.T) {
 			suite.Extra.Case(t, length < time.Hour)

@@ -9,6 +9,7 @@ import (
 
 	"geodns/internal/base/handover"
 	"geodns/internal/health"
+	"geodns/tests/harness/suite"
 )
 
 // between drops the packets between two servers, in both directions.
@@ -17,6 +18,7 @@ func between(a, b int) func(from, to int) bool {
 }
 
 func TestBrokenLinkLosesNoVote(t *testing.T) {
+	suite.Slow(t)
 	for phase := range 5 {
 		simulate(t, func(t *testing.T, n *network) {
 			ns := n.fleet("abc")
@@ -91,6 +93,7 @@ func TestRosterIsRelayed(t *testing.T) {
 // TestBrokenLinks breaks links in single directions: in every combination among three servers, and at random
 // among five. A server must hear each peer that reaches it, or that reaches a server with a sound link to it.
 func TestBrokenLinks(t *testing.T) {
+	suite.Slow(t)
 	for sites, rounds := range map[string]int{"abc": 64, "aabbc": 20} {
 		simulate(t, func(t *testing.T, n *network) {
 			ns, size, random := n.fleet(sites), len(sites), rand.New(rand.NewPCG(1, 2))

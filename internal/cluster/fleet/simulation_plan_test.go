@@ -18,6 +18,7 @@ import (
 
 // TestPlanComesTrue takes a plan from any server, cuts a site off with its name server, and asks the others.
 func TestPlanComesTrue(t *testing.T) {
+	suite.Slow(t)
 	for seed := range suite.Seeds(t, suite.Count(t, 4, 36)) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { playBlackout(t, seed) })

@@ -16,6 +16,7 @@ import (
 // TestSimulation plays random faults and promotions. Once they are healed, there is one primary and one set
 // of records, and each acknowledged update is served or exported.
 func TestSimulation(t *testing.T) {
+	suite.Slow(t)
 	seed := suite.Seed(t)
 	for i := range suite.Count(t, 60, 60) {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {

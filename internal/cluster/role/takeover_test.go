@@ -50,6 +50,7 @@ var withoutRule = flag.Int("without-rule", 0, "show what TestTakeoverSimulation 
 // TestTakeoverSimulation plays overlapping faults, while etcd loses and delays requests. Stores are lost only while
 // the fleet is protected.
 func TestTakeoverSimulation(t *testing.T) {
+	suite.Slow(t)
 	seed := suite.Seed(t)
 	for i := range suite.Count(t, 20, 20) {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
@@ -124,6 +125,7 @@ func (f *fleet) playFaults(random *rand.Rand, snapshot Reading) {
 }
 
 func TestEachRuleIsNeeded(t *testing.T) {
+	suite.Slow(t)
 	for rule, fault := range map[int]func(cast){
 		1: func(f cast) { f.primary.cutOff() },
 		2: func(f cast) { f.primary.cutOff() },
@@ -158,6 +160,7 @@ func TestEachRuleIsNeeded(t *testing.T) {
 
 // TestProgress applies a fault that never heals. Updates must be acknowledged again in time, and stay so.
 func TestProgress(t *testing.T) {
+	suite.Slow(t)
 	for _, tt := range []struct {
 		name    string
 		fault   func(cast)

@@ -23,6 +23,7 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
+	"geodns/tests/harness/suite"
 )
 
 const (
@@ -276,6 +277,7 @@ func FuzzParseTable(f *testing.F) {
 
 // Renewals are spread, and a signature always outlives the copies of the zone. So is a new key.
 func TestRenewalsAreSpread(t *testing.T) {
+	suite.Slow(t)
 	const names, expire = 600, 14 * day
 	text := strings.Replace(base, "604800", "14d", 1) + hosts(names)
 	r := dnssec.Request{Zone: zoneOf(t, text), Afresh: true, Keys: dnssectest.Keys(dnssec.Ed25519, 1), Now: start}

@@ -9,11 +9,13 @@ import (
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/dnssec/dnssectest"
 	"geodns/internal/dns/zone"
+	"geodns/tests/harness/suite"
 )
 
 // A zone that takes several steps is signed correctly, for the first time and again, and MaxChanges
 // changes only whether the changes are returned.
 func TestSigningInSteps(t *testing.T) {
+	suite.Slow(t)
 	r := dnssec.Request{Zone: zoneOf(t, base+hosts(1500)), Afresh: true, Keys: dnssectest.Keys(dnssec.Ed25519, 1), Now: start}
 	want, c := signed(t, r)
 	r.MaxChanges = len(c.Del) + len(c.Add) - 1
@@ -48,6 +50,7 @@ func liveObjects() uint64 {
 
 // Near the end of a zone, signing holds the names, but not the records that it has made for them.
 func TestSigningKeepsNoRecords(t *testing.T) {
+	suite.Slow(t)
 	const names = 8000
 	keys := dnssectest.Keys(dnssec.Ed25519, 1)
 	counter := &objectCounter{Signer: keys.Data.Signer, left: 2 * names}

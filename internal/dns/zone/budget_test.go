@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"geodns/internal/dns/wire"
+	"geodns/tests/harness/suite"
 )
 
 // The methods used on the query path must not allocate.
@@ -81,6 +82,7 @@ func TestApplyBudget(t *testing.T) {
 // Readers of old and new versions need no lock. All names in a version have the same address, so a
 // reader that sees two addresses has observed a mutation.
 func TestReadersWhileApplying(t *testing.T) {
+	suite.Slow(t)
 	const names = 40
 	apex := name("example")
 	version := func(n int) (list []wire.RR) {

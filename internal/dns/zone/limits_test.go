@@ -13,6 +13,7 @@ import (
 // TestLargeZone exercises code that small zones don't reach: growth of a paged index, multiple
 // order and arena chunks, and compaction.
 func TestLargeZone(t *testing.T) {
+	suite.Slow(t)
 	apex := name("example")
 	random := suite.Rand(t, 2)
 	m := newModel(apex)
@@ -87,6 +88,7 @@ func largeDump(m *model) string {
 // TestCompileIntoPages builds a zone that exceeds one index page and one arena chunk, with and
 // without a size hint.
 func TestCompileIntoPages(t *testing.T) {
+	suite.Slow(t)
 	for _, guess := range []int{0, 1, 700, 40_000, 1_000_000} {
 		b := NewBuilder()
 		apex := name("example")
@@ -250,6 +252,7 @@ func TestBounds(t *testing.T) {
 
 // Duplicates are detected and dropped in RRsets of any size, ignoring the case of names.
 func TestLongSetOfDuplicates(t *testing.T) {
+	suite.Slow(t)
 	apex, at := name("example"), name("a", "example")
 	for _, apart := range []bool{false, true} {
 		m := newModel(apex)
@@ -460,6 +463,7 @@ func TestForksStayBounded(t *testing.T) {
 // TestHostileOrderIsLinear interleaves a million records for a thousand names, so that records with
 // the same name are never adjacent. Only each name's first record may be written twice.
 func TestHostileOrderIsLinear(t *testing.T) {
+	suite.Slow(t)
 	apex := name("example")
 	const names, each = 1000, 1000
 	b := NewBuilder()

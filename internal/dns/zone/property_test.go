@@ -279,6 +279,7 @@ func swapCase(r wire.RR) []byte {
 // TestApplyEqualsCompile derives versions from random earlier ones. Each must match a fresh build
 // of its model, and earlier versions must not change.
 func TestApplyEqualsCompile(t *testing.T) {
+	suite.Slow(t)
 	type version struct {
 		z     *Zone
 		m     *model

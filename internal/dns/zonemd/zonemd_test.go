@@ -10,6 +10,7 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
+	"geodns/tests/harness/suite"
 	"geodns/tests/harness/zonegen"
 )
 
@@ -232,6 +233,7 @@ func quiet(t *testing.T, text string) []wire.RR {
 // A root zone that was stripped of its signatures cannot match its digest, and the error must
 // explain why. A recomputed digest does match.
 func TestRootZone(t *testing.T) {
+	suite.Slow(t)
 	list := records(t, zonegen.Delegations(1), ".")
 	z := compile(t, list)
 	if r := Verify(z); r.Status != Mismatch || !strings.Contains(r.Text, "RRSIG records are missing") {

@@ -9,6 +9,7 @@ import (
 	"geodns/internal/geo"
 	"geodns/internal/geo/anycast"
 	"geodns/internal/geo/country"
+	"geodns/tests/harness/suite"
 )
 
 // sizeBudget is the maximum size of the built-in data, in octets.
@@ -35,6 +36,7 @@ func expectAreas(t *testing.T, table *geo.Table, areas map[string]string) {
 
 // Most of these networks belong to universities and registries, and so survive a renewal of the data.
 func TestWorld(t *testing.T) {
+	suite.Slow(t)
 	if len(world) > sizeBudget {
 		t.Errorf("the file has %d octets, and the budget is %d", len(world), sizeBudget)
 	}

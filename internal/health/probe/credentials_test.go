@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5/pgproto3"
+
+	"geodns/tests/harness/suite"
 )
 
 // Regression: a record with use=db that pointed to a hostile server leaked the password through
@@ -130,6 +132,7 @@ func TestPostgresHostile(t *testing.T) {
 }
 
 func TestMySQLFull(t *testing.T) {
+	suite.Slow(t)
 	a := newAuthority(t)
 	key, err := rsa.GenerateKey(rand.Reader, 2048)
 	if err != nil {

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"geodns/tests/harness/suite"
 )
 
 // site returns a handler whose response depends on the path.
@@ -70,6 +72,7 @@ func serveHTTP(t testing.TB, at netip.Addr, h http.Handler, conf *tls.Config) ne
 }
 
 func TestHTTP(t *testing.T) {
+	suite.Slow(t)
 	a := newAuthority(t)
 	tests := []struct {
 		check string

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"geodns/tests/harness/suite"
 )
 
 // turn is a line that a scripted server expects, and its reply. The reply "TLS" starts a handshake.
@@ -191,6 +193,7 @@ func pausing(t *testing.T, resume <-chan struct{}) (result <-chan Result, stop f
 }
 
 func TestGreetingPause(t *testing.T) {
+	suite.Slow(t)
 	t.Parallel()
 	resume := make(chan struct{})
 	result, stop := pausing(t, resume)
@@ -200,6 +203,7 @@ func TestGreetingPause(t *testing.T) {
 }
 
 func TestGreetingNeverEnds(t *testing.T) {
+	suite.Slow(t)
 	t.Parallel()
 	resume := make(chan struct{})
 	defer close(resume)
@@ -209,6 +213,7 @@ func TestGreetingNeverEnds(t *testing.T) {
 }
 
 func TestGreetingPauseIsCancelled(t *testing.T) {
+	suite.Slow(t)
 	t.Parallel()
 	resume := make(chan struct{})
 	defer close(resume)

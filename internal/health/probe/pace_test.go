@@ -10,6 +10,7 @@ import (
 
 	"geodns/internal/base/limit"
 	"geodns/internal/base/limit/limittest"
+	"geodns/tests/harness/suite"
 )
 
 // Regression: one zone's unresponsive targets occupied every slot, which starved other zones'
@@ -48,6 +49,7 @@ func zonesShareProbes(t *testing.T, first string) {
 // Regression: thousands of checks from one zone on an address or its network delayed another zone's
 // only check so much that it ran three times a minute.
 func TestZonesTakeTurns(t *testing.T) {
+	suite.Slow(t)
 	node := netip.MustParseAddr("192.0.2.1")
 	for _, tt := range []struct {
 		name   string
@@ -88,6 +90,7 @@ func TestZonesTakeTurns(t *testing.T) {
 
 // Regression: probing a zone with thousands of addresses used all the CPU.
 func TestServerIsNotBusyWithProbes(t *testing.T) {
+	suite.Slow(t)
 	const seconds = 2
 	var probes [2]atomic.Int64
 	run(t, 4096, seconds*time.Second, func(s *Schedule) {

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"geodns/internal/dns/steertxt"
+	"geodns/tests/harness/suite"
 )
 
 // overTCP lists every variant of the TCP-based checks.
@@ -110,6 +111,7 @@ func greeting(ct steertxt.CheckType) string {
 // Whatever a server does, a probe ends with its context and fails without leaking secrets in the
 // reason.
 func TestStubbornServers(t *testing.T) {
+	suite.Slow(t)
 	for _, s := range stubborn {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
@@ -161,6 +163,7 @@ func (s stubbornServer) start(t *testing.T, check string, giveUp func()) Target 
 
 // The read budgets limit memory use during a flood.
 func TestFloodMemory(t *testing.T) {
+	suite.Slow(t)
 	for _, check := range overTCP {
 		ap := serve(t, loopback4, func(c net.Conn) {
 			c.Write([]byte(greeting(target(t, netip.AddrPortFrom(loopback4, 1), check).Check.Type)))

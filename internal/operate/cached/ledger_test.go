@@ -143,6 +143,7 @@ func covers(got, want Offer, at time.Time) bool {
 
 // The oracle scans all zones of every World. The ledger sees several Worlds at a time, and must miss none.
 func TestChangesAgreeWithScans(t *testing.T) {
+	suite.Slow(t)
 	t.Parallel()
 	withdrawn, revised := 0, 0
 	for seed := range suite.Seeds(t, suite.Count(t, 15, 30)) {

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"geodns/internal/dns/zonefile"
+	"geodns/tests/harness/suite"
 )
 
 // slip is a faulty zone, and what a reader does about the remedy.
@@ -140,6 +141,7 @@ func findingsIn(t *testing.T, text string, o Options) []zonefile.Finding {
 
 // A reader who does what a remedy says gets a zone without findings.
 func TestAdviceWorks(t *testing.T) {
+	suite.Slow(t)
 	for _, a := range adviceTable() {
 		remedy, fixed := regexp.MustCompile(a.remedy), ""
 		o := Options{Now: today(), AllZones: true}

@@ -17,6 +17,7 @@ import (
 	"geodns/internal/change/zonedir"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
+	"geodns/tests/harness/suite"
 
 	gocmp "github.com/google/go-cmp/cmp"
 )
@@ -89,6 +90,7 @@ func (k unusableKeys) GroupSize(string) (int, error) { return 8, k.error }
 // Each zone in testdata must produce the findings in its comments, worded as in its golden file.
 // Every rule must have a test case named after it.
 func TestRules(t *testing.T) {
+	suite.Slow(t)
 	met := map[string]bool{}
 	world := builtInWorld()
 	for _, tt := range testCases(t) {
@@ -153,6 +155,7 @@ func compareGolden(t *testing.T, file, got string) {
 // Every finding from serve is also reported by check, with the same wording and position. Where
 // serve has no exact position, check may supply one.
 func TestSameWordsAsServe(t *testing.T) {
+	suite.Slow(t)
 	type key struct{ place, rule string }
 	for _, tt := range testCases(t) {
 		for _, file := range tt.files {

@@ -4,10 +4,13 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"geodns/tests/harness/suite"
 )
 
 // No input causes a panic, and every refused file has at least one error.
 func FuzzFiles(f *testing.F) {
+	suite.Slow(f)
 	files, err := filepath.Glob("testdata/*.zone")
 	if err != nil || len(files) == 0 {
 		f.Fatal(err)

@@ -26,6 +26,7 @@ import (
 	"geodns/internal/owners/settings"
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/world"
+	"geodns/tests/harness/suite"
 )
 
 const apex = "\x07example\x00"
@@ -134,6 +135,7 @@ func TestSamplesHaveNoFlaws(t *testing.T) {
 }
 
 func TestUpdates(t *testing.T) {
+	suite.Slow(t)
 	const mail, wildcard, challenges = "mail A 192.0.2.25", "*.w A 192.0.2.1", "$GENERATE 10-50 c$ TXT 0123456789012345678901234567890123456789_$"
 	r := serveZone(t, strings.Join([]string{mail, wildcard, "old MX 1 gone", "www CNAME web", "web A 192.0.2.1", "cdn ALIAS cdn.invalid."}, "\n"),
 		"world www A gets 192.0.2.1\nworld cdn A gets cdn.invalid.\n", true)
@@ -155,6 +157,7 @@ func TestUpdates(t *testing.T) {
 
 // The clients that were enough for the first update do not include the network that the second one maps.
 func TestNewMapIsTested(t *testing.T) {
+	suite.Slow(t)
 	r := serveZone(t, `a._site TXT "v=site1; net=192.0.2.0/25; at=50,8"
 b._site TXT "v=site1; net=192.0.2.128/25; at=40,-74"
 m._map TXT "v=map1; order=a,b"

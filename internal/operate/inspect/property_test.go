@@ -114,6 +114,7 @@ func randomEdit(t *testing.T, random *rand.Rand, database string) *edit {
 
 // TestOneVerdict submits random changes in every way.
 func TestOneVerdict(t *testing.T) {
+	suite.Slow(t)
 	database := smallDatabase(t)
 	seen := map[outcome]int{}
 	for seed := range suite.Seeds(t, suite.Count(t, 15, 40)) {

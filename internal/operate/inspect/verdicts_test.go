@@ -9,6 +9,8 @@ import (
 	"text/tabwriter"
 
 	"github.com/google/go-cmp/cmp"
+
+	"geodns/tests/harness/suite"
 )
 
 var rewrite = flag.Bool("update", false, "write the golden files anew")
@@ -60,6 +62,7 @@ api A 203.0.113.1
 
 // TestVerdicts records how each command and the server judge some changes.
 func TestVerdicts(t *testing.T) {
+	suite.Slow(t)
 	const oldError = "old MX 10 gone\n"
 	changes := []struct{ name, has, from, to string }{
 		{name: "a new host", to: "new A 192.0.2.7"},

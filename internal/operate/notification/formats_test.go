@@ -19,6 +19,7 @@ import (
 
 	"geodns/internal/config"
 	"geodns/internal/control"
+	"geodns/tests/harness/suite"
 )
 
 const token = "hush0123456789abcdef0123456789ab"
@@ -199,6 +200,7 @@ func TestChatHearsOfLevels(t *testing.T) {
 
 // Regression: a server gave up after 20 attempts.
 func TestReceiverReturnsAfterDays(t *testing.T) {
+	suite.Slow(t)
 	s := newService(t, "{wait: 2m, receivers: [{name: c, url-file: url, secret-file: token}]}", readLabel)
 	synctest.Test(t, func(t *testing.T) {
 		_, stop := s.startSender(t)

@@ -141,6 +141,7 @@ func (w *simulation) step(s *simulated) {
 
 // Each story ends with a dot at the receiver, after which all is repaired.
 func TestWhoSendsWhat(t *testing.T) {
+	suite.Slow(t)
 	type server = *simulated
 	seeds := suite.Seeds(t, suite.Count(t, 6, 15))
 	for name, tt := range map[string]struct {
@@ -378,6 +379,7 @@ func TestWhoSendsWhat(t *testing.T) {
 }
 
 func TestRetriesAndMemoryAreBounded(t *testing.T) {
+	suite.Slow(t)
 	w := newSimulation(1)
 	w.show("abc", "x", 100)
 	for _, s := range w.servers {
@@ -418,6 +420,7 @@ func TestLostSiteHidesOnlyItsOwnNodes(t *testing.T) {
 }
 
 func TestOpenIncidentsAfterADay(t *testing.T) {
+	suite.Slow(t)
 	w := newSimulation(1)
 	w.show("a", "! x", 100)
 	w.servers[0].dead = true

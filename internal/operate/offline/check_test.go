@@ -12,6 +12,7 @@ import (
 
 	"geodns/internal/geo"
 	"geodns/internal/operate/check"
+	"geodns/tests/harness/suite"
 )
 
 // Each error in the geolocation files is reported separately.
@@ -37,6 +38,7 @@ func TestCheckGeoErrors(t *testing.T) {
 
 // check warns about a name server that gets a steered zone without its steering, and about no other.
 func TestCheckPlainSecondary(t *testing.T) {
+	suite.Slow(t)
 	const (
 		keys = "keys: [{name: a., algorithm: hmac-sha256, secret: MDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDE=}, {name: b., algorithm: hmac-sha256, secret: MDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDI=}]\n"
 		top  = "$TTL 60\n@ SOA ns1 hostmaster 1 3600 600 604800 60\n@ NS ns1\n@ NS ns2\nns1 A 192.0.2.53\nns2 A 198.51.100.53\nwww A 192.0.2.1\n"

@@ -443,6 +443,7 @@ func simulate(t *testing.T, seed uint64, forgetful bool, seen map[string]int) (f
 }
 
 func TestClaims(t *testing.T) {
+	suite.Slow(t)
 	seen := map[string]int{}
 	for seed := range suite.Seeds(t, suite.Count(t, 24, 72)) {
 		if failure := simulate(t, seed, false, seen); failure != "" {

@@ -20,6 +20,7 @@ import (
 	"geodns/internal/operate/notification"
 	"geodns/internal/steer"
 	"geodns/internal/steer/world"
+	"geodns/tests/harness/suite"
 )
 
 // workplace is the primary ns1 with its real ledger, incidents and notifications. The test sets what the other owners report.
@@ -155,6 +156,7 @@ func (w *workplace) expect(when string, want ...string) {
 }
 
 func TestOrdinaryDayIsQuiet(t *testing.T) {
+	suite.Slow(t)
 	const week = 7 * 24 * time.Hour
 	work := []struct {
 		name string
@@ -212,6 +214,7 @@ func TestOrdinaryDayIsQuiet(t *testing.T) {
 
 // The same faults are reported if they last.
 func TestLastingFaultsAreNotified(t *testing.T) {
+	suite.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorkplace(t)
 		for _, c := range []struct {

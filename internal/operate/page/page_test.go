@@ -21,6 +21,7 @@ import (
 	"geodns/internal/base/limit/limittest"
 	"geodns/internal/control"
 	"geodns/internal/resolver/explain"
+	"geodns/tests/harness/suite"
 )
 
 // fixture is a Handler with a simulated CPU clock, which each call of a source advances by cost.
@@ -110,6 +111,7 @@ func TestViewersShareWork(t *testing.T) {
 }
 
 func TestBudget(t *testing.T) {
+	suite.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		const cost = 500 * time.Millisecond
 		f, start := newFixture(cost), time.Now()

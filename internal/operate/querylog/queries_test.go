@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"geodns/tests/harness/suite"
 )
 
 func TestReadLog(t *testing.T) {
@@ -55,6 +57,7 @@ func TestReadLogAsSaved(t *testing.T) {
 }
 
 func TestReadLogWhole(t *testing.T) {
+	suite.Slow(t)
 	var text strings.Builder
 	text.WriteString("2026-11-20T12:00:10Z 192.0.2.1 a.example A\n?\n2026-11-20T12:00:00Z 192.0.2.2 A.example A\n192.0.2.3 b.example A\n??\n")
 	l, err := Keep(nil).ReadLog(strings.NewReader(text.String()), "q")

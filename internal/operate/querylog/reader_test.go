@@ -16,6 +16,8 @@ import (
 	framestream "github.com/farsightsec/golang-framestream"
 	"github.com/miekg/dns"
 	"google.golang.org/protobuf/proto"
+
+	"geodns/tests/harness/suite"
 )
 
 var noon = time.Date(2026, 11, 20, 12, 0, 0, 0, time.UTC)
@@ -179,6 +181,7 @@ func TestTally(t *testing.T) {
 }
 
 func TestTallyUnderRandomNames(t *testing.T) {
+	suite.Slow(t)
 	tally, frequent := NewTally("names", nil), uint64(0)
 	e := Entry{Weight: 1}
 	for i := range maxKeys + maxKeys/4 {

@@ -22,6 +22,7 @@ import (
 	"geodns/internal/base/limit/limittest"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/steer/world"
+	"geodns/tests/harness/suite"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -192,6 +193,7 @@ func TestSilentConnections(t *testing.T) {
 
 // Regression: one client that never read its responses blocked /metrics and /healthz.
 func TestUnreadResponses(t *testing.T) {
+	suite.Slow(t)
 	big := prometheus.NewRegistry() // more than the sockets buffer
 	big.MustRegister(prometheus.NewGauge(prometheus.GaugeOpts{Name: "big", Help: strings.Repeat("x", 8<<20)}))
 	s := start(t, Sources{Metrics: big, Health: func() error { return nil }})

@@ -8,9 +8,11 @@ import (
 	"testing"
 
 	"geodns/internal/config"
+	"geodns/tests/harness/suite"
 )
 
 func TestIdentity(t *testing.T) {
+	suite.Slow(t)
 	identity := func(lines ...string) string {
 		cfg := config.Default()
 		if len(lines) > 0 {

@@ -9,6 +9,7 @@ import (
 	"geodns/internal/config"
 	"geodns/internal/control"
 	"geodns/internal/dns/zone"
+	"geodns/tests/harness/suite"
 )
 
 // absentSigner is one other signer, which stores nothing until it is back.
@@ -34,6 +35,7 @@ func (s *absentSigner) UnstoredOnSuccessors(zone, tags string) []string {
 }
 
 func TestNewKeyWaitsForSigners(t *testing.T) {
+	suite.Slow(t)
 	t.Parallel()
 	for _, tt := range []struct {
 		algorithm string

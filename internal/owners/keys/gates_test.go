@@ -13,6 +13,7 @@ import (
 	"geodns/internal/base/problem"
 	"geodns/internal/change/publish"
 	"geodns/internal/control"
+	"geodns/tests/harness/suite"
 )
 
 // keepsLastVersion checks that an edit is refused, and that the zone stays signed with the same keys.
@@ -218,6 +219,7 @@ func TestSecondaryThatDoesNotFollow(t *testing.T) {
 }
 
 func TestRemovingTheSetting(t *testing.T) {
+	suite.Slow(t)
 	t.Parallel()
 	simulate(t, func(t *testing.T, n *internet) {
 		m := n.newMachine(on)

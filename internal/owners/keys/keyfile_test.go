@@ -19,6 +19,7 @@ import (
 	"geodns/internal/owners/settings"
 	"geodns/internal/steer/world"
 	"geodns/tests/harness/needs"
+	"geodns/tests/harness/suite"
 )
 
 func TestBINDSignsWithOurFiles(t *testing.T) {
@@ -62,6 +63,7 @@ func TestFilesAsPeopleCopyThem(t *testing.T) {
 }
 
 func TestWrongPrivateHalf(t *testing.T) {
+	suite.Slow(t)
 	t.Parallel()
 	var all [][]control.KeyFile
 	for _, algorithm := range []uint8{dns.RSASHA256, dns.ECDSAP256SHA256, dns.ECDSAP384SHA384, dns.ED25519} {
@@ -102,6 +104,7 @@ func withTag(tag uint16) public {
 }
 
 func TestTagsAreUnique(t *testing.T) {
+	suite.Slow(t)
 	t.Parallel()
 	a := withTag(5000)
 	if !a.collides(withTag(5000)) || !a.collides(withTag(5128)) || !withTag(5128).collides(a) || a.collides(withTag(5001)) {

@@ -32,12 +32,14 @@ func staysSecure(t *testing.T, n *internet) {
 }
 
 func TestAYearWithTwoRollOvers(t *testing.T) {
+	suite.Slow(t)
 	suite.Extra.Only(t)
 	t.Parallel()
 	playTwoRollOvers(t, 180)
 }
 
 func TestTwoRollOvers(t *testing.T) {
+	suite.Slow(t)
 	t.Parallel()
 	playTwoRollOvers(t, 30)
 }
@@ -157,6 +159,7 @@ func TestWaitsCountFromTheLastNameServer(t *testing.T) {
 }
 
 func TestSlowRegistrar(t *testing.T) {
+	suite.Slow(t)
 	t.Parallel()
 	simulate(t, func(t *testing.T, n *internet) {
 		m := n.secure()
@@ -196,6 +199,7 @@ func TestLoweredTTL(t *testing.T) {
 const asSecondary = "secondary: [{zone: example.org, primaries: [\"192.0.2.9:53\"]}]\n"
 
 func TestPromotedSecondary(t *testing.T) {
+	suite.Slow(t)
 	t.Parallel()
 	for _, lostIn := range append([]control.KeyPhase{control.KeysSecure}, rollPhases...) {
 		simulate(t, func(t *testing.T, n *internet) {
@@ -260,6 +264,7 @@ func TestRollbackAndOlderStore(t *testing.T) {
 
 // Each bubble starts at the same time, so sleeping sets the machine's clock to any value.
 func TestWrongClock(t *testing.T) {
+	suite.Slow(t)
 	t.Parallel()
 	for _, skew := range []time.Duration{400 * day, -3 * day} {
 		n, home := newInternet(t), tempDir(t)

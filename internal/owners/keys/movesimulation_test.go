@@ -64,6 +64,7 @@ func (v move) keepOurDS() {
 
 // TestDisastersDuringAMove plays disasters in move-ds, and in move-ns before and after the NS records change.
 func TestDisastersDuringAMove(t *testing.T) {
+	suite.Slow(t)
 	t.Parallel()
 	for stage, name := range []string{"move-ds", "move-ns", "move-ns, delegated"} {
 		for i, d := range disasters {

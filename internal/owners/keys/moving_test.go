@@ -18,6 +18,7 @@ import (
 	"geodns/internal/control"
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/zone"
+	"geodns/tests/harness/suite"
 )
 
 func backupOf(files ...[]control.KeyFile) backup {
@@ -153,6 +154,7 @@ func signElsewhere(p *pair, more ...public) *zone.Zone {
 }
 
 func TestMoveWithoutThePrivateKey(t *testing.T) {
+	suite.Slow(t)
 	t.Parallel()
 	simulate(t, func(t *testing.T, n *internet) {
 		theirs := must(generate(example, dns.ECDSAP256SHA256, nil))

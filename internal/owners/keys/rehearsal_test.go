@@ -14,6 +14,7 @@ import (
 	"geodns/internal/dns/dnsclient"
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/zone"
+	"geodns/tests/harness/suite"
 )
 
 // provider is an internet whose resolver gets a signed zone from one name server.
@@ -75,6 +76,7 @@ func (m *machine) expectServed(when string, signed bool) {
 }
 
 func TestRehearsalEnds(t *testing.T) {
+	suite.Slow(t)
 	t.Parallel()
 	for _, remedy := range []string{"remove the DS", "move the keys"} {
 		simulate(t, func(t *testing.T, n *internet) {
@@ -310,6 +312,7 @@ func TestNotifiedProviderIsNotOurs(t *testing.T) {
 
 // A primary that has lost its keys must not serve the zone unsigned.
 func TestLostKeysAreNoRehearsal(t *testing.T) {
+	suite.Slow(t)
 	t.Parallel()
 	simulate(t, func(t *testing.T, n *internet) {
 		n.secure().stop()

@@ -84,6 +84,7 @@ var disasters = []struct {
 // answers from the resolver and the secondary. No validator may reject the zone, and the commands that
 // the status names must repair it.
 func TestDisasters(t *testing.T) {
+	suite.Slow(t)
 	t.Parallel()
 	for seed := range suite.Seeds(t, suite.Count(t, 4, 4)) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 
 	"geodns/internal/control"
 	"geodns/internal/dns/zone"
+	"geodns/tests/harness/suite"
 )
 
 // joinFleet makes a machine number its states.
@@ -41,6 +42,7 @@ func (n *internet) succeed(settings string, copies ...Copy) *machine {
 }
 
 func TestOlderStateNeverReplacesNewer(t *testing.T) {
+	suite.Slow(t)
 	t.Parallel()
 	simulate(t, func(t *testing.T, n *internet) {
 		first := n.secure().joinFleet()
@@ -62,6 +64,7 @@ func TestOlderStateNeverReplacesNewer(t *testing.T) {
 
 // A successor that was away may have any earlier state.
 func TestSuccessorMissedSteps(t *testing.T) {
+	suite.Slow(t)
 	t.Parallel()
 	phases := []control.KeyPhase{control.KeysRollAlgorithm, control.KeysRollPublish, control.KeysRollDS, control.KeysRollSign, control.KeysSecure}
 	simulate(t, func(t *testing.T, n *internet) {
@@ -87,6 +90,7 @@ func TestSuccessorMissedSteps(t *testing.T) {
 }
 
 func TestLeavingSurvivesTakeover(t *testing.T) {
+	suite.Slow(t)
 	t.Parallel()
 	for _, spare := range []string{"current", "outdated", "none"} {
 		simulate(t, func(t *testing.T, n *internet) {
@@ -140,6 +144,7 @@ func TestPrimaryGetsMissedImport(t *testing.T) {
 }
 
 func TestKeyMadeWithoutResolverPagesNobody(t *testing.T) {
+	suite.Slow(t)
 	t.Parallel()
 	for _, notified := range []string{"", `"` + providerAddr + `:53"`} {
 		for _, harm := range []string{"delegated here", "transferred"} {

@@ -16,6 +16,7 @@ import (
 	"geodns/internal/steer/monitor"
 	"geodns/internal/steer/monitor/monitortest"
 	"geodns/internal/zonestore"
+	"geodns/tests/harness/suite"
 )
 
 // Drains and failover steps are stored compatibly with older releases, in both directions.
@@ -131,6 +132,7 @@ func TestSidesTakeTurns(t *testing.T) {
 // Regression: if one zone's checks exceeded the storage limit, no node health or steering state was
 // stored at all.
 func TestHugeChecks(t *testing.T) {
+	suite.Slow(t)
 	const small, huge = 3, 40
 	m := monitor.New(monitor.Options{Prober: monitortest.Prober(nil), Log: slog.New(slog.DiscardHandler)})
 	var before []monitor.SavedVerdict

@@ -72,6 +72,7 @@ func TestStoredForceExpires(t *testing.T) {
 // The consumer holds serial 100 of a member, which its suppliers then rebuild with serial 10. Only
 // a reset or a handover may replace the copy (RFC 9432 4.4.1, 5.4).
 func TestMemberLabels(t *testing.T) {
+	suite.Slow(t)
 	apex := zonefile.Apex("a.")
 	relist := func(p *supplier, t *testing.T, id, coo string) {
 		m := catalog.Member{Name: []byte(apex), ID: id}

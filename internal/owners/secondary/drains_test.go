@@ -14,11 +14,13 @@ import (
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/zonestore"
+	"geodns/tests/harness/suite"
 )
 
 // Regression: a server that stepped back applied the drains of its own version after those of a
 // transfer, and went on answering with a drained node.
 func TestOlderDrainsNeverReplaceNewer(t *testing.T) {
+	suite.Slow(t)
 	apex := []byte(zonefile.Apex("a."))
 	p := &supplier{name: "one", at: netip.MustParseAddrPort("192.0.2.1:53"), members: map[string]catalog.Member{string(apex): {}}}
 	withDrains := func(n int) *zone.Zone {

@@ -186,6 +186,7 @@ func (f *follower) ask(p fetch.Primary, apex []byte) (*zone.Zone, error) {
 // up like a freshly started server, serving exactly the listed zones, each with its supplier's
 // data.
 func TestFollowingInAnyOrder(t *testing.T) {
+	suite.Slow(t)
 	const runs = 12 // kept low because each run writes a store to disk
 	type act struct {
 		what  string

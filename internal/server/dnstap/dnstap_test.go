@@ -26,6 +26,7 @@ import (
 	"geodns/internal/config"
 	"geodns/tests/harness"
 	"geodns/tests/harness/needs"
+	"geodns/tests/harness/suite"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -261,6 +262,7 @@ func TestStalledCollector(t *testing.T) {
 
 // Entries wait for a collector that restarts, and the failure is visible meanwhile.
 func TestCollectorRestarts(t *testing.T) {
+	suite.Slow(t)
 	t.Parallel()
 	dir := must(os.MkdirTemp("", "tap")) // t.TempDir is too long for a Unix socket
 	defer os.RemoveAll(dir)

@@ -18,6 +18,7 @@ import (
 	"geodns/internal/steer/monitor/monitortest"
 	"geodns/internal/steer/report"
 	"geodns/internal/steer/world"
+	"geodns/tests/harness/suite"
 )
 
 // roundTrip is the response time of the simulated nodes and anchors.
@@ -93,6 +94,7 @@ func (c *cluster) answers() []netip.Addr {
 
 // A dead node is out of the answers within fall x every + timeout + 100 ms, whenever it dies.
 func TestFailoverDeadline(t *testing.T) {
+	suite.Slow(t)
 	const ms, phases = time.Millisecond, 8
 	const failover = "policy=failover; order=192.0.2.1,192.0.2.2"
 	for _, check := range []struct {

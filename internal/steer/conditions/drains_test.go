@@ -13,6 +13,7 @@ import (
 
 	"geodns/internal/health"
 	"geodns/internal/steer/world"
+	"geodns/tests/harness/suite"
 )
 
 // store is an in-memory Store.
@@ -142,6 +143,7 @@ func TestSpan(t *testing.T) {
 // Regression: a clock that was ahead started next week's drain, which stayed active after the clock
 // was corrected.
 func TestClockSetBack(t *testing.T) {
+	suite.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		b := start(t, nil)
 		if _, err := b.Drain(DrainOrder{Name: "lon", At: clock().Add(7 * 24 * time.Hour)}); err != nil {

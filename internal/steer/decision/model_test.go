@@ -70,6 +70,7 @@ func eachPolicy(t *testing.T, servers, steps uint8, test func(*testing.T, *model
 }
 
 func TestModel(t *testing.T) {
+	suite.Slow(t)
 	for _, size := range [][2]uint8{{2, 2}, {2, 3}, {3, 2}} {
 		eachPolicy(t, size[0], size[1], func(t *testing.T, m *model) {
 			suite.Extra.Case(t, size == [2]uint8{2, 2})

@@ -16,6 +16,7 @@ import (
 	"geodns/internal/health"
 	"geodns/internal/health/probe"
 	"geodns/internal/steer"
+	"geodns/tests/harness/suite"
 )
 
 // bench is a Monitor with fake nodes whose behaviour is set by address.
@@ -144,6 +145,7 @@ func sleep(d time.Duration) {
 
 // However many nodes change state, verdicts are published immediately and then at most every 20 ms.
 func TestBurst(t *testing.T) {
+	suite.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		b := run(t, nil)
 		const n = 1000

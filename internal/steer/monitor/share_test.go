@@ -17,11 +17,13 @@ import (
 	"geodns/internal/geo/place"
 	"geodns/internal/health/probe"
 	"geodns/internal/steer"
+	"geodns/tests/harness/suite"
 )
 
 // Regression: a check shared with a zone that had thousands of checks on the same node was charged
 // to that zone and starved.
 func TestSameCheckOfCrowdedZone(t *testing.T) {
+	suite.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		b := run(t, nil, func(_ *bench, o *options) { o.rateLimited = true })
 		many := program(t, webCheck, addr(1))

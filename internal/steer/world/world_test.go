@@ -139,6 +139,7 @@ func TestTableEqualsMap(t *testing.T) {
 
 // TestTableOfMany fills, empties and refills the buckets, using both small and large changes.
 func TestTableOfMany(t *testing.T) {
+	suite.Slow(t)
 	random := suite.Rand(t, 4)
 	table, zones := NewTable(), map[string]*Served{}
 	var names []string

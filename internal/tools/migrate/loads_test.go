@@ -130,6 +130,7 @@ func (s sources) bind() map[string]string {
 
 // No record costs the whole zone: an import leaves out and reports what geodns would refuse.
 func TestWhatIsWrittenLoads(t *testing.T) {
+	suite.Slow(t)
 	path := filepath.Join(t.TempDir(), "example.org.zone")
 	for seed := range suite.Seeds(t, suite.Count(t, 60, 60)) {
 		s := sources{rand.New(rand.NewPCG(seed, 0))}

@@ -21,6 +21,7 @@ import (
 	"geodns/internal/tools/migrate"
 	"geodns/internal/tools/migrate/bind"
 	"geodns/internal/tools/migrate/gdnsd"
+	"geodns/tests/harness/suite"
 )
 
 const soa = "$TTL 300\n@ SOA ns1 hostmaster 1 2H 30M 2W 300\n@ NS ns1\nns1 A 192.0.2.53\n"
@@ -94,6 +95,7 @@ func TestCases(t *testing.T) {
 }
 
 func TestLimits(t *testing.T) {
+	suite.Slow(t)
 	var doubling, resources strings.Builder
 	for i := range 60 {
 		fmt.Fprintf(&doubling, "acl a%d { a%d; a%[2]d; };\n", i, i+1)

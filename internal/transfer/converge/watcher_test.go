@@ -366,6 +366,7 @@ func TestLostZone(t *testing.T) {
 
 // With 10,000 new versions, a dead peer gets one query at a time and does not delay the live peer.
 func TestDeadPeer(t *testing.T) {
+	suite.Slow(t)
 	const zones = 10_000
 	run(t, 2, Options{}, func(h *house, s []*server) {
 		s[0].serial, s[1].serial = 1, 1
@@ -430,6 +431,7 @@ func TestManyDead(t *testing.T) {
 
 // The sweep polls every pair once per period. The period grows as needed to respect the rate limit.
 func TestSweep(t *testing.T) {
+	suite.Slow(t)
 	for _, tt := range []struct {
 		zones, rate int
 		sweep       time.Duration
@@ -539,6 +541,7 @@ func TestFaults(t *testing.T) {
 
 // Polling is rate-limited when a live peer is missing thousands of zones.
 func TestManyLost(t *testing.T) {
+	suite.Slow(t)
 	for _, tt := range []struct{ zones, seconds int }{{3000, 180}, {10_000, 600}} {
 		t.Run(fmt.Sprint(tt.zones, " zones"), func(t *testing.T) {
 			suite.Extra.Case(t, tt.zones < 10_000)

@@ -12,6 +12,7 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/internal/dns/tsig"
+	"geodns/tests/harness/suite"
 )
 
 // closedPort has no UDP or TCP listener. It is below the ephemeral range, so no other test can get it.
@@ -125,6 +126,7 @@ func TestSerialForged(t *testing.T) {
 
 // A truncated or missing response causes a retry over TCP.
 func TestSerialOverTCP(t *testing.T) {
+	suite.Slow(t)
 	var questions atomic.Int32
 	for name, udp := range map[string]func(*dns.Msg, []byte) [][]byte{
 		"truncated": func(req *dns.Msg, _ []byte) [][]byte {

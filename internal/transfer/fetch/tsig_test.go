@@ -7,6 +7,7 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/internal/dns/tsig"
+	"geodns/tests/harness/suite"
 )
 
 func keyring(t *testing.T, secret string) *tsig.Keyring {
@@ -172,6 +173,7 @@ func TestSignatures(t *testing.T) {
 
 // Over UDP, incorrectly signed responses are ignored.
 func TestSerialSigned(t *testing.T) {
+	suite.Slow(t)
 	keys := keyring(t, "secret")
 	sign := func(req *dns.Msg, raw []byte, r *tsig.Keyring) []byte {
 		session, err := r.Verify(raw, time.Now())

@@ -10,10 +10,12 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/tests/harness"
+	"geodns/tests/harness/suite"
 )
 
 // This test uses real IPv4 and IPv6 sockets. One peer drops the first NOTIFY.
 func TestLoopback(t *testing.T) {
+	suite.Slow(t)
 	for _, host := range []string{"127.0.0.1", "::1"} {
 		peer, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(netip.MustParseAddr(host), 0)))
 		if err != nil {

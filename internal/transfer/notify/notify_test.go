@@ -23,6 +23,7 @@ import (
 	"geodns/internal/base/guard"
 	"geodns/internal/dns/tsig"
 	"geodns/internal/dns/wire"
+	"geodns/tests/harness/suite"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -504,6 +505,7 @@ func TestLongNames(t *testing.T) {
 // With many zones and half the peers dead, the live peers are notified within seconds, nothing
 // leaks and the log stays short.
 func TestMany(t *testing.T) {
+	suite.Slow(t)
 	const zones, peers = 2000, 20
 	var log bytes.Buffer
 	run(t, Options{Log: slog.New(slog.NewTextHandler(&log, nil))}, func(t *testing.T, w *world, n *Notifier) {

@@ -10,10 +10,12 @@ import (
 	"geodns/internal/dns/zone"
 	"geodns/internal/transfer/fetch"
 	"geodns/tests/harness"
+	"geodns/tests/harness/suite"
 )
 
 // Regression test: a responsive primary counted as reachable even if its transfers failed.
 func TestHeard(t *testing.T) {
+	suite.Slow(t)
 	for name, test := range map[string]struct {
 		zones   int
 		happens func(h *house, a, b *server)

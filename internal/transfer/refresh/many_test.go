@@ -12,11 +12,13 @@ import (
 
 	"geodns/internal/dns/zone"
 	"geodns/internal/transfer/fetch"
+	"geodns/tests/harness/suite"
 )
 
 // 10,000 zones are fetched with limited concurrency. Their refreshes are spread out, including
 // after a restart.
 func TestManyZones(t *testing.T) {
+	suite.Slow(t)
 	const n = 10_000
 	run(t, func(t *testing.T) {
 		h := newHouse(t, Options{MaxConcurrent: 16})
@@ -122,6 +124,7 @@ func TestNotifySurvivesRestart(t *testing.T) {
 // A dead primary's zones do not delay other zones, cause few queries, and are fetched soon after it
 // recovers.
 func TestDeadPrimary(t *testing.T) {
+	suite.Slow(t)
 	run(t, func(t *testing.T) {
 		h := newHouse(t, Options{MaxConcurrent: 8})
 		dead, alive := h.server(1, 5), h.server(2, 5)

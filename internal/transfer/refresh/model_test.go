@@ -23,6 +23,7 @@ import (
 // in rules_test.go. The seed fixes the acts and the jitter. The rules hold for any
 // order of goroutines.
 func TestOutages(t *testing.T) {
+	suite.Slow(t)
 	seed := suite.Seed(t)
 	for i := range uint64(suite.Count(t, 60, 120)) {
 		synctest.Test(t, func(t *testing.T) {

@@ -47,6 +47,7 @@ func (c *crowd) wantHeard(want int) {
 }
 
 func TestPollsAreBounded(t *testing.T) {
+	suite.Slow(t)
 	for _, zones := range []int{200, 2000} {
 		run(t, func(t *testing.T) {
 			c, s := newCrowd(t, zones, 1)
@@ -62,6 +63,7 @@ func TestPollsAreBounded(t *testing.T) {
 
 // All zones notice the loss and the return of their primaries without waiting for their turn.
 func TestCrowdLosesPrimaries(t *testing.T) {
+	suite.Slow(t)
 	for _, test := range []struct{ primaries, returns int }{{1, 0}, {2, 0}, {2, 1}} {
 		run(t, func(t *testing.T) {
 			c, s := newCrowd(t, 1500, test.primaries)
@@ -81,6 +83,7 @@ func TestCrowdLosesPrimaries(t *testing.T) {
 
 // A primary that responds but can't be followed is also noticed without a full turn.
 func TestCrowdSeesOlderSerials(t *testing.T) {
+	suite.Slow(t)
 	run(t, func(t *testing.T) {
 		c, s := newCrowd(t, 1500, 1)
 		c.change(func() { s[0].serial = 4 })
@@ -94,6 +97,7 @@ func TestCrowdSeesOlderSerials(t *testing.T) {
 
 // An unsettled zone in a crowd has the same link, within the same time, as a zone on its own.
 func TestUnsettledZoneInCrowd(t *testing.T) {
+	suite.Slow(t)
 	run(t, func(t *testing.T) {
 		alone, a := newCrowd(t, 5, 1)
 		crowded, b := newCrowd(t, 1500, 1)

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/net/dns/dnsmessage"
 
 	"geodns/internal/dns/wire"
+	"geodns/tests/harness/suite"
 )
 
 // When one-letter labels overflow the compression table, names stay correct and existing entries
@@ -60,6 +61,7 @@ func TestRDATAThatIsNone(t *testing.T) {
 }
 
 func TestConcurrent(t *testing.T) {
+	suite.Slow(t)
 	z := hosts(t, 2000, wire.TypeMX)
 	want := set(z, false)
 	s := newSender(nil)

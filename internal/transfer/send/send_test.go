@@ -13,6 +13,7 @@ import (
 
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
+	"geodns/tests/harness/suite"
 )
 
 // change builds a Change from text and adds its SOAs.
@@ -240,6 +241,7 @@ func TestRootZone(t *testing.T) {
 
 // Messages are filled, and names beyond pointer range stay correct.
 func TestManyMessages(t *testing.T) {
+	suite.Slow(t)
 	b := []string{}
 	for i := range 6000 {
 		b = append(b, fmt.Sprintf("host%d.dept%d.example. 60 MX 10 mail%d.Dept%d.example.", i, i%50, i%700, i%7))
@@ -339,6 +341,7 @@ func TestNeverBeginsWithSOAAlone(t *testing.T) {
 
 // A write error ends the transfer immediately, with no fallback.
 func TestWriteFails(t *testing.T) {
+	suite.Slow(t)
 	gone := errors.New("gone")
 	var lines []string
 	for i := range 9000 {
@@ -376,6 +379,7 @@ func TestWriteFails(t *testing.T) {
 // If the second journal read fails, the transfer falls back to the full zone, or fails if a message
 // was already sent.
 func TestPassedOnBreaks(t *testing.T) {
+	suite.Slow(t)
 	var lines []string
 	for i := range 9000 {
 		lines = append(lines, fmt.Sprintf("h%d.example. 60 A 192.0.2.1", i))

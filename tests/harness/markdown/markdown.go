@@ -14,7 +14,7 @@ import (
 var (
 	codeBlock = regexp.MustCompile("(?ms)^```.*?^```")
 	// Heading matches a heading, and captures its title.
-	Heading = regexp.MustCompile(`(?m)^#+ (.*)`)
+	Heading   = regexp.MustCompile(`(?m)^#+ (.*)`)
 	notInSlug = regexp.MustCompile(`[^\w -]`)
 )
 

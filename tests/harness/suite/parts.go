@@ -80,6 +80,14 @@ func (p Part) Case(t testing.TB, quick bool) {
 	}
 }
 
+// Slow marks a test that takes over 0.3 s of CPU, or waits for seconds. make test runs it, but make test-quick does not.
+func Slow(t testing.TB) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("a slow test; run it without -short")
+	}
+}
+
 // Measurement marks a test that only prints figures, and so is a case of no part. It returns the duration in EnvFor,
 // and skips the test without one.
 func Measurement(t testing.TB) time.Duration {

@@ -16,7 +16,6 @@ import (
 	"geodns/tests/harness/terminal"
 )
 
-
 // TestReadme follows the README in a copy of the source tree, and then the other pages that rely on
 // make samples.
 func TestReadme(t *testing.T) {
