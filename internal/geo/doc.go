@@ -11,8 +11,8 @@
 // Sources other than own networks are reduced to one place per /24 or /56 as they are read. 6to4,
 // Teredo and NAT64 are ranges of a reserved class, which continues the look-up in IPv4.
 //
-// Only commands use the subpackages that reach the network (download, whois, remote). They write
-// files that the server watches.
+// This package never uses the network. The commands in tools/geo download databases and ask the
+// registries, and write files that the server watches.
 package geo
 
 import "geodns/internal/geo/place"
