@@ -10,12 +10,10 @@ import (
 	"net/http"
 	"net/netip"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -30,6 +28,7 @@ import (
 	"geodns/tests/harness"
 	"geodns/tests/harness/needs"
 	"geodns/tests/harness/suite"
+	"geodns/tests/harness/thirdparty"
 )
 
 var learnSites = []struct {
@@ -307,20 +306,9 @@ func TestLearnFromNginx(t *testing.T) {
 	lines, _, _ = strings.Cut(lines, "```")
 	lines = regexp.MustCompile(`listen .*`).ReplaceAllString(lines, "listen "+at.String()+";")
 	lines = strings.ReplaceAll(lines, "/var/log/nginx/rtt.log rtt;", d.path("lon.log")+" rtt; access_log "+d.path("nyc.log")+" full;")
-	d.write("nginx.conf", `daemon off; master_process off; pid nginx.pid; events {} http { access_log off;
-client_body_temp_path t; proxy_temp_path t; fastcgi_temp_path t; uwsgi_temp_path t; scgi_temp_path t;
+	nginx := harness.StartServer(t, "nginx", thirdparty.Nginx{Dir: d.dir, HTTP: `
 log_format full '$remote_addr - $remote_user [$time_local] "$request" $status $body_bytes_sent "$http_referer" "$http_user_agent" rtt=$tcpinfo_rtt';
-`+lines+"}")
-	program, err := exec.LookPath("nginx")
-	if err != nil {
-		program = "/usr/sbin/nginx"
-	}
-	nginx, output := exec.Command(program, "-p", d.dir, "-c", "nginx.conf", "-e", "stderr"), &harness.Output{}
-	nginx.Stderr, nginx.SysProcAttr = output, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if err := nginx.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = nginx.Process.Kill(); _ = nginx.Wait() })
+` + lines})
 	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	for range 12 {
 		var res *http.Response
@@ -329,13 +317,12 @@ log_format full '$remote_addr - $remote_user [$time_local] "$request" $status $b
 			return err
 		})
 		if err != nil || res.StatusCode != http.StatusNoContent {
-			t.Fatalf("request to nginx: %v, %v; want 204; its output: %s", res, err, output)
+			t.Fatalf("request to nginx: %v, %v; want 204; its output: %s", res, err, nginx.Log())
 		}
 		_, _ = io.Copy(io.Discard, res.Body)
 		res.Body.Close()
 	}
-	_ = nginx.Process.Signal(syscall.SIGQUIT)
-	_ = nginx.Wait()
+	nginx.Stop()
 	code, records, report := d.learn()
 	if code != 0 || strings.Count(report, "12 samples, 0 bad lines") != 2 || !strings.Contains(records, `127-0-0-0-24.learned._map TXT "v=map1; order=lon,nyc; net=127.0.0.0/24"`) {
 		t.Errorf("learning from nginx's logs: exit code %d; want 12 samples from each, and lon first for 127.0.0.0/24:\n%s%s", code, report, records)

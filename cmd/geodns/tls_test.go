@@ -23,6 +23,7 @@ import (
 
 	"geodns/tests/harness"
 	"geodns/tests/harness/needs"
+	"geodns/tests/harness/thirdparty"
 )
 
 // certificateText returns a PEM certificate and key for ns1.a.example.
@@ -209,31 +210,6 @@ func TestTLSStart(t *testing.T) {
 	}
 }
 
-// startNamed starts BIND with more appended to its base configuration.
-func startNamed(t *testing.T, port uint16, more string) {
-	t.Helper()
-	needs.Programs(t, "named")
-	dir := t.TempDir()
-	config := filepath.Join(dir, "named.conf")
-	text := fmt.Sprintf("options { directory %q; pid-file none; listen-on port %d { 127.0.0.1; }; listen-on-v6 { none; }; recursion no; session-keyfile none; };\ncontrols {};\n%s", dir, port, more)
-	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	var log harness.Output
-	cmd := exec.Command("named", "-g", "-n", "1", "-c", config)
-	cmd.Stdout, cmd.Stderr = &log, &log
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
-		if t.Failed() {
-			t.Logf("BIND says:\n%s", &log)
-		}
-	})
-}
-
 // awaitSerial waits until a server has a version of a zone.
 func awaitSerial(t *testing.T, at, zone string, serial uint32) {
 	t.Helper()
@@ -254,9 +230,10 @@ func TestTLSSecondaries(t *testing.T) {
 	bind := harness.FreePort(t)
 	s, at := startTLSSite(t, fmt.Sprintf("%stransfer: {allow: [127.0.0.1/32], notify: [%q]}\nstore: geodns.db\n", unwatched, bind))
 	host, port, _ := net.SplitHostPort(at)
-	startNamed(t, bind.Port(), fmt.Sprintf(`tls geo { ca-file %q; remote-hostname "ns1.a.example"; protocols { TLSv1.3; }; };
+	config := fmt.Sprintf(`tls geo { ca-file %q; remote-hostname "ns1.a.example"; protocols { TLSv1.3; }; };
 zone a.example { type secondary; primaries { %s port %s tls geo; }; file "a.db"; };
-`, filepath.Join(s.dir, "cert.pem"), host, port))
+`, filepath.Join(s.dir, "cert.pem"), host, port)
+	harness.StartServer(t, "bind", thirdparty.BIND{Dir: t.TempDir(), Listen: []string{bind.String()}, Config: config})
 	awaitSerial(t, bind.String(), "a.example.", 1)
 
 	s.write("zones/b.example.zone", harness.ZoneText(7, 5))

@@ -11,12 +11,16 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+
+	"geodns/tests/harness/thirdparty"
 )
 
 var nsd = server{"nsd", func(b *testing.B, dir, zones string, port int) *exec.Cmd {
-	conf := fmt.Sprintf("server:\n ip-address: 127.0.0.1@%d\n server-count: 1\n username: \"\"\n zonesdir: \"%s\"\n database: \"\"\n pidfile: \"%s/pid\"\n xfrdfile: \"%s/x\"\n zonelistfile: \"%s/z\"\n xfrdir: \"%s\"\n rrl-ratelimit: 0\nremote-control:\n control-enable: no\nzone:\n name: example.com\n zonefile: example.com.zone\n", port, zones, dir, dir, dir, dir)
-	write(b, filepath.Join(dir, "nsd.conf"), conf)
-	return exec.Command("nsd", "-d", "-c", filepath.Join(dir, "nsd.conf"))
+	return prepareCommand(b, thirdparty.NSD{
+		Dir:    dir,
+		Listen: []string{fmt.Sprint("127.0.0.1:", port)},
+		Config: fmt.Sprintf("zone:\n name: example.com\n zonefile: %q\n", filepath.Join(zones, "example.com.zone")),
+	})
 }}
 
 const (

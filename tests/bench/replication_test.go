@@ -16,6 +16,7 @@ import (
 
 	"geodns/internal/control"
 	"geodns/tests/harness"
+	"geodns/tests/harness/thirdparty"
 )
 
 const (
@@ -165,12 +166,11 @@ func replicaEach(b *testing.B, servers []server, f func(*testing.B, server)) {
 // replicaKnot returns Knot with conf, followed by a list of n zones.
 func replicaKnot(conf string, n int) server {
 	return server{"knot", func(b *testing.B, dir, zones string, port int) *exec.Cmd {
-		text := fmt.Appendf(nil, "server:\n listen: 127.0.0.1@%d\n rundir: %s\ndatabase:\n storage: %[2]s\nlog:\n - target: stderr\n   any: critical\n%s", port, dir, strings.ReplaceAll(conf, "ZONES", zones))
+		text := []byte(strings.ReplaceAll(conf, "ZONES", zones))
 		for i := range n {
 			text = fmt.Appendf(text, " - domain: %s\n", replicaZone(i))
 		}
-		write(b, filepath.Join(dir, "knot.conf"), string(text))
-		return exec.Command("knotd", "-c", filepath.Join(dir, "knot.conf"))
+		return prepareCommand(b, thirdparty.Knot{Dir: dir, Listen: []string{fmt.Sprint("127.0.0.1:", port)}, LogLevel: "critical", Config: string(text)})
 	}}
 }
 

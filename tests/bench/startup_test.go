@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+
+	"geodns/tests/harness/thirdparty"
 )
 
 const (
@@ -43,13 +45,17 @@ var geodns = server{"geodns", func(b *testing.B, dir, zones string, port int) *e
 }}
 
 var knot = server{"knot", func(b *testing.B, dir, zones string, port int) *exec.Cmd {
-	conf := fmt.Appendf(nil, "server:\n listen: 127.0.0.1@%d\n rundir: %s\ndatabase:\n storage: %s\nlog:\n - target: stderr\n   any: warning\ntemplate:\n - id: default\n   storage: %s\n   file: \"%%s.zone\"\n   zonefile-sync: -1\n   zonefile-load: whole\n   journal-content: none\nzone:\n", port, dir, dir, zones)
+	conf := fmt.Appendf(nil, "template:\n - id: default\n   storage: %s\n   file: \"%%s.zone\"\n   zonefile-sync: -1\n   zonefile-load: whole\n   journal-content: none\nzone:\n", zones)
 	for _, f := range zoneFiles(b, zones) {
 		conf = fmt.Appendf(conf, " - domain: %s\n", strings.TrimSuffix(f, ".zone"))
 	}
-	write(b, filepath.Join(dir, "knot.conf"), string(conf))
-	return exec.Command("knotd", "-c", filepath.Join(dir, "knot.conf"))
+	return prepareCommand(b, thirdparty.Knot{Dir: dir, Listen: []string{fmt.Sprint("127.0.0.1:", port)}, LogLevel: "warning", Config: string(conf)})
 }}
+
+func prepareCommand(b *testing.B, s thirdparty.Server) *exec.Cmd {
+	command := thirdparty.MustPrepare(b, s)
+	return exec.Command(command[0], command[1:]...)
+}
 
 // BenchmarkStartup measures resident memory and the time to the first answer for a zone with
 // 1,000,000 A records.

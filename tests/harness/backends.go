@@ -1,12 +1,14 @@
 package harness
 
 import (
-	"encoding/base64"
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
+
+	"geodns/tests/harness/thirdparty"
 )
 
 // Spec describes the server that a scenario needs.
@@ -57,37 +59,36 @@ func (s Spec) zones() ([]zone, error) {
 	return zs, nil
 }
 
-// command writes the configuration for a server and returns its arguments.
+// command writes the configuration for a server and returns its command.
 // state is a folder with a short path, for sockets.
 func (t Target) command(s Spec, port int, state string) ([]string, error) {
 	if t.Kind == Gdnsd {
-		return gdnsdCommand(s, port, state)
+		args, err := gdnsdCommand(s, port, state)
+		return append([]string{t.Binary}, args...), err
 	}
 	zs, err := s.zones()
 	if err != nil {
 		return nil, err
 	}
-	var conf string
-	var args []string
-	file := filepath.Join(s.Dir, string(t.Kind)+".conf")
+	listen := []string{fmt.Sprint("127.0.0.1:", port)}
 	switch t.Kind {
-	case Geodns:
-		file = filepath.Join(s.Dir, "geodns.yaml")
-		conf, args = geodnsConfig(s, port, state), []string{"serve", "--config", file}
-		if !strings.Contains(conf, "store:") || !strings.Contains(conf, "control:") {
-			return nil, errors.New(`set "store" and "control" in the configuration, or the test uses those of the machine's own server`)
-		}
-		if s.Relative {
-			args[2] = filepath.Base(file)
-		}
 	case Knot:
-		conf, args = knotConfig(s, port, state, zs), []string{"-c", file}
+		return configureKnot(s, listen, state, zs).Prepare()
 	case NSD:
-		conf, args = nsdConfig(s, port, state, zs), []string{"-d", "-c", file}
+		return configureNSD(s, listen, state, zs).Prepare()
 	case BIND:
-		conf, args = bindConfig(s, port, state, zs), []string{"-g", "-n", "1", "-c", file}
+		return configureBIND(s, listen, state, zs).Prepare()
 	}
-	return args, os.WriteFile(file, []byte(conf), 0o644)
+	conf := geodnsConfig(s, port, state)
+	if !strings.Contains(conf, "store:") || !strings.Contains(conf, "control:") {
+		return nil, errors.New(`set "store" and "control" in the configuration, or the test uses those of the machine's own server`)
+	}
+	file := filepath.Join(s.Dir, "geodns.yaml")
+	argument := file
+	if s.Relative {
+		argument = filepath.Base(file)
+	}
+	return []string{t.Binary, "serve", "--config", argument}, os.WriteFile(file, []byte(conf), 0o644)
 }
 
 func geodnsConfig(s Spec, port int, state string) string {
@@ -116,9 +117,8 @@ func geodnsConfig(s Spec, port int, state string) string {
 	return b.String()
 }
 
-func knotConfig(s Spec, port int, state string, zs []zone) string {
+func configureKnot(s Spec, listen []string, state string, zs []zone) thirdparty.Knot {
 	var b strings.Builder
-	fmt.Fprintf(&b, "server:\n  rundir: %s\n  listen: 127.0.0.1@%d\n", state, port)
 	b.WriteString("  edns-client-subnet: on\n  answer-rotation: on\n  udp-workers: 1\n  tcp-workers: 1\n")
 	for key, value := range map[string]string{"nsid": s.NSID, "version": s.Version, "identity": s.ID} {
 		if value == "" {
@@ -129,20 +129,16 @@ func knotConfig(s Spec, port int, state string, zs []zone) string {
 	if s.Idle > 0 {
 		fmt.Fprintf(&b, "  tcp-idle-timeout: %d\n  tcp-io-timeout: %d\n", s.Idle, s.Idle*1000)
 	}
-	fmt.Fprintf(&b, "database:\n  storage: %s\nlog:\n  - target: stderr\n    any: info\n", state)
-	b.WriteString("template:\n  - id: default\n    zonefile-sync: -1\n    journal-content: none\nzone:\n")
+	zones := "template:\n  - id: default\n    zonefile-sync: -1\n    journal-content: none\nzone:\n"
 	for _, z := range zs {
-		fmt.Fprintf(&b, "  - domain: %s\n    file: %s\n", z.name, z.file)
+		zones += fmt.Sprintf("  - domain: %s\n    file: %s\n", z.name, z.file)
 	}
-	return b.String()
+	return thirdparty.Knot{Dir: state, Listen: listen, Options: b.String(), Config: zones}
 }
 
-func nsdConfig(s Spec, port int, state string, zs []zone) string {
+func configureNSD(s Spec, listen []string, state string, zs []zone) thirdparty.NSD {
 	var b strings.Builder
-	fmt.Fprintf(&b, "server:\n  ip-address: 127.0.0.1@%d\n  username: \"\"\n  chroot: \"\"\n", port)
-	fmt.Fprintf(&b, "  pidfile: %[1]s/nsd.pid\n  xfrdfile: %[1]s/xfrd\n  xfrdir: %[1]s\n  zonelistfile: %[1]s/zones\n  zonesdir: %[2]s\n", state, s.Dir)
-	// Disable the database, which all NSD instances on the machine would share.
-	b.WriteString("  database: \"\"\n  server-count: 1\n  refuse-any: no\n  round-robin: yes\n  rrl-ratelimit: 0\n  log-only-syslog: no\n")
+	fmt.Fprintf(&b, "  zonesdir: %q\n  refuse-any: no\n  round-robin: yes\n", s.Dir)
 	if !s.Additional {
 		b.WriteString("  minimal-responses: yes\n")
 	}
@@ -162,20 +158,18 @@ func nsdConfig(s Spec, port int, state string, zs []zone) string {
 	if s.Idle > 0 {
 		fmt.Fprintf(&b, "  tcp-timeout: %d\n", s.Idle)
 	}
-	b.WriteString("remote-control:\n  control-enable: no\n")
+	var zones string
 	for _, z := range zs {
-		fmt.Fprintf(&b, "zone:\n  name: %q\n  zonefile: %q\n", z.name, z.file)
+		zones += fmt.Sprintf("zone:\n  name: %q\n  zonefile: %q\n", z.name, z.file)
 	}
-	return b.String()
+	return thirdparty.NSD{Dir: state, Listen: listen, Options: b.String(), Config: zones}
 }
 
-func bindConfig(s Spec, port int, state string, zs []zone) string {
+func configureBIND(s Spec, listen []string, state string, zs []zone) thirdparty.BIND {
 	var b strings.Builder
-	fmt.Fprintf(&b, "options {\n directory %q;\n listen-on port %d { 127.0.0.1; };\n listen-on-v6 { none; };\n", state, port)
-	fmt.Fprintf(&b, " pid-file none;\n session-keyfile %q;\n lock-file none;\n", filepath.Join(state, "session.key"))
-	b.WriteString(" recursion no;\n minimal-responses no-auth;\n minimal-any yes;\n notify no;\n dnssec-validation no;\n empty-zones-enable no;\n")
+	b.WriteString(" minimal-responses no-auth;\n minimal-any yes;\n notify no;\n empty-zones-enable no;\n")
 	b.WriteString(" max-udp-size 1232;\n max-records-per-type 0;\n check-names primary ignore;\n check-mx ignore;\n check-wildcard no;\n check-sibling no;\n check-integrity no;\n allow-transfer { none; };\n")
-	for key, value := range map[string]string{"version": s.Version, "server-id": firstOf(s.NSID, s.ID)} {
+	for key, value := range map[string]string{"version": s.Version, "server-id": cmp.Or(s.NSID, s.ID)} {
 		if value == "" {
 			fmt.Fprintf(&b, " %s none;\n", key)
 		} else {
@@ -185,21 +179,9 @@ func bindConfig(s Spec, port int, state string, zs []zone) string {
 	if s.Idle > 0 {
 		fmt.Fprintf(&b, " tcp-idle-timeout %d;\n tcp-initial-timeout %d;\n", s.Idle*10, max(s.Idle*10, 25))
 	}
-	// The secret is a placeholder: rndc is never used, but named would
-	// otherwise look for a key of the machine that it runs on.
-	secret := base64.StdEncoding.EncodeToString([]byte("not a secret at all"))
-	fmt.Fprintf(&b, "};\nkey rndc { algorithm hmac-sha256; secret %q; };\ncontrols { };\n", secret)
+	var zones string
 	for _, z := range zs {
-		fmt.Fprintf(&b, "zone %q { type primary; file %q; };\n", z.name, z.file)
+		zones += fmt.Sprintf("zone %q { type primary; file %q; };\n", z.name, z.file)
 	}
-	return b.String()
-}
-
-func firstOf(values ...string) string {
-	for _, v := range values {
-		if v != "" {
-			return v
-		}
-	}
-	return ""
+	return thirdparty.BIND{Dir: state, Listen: listen, Options: b.String(), Config: zones}
 }

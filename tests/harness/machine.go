@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"geodns/tests/harness/thirdparty"
 )
 
 // longPatience is for a start, an exit or an election, while many fleets share a busy machine.
@@ -129,7 +131,21 @@ func (m *Machine) Launch(flags ...string) {
 	m.LaunchProgram(slices.Concat(m.Launcher, []string{cmp.Or(m.link, m.findBinary()), "serve", "--config", m.Config}, flags)...)
 }
 
-// LaunchProgram starts any server in place of geodns, such as etcd or BIND.
+// StartServer starts a server such as BIND on a machine of its own. It does not wait until the server answers.
+func StartServer(t testing.TB, name string, s thirdparty.Server) *Machine {
+	t.Helper()
+	m := NewMachine(t, name, "")
+	m.LaunchServer(s)
+	return m
+}
+
+// LaunchServer starts a server such as BIND in place of geodns.
+func (m *Machine) LaunchServer(s thirdparty.Server) {
+	m.t.Helper()
+	m.LaunchProgram(thirdparty.MustPrepare(m.t, s)...)
+}
+
+// LaunchProgram starts any program in place of geodns, such as etcd.
 func (m *Machine) LaunchProgram(words ...string) {
 	m.t.Helper()
 	if m.Group != 0 && !m.HasExited() {

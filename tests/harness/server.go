@@ -74,7 +74,7 @@ func (t Target) start(spec Spec) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	args, err := t.command(spec, port, state)
+	command, err := t.command(spec, port, state)
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(state))
 	}
@@ -91,7 +91,7 @@ func (t Target) start(spec Spec) (*Server, error) {
 		return nil, errors.Join(err, os.RemoveAll(state))
 	}
 	s := &Server{Target: t, Port: port, state: state, log: log, done: make(chan struct{})}
-	s.cmd = exec.Command(t.Binary, args...)
+	s.cmd = exec.Command(command[0], command[1:]...)
 	s.cmd.Dir = spec.Dir
 	s.cmd.Stdout, s.cmd.Stderr = s.log, s.log
 	// Kill the server even if the test process is killed.

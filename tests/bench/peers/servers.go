@@ -15,6 +15,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"geodns/tests/harness/thirdparty"
 )
 
 // The servers. Each has one UDP worker, and otherwise its default settings.
@@ -50,6 +52,7 @@ func supports(server, workload string) bool {
 // setup is how to run a server: its command, and the files in its directory.
 type setup struct {
 	command []string
+	peer    thirdparty.Server // gives the command, if set
 	files   map[string]string
 }
 
@@ -76,50 +79,27 @@ func gdnsdSetup(dir, workload, zone string) setup {
 			zone += fmt.Sprintf("www%d 30 DYNA geoip!www\n", i)
 		}
 	}
-	return setup{[]string{"gdnsd", "-c", dir, "start"}, map[string]string{"config": config, "zones/" + origin: zone}}
+	return setup{command: []string{"gdnsd", "-c", dir, "start"}, files: map[string]string{"config": config, "zones/" + origin: zone}}
 }
 
 func nsdSetup(dir, zone string) setup {
-	// NSD drops responses over its rate limit, so the limit is off. By default, it would also add name
-	// servers to each answer, and so send at least twice as much as the others.
-	config := fmt.Sprintf(`server:
-  ip-address: %s
-  ip-address: %[1]s@853
-  tls-service-key: %[2]s/../key.pem
-  tls-service-pem: %[2]s/../certificate.pem
-  server-count: 1
-  rrl-ratelimit: 0
-  minimal-responses: yes
-  username: ""
-  database: ""
-  pidfile: ""
-  zonesdir: %[2]s
-  xfrdir: %[2]s
-  xfrdfile: xfrd
-  zonelistfile: list
-remote-control:
-  control-enable: no
-zone:
-  name: %[3]s
-  zonefile: zone
-`, serverIP, dir, origin)
-	return setup{[]string{"nsd", "-d", "-c", "config"}, map[string]string{"config": config, "zone": zone}}
+	return setup{files: map[string]string{"zone": zone}, peer: thirdparty.NSD{
+		Dir:    dir,
+		Listen: []string{serverIP, serverIP + ":853"},
+		// By default, NSD would add name servers to each answer, and so send at least twice as much as the others.
+		Options: fmt.Sprintf("minimal-responses: yes\ntls-service-key: %s/../key.pem\ntls-service-pem: %[1]s/../certificate.pem", dir),
+		Config:  fmt.Sprintf("zone:\n  name: %s\n  zonefile: zone\n", origin),
+	}}
 }
 
 func knotSetup(dir, zone string) setup {
-	config := fmt.Sprintf(`server:
-  listen: %s
-  udp-workers: 1
-  tcp-workers: 1
-  background-workers: 1
-  rundir: %s
-database:
-  storage: %[2]s
-zone:
-  - domain: %s
-    file: %[2]s/zone
-`, serverIP, dir, origin)
-	return setup{[]string{"knotd", "-c", "config"}, map[string]string{"config": config, "zone": zone}}
+	return setup{files: map[string]string{"zone": zone}, peer: thirdparty.Knot{
+		Dir:      dir,
+		Listen:   []string{serverIP},
+		LogLevel: "warning",
+		Options:  "  udp-workers: 1\n  tcp-workers: 1\n  background-workers: 1",
+		Config:   fmt.Sprintf("zone:\n  - domain: %s\n    file: %s/zone\n", origin, dir),
+	}}
 }
 
 func (b *bench) geodnsSetup(server, workload, zone string) setup {
@@ -160,7 +140,7 @@ func (b *bench) geodnsSetup(server, workload, zone string) setup {
 		binary = b.base
 	}
 	files := map[string]string{"geodns.yaml": config, "zones/" + origin + ".zone": zone}
-	return setup{[]string{binary, "serve", "--config", "geodns.yaml"}, files}
+	return setup{command: []string{binary, "serve", "--config", "geodns.yaml"}, files: files}
 }
 
 // process is a running server, which leads a process group.
@@ -197,6 +177,9 @@ func (b *bench) start(at *place, server, workload string) (*process, error) {
 		s = b.geodnsSetup(server, workload, zone)
 	}
 	err = os.Mkdir(filepath.Join(dir, "zones"), 0o755)
+	if s.peer != nil && err == nil {
+		s.command, err = s.peer.Prepare()
+	}
 	for name, text := range s.files {
 		err = errors.Join(err, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
 	}

@@ -15,23 +15,11 @@ import (
 	"time"
 
 	"geodns/tests/harness"
+	"geodns/tests/harness/thirdparty"
 )
 
-// nginxHead takes a directory, and leaves the http block open.
-const nginxHead = `daemon off;
-user root;
-pid %[1]s/pid;
-events { worker_connections 1024; }
-http {
-  client_body_temp_path %[1]s/body;
-  proxy_temp_path %[1]s/proxy;
-  fastcgi_temp_path %[1]s/fastcgi;
-  uwsgi_temp_path %[1]s/uwsgi;
-  scgi_temp_path %[1]s/scgi;`
-
 // proxyConfig takes a directory, an address and the application's port.
-const proxyConfig = nginxHead + `
-  access_log off;
+const proxyConfig = `
   server {
     listen %[2]s:80;
     return 301 https://$host$request_uri;
@@ -43,7 +31,6 @@ const proxyConfig = nginxHead + `
     ssl_certificate_key %[1]s/www.pem;
     location / { proxy_pass http://%[2]s:%[3]d; }
   }
-}
 `
 
 const applicationPort = 8080
@@ -73,8 +60,8 @@ func (r *run) startProxyNode(addr netip.Addr) *proxyNode {
 
 	n.writeCertificate(time.Now().AddDate(0, 2, 0))
 	dir := filepath.Join(r.dir, n.dir)
-	config := r.write(n.dir+"/nginx.conf", fmt.Sprintf(proxyConfig, dir, addr, applicationPort))
-	n.nginx = r.daemon(n.dir, nil, "nginx", "-e", "stderr", "-p", dir, "-c", config)
+	nginx := thirdparty.Nginx{Dir: dir, Master: true, HTTP: fmt.Sprintf(proxyConfig, dir, addr, applicationPort)}
+	n.nginx = r.daemon(n.dir, nil, thirdparty.MustPrepare(r, nginx)...)
 	request, err := http.NewRequest(http.MethodGet, "http://"+addr.String(), nil)
 	r.must(err)
 	harness.Await(r, "nginx responds at "+addr.String(), func() bool {

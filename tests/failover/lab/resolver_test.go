@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/miekg/dns"
+
+	"geodns/tests/harness/thirdparty"
 )
 
 // This file configures the resolvers. They keep their defaults, except that they use the
@@ -21,7 +23,7 @@ type resolverKind struct {
 	subnets bool
 	// settings are added to the configuration.
 	settings string
-	// configure writes the configuration, and returns the program's arguments.
+	// configure writes the configuration, and returns the command.
 	configure func(r *run, i *instance) []string
 }
 
@@ -62,10 +64,12 @@ type instance struct {
 	dir    string
 }
 
+func (i *instance) addresses() []string { return strings.Fields(each("%s", i.listen, " ")) }
+
 func (r *run) startInstance(i *instance) {
 	i.dir = filepath.Join(r.dir, i.name)
 	r.must(os.Mkdir(i.dir, 0o755))
-	r.daemon(i.name, nil, append([]string{i.kind.program}, i.kind.configure(r, i)...)...)
+	r.daemon(i.name, nil, i.kind.configure(r, i)...)
 }
 
 // startResolvers starts the clients' resolvers, and checks that they validate exactly the signed zones.
@@ -107,26 +111,15 @@ func each(format string, addrs []netip.Addr, separator string) string {
 }
 
 func configureUnbound(r *run, i *instance) []string {
-	config := fmt.Sprintf(`server:
-%s
-outgoing-interface: %s
-directory: %q
+	config := fmt.Sprintf(`outgoing-interface: %s
 root-hints: ../root.hints
 trust-anchor-file: ../root.key
-username: ""
-chroot: ""
-pidfile: ""
-use-syslog: no
-val-log-level: 2
-do-ip6: no
 # Shuffling all ports would be most of the startup.
 outgoing-port-avoid: 0-60000
-access-control: 0.0.0.0/0 allow
-do-not-query-localhost: no
 unblock-lan-zones: yes
 local-zone: 127.in-addr.arpa. nodefault
 module-config: "validator iterator"
-%s`, each("interface: %s", i.listen, "\n"), i.source, i.dir, i.kind.settings)
+%s`, i.source, i.kind.settings)
 	if r.scenario.uncached {
 		// The cache keeps a CNAME with a TTL of 0 until the second ends.
 		config += "rrset-cache-size: 0\nrrset-cache-slabs: 1\n"
@@ -134,28 +127,19 @@ module-config: "validator iterator"
 	if r.scenario.quick {
 		config += fmt.Sprintf("infra-cache-min-rtt: %d\n", quickTimeout.Milliseconds())
 	}
-	return []string{"-d", "-c", r.write(i.name+"/unbound.conf", config)}
+	return thirdparty.MustPrepare(r, thirdparty.Unbound{Dir: i.dir, Listen: i.addresses(), Config: config})
 }
 
 func configureBIND(r *run, i *instance) []string {
 	key := r.awaitKey(rootAddr, ".")
-	config := fmt.Sprintf(`options {
-	listen-on { %s };
-	query-source address %s;
-	directory %q;
-	pid-file none;
-	session-keyfile none;
-	allow-recursion { any; };
-	dnssec-validation yes;
-	empty-zones-enable no;
-	max-cache-size 8m;
-	%s
-};
-controls {};
-trust-anchors { . static-key %d 3 %d %q; };
-zone "." { type hint; file "../root.hints"; };
-`, each("%s;", i.listen, " "), i.source, i.dir, i.kind.settings, key.Flags, key.Algorithm, key.PublicKey)
-	return []string{"-4", "-g", "-n", "1", "-c", r.write(i.name+"/named.conf", config)}
+	return thirdparty.MustPrepare(r, thirdparty.BIND{
+		Dir:       i.dir,
+		Listen:    i.addresses(),
+		Recursive: true,
+		Options:   fmt.Sprintf("query-source address %s; empty-zones-enable no; max-cache-size 8m; %s", i.source, i.kind.settings),
+		Config: fmt.Sprintf(`trust-anchors { . static-key %d 3 %d %q; };
+zone "." { type hint; file "../root.hints"; };`, key.Flags, key.Algorithm, key.PublicKey),
+	})
 }
 
 func configurePowerDNS(r *run, i *instance) []string {
@@ -183,7 +167,7 @@ loglevel=4
 		config += fmt.Sprintf("network-timeout=%d\nmax-total-msec=0\n", quickTimeout.Milliseconds())
 	}
 	r.write(i.name+"/recursor.conf", config)
-	return []string{"--config-dir=" + i.dir}
+	return []string{i.kind.program, "--config-dir=" + i.dir}
 }
 
 func configureKnot(r *run, i *instance) []string {
@@ -203,5 +187,5 @@ policy.add(policy.suffix(policy.PASS, {todname('in-addr.arpa.')}))
 		// The cache keeps a TTL of 0 until the second ends.
 		config += "policy.add(policy.all(policy.FLAGS({'NO_CACHE'})))\n"
 	}
-	return []string{"-n", "-c", r.write(i.name+"/kresd.conf", config), i.dir}
+	return []string{i.kind.program, "-n", "-c", r.write(i.name+"/kresd.conf", config), i.dir}
 }

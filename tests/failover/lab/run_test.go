@@ -198,7 +198,7 @@ func (r *run) daemon(logName string, c *client, words ...string) *exec.Cmd {
 	cmd.Stderr = log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	// Resolvers keep the run's priority, or other packages' tests could delay their start by many seconds.
-	isResolver := slices.ContainsFunc(fourResolvers, func(k *resolverKind) bool { return k.program == words[0] })
+	isResolver := slices.ContainsFunc(fourResolvers, func(k *resolverKind) bool { return k.program == filepath.Base(words[0]) })
 	switch {
 	case c != nil:
 		c.start(cmd)

@@ -12,6 +12,7 @@ import (
 
 	"geodns/tests/harness"
 	"geodns/tests/harness/needs"
+	"geodns/tests/harness/thirdparty"
 
 	"golang.org/x/sys/unix"
 )
@@ -51,7 +52,7 @@ pm.max_children = 2
 `
 
 // wordPressNginx takes a directory and two addresses. Like Debian's nginx.conf, it says only "gzip on".
-const wordPressNginx = nginxHead + `
+const wordPressNginx = `
   log_format status $status;
   access_log %[1]s/statuses status;
   gzip on;
@@ -74,7 +75,6 @@ const wordPressNginx = nginxHead + `
       fastcgi_pass unix:%[1]s/php.sock;
     }
   }
-}
 `
 
 // meterRules take a name and two addresses. A connection to a local address also comes from that
@@ -105,8 +105,8 @@ func (r *run) startWordPress(name string, ipv4, ipv6 netip.Addr) *wordPress {
 	fpm := harness.MustRun(r, "php", "-r", `echo "php-fpm", PHP_MAJOR_VERSION, ".", PHP_MINOR_VERSION;`)
 	w.startProgram("php", fpm, "--nodaemonize", "--allow-to-run-as-root", "-y", r.write(name+"/fpm.conf", fmt.Sprintf(fpmConfig, w.dir)))
 	r.write(name+"/www.pem", chainUntil(r, time.Now().AddDate(0, 2, 0)))
-	config := r.write(name+"/nginx.conf", fmt.Sprintf(wordPressNginx, w.dir, ipv4, ipv6))
-	w.startProgram("nginx", "nginx", "-e", "stderr", "-p", w.dir, "-c", config)
+	nginx := thirdparty.Nginx{Dir: w.dir, Master: true, HTTP: fmt.Sprintf(wordPressNginx, w.dir, ipv4, ipv6)}
+	w.startProgram("nginx", thirdparty.MustPrepare(r, nginx)...)
 	harness.MustRun(r, "nft", "-f", r.write(name+"/meter.nft", fmt.Sprintf(meterRules, name, ipv4, ipv6)))
 	r.awaitOutput("Hello world!", "curl", "--disable", "--no-progress-meter", "--noproxy", "*", "--max-time", "30", "--location",
 		"--cacert", w.dir+"/www.pem", "--connect-to", "::"+ipv4.String()+":", r.url("www"))

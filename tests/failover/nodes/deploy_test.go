@@ -62,10 +62,7 @@ func TestRollingDeploy(t *testing.T) {
 		api, sha256.Sum256([]byte("secret")))
 	c.zone(zone)
 	c.serve()
-	conf := fmt.Sprintf("server:\n interface: %s@%d\n username: \"\"\n chroot: \"\"\n pidfile: \"\"\n use-syslog: no\n module-config: iterator\n"+
-		" do-not-query-localhost: no\n infra-cache-min-rtt: 5000\nstub-zone:\n name: %s\n stub-addr: %s\n", at.Addr(), at.Port(), origin, strings.Replace(c.server.Addr(), ":", "@", 1))
-	resolver := &node{t: t, addr: at.Addr(), port: int(at.Port()), cmd: command{"unbound", []string{"-d", "-c", write(t, c.dir, "unbound.conf", conf)}}}
-	resolver.boot()
+	c.startUnbound(at, fmt.Sprintf("infra-cache-min-rtt: 5000\nstub-zone:\n name: %s\n stub-addr: %s\n", origin, strings.Replace(c.server.Addr(), ":", "@", 1)))
 
 	v := visitor{served: map[string]int{}}
 	ctx, stop := context.WithCancel(t.Context())

@@ -89,23 +89,9 @@ probe-allow: [127.0.0.0/8]
 // loggingWeb is like web, but with an access log.
 func (c *cluster) loggingWeb(addr netip.Addr) (log string) {
 	c.t.Helper()
-	dir := c.t.TempDir()
-	owner := ""
-	if os.Geteuid() == 0 {
-		owner = "user root;\n"
-	}
-	log = filepath.Join(dir, "requests.log")
-	file := write(c.t, dir, "nginx.conf", fmt.Sprintf(`%[3]sdaemon off; master_process off; pid %[1]s/pid;
-events { worker_connections 256; }
-http {
-  access_log %[4]s;
-  client_body_temp_path %[1]s/body; proxy_temp_path %[1]s/proxy; fastcgi_temp_path %[1]s/fastcgi;
-  uwsgi_temp_path %[1]s/uwsgi; scgi_temp_path %[1]s/scgi;
-  server { listen %[2]s; location = /healthz { return 200 "ready\n"; } }
-}
-`, dir, netip.AddrPortFrom(addr, uint16(c.port)), owner, log))
-	n := &node{t: c.t, addr: addr, port: c.port, cmd: command{name: "nginx", args: []string{"-e", "stderr", "-p", dir, "-c", file}}}
-	n.boot()
+	log = filepath.Join(c.t.TempDir(), "requests.log")
+	c.nginx(addr, nil, fmt.Sprintf(`server { listen %s; access_log %s; location = /healthz { return 200 "ready\n"; } }`,
+		netip.AddrPortFrom(addr, uint16(c.port)), log))
 	return log
 }
 

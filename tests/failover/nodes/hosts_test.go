@@ -10,16 +10,24 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/tests/harness"
+	"geodns/tests/harness/thirdparty"
 )
 
 // unbound starts a resolver that knows only the given records below cdn.example.
 func (c *cluster) unbound(at netip.AddrPort, records ...string) *node {
 	c.t.Helper()
-	conf := fmt.Sprintf("server:\n interface: %s@%d\n username: \"\"\n chroot: \"\"\n pidfile: \"\"\n use-syslog: no\n module-config: iterator\n local-zone: . refuse\n local-zone: cdn.example. static\n", at.Addr(), at.Port())
+	conf := "local-zone: . refuse\nlocal-zone: cdn.example. static\n"
 	for _, rr := range records {
 		conf += fmt.Sprintf(" local-data: %q\n", rr)
 	}
-	n := &node{t: c.t, addr: at.Addr(), port: int(at.Port()), cmd: command{"unbound", []string{"-d", "-c", write(c.t, c.t.TempDir(), "unbound.conf", conf)}}}
+	return c.startUnbound(at, conf)
+}
+
+// startUnbound starts a resolver that does not validate.
+func (c *cluster) startUnbound(at netip.AddrPort, config string) *node {
+	c.t.Helper()
+	words := thirdparty.MustPrepare(c.t, thirdparty.Unbound{Dir: c.t.TempDir(), Listen: []string{at.String()}, Config: "module-config: iterator\n" + config})
+	n := &node{t: c.t, addr: at.Addr(), port: int(at.Port()), cmd: command{words[0], words[1:]}}
 	n.boot()
 	return n
 }

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"geodns/tests/harness"
+	"geodns/tests/harness/thirdparty"
 )
 
 // command is a process to start.
@@ -149,22 +150,8 @@ func (c *cluster) web(addr netip.Addr, at *site) *node {
 // nginx is like web, with the given server blocks.
 func (c *cluster) nginx(addr netip.Addr, at *site, servers string) *node {
 	c.t.Helper()
-	dir := c.t.TempDir()
-	user := "" // the owner of nginx's directories
-	if os.Geteuid() == 0 {
-		user = "user root;\n" // root may be the only user in the namespace
-	}
-	conf := fmt.Sprintf(`%[3]sdaemon off; master_process off; pid %[1]s/pid;
-events { worker_connections 256; }
-http {
-  access_log off;
-  client_body_temp_path %[1]s/body; proxy_temp_path %[1]s/proxy; fastcgi_temp_path %[1]s/fastcgi;
-  uwsgi_temp_path %[1]s/uwsgi; scgi_temp_path %[1]s/scgi;
-  %[2]s
-}
-`, dir, servers, user)
-	file := write(c.t, dir, "nginx.conf", conf)
-	n := &node{t: c.t, addr: addr, port: c.port, at: at, cmd: command{name: "nginx", args: []string{"-e", "stderr", "-p", dir, "-c", file}}}
+	words := thirdparty.MustPrepare(c.t, thirdparty.Nginx{Dir: c.t.TempDir(), HTTP: servers})
+	n := &node{t: c.t, addr: addr, port: c.port, at: at, cmd: command{words[0], words[1:]}}
 	n.boot()
 	return n
 }

@@ -13,6 +13,7 @@ import (
 
 	"geodns/tests/harness"
 	"geodns/tests/harness/needs"
+	"geodns/tests/harness/thirdparty"
 )
 
 // Tree is the root and org, with the providers below them.
@@ -87,31 +88,24 @@ func (h host) Query(name string, qtype uint16) (*dns.Msg, error) {
 }
 
 // Resolver is a validating unbound.
-type Resolver struct{ host }
+type Resolver struct {
+	host
+	config string
+}
 
 // StartResolver starts a resolver that caches nothing for longer than maxTTL, not even that a server is down.
 func (tree *Tree) StartResolver(address string, maxTTL time.Duration) *Resolver {
 	tree.t.Helper()
-	r := &Resolver{newHost(tree.t, "resolver-"+address, address)}
+	r := &Resolver{host: newHost(tree.t, "resolver-"+address, address)}
 	r.machine.Append("hints", ". NS "+tree.Registry.Host, tree.hosts[0])
-	r.machine.Write("unbound.conf", fmt.Sprintf(unboundConfig, address, tree.anchor, int(maxTTL.Seconds()), r.machine.Socket))
+	r.config = fmt.Sprintf(unboundConfig, address, tree.anchor, int(maxTTL.Seconds()), r.machine.Socket)
 	r.Start()
 	return r
 }
 
-const unboundConfig = `server:
-  interface: %[1]s
+const unboundConfig = `
   outgoing-interface: %[1]s
-  access-control: 0.0.0.0/0 allow
-  do-ip6: no
-  do-not-query-localhost: no
-  username: ""
-  chroot: ""
-  directory: ""
-  pidfile: ""
-  use-syslog: no
   log-servfail: yes
-  val-log-level: 2
   root-hints: hints
   trust-anchor: %[2]q
   trust-anchor-signaling: no
@@ -129,7 +123,7 @@ remote-control:
 // Start starts a stopped resolver with an empty cache.
 func (r *Resolver) Start() {
 	r.t.Helper()
-	r.machine.LaunchProgram("env", "unbound", "-d", "-c", "unbound.conf") // env searches the machine's PATH
+	r.machine.LaunchServer(thirdparty.Unbound{Dir: r.machine.Dir, Listen: []string{r.Addr}, Config: r.config})
 	harness.Await(r.t, "unbound answers", func() bool {
 		_, err := r.Query("localhost", dns.TypeA)
 		return err == nil

@@ -10,6 +10,7 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/tests/harness"
+	"geodns/tests/harness/thirdparty"
 )
 
 // Server is an authoritative BIND, which refuses transfers as most providers do.
@@ -66,12 +67,13 @@ func (s *Server) writeDraft(zone string, records []string) {
 	s.machine.Append("draft", records...)
 }
 
-const namedOptions = `controls {};
-options {
-	pid-file none; session-keyfile none; recursion no; notify no; dnssec-validation no; allow-transfer { none; };
-	automatic-interface-scan no; listen-on { %s; }; listen-on-v6 { none; };
-};
-`
+func (s *Server) configureBIND() thirdparty.BIND {
+	bind := thirdparty.BIND{Dir: s.machine.Dir, Listen: []string{s.Addr}, Options: "notify no; allow-transfer { none; }; automatic-interface-scan no;"}
+	for name := range s.serials {
+		bind.Config += fmt.Sprintf("zone %q { type primary; file %q; };\n", name, "db."+name)
+	}
+	return bind
+}
 
 func (s *Server) publishDraft(zone string) {
 	s.t.Helper()
@@ -81,14 +83,11 @@ func (s *Server) publishDraft(zone string) {
 	if err := os.Chtimes(s.machine.Path("db."+zone), later, later); err != nil {
 		s.t.Fatal(err)
 	}
-	s.machine.Write("named.conf", fmt.Sprintf(namedOptions, s.Addr))
-	for name := range s.serials {
-		s.machine.Append("named.conf", fmt.Sprintf("zone %q { type primary; file %q; };", name, "db."+name))
-	}
 	if s.machine.Group == 0 {
 		s.Start()
 		return
 	}
+	thirdparty.MustPrepare(s.t, s.configureBIND())
 	loads := s.countLoads()
 	s.machine.Signal(syscall.SIGHUP)
 	s.awaitLoad(loads + 1)
@@ -97,7 +96,7 @@ func (s *Server) publishDraft(zone string) {
 // Start starts a stopped server, and returns when it serves all its zones.
 func (s *Server) Start() {
 	s.t.Helper()
-	s.machine.LaunchProgram("env", "named", "-4", "-g", "-n", "1", "-c", "named.conf")
+	s.machine.LaunchServer(s.configureBIND())
 	s.awaitLoad(1)
 }
 

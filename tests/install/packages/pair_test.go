@@ -3,16 +3,14 @@
 package packages
 
 import (
-	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"geodns/tests/harness/needs"
+	"geodns/tests/harness/thirdparty"
 )
 
 // mailSetUp gives each copy of the mailboxes its own greeting, and the users a mail client outside both sites.
@@ -26,9 +24,8 @@ END`
 
 const openMailbox = "python3 greet.py $(dig @127.0.0.1 -p 5300 +short imap.example.org)"
 
-const resolverSettings = `server: interface: 127.0.0.1@5300 username: "" chroot: "" pidfile: "" use-syslog: no module-config: iterator
+const resolverSettings = `module-config: iterator
 stub-zone: name: example.org stub-addr: 192.0.2.53 stub-addr: 198.51.100.53
-remote-control: control-enable: no
 `
 
 // TestMasterAndSlave types every block of docs/master-slave.md, and tests what the page says between them.
@@ -76,10 +73,8 @@ const readChat = `python3 -c 'import json; print(*(json.loads(m)["text"] for m i
 
 // startResolver runs the users' unbound in the office's network.
 func (r *reader) startResolver() {
-	needs.Programs(r.t, "unbound")
-	file := filepath.Join(r.t.TempDir(), "unbound.conf")
-	r.office.must(os.WriteFile(file, []byte(resolverSettings), 0o600))
-	cmd := exec.CommandContext(r.t.Context(), "nsenter", "-n", "-t", r.office.pid, "unbound", "-d", "-c", file)
+	unbound := thirdparty.MustPrepare(r.t, thirdparty.Unbound{Dir: r.t.TempDir(), Listen: []string{"127.0.0.1:5300"}, Config: resolverSettings})
+	cmd := exec.CommandContext(r.t.Context(), "nsenter", append([]string{"-n", "-t", r.office.pid}, unbound...)...)
 	cmd.Stderr = r.t.Output()
 	r.office.must(cmd.Start())
 	r.t.Cleanup(func() { _ = cmd.Wait() })

@@ -16,6 +16,7 @@ import (
 
 	"geodns/tests/harness"
 	"geodns/tests/harness/project"
+	"geodns/tests/harness/thirdparty"
 )
 
 func TestBehindDnsdist(t *testing.T) { behind(t, "dnsdist") }
@@ -69,10 +70,9 @@ dnstap: {file: tap}
 	var output harness.Output
 	balancer := exec.Command("dnsdist", "--supervised", "--disable-syslog", "-C", filepath.Join(dir, "dnsdist.conf"))
 	if program == "nginx" {
-		const module = "/usr/lib/nginx/modules/ngx_stream_module.so"
-		write("nginx.conf", "load_module "+module+"; daemon off; master_process off; pid pid; events {}\n"+
-			strings.NewReplacer("192.0.2.53:53", front.String(), "127.0.0.1:5353", s.Addr()).Replace(snippet("nginx")))
-		balancer = exec.Command("/usr/sbin/nginx", "-p", dir, "-e", "stderr", "-c", "nginx.conf")
+		stream := strings.NewReplacer("192.0.2.53:53", front.String(), "127.0.0.1:5353", s.Addr()).Replace(snippet("nginx"))
+		command := thirdparty.MustPrepare(t, thirdparty.Nginx{Dir: dir, Stream: stream})
+		balancer = exec.Command(command[0], command[1:]...)
 	}
 	networks := []string{"udp", "tcp"}
 	if program == "haproxy" {

@@ -7,6 +7,7 @@ import (
 
 	"geodns/tests/harness"
 	"geodns/tests/harness/needs"
+	"geodns/tests/harness/thirdparty"
 )
 
 // otherZone is a zone that another server has served so far.
@@ -104,10 +105,15 @@ func (o operator) startBIND() {
 	bind := harness.NewMachine(o.T, "bind", target.Binary)
 	bind.Write("xfer.key", o.Clone.Read("xfer.key"))
 	bind.Write("example.net.zone", otherZone)
-	bind.Write("named.conf", page.findBlock("type secondary")+strings.TrimPrefix(page.findBlock("type primary"), `include "xfer.key";`))
-	bind.Replace("named.conf", "options {", `controls {}; options { pid-file none; session-keyfile none; recursion no;
-notify explicit; dnssec-validation no; listen-on-v6 { none; }; listen-on { `+o.Web[0]+`; };`)
-	bind.LaunchProgram("sh", "-c", "exec named -g -n 1 -c named.conf")
+	// BIND accepts only one options block, so the page's options join those of the starter.
+	include, rest, _ := strings.Cut(page.findBlock("type secondary"), "options {")
+	options, catalog, _ := strings.Cut(rest, "\n};")
+	bind.LaunchServer(thirdparty.BIND{
+		Dir:     bind.Dir,
+		Listen:  o.Web[:1],
+		Options: "notify explicit;" + options,
+		Config:  include + catalog + strings.TrimPrefix(page.findBlock("type primary"), `include "xfer.key";`),
+	})
 }
 
 // TestMoveAway covers the new server's part.

@@ -16,6 +16,7 @@ import (
 	"geodns/tests/harness/needs"
 	"geodns/tests/harness/project"
 	"geodns/tests/harness/suite"
+	"geodns/tests/harness/thirdparty"
 )
 
 const (
@@ -69,7 +70,7 @@ func TestMoveAway(t *testing.T) {
 				}
 				return ""
 			})
-			m.must(fmt.Sprintf("unbound-control -c warm.conf stub_add example.org %s@%d", m.next.Addr(), m.next.Port()))
+			m.must(fmt.Sprintf("unbound-control -c warm/unbound.conf stub_add example.org %s@%d", m.next.Addr(), m.next.Port()))
 			m.must(`sed -i 's/^zone: {/&example.org: {dnssec: off}, /' geodns.yaml; ` + m.step("remove"))
 			if got := ask(old.Addr(), question("example.org SOA"), netip.Addr{}, false); !strings.HasPrefix(got, "REFUSED") {
 				t.Errorf("after the removal, geodns answers %s, want REFUSED", got)
@@ -102,7 +103,7 @@ func (m *move) block(pattern string) string {
 	text := regexp.MustCompile("(?s)" + pattern + "\n(.*?)```").FindStringSubmatch(m.page)[1]
 	return strings.NewReplacer(
 		"/var/lib/bind", m.dir+"/new", "/var/lib/knot", m.dir+"/new", "/etc/geodns/", "", "-o bind -g bind ", "",
-		"keymgr ", "keymgr -c knot.conf ",
+		"keymgr ", "keymgr -c new/knot.conf ",
 		"31589", strings.Fields(m.ds)[3], "@127.0.0.1", fmt.Sprintf("@%s -p %d", m.next.Addr(), m.next.Port()),
 	).Replace(text)
 }
@@ -124,8 +125,8 @@ func (m *move) must(script string) {
 }
 
 // spawn runs a server until the test ends.
-func (m *move) spawn(command string) {
-	cmd := exec.Command("sh", "-c", "PATH=$PATH:/usr/sbin; exec "+command)
+func (m *move) spawn(command []string) {
+	cmd := exec.Command(command[0], command[1:]...)
 	cmd.Dir = m.dir
 	cmd.Stderr = &m.log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
@@ -179,46 +180,30 @@ func (m *move) await(script string) {
 
 func (m *move) startBIND() {
 	m.must(m.step("bind"))
-	write(m.T, filepath.Join(m.dir, "named.conf"), fmt.Sprintf(`options {
-	directory "%s/new"; pid-file none; session-keyfile none; recursion no; notify no; dnssec-validation no;
-	listen-on port %d { %s; }; listen-on-v6 { none; };
-};
-controls {};
-%s`, m.dir, m.next.Port(), m.next.Addr(), m.block("```named")))
-	m.spawn("named -g -n 1 -c named.conf")
+	bind := thirdparty.BIND{Dir: m.dir + "/new", Listen: []string{m.next.String()}, Options: "notify no;", Config: m.block("```named")}
+	m.spawn(thirdparty.MustPrepare(m.T, bind))
 }
 
 func (m *move) startKnot(hasZSK bool) {
-	write(m.T, filepath.Join(m.dir, "knot.conf"), fmt.Sprintf(`server:
-  rundir: %s/new
-  listen: %s@%d
-  udp-workers: 1
-  tcp-workers: 1
-  background-workers: 1
-database:
-  storage: %[1]s/new
-%[4]s`, m.dir, m.next.Addr(), m.next.Port(), m.block("```knot")))
+	knotd := thirdparty.MustPrepare(m.T, thirdparty.Knot{
+		Dir:     m.dir + "/new",
+		Listen:  []string{m.next.String()},
+		Options: "  udp-workers: 1\n  tcp-workers: 1\n  background-workers: 1",
+		Config:  m.block("```knot"),
+	})
 	commands := m.step("knot")
 	if hasZSK {
 		commands = regexp.MustCompile(`.* zsk=yes`).ReplaceAllString(commands, "")
 	}
 	m.must(commands)
-	m.spawn("knotd -c knot.conf -s knot.sock")
+	m.spawn(append(knotd, "-s", "knot.sock")) // the absolute path may be too long for a socket
 }
 
 // startResolver starts unbound with the parent's DS as its trust anchor, and returns its address.
 func (m *move) startResolver(name string, server netip.AddrPort) string {
 	at := harness.FreePort(m.T)
-	write(m.T, filepath.Join(m.dir, name+".conf"), fmt.Sprintf(`server:
-  interface: %s@%d
-  username: ""
-  chroot: ""
-  directory: ""
-  pidfile: ""
-  use-syslog: no
-  do-not-query-localhost: no
+	config := fmt.Sprintf(`
   aggressive-nsec: no
-  val-log-level: 2
   infra-cache-min-rtt: 5000
   trust-anchor: %q
 remote-control:
@@ -227,9 +212,9 @@ remote-control:
 stub-zone:
   name: example.org
   stub-addr: %s@%d
-`, at.Addr(), at.Port(), m.ds, m.dir, name, server.Addr(), server.Port()))
-	m.spawn("unbound -d -c " + name + ".conf")
-	m.await("unbound-control -c " + name + ".conf status")
+`, m.ds, m.dir, name, server.Addr(), server.Port())
+	m.spawn(thirdparty.MustPrepare(m.T, thirdparty.Unbound{Dir: filepath.Join(m.dir, name), Listen: []string{at.String()}, Config: config}))
+	m.await("unbound-control -c " + name + "/unbound.conf status")
 	return at.String()
 }
 

@@ -15,7 +15,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -27,6 +26,7 @@ import (
 	"geodns/tests/harness"
 	"geodns/tests/harness/project"
 	"geodns/tests/harness/suite"
+	"geodns/tests/harness/thirdparty"
 )
 
 // target is the server under test: TestMain builds it once.
@@ -158,16 +158,10 @@ func serve(t *testing.T, dir, other string) *harness.Server {
 // startBIND runs named on a configuration that listens on the given address.
 func startBIND(t *testing.T, config, addr, zone string) {
 	t.Helper()
-	named, err := harness.Peer(harness.BIND)
-	must(t, err)
-	var log harness.Output
-	cmd := exec.Command(named.Binary, "-g", "-n", "1", "-c", config)
-	cmd.Stderr, cmd.SysProcAttr = &log, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	must(t, cmd.Start())
-	t.Cleanup(func() { _, _ = cmd.Process.Kill(), cmd.Wait() })
+	named := harness.StartServer(t, "bind", thirdparty.BINDFile(config))
 	eventually(t, func() string {
-		if !strings.Contains(log.String(), " running\n") || !strings.Contains(ask(addr, question(zone+" SOA"), netip.Addr{}, true), "SOA") {
-			return "named has not started:\n" + log.String()
+		if !strings.Contains(named.Log(), " running\n") || !strings.Contains(ask(addr, question(zone+" SOA"), netip.Addr{}, true), "SOA") {
+			return "named has not started"
 		}
 		return ""
 	})

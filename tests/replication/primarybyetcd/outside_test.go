@@ -8,6 +8,7 @@ import (
 
 	"geodns/tests/harness"
 	"geodns/tests/harness/needs"
+	"geodns/tests/harness/thirdparty"
 )
 
 // Regression: while BIND had a former provider's higher serial, no drain or failover reached the other members.
@@ -27,11 +28,13 @@ db._steer TXT "v=steer2; policy=failover; order=192.0.2.3,192.0.2.4; failback=ma
 	f := harness.NewFleet(t, target, "shop.example")
 	bind := f.NewMachine(4)
 	bind.Write("copy", fmt.Sprintf(head, 8)+"old A 192.0.2.9\n")
-	bind.Write("named.conf", fmt.Sprintf(`controls {};
-options { directory %q; pid-file none; session-keyfile none; recursion no; dnssec-validation no; notify no; masterfile-format text; };
-zone shop.example { type secondary; file "copy"; primaries { %s; %s; %s; }; };
-`, bind.Dir, f.Members[0].Addr, f.Members[1].Addr, f.Members[2].Addr))
-	bind.LaunchProgram("named", "-g", "-4", "-n", "1", "-c", bind.Path("named.conf"))
+	bind.LaunchServer(thirdparty.BIND{
+		Dir:     bind.Dir,
+		Listen:  []string{bind.Addr},
+		Options: "notify no; masterfile-format text;",
+		Config: fmt.Sprintf(`zone shop.example { type secondary; file "copy"; primaries { %s; %s; %s; }; };`,
+			f.Members[0].Addr, f.Members[1].Addr, f.Members[2].Addr),
+	})
 	await := func(check func() error) {
 		t.Helper()
 		if err := harness.Retry(harness.Patience, 100*time.Millisecond, check); err != nil {

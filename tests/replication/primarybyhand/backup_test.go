@@ -4,35 +4,26 @@ import (
 	"cmp"
 	"fmt"
 	"os"
-	"os/exec"
 	"strings"
 	"testing"
 
 	"github.com/miekg/dns"
 
 	"geodns/tests/harness"
+	"geodns/tests/harness/thirdparty"
 )
 
 // parent starts unbound at the router with the DS of the zone's key, and makes it the resolver of all servers.
 func (c *cluster) parent() {
 	key, err := c.servers[0].key()
 	c.must(err)
-	binary, _ := exec.LookPath("unbound")
 	s := c.newServer("unbound", c.fleet.Address(2, 1))
-	s.Write("unbound.conf", fmt.Sprintf(`server:
-  interface: %s
-  access-control: 10.0.0.0/8 allow
-  do-ip6: no
-  username: ""
-  chroot: ""
-  pidfile: ""
-  directory: %q
-  use-syslog: no
+	text := fmt.Sprintf(`
   module-config: iterator
   local-zone: "." static
   local-data: "%s"
-`, s.Addr, s.Dir, key.ToDS(dns.SHA256)))
-	s.LaunchProgram(cmp.Or(binary, "/usr/sbin/unbound"), "-d", "-c", "unbound.conf")
+`, key.ToDS(dns.SHA256))
+	s.LaunchServer(thirdparty.Unbound{Dir: s.Dir, Listen: []string{s.Addr}, Config: text})
 	c.await("it has the DS", func(s *server) error {
 		r, err := s.ask(origin, dns.TypeDS)
 		return cmp.Or(err, unless(r != nil && len(r.Answer) == 1, r))

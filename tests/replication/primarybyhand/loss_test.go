@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"os"
-	"os/exec"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -15,22 +14,20 @@ import (
 	"geodns/internal/base/problem"
 	"geodns/tests/harness"
 	"geodns/tests/harness/suite"
+	"geodns/tests/harness/thirdparty"
 )
 
 // bind starts BIND at the router, as a secondary of all servers.
 func (c *cluster) bind() *server {
-	named, err := harness.Peer(harness.BIND)
-	c.must(err)
 	s := c.newServer("bind", c.fleet.Address(1, 1))
-	s.Write("named.conf", fmt.Sprintf(`key %q { algorithm hmac-sha256; secret %q; };
-options {
- directory %q; listen-on { %s; }; listen-on-v6 { none; }; pid-file none; session-keyfile "session.key"; lock-file none;
- recursion no; dnssec-validation no; notify no; min-refresh-time 1; max-refresh-time 2; min-retry-time 1; max-retry-time 1;
-};
-controls { };
-zone %q { type secondary; file "copy"; primaries { %s key %[1]s; %[7]s key %[1]s; }; };
-`, keyName, secret(-1), s.Dir, s.Addr, origin, c.servers[0].Addr, c.servers[1].Addr))
-	s.LaunchProgram(named.Binary, "-4", "-g", "-n", "1", "-c", "named.conf")
+	s.LaunchServer(thirdparty.BIND{
+		Dir:     s.Dir,
+		Listen:  []string{s.Addr},
+		Options: "notify no; min-refresh-time 1; max-refresh-time 2; min-retry-time 1; max-retry-time 1;",
+		Config: fmt.Sprintf(`key %q { algorithm hmac-sha256; secret %q; };
+zone %q { type secondary; file "copy"; primaries { %s key %[1]s; %[5]s key %[1]s; }; };
+`, keyName, secret(-1), origin, c.servers[0].Addr, c.servers[1].Addr),
+	})
 	return s
 }
 
@@ -38,33 +35,19 @@ zone %q { type secondary; file "copy"; primaries { %s key %[1]s; %[7]s key %[1]s
 func (c *cluster) unbound(upstream ...*server) *server {
 	key, err := c.servers[0].key()
 	c.must(err)
-	binary, err := exec.LookPath("unbound")
-	if err != nil {
-		binary = "/usr/sbin/unbound"
-	}
 	s := c.newServer("unbound", c.fleet.Address(2, 1))
-	text := fmt.Sprintf(`server:
-  interface: %s
-  access-control: 10.0.0.0/8 allow
-  do-ip6: no
-  username: ""
-  chroot: ""
-  pidfile: ""
-  directory: %q
-  use-syslog: no
-  val-log-level: 2
+	text := fmt.Sprintf(`
   cache-max-ttl: 0
   qname-minimisation: no
   infra-cache-min-rtt: 2000
   trust-anchor: "%s DNSKEY %d 3 %d %s"
 stub-zone:
-  name: %[3]s
-`, s.Addr, s.Dir, origin, key.Flags, key.Algorithm, key.PublicKey)
+  name: %[1]s
+`, origin, key.Flags, key.Algorithm, key.PublicKey)
 	for _, ns := range upstream {
 		text += "  stub-addr: " + ns.Addr + "\n"
 	}
-	s.Write("unbound.conf", text)
-	s.LaunchProgram(binary, "-d", "-c", "unbound.conf")
+	s.LaunchServer(thirdparty.Unbound{Dir: s.Dir, Listen: []string{s.Addr}, Config: text})
 	c.await("it validates", (*server).validates, s)
 	return s
 }

@@ -37,25 +37,14 @@ dead ALIAS host.refused.example.
 
 // cdnResolver starts an unbound that knows only the zone of a host.
 func (n *network) cdnResolver(host, cdn int) *server {
-	write(n.t, fmt.Sprintf(`server:
-  interface: %s@%d
-  outgoing-interface: 127.0.0.1
-  access-control: 127.0.0.0/8 allow
-  do-ip6: no
-  do-not-query-localhost: no
-  username: ""
-  chroot: ""
-  pidfile: ""
-  directory: %q
-  use-syslog: no
+	return n.startUnbound(host, fmt.Sprintf(`
   module-config: iterator
   local-zone: . refuse
   local-zone: cdn.example transparent
 stub-zone:
   name: cdn.example
-  stub-addr: %s@%[2]d
-`, n.addr(host), n.port, n.home(host), n.addr(cdn)), n.home(host), "unbound.conf")
-	return n.serve("unbound", host, program(n.t, "unbound"), "-d", "-c", "unbound.conf")
+  stub-addr: %s@%d
+`, n.addr(cdn), n.port))
 }
 
 // validated returns the RCODE, TTLs and addresses of a name over TCP, if their signature is valid.

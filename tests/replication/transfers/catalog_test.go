@@ -11,6 +11,7 @@ import (
 	"geodns/tests/harness"
 	"geodns/tests/harness/project"
 	"geodns/tests/harness/suite"
+	"geodns/tests/harness/thirdparty"
 )
 
 const catalogZone = "catalog.example"
@@ -27,13 +28,11 @@ func (n *network) bindFollows(host, primary int) *server {
 	n.t.Helper()
 	r := &role{zones: map[string]string{catalogZone: ""}, primary: primary}
 	from := fmt.Sprintf("{ %s port %d key %s; }", n.addr(primary), n.port, keyName)
-	conf := n.bind(host, r) // starts with the options block
-	const options = "options {\n"
-	conf = options + fmt.Sprintf(" catalog-zones { zone %q default-primaries %s in-memory yes min-update-interval 1; };\n", catalogZone, from) + conf[len(options):]
+	conf := n.bind(host, r)
+	conf.Options += fmt.Sprintf(" catalog-zones { zone %q default-primaries %s in-memory yes min-update-interval 1; };\n", catalogZone, from)
 	// Accept NOTIFY from the primary for member zones as well as the catalog.
-	conf = options + fmt.Sprintf(" allow-notify { key %s; };\n", keyName) + conf[len(options):]
-	write(n.t, conf, n.home(host), "bind.conf")
-	return n.serve(harness.BIND, host, program(n.t, "named"), "-g", "-n", "1", "-c", filepath.Join(n.home(host), "bind.conf"))
+	conf.Options += fmt.Sprintf(" allow-notify { key %s; };\n", keyName)
+	return n.startPeer(harness.BIND, host, conf)
 }
 
 // knotFollows starts Knot as a catalog consumer, with the permissions shown in docs/replication.md.
@@ -45,13 +44,12 @@ func (n *network) knotFollows(host, primary int) *server {
 	}
 	rights := regexp.MustCompile(`action: .*notify.*`).FindString(string(page))
 	conf := n.knot(host, &role{zones: map[string]string{catalogZone: ""}, primary: primary})
-	conf = strings.Replace(conf, "action: [transfer, notify]", rights, 1)
-	conf += "    catalog-role: interpret\n    catalog-template: member\n"
+	conf.Config = strings.Replace(conf.Config, "action: [transfer, notify]", rights, 1)
+	conf.Config += "    catalog-role: interpret\n    catalog-template: member\n"
 	const zones = "zone:\n"
-	at := strings.Index(conf, zones)
-	conf = conf[:at] + fmt.Sprintf("  - id: member\n    storage: %s\n    master: r%d\n    acl: [transfer]\n    zonefile-sync: -1\n    zonefile-load: none\n    journal-content: all\n", n.home(host), primary) + conf[at:]
-	write(n.t, conf, n.home(host), "knot.conf")
-	return n.serve(harness.Knot, host, program(n.t, "knotd"), "-c", filepath.Join(n.home(host), "knot.conf"))
+	at := strings.Index(conf.Config, zones)
+	conf.Config = conf.Config[:at] + fmt.Sprintf("  - id: member\n    storage: %s\n    master: r%d\n    acl: [transfer]\n    zonefile-sync: -1\n    zonefile-load: none\n    journal-content: all\n", n.home(host), primary) + conf.Config[at:]
+	return n.startPeer(harness.Knot, host, conf)
 }
 
 // Adding, editing or deleting a zone file on the primary propagates to BIND, Knot and another
@@ -102,24 +100,26 @@ func TestCatalogConsumed(t *testing.T) {
 	t.Parallel()
 	n, r := newNetwork(t), suite.Rand(t, 0)
 	first, second := newModel(r, "first.example."), newModel(r, "second.example.")
-	head := n.knot(4, &role{zones: map[string]string{catalogZone: "; made by Knot\n"}, tell: []int{5}})
-	head += "    catalog-role: generate\n    zonefile-load: none\n"
+	conf := n.knot(4, &role{zones: map[string]string{catalogZone: "; made by Knot\n"}, tell: []int{5}})
+	head := conf.Config + "    catalog-role: generate\n    zonefile-load: none\n"
 	member := func(m *model) string {
 		write(t, m.text(1), n.home(4), m.zone+"zone")
 		return fmt.Sprintf("  - domain: %s\n    file: %[1]szone\n    zonefile-load: difference\n    notify: [r5]\n    catalog-role: member\n    catalog-zone: %s\n", m.zone, catalogZone)
 	}
-	file := filepath.Join(n.home(4), "knot.conf")
-	write(t, head+member(first), file)
-	knot := n.serve(harness.Knot, 4, program(t, "knotd"), "-c", file)
+	conf.Config = head + member(first)
+	knot := n.startPeer(harness.Knot, 4, conf)
+	reloadWith := func(members string) {
+		conf.Config = head + members
+		thirdparty.MustPrepare(t, conf)
+		run(t, knot.Dir, "", "knotc", "-c", "knot.conf", "reload")
+	}
 	g := n.geodns(5, setup{more: n.following(4)})
 	reaches(t, g, first.zone, 1)
 	has(t, g, first.zone, first.content())
-	write(t, head+member(first)+member(second), file)
-	run(t, knot.Dir, "", "knotc", "-c", file, "reload")
+	reloadWith(member(first) + member(second))
 	reaches(t, g, second.zone, 1)
 	has(t, g, second.zone, second.content())
-	write(t, head+member(second), file)
-	run(t, knot.Dir, "", "knotc", "-c", file, "reload")
+	reloadWith(member(second))
 	until(t, "the zone has gone from geodns", func() bool { return serialOf(g.at(), first.zone) == 0 }, g.log, knot.log)
 	has(t, g, second.zone, second.content())
 }

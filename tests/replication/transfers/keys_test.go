@@ -45,30 +45,18 @@ func newChain(t *testing.T, ds string) *chain {
 	})
 	reaches(t, c.parent, "example.", 1) // it has a key now
 	relay(c.network, 3, func() string { return cmp.Or(c.delegated.Load(), c.parent).at() })
-	write(t, fmt.Sprintf(`server:
-  interface: %s@%d
-  outgoing-interface: 127.0.0.1
-  access-control: 127.0.0.0/8 allow
-  do-ip6: no
-  do-not-query-localhost: no
-  username: ""
-  chroot: ""
-  pidfile: ""
-  directory: %q
-  use-syslog: no
-  val-log-level: 2
+	anchor := strings.TrimSpace(c.parent.control("dnssec", "ds", "example", "--force"))
+	c.unbound = c.startUnbound(unboundHost, fmt.Sprintf(`
   harden-algo-downgrade: yes
   infra-cache-min-rtt: 3000
   trust-anchor: %q
 forward-zone:
   name: %s
-  forward-addr: %s@%[2]d
+  forward-addr: %s@%d
 forward-zone:
   name: .
-  forward-addr: %[7]s@%[2]d
-`, c.addr(unboundHost), c.port, c.home(unboundHost), strings.TrimSpace(c.parent.control("dnssec", "ds", "example", "--force")),
-		signedZone, c.addr(3), c.addr(parentHost)), c.home(unboundHost), "unbound.conf")
-	c.unbound = c.serve("unbound", unboundHost, program(t, "unbound"), "-d", "-c", "unbound.conf")
+  forward-addr: %s@%[4]d
+`, anchor, signedZone, c.addr(3), c.port, c.addr(parentHost)))
 	return c
 }
 
@@ -173,10 +161,10 @@ func TestAlgorithmRollOverValidates(t *testing.T) {
 // signedByKnot returns a chain whose zone Knot signs with keys of its own making, and Knot's DS.
 func signedByKnot(t *testing.T) (c *chain, knot *server, ds string) {
 	c = newChain(t, "")
-	conf := c.knot(2, &role{zones: map[string]string{"signed.example": c.childText()}, tell: []int{1}}) + "    dnssec-signing: on\n"
+	conf := c.knot(2, &role{zones: map[string]string{"signed.example": c.childText()}, tell: []int{1}})
+	conf.Config += "    dnssec-signing: on\n"
 	write(t, c.childText(), c.home(2), "signed.example.zone")
-	write(t, conf, c.home(2), "knot.conf")
-	knot = c.serve(harness.Knot, 2, program(t, "knotd"), "-c", "knot.conf")
+	knot = c.startPeer(harness.Knot, 2, conf)
 	until(t, "Knot has signed", func() bool { return serialOf(knot.at(), signedZone) != 0 }, knot.log)
 	ds, _, _ = strings.Cut(run(t, knot.Dir, "", "keymgr", "-c", "knot.conf", signedZone, "ds"), "\n")
 	c.delegated.Store(knot)

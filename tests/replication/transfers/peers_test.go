@@ -2,11 +2,11 @@ package transfers
 
 import (
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strings"
 
 	"geodns/tests/harness"
+	"geodns/tests/harness/thirdparty"
 )
 
 // role configures a peer as a primary or secondary.
@@ -33,30 +33,40 @@ func (n *network) peer(kind harness.Kind, host int, r role) *server {
 			write(n.t, text, dir, name+".zone")
 		}
 	}
-	var conf string
-	var args []string
-	file := filepath.Join(dir, string(kind)+".conf")
-	path := map[harness.Kind]string{harness.BIND: "named", harness.NSD: "nsd", harness.Knot: "knotd"}[kind]
+	var conf thirdparty.Server
 	switch kind {
 	case harness.BIND:
-		conf, args = n.bind(host, &r), []string{"-g", "-n", "1", "-c", file}
+		conf = n.bind(host, &r)
 	case harness.NSD:
-		conf, args = n.nsd(host, &r), []string{"-d", "-V", "3", "-c", file}
+		conf = n.nsd(host, &r)
 	case harness.Knot:
-		conf, args = n.knot(host, &r), []string{"-c", file}
+		conf = n.knot(host, &r)
 	}
-	write(n.t, conf, file)
-	return n.serve(kind, host, program(n.t, path), args...)
+	return n.startPeer(kind, host, conf)
 }
 
-func (n *network) bind(host int, r *role) string {
+func (n *network) startPeer(kind harness.Kind, host int, conf thirdparty.Server) *server {
+	n.t.Helper()
+	command := thirdparty.MustPrepare(n.t, conf)
+	return n.serve(kind, host, command[0], command[1:]...)
+}
+
+func (n *network) startUnbound(host int, config string) *server {
+	n.t.Helper()
+	config = "outgoing-interface: 127.0.0.1\n" + config
+	return n.startPeer("unbound", host, thirdparty.Unbound{Dir: n.home(host), Listen: n.listeners(host), Config: config})
+}
+
+func (n *network) listeners(host int) []string {
+	return []string{fmt.Sprintf("%s:%d", n.addr(host), n.port)}
+}
+
+func (n *network) bind(host int, r *role) thirdparty.BIND {
+	options := fmt.Sprintf(`transfer-source %s; notify-source %[1]s; allow-transfer { key %s; }; max-ixfr-ratio unlimited;
+notify explicit; notify-delay 0; notify-rate 1000; startup-notify-rate 1000; serial-query-rate 1000;
+empty-zones-enable no; check-names primary ignore; check-names secondary ignore; check-integrity no;
+`, n.addr(host), keyName)
 	var b strings.Builder
-	fmt.Fprintf(&b, "options {\n directory %q;\n listen-on port %d { %s; };\n listen-on-v6 { none; };\n", n.home(host), n.port, n.addr(host))
-	fmt.Fprintf(&b, " pid-file none;\n session-keyfile \"session.key\";\n lock-file none;\n transfer-source %s;\n notify-source %[1]s;\n", n.addr(host))
-	b.WriteString(" recursion no;\n dnssec-validation no;\n empty-zones-enable no;\n notify explicit;\n max-ixfr-ratio unlimited;\n notify-delay 0;\n serial-query-rate 1000;\n")
-	b.WriteString(" startup-notify-rate 1000;\n notify-rate 1000;\n check-names primary ignore;\n check-names secondary ignore;\n check-integrity no;\n")
-	fmt.Fprintf(&b, " allow-transfer { key %s; };\n};\n", keyName)
-	fmt.Fprintf(&b, "key rndc { algorithm hmac-sha256; secret %q; };\ncontrols { };\n", updKey)
 	fmt.Fprintf(&b, "key %s { algorithm hmac-sha256; secret %q; };\n", keyName, r.secret())
 	fmt.Fprintf(&b, "key %s { algorithm hmac-sha256; secret %q; };\n", updName, updKey)
 	for name, text := range r.zones {
@@ -71,14 +81,12 @@ func (n *network) bind(host int, r *role) string {
 		}
 		b.WriteString(" }; };\n")
 	}
-	return b.String()
+	return thirdparty.BIND{Dir: n.home(host), Listen: n.listeners(host), Options: options, Config: b.String()}
 }
 
-func (n *network) nsd(host int, r *role) string {
+func (n *network) nsd(host int, r *role) thirdparty.NSD {
+	const options = "verbosity: 3\nxfrd-reload-timeout: 0\n"
 	var b strings.Builder
-	fmt.Fprintf(&b, "server:\n  ip-address: %s@%d\n  username: \"\"\n  chroot: \"\"\n  server-count: 1\n  log-only-syslog: no\n", n.addr(host), n.port)
-	fmt.Fprintf(&b, "  zonesdir: %[1]s\n  pidfile: %[1]s/nsd.pid\n  xfrdfile: %[1]s/xfrd\n  xfrdir: %[1]s\n  zonelistfile: %[1]s/zones.list\n", n.home(host))
-	b.WriteString("  database: \"\"\n  rrl-ratelimit: 0\n  xfrd-reload-timeout: 0\nremote-control:\n  control-enable: no\n")
 	fmt.Fprintf(&b, "key:\n  name: %q\n  algorithm: hmac-sha256\n  secret: %q\n", keyName, r.secret())
 	for name, text := range r.zones {
 		fmt.Fprintf(&b, "zone:\n  name: %q\n  provide-xfr: 127.0.0.0/8 %s\n  outgoing-interface: %s\n", name, keyName, n.addr(host))
@@ -91,13 +99,12 @@ func (n *network) nsd(host int, r *role) string {
 			fmt.Fprintf(&b, "  notify: %s@%d %s\n", n.addr(h), n.port, keyName)
 		}
 	}
-	return b.String()
+	return thirdparty.NSD{Dir: n.home(host), Listen: n.listeners(host), Options: options, Config: b.String()}
 }
 
-func (n *network) knot(host int, r *role) string {
+func (n *network) knot(host int, r *role) thirdparty.Knot {
+	const options = "  udp-workers: 1\n  tcp-workers: 1\n  background-workers: 2"
 	var b strings.Builder
-	fmt.Fprintf(&b, "server:\n  rundir: %s\n  listen: %s@%d\n  udp-workers: 1\n  tcp-workers: 1\n  background-workers: 2\n", n.home(host), n.addr(host), n.port)
-	fmt.Fprintf(&b, "database:\n  storage: %s\nlog:\n  - target: stderr\n    any: info\n", n.home(host))
 	fmt.Fprintf(&b, "key:\n  - id: %s\n    algorithm: hmac-sha256\n    secret: %s\n", keyName, r.secret())
 	fmt.Fprintf(&b, "  - id: %s\n    algorithm: hmac-sha256\n    secret: %s\n", updName, updKey)
 	b.WriteString("remote:\n")
@@ -120,5 +127,5 @@ func (n *network) knot(host int, r *role) string {
 		}
 		b.WriteString("]\n")
 	}
-	return b.String()
+	return thirdparty.Knot{Dir: n.home(host), Listen: n.listeners(host), Options: options, Config: b.String()}
 }

@@ -59,19 +59,16 @@ func TestTLSSecondaries(t *testing.T) {
 		more: takesUpdates + fmt.Sprintf("tls: {listen: [\"%s:%d\"], certificate: %q, key: %q}\n", n.addr(1), n.tlsPort, cert, key),
 	})
 	copies := &role{zones: map[string]string{"farm.example": ""}, primary: 1}
-	bind := strings.Replace(n.bind(bindHost, copies), fmt.Sprintf("primaries port %d { %s key %s; }", n.port, n.addr(1), keyName),
+	bind := n.bind(bindHost, copies)
+	bind.Config = strings.Replace(bind.Config, fmt.Sprintf("primaries port %d { %s key %s; }", n.port, n.addr(1), keyName),
 		fmt.Sprintf("primaries port %d { %s key %s tls safe; }", n.tlsPort, n.addr(1), keyName), 1)
-	bind += fmt.Sprintf("tls safe { ca-file %q; remote-hostname %q; };\n", cert, tlsName)
-	write(t, bind, n.home(bindHost), "bind.conf")
-	nsd := strings.Replace(n.nsd(3, copies), fmt.Sprintf("request-xfr: %s@%d %s", n.addr(1), n.port, keyName),
+	bind.Config += fmt.Sprintf("tls safe { ca-file %q; remote-hostname %q; };\n", cert, tlsName)
+	nsd := n.nsd(3, copies)
+	nsd.Config = strings.Replace(nsd.Config, fmt.Sprintf("request-xfr: %s@%d %s", n.addr(1), n.port, keyName),
 		fmt.Sprintf("request-xfr: %s@%d %s safe", n.addr(1), n.tlsPort, keyName), 1)
-	nsd = strings.Replace(nsd, "server:\n", fmt.Sprintf("server:\n  tls-cert-bundle: %q\n", cert), 1)
-	nsd += fmt.Sprintf("tls-auth:\n  name: safe\n  auth-domain-name: %q\n", tlsName)
-	write(t, nsd, n.home(3), "nsd.conf")
-	secondaries := []*server{
-		n.serve(harness.BIND, bindHost, program(t, "named"), "-g", "-n", "1", "-c", filepath.Join(n.home(bindHost), "bind.conf")),
-		n.serve(harness.NSD, 3, program(t, "nsd"), "-d", "-V", "3", "-c", filepath.Join(n.home(3), "nsd.conf")),
-	}
+	nsd.Options += fmt.Sprintf("tls-cert-bundle: %q\n", cert)
+	nsd.Config += fmt.Sprintf("tls-auth:\n  name: safe\n  auth-domain-name: %q\n", tlsName)
+	secondaries := []*server{n.startPeer(harness.BIND, bindHost, bind), n.startPeer(harness.NSD, 3, nsd)}
 	for i := range 10 {
 		if i > 0 {
 			sent(t, main, update(m.zone, m.change()))
@@ -95,14 +92,14 @@ func TestTLSPrimary(t *testing.T) {
 	m := newModel(r, "example.org.")
 	cert, key := n.certificate(n.home(bindHost), bindHost)
 	bind := n.bind(bindHost, &role{zones: map[string]string{"example.org": ""}})
-	bind = strings.Replace(bind, "options {\n", fmt.Sprintf("tls own { cert-file %q; key-file %q; };\noptions {\n listen-on port %d tls own { 127.0.0.1; };\n", cert, key, n.tlsPort), 1)
+	bind.Config = fmt.Sprintf("tls own { cert-file %q; key-file %q; };\n", cert, key) + bind.Config
+	bind.Options += fmt.Sprintf("listen-on port %d tls own { 127.0.0.1; };", n.tlsPort)
 	// Allow transfers over TLS only.
-	bind = strings.Replace(bind, "allow-transfer {", fmt.Sprintf("allow-transfer port %d transport tls {", n.tlsPort), 1)
-	at := strings.Index(bind, "zone \"example.org\"")
-	bind = bind[:at] + fmt.Sprintf("zone \"example.org\" { type primary; file \"example.org.zone\"; allow-update { key %s; }; also-notify port %d { %s key %s; }; };\n", updName, n.port, n.addr(5), keyName)
+	bind.Options = strings.Replace(bind.Options, "allow-transfer {", fmt.Sprintf("allow-transfer port %d transport tls {", n.tlsPort), 1)
+	at := strings.Index(bind.Config, "zone \"example.org\"")
+	bind.Config = bind.Config[:at] + fmt.Sprintf("zone \"example.org\" { type primary; file \"example.org.zone\"; allow-update { key %s; }; also-notify port %d { %s key %s; }; };\n", updName, n.port, n.addr(5), keyName)
 	write(t, m.text(1), n.home(bindHost), "example.org.zone")
-	write(t, bind, n.home(bindHost), "bind.conf")
-	main := n.serve(harness.BIND, bindHost, program(t, "named"), "-g", "-n", "1", "-c", filepath.Join(n.home(bindHost), "bind.conf"))
+	main := n.startPeer(harness.BIND, bindHost, bind)
 	from := func(name string) string {
 		return fmt.Sprintf("  - {zone: example.org, primaries: [{at: \"%s:%d\", key: %s, tls: verify, tls-name: %s}]}\n", n.addr(bindHost), n.tlsPort, keyName, name)
 	}

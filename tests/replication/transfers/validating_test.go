@@ -13,6 +13,7 @@ import (
 
 	"geodns/tests/harness"
 	"geodns/tests/harness/suite"
+	"geodns/tests/harness/thirdparty"
 )
 
 // validatedText steers in every way. Nodes are NET.1N in lon, NET.2N in nyc and NET.3N in tyo. Their TTL is
@@ -79,40 +80,25 @@ func relay(n *network, host int, to func() string) {
 // validators starts unbound and BIND. They trust key, and send all queries to a host of the network.
 func (n *network) validators(upstream int, key *dns.DNSKEY) []*server {
 	const host = 7
-	write(n.t, fmt.Sprintf(`server:
-  interface: %s@%d
-  outgoing-interface: 127.0.0.1
-  access-control: 127.0.0.0/8 allow
-  do-ip6: no
-  do-not-query-localhost: no
-  username: ""
-  chroot: ""
-  pidfile: ""
-  directory: %q
-  use-syslog: no
-  val-log-level: 2
+	unbound := n.startUnbound(host, fmt.Sprintf(`
   aggressive-nsec: yes
   infra-cache-min-rtt: 3000
   trust-anchor: "%s DNSKEY %d 3 %d %s"
 stub-zone:
-  name: %[4]s
-  stub-addr: %[8]s@%[2]d
+  name: %[1]s
+  stub-addr: %[5]s@%[6]d
 forward-zone:
   name: .
-  forward-addr: %[8]s@%[2]d
-`, n.addr(host), n.port, n.home(host), signedZone, key.Flags, key.Algorithm, key.PublicKey, n.addr(upstream)), n.home(host), "unbound.conf")
-	write(n.t, fmt.Sprintf(`options {
- directory %q; listen-on port %d { 127.0.0.1; }; listen-on-v6 { none; }; query-source address 127.0.0.1;
- pid-file none; session-keyfile "session.key"; lock-file none;
- allow-recursion { 127.0.0.0/8; }; dnssec-validation yes; forward only; forwarders port %[2]d { %s; };
-};
-controls { };
-trust-anchors { %s static-key %d 3 %d %q; };
-`, n.home(bindHost), n.port, n.addr(upstream), signedZone, key.Flags, key.Algorithm, key.PublicKey), n.home(bindHost), "named.conf")
-	return []*server{
-		n.serve("unbound", host, program(n.t, "unbound"), "-d", "-c", "unbound.conf"),
-		n.serve(harness.BIND, bindHost, program(n.t, "named"), "-4", "-g", "-n", "1", "-c", "named.conf"),
-	}
+  forward-addr: %[5]s@%[6]d
+`, signedZone, key.Flags, key.Algorithm, key.PublicKey, n.addr(upstream), n.port))
+	bind := n.startPeer(harness.BIND, bindHost, thirdparty.BIND{
+		Dir:       n.home(bindHost),
+		Listen:    n.listeners(bindHost),
+		Recursive: true,
+		Options:   fmt.Sprintf("query-source address 127.0.0.1; forward only; forwarders port %d { %s; };", n.port, n.addr(upstream)),
+		Config:    fmt.Sprintf("trust-anchors { %s static-key %d 3 %d %q; };", signedZone, key.Flags, key.Algorithm, key.PublicKey),
+	})
+	return []*server{unbound, bind}
 }
 
 // Validating resolvers accept every answer of a secondary without keys, for random clients and health
