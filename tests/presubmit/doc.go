@@ -1,6 +1,4 @@
-// Package presubmit holds the house: its tests check the tree itself, not what
-// the programs do. They are run with all tests, and by make lint.
-//
-// Invariant: every rule is written once, in a table of one of the tests, and
-// every checker has a test that shows that it can fail.
+// Package presubmit guards the design: the order of the groups and owners, the boundaries between packages, the purity
+// of the query path, a tested remedy for each problem, and tests that wait for effects. It also tests the scripts.
+// make lint and make test run it. Wording and length are left to review.
 package presubmit

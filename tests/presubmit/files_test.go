@@ -14,17 +14,6 @@ import (
 	"testing"
 )
 
-// maxLines is how long a Go file may be: what is longer is two files.
-const maxLines = 500
-
-// tooLong says so if data has more than maxLines lines.
-func tooLong(file string, data []byte) string {
-	if n := bytes.Count(data, []byte("\n")); n > maxLines {
-		return fmt.Sprintf("%s has %d lines; split it, at most %d", file, n, maxLines)
-	}
-	return ""
-}
-
 // undocumented says so if no file has a package comment as godoc wants it.
 func undocumented(name string, files map[string][]byte) string {
 	for file, data := range files {
@@ -43,24 +32,6 @@ func undocumented(name string, files map[string][]byte) string {
 	return fmt.Sprintf("%s has no package comment that says what it owns, and its invariant", name)
 }
 
-func TestFileLength(t *testing.T) {
-	seen := 0
-	for _, p := range list(t) {
-		if !p.ours() {
-			continue
-		}
-		for _, file := range p.files() {
-			seen++
-			if problem := tooLong(file, read(t, file)); problem != "" {
-				t.Error(problem)
-			}
-		}
-	}
-	if seen == 0 {
-		t.Error("no files were found")
-	}
-}
-
 func TestPackageComments(t *testing.T) {
 	for _, p := range list(t) {
 		if !p.ours() || len(p.GoFiles) == 0 {
@@ -77,13 +48,6 @@ func TestPackageComments(t *testing.T) {
 }
 
 func TestFileCheckers(t *testing.T) {
-	long := []byte(strings.Repeat("\n", maxLines))
-	if got := tooLong("a.go", long); got != "" {
-		t.Errorf("a file of %d lines was refused: %s", maxLines, got)
-	}
-	if tooLong("a.go", append(long, '\n')) == "" {
-		t.Errorf("a file of %d lines was accepted, want it refused", maxLines+1)
-	}
 	tests := []struct {
 		text string
 		bad  bool
