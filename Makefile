@@ -23,16 +23,16 @@ LDFLAGS := -s -w -X main.version=$(VERSION) -X main.commit=$(COMMIT)
 COPY_MANUAL = GOOS= GOARCH= CGO_ENABLED=0 $(GO) run -trimpath -buildvcs=false ./internal/tools/mkmanual
 
 .DEFAULT_GOAL := build
-.PHONY: build go-version install laptops run samples site package release freeze generate vuln test test-quick cover-quick test-race test-race-quick test-packages costs bench-restart bench-peers bench-half lint bench fuzz conformance remedies lab timings chaos pgo world land pictures clean help
+.PHONY: build go-version install laptops run samples site package release freeze generate vuln announce-build scenario test test-quick cover-quick test-race test-race-quick test-packages costs bench-restart bench-peers bench-half lint bench fuzz conformance remedies lab timings chaos pgo world land pictures clean help
 
 # Tests, linters and the servers that tests build share one set of compiled packages. Each other
 # combination of flags compiles all dependencies again.
-SHARED := test test-quick cover-quick test-packages lint conformance remedies lab timings chaos freeze generate
+SHARED := scenario test test-quick cover-quick test-packages lint conformance remedies lab timings chaos freeze generate
 $(SHARED): export CGO_ENABLED = 0
 $(SHARED) test-race test-race-quick: export GOFLAGS += -trimpath -pgo=off
 
 # A test that lacks root or a program fails in these targets. A plain go test skips it.
-STRICT := test test-race test-race-quick test-packages conformance remedies lab bench-half timings chaos pictures
+STRICT := scenario test test-race test-race-quick test-packages conformance remedies lab bench-half timings chaos pictures
 $(STRICT): export GEODNS_TEST_STRICT = 1
 $(STRICT): export PATH := $(PATH):/usr/sbin:/sbin
 
@@ -43,7 +43,7 @@ build: ## build bin/geodns (the default target)
 
 # An old Go would only complain about the syntax of go.mod. If Go downloads a newer toolchain by itself, go version reports that one.
 # GOFLAGS may name flags that an old Go does not know.
-build laptops site package test test-quick: go-version
+build laptops site package scenario test test-quick: go-version
 go-version:
 	@needed=$$(sed -n 's/^go 1\.\([0-9]*\).*/\1/p' go.mod); \
 	found=$$(GOFLAGS= $(GO) version | sed -n 's/^go version .*go1\.\([0-9]*\).*/\1/p'); \
@@ -54,7 +54,11 @@ go-version:
 	echo 'Install Go as https://go.dev/doc/install describes, and put it first in PATH, or run make GO=/usr/local/go/bin/go.' >&2; \
 	exit 1
 
-run: build ## run the demo cluster on PORT=5353; status page on PORT + 2700
+# Go prints nothing while it compiles.
+announce-build:
+	@echo 'Building geodns. The first build takes about four minutes on two cores, and prints no progress.'
+
+run: announce-build build ## run the demo cluster on PORT=5353; status page on PORT + 2700
 	@bin/geodns demo --here --port $(PORT) --traffic=$(TRAFFIC)
 
 # -short omits the tests that are slow or run other programs, and shortens the random ones. Each test of daemon
@@ -65,6 +69,12 @@ test-quick: ## the fast tests, which need only Go: no root, no network
 	@$(QUICK_TEST) $(QUICK)
 	@echo 'Skipped: cmd, internal/daemon, tests, tests that call suite.Slow, and tests that need other programs. make test runs them.'
 
+# go test would pass if a mistyped name matched nothing.
+SCENARIO = $(basename $(notdir $(FILE)))
+scenario: ## check answers with dig: the scenario FILE=tests/dig/bugs/NAME.txtar, or all
+	$(if $(FILE),$(if $(wildcard tests/dig/bugs/$(SCENARIO).txtar tests/dig/scenarios/$(SCENARIO).txtar),,$(error $(SCENARIO).txtar is not in tests/dig/bugs or tests/dig/scenarios)))
+	$(GO) test -vet=off -count=1 -run 'Test(Scenarios|Bugs)$(if $(FILE),/^$(SCENARIO)$$)' ./tests
+
 # Random tests use a fixed seed, so that a failure points to the change under test.
 # make conformance uses a new seed. Many tests mostly wait, so one more package runs than there
 # are CPUs. make lint runs vet. The server is linked once, instead of by each package.
@@ -74,6 +84,8 @@ COARSE_TIMERS := (: >>/proc/self/timerslack_ns) 2>/dev/null && echo 1000000 >/pr
 
 test: export GEODNS_TEST_BINARY ?= $(CURDIR)/bin/test/geodns
 test: ## as root: install what the tests need (scripts/deps), and run each briefly
+	@echo 'On two cores, expect up to 20 minutes, and more if Go must first compile everything. Minutes can pass without output.'
+	@echo 'make test-quick is the short alternative, and tests/README.md shows how to run one subject.'
 	scripts/deps
 	$(GO) build -ldflags=-w $(GEODNS_TEST_BUILDFLAGS) -o bin/test/geodns ./cmd/geodns
 	$(COARSE_TIMERS); RAPID_SEED=$(SEED) GEODNS_TEST_SEED=$(SEED) $(GO) test -vet=off -p $$(($$(nproc) + 1)) -timeout 20m ./...
@@ -90,7 +102,7 @@ install: build ## install geodns and its manual in PREFIX=/usr/local, below DEST
 	install -m 755 '$(BIN)' '$(DESTDIR)$(PREFIX)/bin/geodns'
 	umask 022; $(COPY_MANUAL) '$(DESTDIR)$(PREFIX)/share/doc/geodns'
 
-samples: build ## like run, and also serve the sample zones in zones/
+samples: announce-build build ## like run, and also serve the sample zones in zones/
 	@bin/geodns demo --samples --port $(PORT) --traffic=$(TRAFFIC)
 
 clean: ## remove build output

@@ -33,9 +33,9 @@ func TestReadme(t *testing.T) {
 	second.Expect("unset ${!GIT_@}; git init -q -b main && git add .", "")
 
 	readme := markdown.Read(t, "README.md", ports)
-	run := regexp.MustCompile(`^make install .*\n(make run .*)\nmake test-quick .*\nmake test .*\n`).FindStringSubmatch(markdown.Blocks(readme, "sh"))
+	run := regexp.MustCompile(`^(make run .*)\nmake install .*\nmake test-quick .*\nmake test .*\n`).FindStringSubmatch(markdown.Blocks(readme, "sh"))
 	if run == nil {
-		t.Fatal("README.md must begin with four commands: make install, make run, make test-quick and make test")
+		t.Fatal("README.md must begin with four commands: make run, make install, make test-quick and make test")
 	}
 	startDemo(first, run[1])
 	expectCalm(second, "bin/geodns status --socket run/control.sock")
