@@ -12,6 +12,15 @@ import (
 	"geodns/tests/harness/suite"
 )
 
+// "go test ./internal/steer -run Specification -v" checks the rules of spec_test.go for clients with IPv4, IPv6 or
+// both, and prints how many each exemption leaves unserved.
+//
+// One test goes through every state of a name's machines: each address is absent, up, flaky, reached or down, and a
+// machine may be drained while it is sound or switched off. That is two machines in "make test", and up to four in the
+// part "extra". Another test draws policies with up to eight machines, and takes each through a series of states.
+// spec_load_test.go has the rules for machines that are busy, have restarted or reply with errors. The naive
+// implementation in oracle*_test.go only checks the fast paths.
+
 // specified lists the policies that are checked in every state of their machines.
 var specified = map[string]scene{
 	"all":              {},

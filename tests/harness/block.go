@@ -27,7 +27,7 @@ type block struct {
 // String names the block in messages.
 func (b *block) String() string { return fmt.Sprintf("%s:%d: %s", b.file, b.line, b.title) }
 
-// readBlocks parses a file of queries, separated by blank lines. See the README for the syntax.
+// readBlocks parses a file of queries, separated by blank lines. See tests/dig/README.md for the syntax.
 func readBlocks(path, name string) ([]*block, error) {
 	data, err := os.ReadFile(path)
 	if err != nil {

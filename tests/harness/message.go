@@ -36,7 +36,7 @@ type message struct {
 	tcp       bool
 }
 
-// assemble builds a message from a scenario's lines. See the README for the syntax.
+// assemble builds a message from a scenario's lines. See tests/dig/README.md for the syntax.
 func assemble(lines []string) (*message, error) {
 	m := &message{id: uint16(rand.Uint32()), cut: -1}
 	for _, l := range lines {

@@ -27,7 +27,7 @@ type tcpScript struct {
 	got  map[string]int // replies by RCODE since the last expect
 }
 
-// TalkTCP runs the conversation in a file, one step per line. See the README for the steps. Errors
+// TalkTCP runs the conversation in a file, one step per line. See tests/dig/README.md for the steps. Errors
 // include the line number.
 func TalkTCP(s *Server, path, name string) error {
 	data, err := os.ReadFile(path)

@@ -8,6 +8,10 @@ import (
 	"geodns/tests/harness/suite"
 )
 
+// This file checks the failover rules of docs/fleet.md, and prints a shortest trace if an invariant breaks. It is
+// exhaustive (explore_test.go explains why): for 2 servers with 2 steps in make test, and up to 3 with 3 in the part
+// extra. Only its random walks check convergence.
+//
 // The model runs the functions of this package on a primary and its secondaries, through every
 // order of events that faults and one command allow. It starts when a failover is added to
 // the zone. There is no clock: probes, transfers, reports and timeouts are events, and each may

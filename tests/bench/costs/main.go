@@ -1,10 +1,5 @@
 //go:build linux
 
-// Command costs compares the CPU time, memory, traffic and writes of two builds of geodns. It fails unless it has shown,
-// for every row without an exception, that the new build costs at most 15 % more. It needs root; run it with make costs.
-//
-// The speed of a shared machine varies, so the builds alternate on one CPU, and each ratio is taken
-// within a pair of short turns. The servers run in namespaces that have no route out, and end with this program.
 package main
 
 import (

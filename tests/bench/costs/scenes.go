@@ -24,7 +24,7 @@ const (
 	newZones     = 600
 )
 
-// scenes lists all rows. tests/README.md says which benchmark each one stands for.
+// scenes lists all rows. The package comment says which benchmark each one stands for.
 var scenes = []scene{
 	{figures: []figure{{"idle-primary", perMinute}, {"idle-member", perMinute}}, prepare: idleFleet, waits: true},
 	{

@@ -1,7 +1,3 @@
-// Package differential owns the comparison of geodns with NSD, Knot and BIND on random zones and
-// queries. See README.md.
-//
-// Invariant: every difference is either removed by a named rule or fails the test.
 package differential
 
 import (

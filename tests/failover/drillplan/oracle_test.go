@@ -1,4 +1,6 @@
 // Package drillplan compares geodns drill plan with the real loss of a site and its name server.
+//
+// The part "timings" adds the sample zones, the guide's fleet and the plan's times.
 package drillplan
 
 import (

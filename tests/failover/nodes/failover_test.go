@@ -1,4 +1,4 @@
-// Package nodes tests failover with real nodes. It starts nginx, Postfix and MariaDB, then
+// Package nodes tests failover with real nodes. It starts nginx, Postfix, Dovecot and MariaDB, then
 // kills, freezes, disconnects or slows them while clients continuously query a server process.
 //
 // Invariant: guarantees are checked from the answers alone. A node that has been down for longer
@@ -7,6 +7,11 @@
 //
 // The tests run in a temporary network namespace, so the host's links and firewall rules are never
 // touched.
+//
+// With -v, the tests print how quickly the answers changed.
+//
+// The package also runs the commands of docs/runbooks/, breaks nodes as their comments direct ("<!-- test: lose
+// 127.0.1.0/24 -->"), and compares the output. GEODNS_TEST_WRITE=1 rewrites it in the pages.
 package nodes
 
 import (

@@ -1,7 +1,3 @@
-// Package voting owns the drills of a fleet: real name servers in network namespaces, with firewalls
-// between them.
-//
-// Invariant: only the measuring run enforces a time limit. Any other waits for effects, and survives a stall.
 package voting
 
 import (

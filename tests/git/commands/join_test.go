@@ -128,7 +128,7 @@ func TestJoinAfterTheRepositoryHasMoved(t *testing.T) {
 	term.says("move ssh://git@127.0.0.1:2222/other.git; join $url", "matches the key that geodns join has accepted before")
 }
 
-// Package rotation has the fleet of three.
+// Package keyrotation has the fleet of three.
 func TestRotateAJoinedServer(t *testing.T) {
 	term := newJoinTerminal(t)
 	term.says(`url=/run/git/dns.git; echo secret > a; geodns seal a; rm a; push; join $url`, "Cloned")

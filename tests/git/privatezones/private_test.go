@@ -2,6 +2,8 @@
 //
 // An outsider asks all the time, and two insiders after each act. None may get a record that no commit has allowed it.
 // Once all servers have pulled, and refused changes are confirmed, each server must follow the last commit.
+//
+// A failure prints its history for GEODNS_TEST_ACTS.
 package privatezones
 
 import (

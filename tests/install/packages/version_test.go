@@ -1,5 +1,3 @@
-// Package packages tests what packaging/ builds. Most tests boot a Debian machine, and need root
-// and the build tag "packages": run make test-packages.
 package packages
 
 import (

@@ -1,5 +1,8 @@
 // Package releases checks that what earlier releases stored and accepted still works. The fixtures in
 // testdata were written by those releases' own binaries: see record_test.go.
+//
+// A store from before its format's release is in the part "extra". "make freeze" adds a release, and the comment of
+// TestStores shows how to add a format.
 package releases
 
 import (

@@ -1,7 +1,3 @@
-// Package remedies owns the test of the status's advice. For each problem code, a case causes the problem on real
-// servers and follows the printed remedy.
-//
-// Invariant: a case passes only if no running server reports any problem afterwards.
 package remedies
 
 import (

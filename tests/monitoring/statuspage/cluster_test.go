@@ -2,6 +2,8 @@
 // real HTTP nodes.
 //
 // Invariant: tests wait for conditions. Timings are reported only by benchmarks.
+//
+// "go test -artifacts" saves screenshots. "make pictures" renews those in docs, with the font Inter if it is installed.
 package statuspage
 
 import (

@@ -1,4 +1,4 @@
-// Package rehearsal tests a fleet whose zone is still at a provider. It is apart from package moving, because
+// Package rehearsal tests a fleet whose zone is still at a provider. It is apart from otherservers, because
 // a fleet needs routes, and there every address is local.
 package rehearsal
 

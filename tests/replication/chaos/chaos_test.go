@@ -1,8 +1,3 @@
-// Package chaos owns the test that injects random faults into a fleet of three name servers, their
-// disks, their links and their nodes, while zones are changed and every server is queried.
-//
-// Invariant: answers are judged by what was submitted, acknowledged and observed before them. The
-// only deadline is patience.
 package chaos
 
 import (

@@ -1,8 +1,3 @@
-// Package primarybyetcd owns the drills of fleet.etcd: on the fleet of the guide with its built-in etcd, and with
-// real etcd members that the commands in docs/etcd.md set up. TestLayouts runs a fleet without etcd
-// behind NAT, with only IPv6, and with anycast.
-//
-// Invariant: only the measuring run enforces a time limit. Any other waits for effects.
 package primarybyetcd
 
 import (

@@ -1,7 +1,3 @@
-// Package primarybyhand owns the drills of a primary that moves: real servers that share one configuration file,
-// each in a network namespace, with BIND and unbound beside them.
-//
-// Invariant: only the measuring run enforces a time limit. Any other waits for effects.
 package primarybyhand
 
 import (

@@ -1,8 +1,3 @@
-// Package transfers tests zone replication between geodns and BIND, NSD, Knot or other geodns
-// servers, in both directions. Each server has its own process, directory and loopback address.
-//
-// Invariant: the expected content comes from an independent model of the zone (model_test.go).
-// Servers are checked only through their AXFR, IXFR and query responses.
 package transfers
 
 import (
