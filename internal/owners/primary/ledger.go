@@ -79,6 +79,8 @@ type seenCopy struct {
 	followed bool
 	// pending is true until the verdict about the serial has been carried out.
 	pending bool
+	// unproven is true from the verdict warnUnproven until the serial is passed.
+	unproven bool
 	// unpolled is true if the Watcher may not know the serial.
 	unpolled bool
 	// wasEmpty is true if the secondary has answered that it has no copy.
@@ -185,7 +187,11 @@ func (x *zoneLedger) copyAt(peer netip.AddrPort) *seenCopy {
 	return &x.seen[i]
 }
 
-func (c *seenCopy) isUnheard() bool { return !c.serial.ok && !c.wasEmpty }
+// needsJudging reports whether the next run must still find out where the copy came from.
+func (c *seenCopy) needsJudging() bool {
+	unheard := !c.serial.ok && !c.wasEmpty
+	return unheard || c.unproven
+}
 
 // isMadeHere reports whether a serial, if it is ours, was given out by this process.
 func (b beginning) isMadeHere(serial uint32) bool {
@@ -210,6 +216,7 @@ func (x *zoneLedger) recordSerial(s sighting, ours uint32) seenCopy {
 	c.serial = optionalSerial{s.serial, true}
 	c.followed = c.followed || !c.ahead
 	c.pending = c.origin != explained
+	c.unproven = false
 	c.unpolled = s.source != byPoll
 	return *c
 }

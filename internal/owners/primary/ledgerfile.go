@@ -14,7 +14,7 @@ type keptZone struct {
 	Sent []delivery `json:"sent,omitempty"`
 	// Awaited lists the secondaries that have not answered since the zone was added.
 	Awaited []netip.AddrPort `json:"awaited,omitempty"`
-	// Missed has the other unheard secondaries. Relayed is set with it.
+	// Missed has the other secondaries whose copies need judging. Relayed is set with it.
 	Missed  map[netip.AddrPort]*missedRun `json:"missed,omitempty"`
 	Relayed serialRange                   `json:"relayed,omitzero"`
 }
@@ -29,7 +29,7 @@ func (pr *Primary) encodeLedger() json.RawMessage {
 		kept := keptZone{Sent: x.sent, Missed: map[netip.AddrPort]*missedRun{}}
 		for _, p := range pr.outsidePeers(apex) {
 			switch c := x.copyAt(p.Addr); {
-			case !c.isUnheard(), pr.Settings.Secondary(apex):
+			case !c.needsJudging(), pr.Settings.Secondary(apex):
 			case x.newZone, c.awaited:
 				kept.Awaited = append(kept.Awaited, p.Addr)
 			case x.base.ok && !x.inherited:

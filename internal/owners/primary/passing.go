@@ -38,6 +38,9 @@ const (
 	neverPass
 	// warnPassed reports that the serial has already passed a copy that may have had updates.
 	warnPassed
+	// warnUnproven reports that the copy may have updates, which the next version would replace. It refuses no
+	// change, because the copy may as well be ours.
+	warnUnproven
 )
 
 // copyFacts is what is known about one zone on one secondary.
@@ -63,6 +66,8 @@ type copyFacts struct {
 
 	newStore    bool
 	copiedStore bool // false proves nothing, because a restored snapshot looks like a crash
+	// alone is true if this server has no other member, from which a secondary could have got its copy.
+	alone bool
 }
 
 // decidePassing returns what to do about a secondary's copy.
@@ -74,7 +79,7 @@ func decidePassing(f copyFacts) verdict {
 		return f.decideAhead()
 	case f.lead == 0:
 		return f.decideEqual()
-	case f.dynamic && !f.inherited && (f.origin == foreign || (f.origin == doubtful && f.copiedStore)):
+	case f.dynamic && f.isSuspect():
 		return warnPassed
 	}
 	return ignoreCopy
@@ -111,6 +116,8 @@ func (f copyFacts) decideEqual() verdict {
 		return askOperator
 	case f.newZone && mayRaise:
 		return passNow
+	case f.origin == doubtful && f.dynamic && f.isSuspect() && f.contents == uncompared:
+		return warnUnproven
 	case f.origin == doubtful:
 		return ignoreCopy
 	case f.catalog:
@@ -119,13 +126,29 @@ func (f copyFacts) decideEqual() verdict {
 	return askOperator
 }
 
-// needsContents reports whether the records could change the verdict. A restart or a takeover never needs them.
+// needsContents reports whether the records could change the verdict. After a restart or a takeover, a
+// secondary that answers at once never needs them.
 func (f copyFacts) needsContents() bool {
 	v := decidePassing(f)
 	if f.catalog {
 		return v == passNow || (v == passByEdit && f.copiedStore && !f.followed)
 	}
-	return v == ignoreCopy && f.lead == 0 && f.origin == doubtful && (f.copiedStore || f.newStore) && !f.inherited
+	if v == warnUnproven {
+		return true
+	}
+	rebuilt := f.newStore && !f.inherited
+	return v == ignoreCopy && f.lead == 0 && f.origin == doubtful && (f.isSuspect() || rebuilt)
+}
+
+// isSuspect reports whether the copy may be from a part of this server's history that its store has lost.
+func (f copyFacts) isSuspect() bool {
+	if f.inherited {
+		return false
+	}
+	if f.origin == doubtful {
+		return f.copiedStore || f.alone
+	}
+	return f.origin == foreign
 }
 
 // mayHaveLostUpdates reports whether a foreign copy may be the only one of updates that this server has acknowledged.

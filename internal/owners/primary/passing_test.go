@@ -4,7 +4,7 @@ import "testing"
 
 func TestDecidePassing(t *testing.T) {
 	const far = 100_000
-	names := []string{"ignoreCopy", "passNow", "passByEdit", "askOperator", "neverPass", "warnPassed"}
+	names := []string{"ignoreCopy", "passNow", "passByEdit", "askOperator", "neverPass", "warnPassed", "warnUnproven"}
 	for _, c := range []struct {
 		name  string
 		facts copyFacts
@@ -34,6 +34,10 @@ func TestDecidePassing(t *testing.T) {
 		{"restored, equal", copyFacts{origin: foreign}, askOperator},
 		{"restored, other records", copyFacts{origin: doubtful, copiedStore: true, contents: conflicting}, askOperator},
 		{"restored, seen too late", copyFacts{lead: -1, origin: doubtful, copiedStore: true, dynamic: true}, warnPassed},
+		{"a snapshot, seen too late", copyFacts{lead: -1, origin: doubtful, alone: true, dynamic: true}, warnPassed},
+		{"a snapshot, and no transfer", copyFacts{origin: doubtful, alone: true, dynamic: true}, warnUnproven},
+		{"fetched from another secondary", copyFacts{origin: doubtful, alone: true, dynamic: true, contents: compatible}, ignoreCopy},
+		{"fetched from another member", copyFacts{origin: doubtful, dynamic: true}, ignoreCopy},
 		{"restored, dynamic", copyFacts{lead: 5, dynamic: true}, askOperator},
 		{"a follower has jumped", copyFacts{lead: 5, dynamic: true, followed: true}, passByEdit},
 

@@ -90,6 +90,7 @@ func (pr *Primary) recordVersion(z *zone.Zone) (wasBehind bool) {
 			}
 		}
 	})
+	pr.reportPassedUnproven(z)
 	theirs := pr.diverged.serial(apex)
 	if theirs.ok && wire.NewerSerial(z.Serial(), theirs.n) && pr.store.StoresUpdates(apex) {
 		pr.Overtook(apex, theirs.n, z.Serial())
@@ -144,12 +145,16 @@ func (pr *Primary) judgeSighting(apex []byte, s sighting) {
 	pr.ledger.edit(apex, func(x *zoneLedger) {
 		if now := x.copyAt(s.peer); now.serial == c.serial {
 			now.pending = false
+			now.unproven = v == warnUnproven
 			if f.contents == conflicting {
 				now.origin = foreign
 			}
 			now.followed = now.followed || v == passNow // two primaries must not outbid each other for ever
 		}
 	})
+	if latest := pr.Publisher.Serving(apex); v == warnUnproven && latest != nil {
+		pr.reportPassedUnproven(latest) // a version may have been made during the comparison
+	}
 }
 
 // applyVerdict returns false if the copy must be judged again at its next sighting.
@@ -179,7 +184,7 @@ func (pr *Primary) applyVerdict(z *zone.Zone, s sighting, f copyFacts, v verdict
 		if f.dynamic && (f.moved || f.inherited) && !pr.diverged.serial(apex).ok {
 			pr.movedIn.raiseTo(apex, s.serial) // or the next start would take the store for a restored one
 		}
-	case ignoreCopy:
+	case ignoreCopy, warnUnproven:
 	}
 	return v != neverPass && !(f.catalog && v == passByEdit) // the missing zones may return
 }
@@ -199,7 +204,7 @@ func (pr *Primary) gatherFacts(z *zone.Zone, c seenCopy) copyFacts {
 		changed: b.isMadeHere(z.Serial()), newZone: b.newZone || c.awaited, inherited: b.inherited,
 		moved: b.moved || c.awaited || addedPeer || (marked.ok && !wire.NewerSerial(c.serial.n, marked.n)),
 
-		newStore: pr.store.New, copiedStore: copied,
+		newStore: pr.store.New, copiedStore: copied, alone: len(pr.Settings.Config().Fleet.Servers) <= 1,
 	}
 	f.challenged = isTakeoverLead(f.lead) && pr.isChallenged(z)
 	if pr.store.DB == nil && f.fixedSerial {

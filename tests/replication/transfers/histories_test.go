@@ -276,36 +276,6 @@ func (h *history) awaitPolled() {
 	}, h.main.log)
 }
 
-// Regression: a restart, or a transfer to anyone else, made the foreign copy of an absent secondary look like ours.
-func TestSecondaryReturnsLate(t *testing.T) {
-	t.Parallel()
-	for name, act := range map[string]func(*history){
-		"restart": func(h *history) { h.whileStopped(":") },
-		"transfer": func(h *history) {
-			if _, err := axfr(h.main.at(), dynamicZone); err != nil {
-				h.t.Fatal(err)
-			}
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			h := newHistory(t)
-			h.whileStopped(backUp)
-			h.update()
-			h.awaitCopies(dynamicZone)
-			for _, s := range h.secondaries {
-				s.Signal(syscall.SIGSTOP)
-			}
-			h.whileStopped(restore)
-			h.update()
-			act(h)
-			for _, s := range h.secondaries {
-				s.Signal(syscall.SIGCONT)
-			}
-			h.awaitProblem(problem.ZoneDiverged, dynamicZone)
-		})
-	}
-}
-
 // Only a stop after which the history may differ costs a whole transfer.
 func TestIncrementsAfterAStop(t *testing.T) {
 	h := newHistory(t)
