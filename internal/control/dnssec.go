@@ -164,7 +164,7 @@ func (h *Handlers) keyRoutes() map[string]route {
 	export := keyRoute(h, "dnssec export", KeyCommands.Export)
 	return map[string]route{
 		"/v1/dnssec":                  get(func(*http.Request) (any, error) { return h.Keys.Signings(), nil }),
-		zonePrefix + "dnssec":         get(func(r *http.Request) (any, error) { return h.Keys.Signing(r.PathValue("name")) }),
+		zonePrefix + "dnssec":         {http.MethodGet, h.checkSigning},
 		zonePrefix + "dnssec/ds":      forcible("dnssec ds", KeyCommands.DS),
 		zonePrefix + "dnssec/off":     forcible("dnssec off", KeyCommands.Off),
 		zonePrefix + "dnssec/roll":    roll,
@@ -189,6 +189,13 @@ func (h *Handlers) keyRoutes() map[string]route {
 func keyRoute[Result any](h *Handlers, what string, do func(KeyCommands, string) (Result, error)) route {
 	return postZone(h, what, func(_ Commands, zone string, _ struct{}, _ string) (Result, error) { return do(h.Keys, zone) },
 		"{}, or empty", nil)
+}
+
+// checkSigning may take longer than other reads, because it waits several times for a name server that is down.
+func (h *Handlers) checkSigning(w http.ResponseWriter, r *http.Request) {
+	allowSlowResponse(w)
+	s, err := h.Keys.Signing(r.PathValue("name"))
+	respond(w, s, err)
 }
 
 // Signings returns the DNSSEC status of all zones that are signed, or have keys.

@@ -241,7 +241,7 @@ func (h *Handlers) export(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	w.Header().Set("Content-Type", "text/dns") // RFC 4027
-	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(reloadTimeout))
+	allowSlowResponse(w)
 	if err := write(w); err != nil {
 		panic(http.ErrAbortHandler) // a partial export must not look complete
 	}

@@ -51,7 +51,7 @@ func (c *Client) TestNotifications(ctx context.Context, o NotificationTest) (lis
 
 func (h *Handlers) copyStore(w http.ResponseWriter, r *http.Request) {
 	h.logCommand(r, "backup")
-	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(reloadTimeout))
+	allowSlowResponse(w)
 	err := h.Local.CopyStore(r.URL.Query().Get("path"), func(size int64) io.Writer {
 		w.Header().Set("Content-Length", strconv.FormatInt(size, 10)) // so that a partial copy does not look complete
 		return impatient{w}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"time"
 )
 
 // relayHeader asks a secondary to pass a request to its primary. In the response, it names the primary that answered.
@@ -88,7 +87,7 @@ func (h *Handlers) pass(w http.ResponseWriter, r *http.Request) {
 		fail(w, http.StatusBadRequest, "invalid request body: "+err.Error())
 		return
 	}
-	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(reloadTimeout))
+	allowSlowResponse(w)
 	who, _ := r.Context().Value(peerKey{}).(peer)
 	req := RelayedRequest{Method: r.Method, URI: r.URL.RequestURI(), Body: body, UID: who.UID, PID: who.PID}
 	primary, res, err := h.Relay.Pass(r.Context(), req)

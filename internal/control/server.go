@@ -191,8 +191,13 @@ func (h *Handlers) command(w http.ResponseWriter, r *http.Request, o any, like s
 		fail(w, http.StatusBadRequest, fmt.Sprintf("invalid request body, expected JSON such as %s: %v", like, err))
 		return false
 	}
-	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(reloadTimeout))
+	allowSlowResponse(w)
 	return true
+}
+
+// allowSlowResponse replaces writeTimeout by reloadTimeout.
+func allowSlowResponse(w http.ResponseWriter) {
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(reloadTimeout))
 }
 
 func (h *Handlers) logCommand(r *http.Request, what string, attrs ...any) {
