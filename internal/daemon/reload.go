@@ -88,6 +88,9 @@ func (d *instance) reload(o control.ReloadRequest) control.Reload {
 	if o.Force {
 		d.member.ForgetLoss()
 	}
+	if r.Error == "" && !o.Stale {
+		d.keys.TrustConfiguration()
+	}
 	if r.Error == "" && d.geography.HasLosses() {
 		d.reloadGeography(o.Force) // the limits may have changed too
 		r.Warnings = append(r.Warnings, d.geography.Lines()...)

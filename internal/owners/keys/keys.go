@@ -73,6 +73,8 @@ type KeyKeeper struct {
 	zones  roster
 	files  Files
 	unread [][]byte // the zones that await Reread
+	// trustedTerm is the last term in which the configuration was known to be up to date.
+	trustedTerm uint64
 }
 
 // entry is a zone that has keys, or should have.

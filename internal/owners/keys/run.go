@@ -53,10 +53,12 @@ func (k *KeyKeeper) check(ctx context.Context, e *entry, why occasion) {
 	s := e.state
 	refused := e.refusal != nil
 	gated := refused && !e.gate.open
+	keepsLeaving := k.hasInheritedLeaving(&s)
 	k.mu.Unlock()
 	apex := apexOf(s.Zone)
 	local := !k.Settings.Secondary(apex) // read once, because the role may be changing
-	o := observation{wanted: local && k.Settings.Config().SigningOf(s.Zone).On}
+	on := local && k.Settings.Config().SigningOf(s.Zone).On
+	o := observation{wanted: on && !keepsLeaving, settingDoubted: on && keepsLeaving}
 	if s.Phase == control.KeysMoveDS {
 		// This phase comes before the zone is signed here, so it also advances for a secondary or a refused zone.
 		local, gated = true, false

@@ -191,3 +191,23 @@ func (k *KeyKeeper) spareOnly(e *entry) *state {
 	}
 	return nil
 }
+
+// hasInheritedLeaving reports whether a former primary has begun to turn DNSSEC off, perhaps after a commit that this
+// server has not pulled yet. Its own "dnssec: on" must not cancel that. The caller holds the lock.
+func (k *KeyKeeper) hasInheritedLeaving(s *state) bool {
+	term := k.Settings.Role().Term
+	begunEarlier := s.Edition.Term != 0 && s.Edition.Term < term
+	return s.Phase == control.KeysLeaving && begunEarlier && k.trustedTerm != term
+}
+
+// TrustConfiguration notes that an operator or a successful pull vouches for the configuration in force.
+func (k *KeyKeeper) TrustConfiguration() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for _, e := range k.zones.byName {
+		if k.hasInheritedLeaving(&e.state) {
+			k.zones.checkSoon(e)
+		}
+	}
+	k.trustedTerm = k.Settings.Role().Term
+}

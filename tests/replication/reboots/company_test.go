@@ -41,7 +41,7 @@ type company struct {
 	answers   map[string]string // what all members must answer, by label
 }
 
-// startCompany starts the members. previous is the binary for ns2, or "".
+// startCompany starts the members. previous is their binary, or "" for this build. In a mixedFleet, only ns2 runs it.
 func startCompany(t *testing.T, l layout, previous string) *company {
 	needs.Programs(t, "dig")
 	f := harness.NewFleet(t, target, "example.org")
@@ -51,8 +51,10 @@ func startCompany(t *testing.T, l layout, previous string) *company {
 		f.Members = f.Members[:2]
 		f.Clone.MustShell("sed -i '/ns3/d; /etcd:/d' geodns.yaml zones/*.zone")
 	}
-	if previous != "" {
-		f.Members[1].InstallBinary(previous)
+	for i, m := range f.Members {
+		if previous != "" && (l != mixedFleet || i == 1) {
+			m.InstallBinary(previous)
+		}
 	}
 	c.tree = dnstree.Start(t, f.Address(9, 1))
 	c.provider = c.tree.AddProvider("provider", f.Address(9, 2))
@@ -133,9 +135,9 @@ func (c *company) runTimer(m *harness.Machine) {
 
 func (c *company) awaitSafe() { c.run("status", "--wait-safe=90s") }
 
-func (c *company) promote(m *harness.Machine) {
+func (c *company) promote(m *harness.Machine, flags ...string) {
 	c.await(func() error {
-		_, err := m.Run("promote")
+		_, err := m.Run(append([]string{"promote"}, flags...)...)
 		return err
 	})
 	c.AwaitPrimary()
@@ -302,6 +304,11 @@ func (c *company) skipWait() {
 	const file = "state/keys/K" + domain + ".+state.json"
 	m := c.AwaitPrimary()
 	m.Write(file, regexp.MustCompile(`"waited-ns": \d+`).ReplaceAllString(m.Read(file), `"waited-ns": 1000000000000000`))
+	c.upgrade(m)
+}
+
+// upgrade replaces a member's process by its installed binary.
+func (c *company) upgrade(m *harness.Machine) {
 	var upgrade struct{ Pid int }
 	out := m.MustRun("upgrade", "-o", "json")
 	if err := json.NewDecoder(strings.NewReader(out)).Decode(&upgrade); err != nil || upgrade.Pid == 0 {

@@ -3,7 +3,9 @@
 package reboots
 
 import (
+	"fmt"
 	"os"
+	"strings"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -74,4 +76,29 @@ func TestRebootsBesidePreviousRelease(t *testing.T) {
 			startCompany(t, mixedFleet, previous).follow(p, func(int) bool { return true })
 		})
 	}
+}
+
+// Regression: a successor that had not pulled "dnssec: off" yet turned DNSSEC on again.
+func TestOutdatedSuccessorKeepsLeaving(t *testing.T) {
+	t.Parallel()
+	c := startCompany(t, promotedPair, "")
+	serveSecure(c)
+	c.setSigning("off")
+	c.Push()
+	c.runTimer(c.Members[0])
+	c.run("dnssec", "off", domain)
+	c.await(func() error {
+		_, err := c.Members[1].Shell("grep -q leaving state/keys/K" + domain + ".+*.json")
+		return err
+	})
+	c.promote(c.Members[1], "--force")
+	c.await(func() error {
+		s := c.readSigning()
+		if !strings.Contains(s.Todo, "geodns reload") {
+			return fmt.Errorf("the zone is %s (to do: %s), want it leaving, with advice about the setting", s, s.Todo)
+		}
+		return s.checkState("leaving")
+	})
+	c.run("reload")
+	c.passTimeUntil("secure")
 }
