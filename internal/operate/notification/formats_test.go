@@ -28,6 +28,7 @@ const token = "hush0123456789abcdef0123456789ab"
 type service struct {
 	config *config.Config
 	file   string
+	kind   string // of the incident
 
 	mu        sync.Mutex
 	down      bool
@@ -38,7 +39,7 @@ type service struct {
 // newService takes the section notifications, which can name the files url and token. summarize may return "".
 func newService(t *testing.T, settings string, summarize func(*http.Request, []byte) string) *service {
 	dir := t.TempDir()
-	s := &service{file: filepath.Join(dir, "notified")}
+	s := &service{file: filepath.Join(dir, "notified"), kind: "x"}
 	hook := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		s.mu.Lock()
@@ -105,7 +106,7 @@ func (s *service) expect(t *testing.T, level control.Level, span time.Duration, 
 	s.mu.Lock()
 	s.incidents = nil
 	if level != control.LevelOK {
-		s.incidents = []control.Incident{{ID: strings.Repeat("x", 300), Kind: "x", Level: level, Headline: strings.Repeat(`"<!here>`, 200)}}
+		s.incidents = []control.Incident{{ID: strings.Repeat("x", 300), Kind: s.kind, Level: level, Headline: strings.Repeat(`"<!here>`, 200)}}
 	}
 	s.mu.Unlock()
 	time.Sleep(span)
@@ -273,5 +274,15 @@ func TestAlertRisesFromInfoToWarning(t *testing.T) {
 		s.expect(t, control.LevelWarning, 3*wait, "warning")
 		s.expect(t, control.LevelNotice, 3*wait, "info")
 		s.expect(t, control.LevelWarning, time.Hour, "warning")
+	})
+}
+
+func TestChatHearsOnlyTheStartOfAnOpening(t *testing.T) {
+	s := newService(t, "{receivers: [{name: c, url-file: url}]}", readLabel)
+	s.kind = control.KindOpened
+	synctest.Test(t, func(t *testing.T) {
+		s.startSender(t)
+		s.expect(t, control.LevelNotice, time.Hour, "NOTICE")
+		s.expect(t, control.LevelOK, time.Hour)
 	})
 }

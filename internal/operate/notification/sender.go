@@ -250,16 +250,13 @@ func (s *Sender) send(ctx context.Context, to config.Receiver, id string, r reco
 	s.mu.Lock()
 	t := s.trackers[to.Name]
 	m, current := t.compose(id, &r, t.keepUnsent(t.restoreLevels(t.dropHearsay(all))))
-	// A lower level alone is no news for a chat that still gets the incident's messages.
-	needless := t.entries[id].reminding == levelFell && (m.previous < lowestOf(to) || (!keepsAlerts(to) && m.fires(to)))
-	// An opening is an event. A message about its end would read as if the zone were private again.
-	needless = needless || (r.Kind == control.KindOpened && len(m.New) == 0 && !keepsAlerts(to) && m.Event != eventStarted)
+	onlyFell := t.entries[id].reminding == levelFell
 	s.mu.Unlock()
 
 	var err error
 	if !current {
 		err = errOutdated
-	} else if !needless {
+	} else if m.isNewsFor(to, r.Kind, onlyFell) {
 		err = s.attempt(ctx, to, m)
 	}
 
@@ -267,6 +264,22 @@ func (s *Sender) send(ctx context.Context, to config.Receiver, id string, r reco
 	defer s.mu.Unlock()
 	t.done(time.Now(), id, r, err == nil)
 	s.Changed.Wake()
+}
+
+// isNewsFor reports whether a receiver needs a message that is due. onlyFell is true if only the level has fallen.
+func (m *message) isNewsFor(to config.Receiver, kind string, onlyFell bool) bool {
+	switch {
+	case onlyFell && m.previous < lowestOf(to):
+		return false // the receiver has never heard of the incident
+	case keepsAlerts(to):
+		return true
+	case onlyFell && m.fires(to):
+		return false // the chat still gets the incident's messages
+	case kind == control.KindOpened:
+		// An opening is an event. A message about its end would read as if the zone were private again.
+		return m.Event == eventStarted || len(m.New) > 0
+	}
+	return true
 }
 
 // compose returns the message in flight, and completes its record. current is false if there is nothing left to say.
