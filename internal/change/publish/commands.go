@@ -150,11 +150,12 @@ func (y *StateSync) Flush(zones []string) (carrying []string) {
 
 // canCarry reports whether the _state records of s, which may be nil, follow this server's commands.
 func (y *StateSync) canCarry(s *world.Served) bool {
-	if s == nil || s.Zone == nil || s.Steering == nil || dnssec.Presigned(s.Zone) {
+	if !y.steersLocally(s) {
 		return false
 	}
 	t := y.p.o.Rules.ZoneSettings(s.Apex())
-	return t.Transferable && !t.Copy && !t.Leaving && !y.inherits(s.Zone) && y.Withheld(s.Apex()) == nil
+	reachesSecondaries := t.Transferable && !t.Leaving
+	return reachesSecondaries && !y.inherits(s.Zone) && y.Withheld(s.Apex()) == nil
 }
 
 // inherits reports whether a zone still has the drains of another primary.

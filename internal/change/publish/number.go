@@ -196,7 +196,8 @@ func (d *draft) numberNext(next uint32, readded bool) (err error) {
 	// A new version needs a newer serial. With strict serials, only a change of generated records gets one here.
 	// So does an unedited file that an earlier release read otherwise.
 	reinterpreted := d.file.Respelled && !d.file.Reapply && d.kept.source.FileHash == d.file.FileHash
-	if signed || (d.rules.Strict && !reinterpreted && !d.fileRaisesSerial() && !onlyGenerated(cur, changes, d.kept.source.Sealed)) {
+	fileMustRaise := d.rules.Strict && !reinterpreted && !d.fileRaisesSerial()
+	if signed || (fileMustRaise && !onlyGenerated(cur, changes, d.kept.source.Sealed)) {
 		return &SerialError{Apex: d.apex, Own: d.zone.Serial(), Served: cur.Serial(), Signed: signed}
 	}
 	if len(digests(cur))+len(digests(d.zone)) == 0 {

@@ -305,7 +305,8 @@ func (ld *Loader) affectedFiles(before *settings.Zones) map[string]bool {
 		unpublished := s.First.Rule == zonedir.RuleVersion
 		relisted := s.Zone != "" && before.Lists(apex) != now.Lists(apex)
 		narrowed := s.Zone != "" && ld.isNarrowed(ld.World.Load().Zones.Get([]byte(apex)))
-		if conflicted || unpublished || relisted || narrowed || before.Settings([]byte(apex)) != now.Settings([]byte(apex)) {
+		reconfigured := before.Settings([]byte(apex)) != now.Settings([]byte(apex))
+		if conflicted || unpublished || relisted || narrowed || reconfigured {
 			files[ld.Dir.Name(s.File)] = true
 		}
 	}
