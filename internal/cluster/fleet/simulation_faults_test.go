@@ -39,6 +39,7 @@ var flakyPatterns = []string{"-+", "--+", "--++", "----+", "----+++"}
 
 // TestSimulation checks the promises in docs/fleet.md. A seed repeats the faults, but not the jitter of probes.
 func TestSimulation(t *testing.T) {
+	suite.Slow(t)
 	judged := map[promise]int{}
 	for seed := range suite.Seeds(t, suite.Count(t, 8, 24)) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
