@@ -280,7 +280,7 @@ func scenes(t *testing.T) []scene {
 		{name: "two writers", edit: func(in *Input) {
 			in.Status.Nodes.Sides = []control.FailoverState{{Name: "db.example.", Alarm: onset(), Writers: []string{"a", "b"}}}
 		}},
-	}, append(fleetScenes(ns2, secondary), stopScenes()...)...)
+	}, slices.Concat(fleetScenes(ns2, secondary), stopScenes(), levelScenes(t))...)
 }
 
 func TestIncidents(t *testing.T) {
@@ -302,6 +302,7 @@ func TestIncidents(t *testing.T) {
 				t.Fatalf("%s: the kind %q has no level; add a row for it to kinds() in kinds.go", sc.name, x.Kind)
 			}
 			fmt.Fprintln(&b, strings.TrimSpace(fmt.Sprintf("%s: %s %s", x.Level, x.Headline, x.Detail)))
+			fmt.Fprintf(&b, "  (%s)\n", describeForPager(&x))
 			for _, a := range x.Advice {
 				lines := append([]string{strings.TrimSpace(a.Question + " " + a.Short + " " + a.Long)}, a.Commands...)
 				fmt.Fprintf(&b, "  %s\n", strings.Join(lines, "\n    $ "))
@@ -324,6 +325,21 @@ func TestIncidents(t *testing.T) {
 	if diff := cmp.Diff(string(want), got); diff != "" {
 		t.Errorf("%s differs; if that is intended, run this test with -update (-want +got):\n%s", golden, diff)
 	}
+}
+
+// describeForPager lists what notifications go by, apart from the level.
+func describeForPager(x *control.Incident) string {
+	text := x.ID
+	if x.Cause != "" {
+		text += ", caused by " + x.Cause
+	}
+	if x.Recovering {
+		text += ", recovering"
+	}
+	if x.Downgraded {
+		text += ", downgraded"
+	}
+	return text
 }
 
 func TestChanges(t *testing.T) { synctest.Test(t, testChanges) }
