@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"geodns/internal/base/lists"
 	"geodns/internal/control"
 	"geodns/internal/operate/cached"
 )
@@ -143,9 +142,6 @@ func (s *survey) impact(nodes []*node, sites ...*site) impact {
 	s.survivors.askUntil = s.askUntil // one limit covers all queries
 	m := s.survivors.impactOnAll(nodes, sites...)
 	s.askUntil = s.survivors.askUntil
-	if m.over {
-		labels := lists.Map(off, func(a absentee) string { return a.label })
-		m.Long = sentences(m.Long, "This assumes that "+clause(labels, "is down with its site.", "are down with their sites."))
-	}
+	m.assumedOff = off
 	return m
 }

@@ -73,25 +73,30 @@ const (
 	inventoryReused = time.Minute
 )
 
-// unsteered reports lost steering. Nothing else would, because such names have no nodes that fail.
-func unsteered(s *survey) []control.Incident {
-	list := s.Status.Unsteered
-	if len(list) == 0 {
+// findUnsteered reports lost steering. Nothing else would, because such names have no nodes that fail.
+func findUnsteered(s *survey) []finding {
+	zones := lists.Map(s.Status.Unsteered, func(u control.Unsteered) string { return u.Zone })
+	if len(zones) == 0 {
 		return nil
 	}
-	which := short(list[0].Zone)
-	if n := s.Status.UnsteeredAll; n > 1 {
-		which = fmt.Sprintf("%d zones", n)
+	f := newFinding(kindUnsteered, time.Time{})
+	f.Hides = s.hiddenWithSteering()
+	f.Failed = lists.Map(zones, short)
+	f.FailedTruncated = s.Status.UnsteeredAll > len(zones)
+	f.onlyNonCritical = s.areNonCritical(zones...)
+	f.describe = func(x *control.Incident) { describeUnsteered(s.Status, x) }
+	return []finding{f}
+}
+
+func describeUnsteered(st *control.Status, x *control.Incident) {
+	which := x.Failed[0]
+	if st.UnsteeredAll > 1 {
+		which = fmt.Sprintf("%d zones", st.UnsteeredAll)
 	}
-	return []control.Incident{{
-		Kind: kindUnsteered, Hides: s.hiddenWithSteering(), Headline: "Steering does not work as written in " + which + ".",
-		Level:           s.capForAll(lists.Map(list, func(u control.Unsteered) string { return u.Zone })),
-		Failed:          lists.Map(list, func(u control.Unsteered) string { return short(u.Zone) }),
-		FailedTruncated: s.Status.UnsteeredAll > len(list),
-		Advice: []control.Advice{
-			users("Possibly.", "They can be sent to dead, drained or distant nodes, and no failure there is reported."),
-			done("It serves the records that it could read.", ""),
-			todo(redirect(s.Status.Workflows.Zones, "Fix the steering records."), list[0].Reason),
-		},
-	}}
+	x.Headline = "Steering does not work as written in " + which + "."
+	x.Advice = []control.Advice{
+		users("Possibly.", "They can be sent to dead, drained or distant nodes, and no failure there is reported."),
+		done("It serves the records that it could read.", ""),
+		todo(redirect(st.Workflows.Zones, "Fix the steering records."), st.Unsteered[0].Reason),
+	}
 }

@@ -1,6 +1,7 @@
 package overview
 
 import (
+	"cmp"
 	"slices"
 
 	"geodns/internal/base/lists"
@@ -13,28 +14,33 @@ import (
 // maxAliasIncidents limits the targets that get an incident of each kind. The warnings list all of them.
 const maxAliasIncidents = 3
 
-// aliasTargets reports the ALIAS targets that are gone, and those whose look-ups fail.
-func aliasTargets(s *survey) []control.Incident {
-	a := s.Status.Aliases
-	if a == nil {
-		return nil
-	}
-	var gone, failing []control.Incident
-	for i := range a.Targets {
-		switch t := &a.Targets[i]; t.State {
+// findAliasFaults reports the ALIAS targets that are gone, and those whose look-ups fail.
+func findAliasFaults(s *survey) []finding {
+	var gone, failing []finding
+	targets := cmp.Or(s.Status.Aliases, &control.Aliases{}).Targets
+	for i := range targets {
+		switch t := &targets[i]; t.State {
 		case control.AliasGone:
-			gone = append(gone, aliasGone(s, t))
+			f := newFinding(kindAliasGone, t.Since, short(t.Target))
+			f.onlyNonCritical = s.areNonCritical(lists.Map(t.Names, s.findZone)...)
+			f.describe = func(x *control.Incident) { describeGoneAlias(s, x, t) }
+			gone = append(gone, f)
 		case control.AliasFailing:
-			failing = append(failing, aliasFailing(t))
+			f := newFinding(kindAliasFailing, t.Since, short(t.Target))
+			if len(t.Addresses) == 0 {
+				f.effect = missAliasTarget
+			}
+			f.describe = func(x *control.Incident) { describeFailingAlias(x, t) }
+			failing = append(failing, f)
 		}
 	}
-	slices.SortStableFunc(failing, func(a, b control.Incident) int { return control.WorstFirst(s.levelOf(&a), s.levelOf(&b)) })
-	slices.SortStableFunc(gone, worstFirst)
-	return append(firstAliases(gone), firstAliases(failing)...)
+	return append(firstAliases(s, gone), firstAliases(s, failing)...)
 }
 
 // firstAliases limits the incidents of one kind. The last one stands for the rest, so that those are notified too.
-func firstAliases(list []control.Incident) []control.Incident {
+func firstAliases(s *survey, list []finding) []finding {
+	setLevels(s, list)
+	slices.SortStableFunc(list, finding.compare)
 	kept := truncateIncidents(list, maxAliasIncidents)
 	for _, x := range list[len(kept):] {
 		last := &kept[len(kept)-1]
@@ -43,7 +49,7 @@ func firstAliases(list []control.Incident) []control.Incident {
 	return kept
 }
 
-func aliasGone(s *survey, t *control.AliasTarget) control.Incident {
+func describeGoneAlias(s *survey, x *control.Incident, t *control.AliasTarget) {
 	did := aliasAbsent("none")
 	if len(t.Addresses) > 0 {
 		did = done("It keeps the last addresses for an hour.", "Then it removes them, because a stranger may get them next.")
@@ -53,11 +59,9 @@ func aliasGone(s *survey, t *control.AliasTarget) control.Incident {
 	if t.Dropped != "" {
 		fix = todo(redirect(s.Status.Workflows.Config, "If the address is meant to be published, add it to probe-allow."), t.Dropped+".")
 	}
-	return control.Incident{
-		Kind: kindAliasGone, Level: s.capForAll(lists.Map(t.Names, s.findZone)), Subjects: []string{short(t.Target)}, Since: t.Since,
-		Headline: "No address is left at the ALIAS target " + short(t.Target) + ".", Detail: "Cause: " + t.Error + ".",
-		Advice: []control.Advice{users("Probably.", aliasUsers(t)), did, fix},
-	}
+	x.Headline = "No address is left at the ALIAS target " + short(t.Target) + "."
+	x.Detail = "Cause: " + t.Error + "."
+	x.Advice = []control.Advice{users("Probably.", aliasUsers(t)), did, fix}
 }
 
 // findZone returns the served zone that a name belongs to, or "".
@@ -70,19 +74,15 @@ func (s *survey) findZone(name string) string {
 	return ""
 }
 
-func aliasFailing(t *control.AliasTarget) control.Incident {
+func describeFailingAlias(x *control.Incident, t *control.AliasTarget) {
 	affected, did := "Probably.", aliasAbsent("SERVFAIL")
-	level := control.LevelWarning // without patience, because names may get SERVFAIL
 	if len(t.Addresses) > 0 {
-		level = ""
 		affected = "Only if its addresses have changed."
 		did = done("It answers with the last addresses.", "Probes still leave out dead ones.")
 	}
-	return control.Incident{
-		Kind: kindAliasFailing, Level: level, Subjects: []string{short(t.Target)}, Since: t.Since,
-		Headline: "Cannot look up the ALIAS target " + short(t.Target) + ".", Detail: "Cause: " + t.Error + ".",
-		Advice: []control.Advice{users(affected, aliasUsers(t)), did, todo("Check the resolver, and the host's name servers.", "")},
-	}
+	x.Headline = "Cannot look up the ALIAS target " + short(t.Target) + "."
+	x.Detail = "Cause: " + t.Error + "."
+	x.Advice = []control.Advice{users(affected, aliasUsers(t)), did, todo("Check the resolver, and the host's name servers.", "")}
 }
 
 func aliasAbsent(otherwise string) control.Advice {

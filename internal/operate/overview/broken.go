@@ -184,55 +184,62 @@ func explainsMore(t, other *control.Target) bool {
 
 func (n *name) isBroken() bool { return n.State == control.NameBroken }
 
-// brokenNames reports the names whose own application fails. They explain no other incident.
-func brokenNames(s *survey) []control.Incident {
+// findBrokenNames reports the names whose own application fails. They explain no other incident.
+func findBrokenNames(s *survey) []finding {
 	names := where(s.names, (*name).isBroken)
 	if breakTogether(where(names, func(n *name) bool { return !s.onlyWaits(n) })) {
-		return []control.Incident{reportBroken(s, names)}
+		return []finding{examineBroken(s, names)}
 	}
-	var list []control.Incident
+	var list []finding
 	var waiting []*name
 	for _, group := range groupBy(names, func(n *name) string { return n.zone }) {
 		if s.allOnlyWait(group) {
 			waiting = append(waiting, group...)
 		} else {
-			list = append(list, reportBroken(s, group))
+			list = append(list, examineBroken(s, group))
 		}
 	}
-	// The newest come first, because the others have had their messages.
-	slices.SortStableFunc(list, func(a, b control.Incident) int { return cmp.Or(worstFirst(a, b), b.Since.Compare(a.Since)) })
-	list = truncateIncidents(list, maxIncidents)
+	list = keepWorst(s, list)
 	if waiting != nil {
-		list = append(list, reportBroken(s, waiting))
+		list = append(list, examineBroken(s, waiting))
 	}
 	return list
 }
 
-// reportBroken returns one incident for broken names. If they are in several zones, the fault is not a zone's own.
-func reportBroken(s *survey, names []*name) control.Incident {
-	x := describeBroken(s, names)
-	if zones := zonesOf(names); len(zones) == 1 {
-		x.ID = idOfBroken(zones[0])
-		x.Level = s.capLevel(zones[0], control.LevelCritical)
-	} else {
-		x.ID = idOfManyBroken
-		x.Hides = lists.Map(zones, idOfBroken)
+// examineBroken returns one finding for broken names. If they are in several zones, the fault is not a zone's own.
+func examineBroken(s *survey, names []*name) finding {
+	f := examineNames(s, names)
+	for _, t := range failingFirst(names)[0].failures {
+		f.Since = due.First(f.Since, t.Since)
 	}
-	s.downgradeIfWaiting(&x, names)
-	return x
+	if zones := zonesOf(names); len(zones) == 1 {
+		f.ID = idOfBroken(zones[0])
+		f.onlyNonCritical = s.areNonCritical(zones[0])
+	} else {
+		f.ID = idOfManyBroken
+		f.Hides = lists.Map(zones, idOfBroken)
+	}
+	f.describe = func(x *control.Incident) { describeBroken(s, x, names) }
+	return f
 }
 
-func describeBroken(s *survey, names []*name) control.Incident {
-	x := control.Incident{
-		Kind: kindNameDown, Subjects: distinct(names), Failed: lists.Map(names, (*name).asFailed),
-		Headline: clause(names, "is broken on all its", "are broken on all their") + " nodes" + sharedFamily(names) + "." + deadNote(names),
-	}
-	// The advice is about the first name, which must not be one that is nearly well again.
-	slices.SortStableFunc(names, func(a, b *name) int { return trueFirst(!a.recovering(), !b.recovering()) })
+// examineNames begins the finding for names without a live node.
+func examineNames(s *survey, names []*name) finding {
+	f := newFinding(kindNameDown, time.Time{}, distinct(names)...)
+	f.Failed = lists.Map(names, (*name).asFailed)
+	s.noteWaiting(&f, names)
+	return f
+}
+
+// failingFirst returns a copy of names or nodes with the recovering ones last. A text has room only for the first.
+func failingFirst[T interface{ recovering() bool }](list []T) []T {
+	return slices.SortedStableFunc(slices.Values(list), func(a, b T) int { return trueFirst(!a.recovering(), !b.recovering()) })
+}
+
+func describeBroken(s *survey, x *control.Incident, names []*name) {
+	x.Headline = clause(names, "is broken on all its", "are broken on all their") + " nodes" + sharedFamily(names) + "." + deadNote(names)
+	names = failingFirst(names)
 	n := names[0]
-	for _, t := range n.failures {
-		x.Since = due.First(x.Since, t.Since)
-	}
 	reasons := first(distinct(lists.Map(n.failures, reasonOf)), 3)
 	x.Detail = "For " + n.Name + ": " + strings.Join(reasons, "; ") + ". Other names work on the same nodes."
 	affected, did := fallbackOfFirst(names)
@@ -240,7 +247,6 @@ func describeBroken(s *survey, names []*name) control.Incident {
 		did.Long = "It still returns the nodes, in case some requests work."
 	}
 	x.Advice = []control.Advice{affected, did, adviseOnBroken(s, n)}
-	return x
 }
 
 // sharedFamily is like name.overFamily for a claim about several names.

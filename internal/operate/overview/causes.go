@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"time"
 
 	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
@@ -12,7 +13,7 @@ import (
 )
 
 // fromProblems reports the kinds that have their headline in the table.
-func fromProblems(s *survey) (list []control.Incident) {
+func fromProblems(s *survey) (list []finding) {
 	for _, name := range slices.Sorted(maps.Keys(s.kinds)) {
 		k := s.kinds[name]
 		if k.headline == "" {
@@ -23,15 +24,14 @@ func fromProblems(s *survey) (list []control.Incident) {
 		if lasting := where(problems, func(p problem.Problem) bool { return !s.isYoung(name, p.Since) }); len(lasting) > 0 {
 			problems = lasting
 		}
-		for _, x := range problemIncident(name, k.headline, k.affected, problems) {
+		for _, x := range problemIncident(name, headlineOf(s, name), k.affected, problems) {
 			if k.patience > 0 {
 				x.Since = problem.Oldest(problems).Since
 			}
 			if name == kindRisky {
-				x.Level = s.capForAll(zonesOfProblems(problems))
+				x.onlyNonCritical = s.areNonCritical(zonesOfProblems(problems)...)
 			}
 			if name == kindPull && failingPulls(s) != nil {
-				x.Headline = "geodns pull is failing on " + join(failingPulls(s)) + "."
 				x.Failed = members(s, func(m control.RoleServer) bool {
 					return m.PullFailure != "" && !s.isYoung(name, m.PullSince)
 				})
@@ -42,21 +42,31 @@ func fromProblems(s *survey) (list []control.Incident) {
 	return list
 }
 
-// problemIncident returns an incident with the remedy of the first problem, if there is one.
-func problemIncident(kind, headline, affected string, problems []problem.Problem) []control.Incident {
+// problemIncident returns one finding for problems, if there are any.
+func problemIncident(kind, headline, affected string, problems []problem.Problem) []finding {
 	if len(problems) == 0 {
 		return nil
 	}
-	fix := adviseOnProblem(problems[0])
-	detail := ""
+	f := newFinding(kind, time.Time{})
+	f.Failed = where(lists.Map(problems, subjectOf), func(subject string) bool { return subject != "" })
+	f.FailedTruncated = len(problems) > plain.MaxListed
+	f.describe = func(x *control.Incident) { describeProblems(x, headline, affected, problems) }
+	return []finding{f}
+}
+
+func describeProblems(x *control.Incident, headline, affected string, problems []problem.Problem) {
+	x.Headline = headline
+	x.Advice = []control.Advice{users(affected, ""), adviseOnProblem(problems[0])}
 	if len(problems) > 1 {
-		detail = "The long status has " + plain.Count(len(problems), "message") + " about this."
+		x.Detail = "The long status has " + plain.Count(len(problems), "message") + " about this."
 	}
-	return []control.Incident{{
-		Kind: kind, Headline: headline, Detail: detail, Advice: []control.Advice{users(affected, ""), fix},
-		Failed:          where(lists.Map(problems, subjectOf), func(subject string) bool { return subject != "" }),
-		FailedTruncated: len(problems) > plain.MaxListed,
-	}}
+}
+
+func headlineOf(s *survey, kind string) string {
+	if kind == kindPull && failingPulls(s) != nil {
+		return "geodns pull is failing on " + join(failingPulls(s)) + "."
+	}
+	return s.kinds[kind].headline
 }
 
 func zonesOfProblems(problems []problem.Problem) []string {
@@ -85,7 +95,6 @@ func (s *survey) problems(codes ...problem.Code) (list []problem.Problem) {
 
 // complete adds to an incident what follows from its kind.
 func (k kind) complete(s *survey, x *control.Incident) {
-	x.Level = s.levelOf(x)
 	x.Runbook = cmp.Or(x.Runbook, k.runbook)
 	if k.about == ofThisServer {
 		x.Subjects = []string{s.Server}
@@ -120,7 +129,7 @@ func (k kind) failedFor(name string) []string {
 }
 
 // link sets the Cause of each consequence, and the Next step of each incident that has no cause.
-func link(s *survey, list []control.Incident) {
+func link(s *survey, list []finding) {
 	causes := map[int]int{}
 	root := func(i int) int {
 		for cause, ok := causes[i]; ok; cause, ok = causes[i] {
@@ -129,7 +138,7 @@ func link(s *survey, list []control.Incident) {
 		return i
 	}
 	for i, x := range list {
-		if cannotWait(&x) {
+		if x.deadlineIsNear {
 			continue // it needs a message of its own, because that of its cause may be weeks old
 		}
 		if j := explainer(s, x.Kind, list); j >= 0 {
@@ -169,19 +178,19 @@ func link(s *survey, list []control.Incident) {
 
 // comesFirst reports whether a cause must be repaired before an urgent consequence. A server that may be cut off must
 // not act on what it sees, without etcd a promotion is unsafe, and a server with another key or address still runs.
-func comesFirst(cause *control.Incident) bool {
+func comesFirst(cause *finding) bool {
 	return slices.Contains([]string{kindIsolated, kindCutOff, kindEtcd, kindAddress}, cause.Kind) ||
 		slices.Contains(cause.Explains, problem.FleetWrongKey)
 }
 
 // explainer returns the index of the cause of an incident that only collects problems, if others explain all of them, or -1.
-func explainer(s *survey, kind string, list []control.Incident) int {
+func explainer(s *survey, kind string, list []finding) int {
 	if kind != kindDegraded && (kind != kindWarnings || len(s.Status.Restart) > 0) {
 		return -1
 	}
 	i := -1
 	for _, p := range where(s.Status.Problems, func(p problem.Problem) bool { return p.Unready == (kind == kindDegraded) }) {
-		if i = slices.IndexFunc(list, func(x control.Incident) bool { return slices.Contains(x.Explains, p.Code) }); i < 0 {
+		if i = slices.IndexFunc(list, func(x finding) bool { return slices.Contains(x.Explains, p.Code) }); i < 0 {
 			break
 		}
 	}
@@ -189,12 +198,12 @@ func explainer(s *survey, kind string, list []control.Incident) int {
 }
 
 // covers reports whether cause accounts for all the name servers and nodes of effect.
-func covers(s *survey, cause, effect *control.Incident) bool {
+func covers(s *survey, cause, effect *finding) bool {
 	if effect.Kind == kindSecondary && diverged(s, effect.Subjects[0]) {
 		return false
 	}
 	if cause.Kind == kindNameDown && (effect.Kind == kindRisky || effect.Kind == kindZoneDiffers) {
-		return s.emptiedBy(cause, s.kinds[effect.Kind].explains)
+		return s.emptiedBy(&cause.Incident, s.kinds[effect.Kind].explains)
 	}
 	parts, failed := s.kinds[effect.Kind].parts(s, effect.Subjects), s.kinds[cause.Kind].parts(s, cause.Subjects)
 	hit := func(p part) bool { return failed[p] }

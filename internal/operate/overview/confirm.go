@@ -197,7 +197,7 @@ func (s *survey) addReports(e *exposure, expires *time.Time, key string) {
 		case r.Needed && r.overdue(s.Now):
 			e.doubts.add(fleetUnconfirmed, the+" sent users there at "+s.clock(r.At)+", and has not reported on it since.")
 		case r.Needed:
-			e.elsewhere, e.reported = the+" still sends users there.", true
+			e.elsewhere, e.byMember = the+" still sends users there.", true
 		case r.Lagging:
 			e.doubts.add(fleetUnconfirmed, the+" reports that a secondary may not have the latest changes.")
 		}

@@ -29,7 +29,7 @@ const (
 
 func (n *name) loss() loss {
 	switch {
-	case !n.dead(), n.isBroken(): // see brokenNames
+	case !n.dead(), n.isBroken(): // see findBrokenNames
 		return noLoss
 	case n.census.Stranded != nil:
 		return stranded
@@ -132,34 +132,34 @@ func nodesNeeded(names []*name) string {
 	return "Each name needs one: " + strings.Join(first(uses, maxNames), "; ") + "."
 }
 
-// deadNames reports the names that have one kind of loss.
-func deadNames(s *survey, why loss) []control.Incident {
+// findDeadNames reports the names that have one kind of loss.
+func findDeadNames(s *survey, why loss) []finding {
 	names := where(s.names, func(n *name) bool { return n.loss() == why && n.inputs.ActiveStep(n.rule).Alarm.IsZero() })
 	names = slices.DeleteFunc(names, s.isEmpty)
 	names = slices.DeleteFunc(names, (*name).isDrilled)
 	ids := s.identifyLosses(names)
 	groups := groupBy(names, func(n *name) string { return ids[n] })
-	return lists.Map(groups, func(group []*name) control.Incident {
-		x := describeLoss(s, why, group)
-		x.ID = ids[group[0]]
-		x.Hides = s.hiddenByLoss(x.ID, group)
-		s.downgradeIfWaiting(&x, group)
-		return x
+	return lists.Map(groups, func(group []*name) finding {
+		f := examineNames(s, group)
+		f.ID = ids[group[0]]
+		f.Hides = s.hiddenByLoss(f.ID, group)
+		var failed []*node
+		for _, n := range first(group, maxNames) {
+			failed = append(failed, n.failed...)
+		}
+		f.Since = lastFailure(failed)
+		if allAre(group, staysOnWorkingNodes) {
+			f.effect = keptOnDrained
+		}
+		f.describe = func(x *control.Incident) { describeLoss(s, x, why, group, failed) }
+		return f
 	})
 }
 
-func describeLoss(s *survey, why loss, names []*name) control.Incident {
-	var failed []*node
-	for _, n := range first(names, maxNames) {
-		failed = append(failed, n.failed...)
-	}
-	x := control.Incident{
-		Kind: kindNameDown, Subjects: distinct(names), Failed: lists.Map(names, (*name).asFailed),
-		Headline: noneLive(names, "no live node") + deadNote(names),
-	}
-	x.Since, x.Detail = failures(failed)
-	// The advice is about the first name, which must not be one that is nearly well again.
-	slices.SortStableFunc(names, func(a, b *name) int { return trueFirst(!a.recovering(), !b.recovering()) })
+func describeLoss(s *survey, x *control.Incident, why loss, names []*name, failed []*node) {
+	x.Headline = noneLive(names, "no live node") + deadNote(names)
+	x.Detail = describeFailures(failed)
+	names = failingFirst(names)
 	n := names[0]
 	affected, did := fallbackOfFirst(names)
 	// This incident hides those of the nodes, whose headlines may only count them.
@@ -175,7 +175,6 @@ func describeLoss(s *survey, why loss, names []*name) control.Incident {
 		x.Runbook = switchRunbook
 		did, fix = adviseOnSwitch(s, names)
 		if allAre(names, staysOnWorkingNodes) {
-			x.Level = control.LevelWarning
 			affected = usersOfDrainedChoice()
 		}
 	case why == stuck:
@@ -208,7 +207,7 @@ func describeLoss(s *survey, why loss, names []*name) control.Incident {
 		affected.Long += " " + n.Name + " still has live " + s.names[i].Type + " records."
 	}
 	b := briefing{Users: affected, Done: did, Todo: fix}
-	return qualify(s, x, b, x.Headline, failed)
+	qualify(s, x, b, x.Headline, failed)
 }
 
 // fallbackOfFirst is fallbackOf for the first name. It says which name that is, if the others fare differently.
@@ -301,8 +300,7 @@ func (s *survey) aboutToSwitch(names []*name) bool {
 	return !slices.ContainsFunc(names, func(n *name) bool {
 		state := n.inputs.ActiveStep(n.rule)
 		automatic := state.Unproven || (state.Link == decision.Connected && state.By != steer.ByForce)
-		since, _ := failures(n.failed)
-		return !automatic || s.Now.Sub(since) >= switchingTime
+		return !automatic || s.Now.Sub(lastFailure(n.failed)) >= switchingTime
 	})
 }
 

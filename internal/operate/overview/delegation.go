@@ -1,7 +1,6 @@
 package overview
 
 import (
-	"cmp"
 	"net/netip"
 	"slices"
 
@@ -14,26 +13,29 @@ import (
 
 const asCachesExpire = "Yes, as the caches of resolvers expire."
 
-// failingNameServers lists no zones as failed, because each server notices the fault with other zones.
-func failingNameServers(s *survey) []control.Incident {
+// findFailingNameServers lists no zones as failed, because each server notices the fault with other zones.
+func findFailingNameServers(s *survey) []finding {
 	faults := where(s.problems(problem.NameServersFailing), func(p problem.Problem) bool { return !s.isKnownAsBogus(p.Zone) })
 	if len(faults) == 0 {
 		return nil
 	}
 	p := problem.Oldest(faults)
-	x := control.Incident{
-		Kind: kindNameServers, Since: p.Since, Headline: "Resolvers get no valid answers from the name servers.",
-		Advice: []control.Advice{users(asCachesExpire, ""), adviseOnProblem(p)},
-	}
-	if s.lacksSecondOpinion(faults) && !s.isYoung(x.Kind, x.Since) {
-		x.Level = control.LevelWarning
+	f := newFinding(kindNameServers, p.Since)
+	f.unconfirmed = s.lacksSecondOpinion(faults) && !s.isYoung(f.Kind, f.Since)
+	f.describe = func(x *control.Incident) { describeFailingNameServers(s, x, p, f.unconfirmed) }
+	return []finding{f}
+}
+
+func describeFailingNameServers(s *survey, x *control.Incident, p problem.Problem, unconfirmed bool) {
+	x.Headline = "Resolvers get no valid answers from the name servers."
+	x.Advice = []control.Advice{users(asCachesExpire, ""), adviseOnProblem(p)}
+	if unconfirmed {
 		x.Headline = "The resolver of " + s.Server + " gets no valid answers from the name servers."
 		x.Advice = []control.Advice{
 			users("Unknown.", "No other member could confirm it, because of a planned stop. Behind NAT, a resolver may not reach this server."),
 			todo("Look up "+short(p.Zone)+" from outside.", "If that fails too, start the stopped server, and "+p.Remedy+"."),
 		}
 	}
-	return []control.Incident{x}
 }
 
 // lacksSecondOpinion reports whether faults rest on this server's resolver alone. A lost delegation is the parent's own word.
@@ -47,11 +49,11 @@ func (s *survey) isKnownAsBogus(zone string) bool {
 	return s.Status.DNSSEC != nil && slices.Contains(s.Status.DNSSEC.Bogus, zone)
 }
 
-// unreachableZones gives each zone an incident, so that its open alert does not swallow that of the next.
-func unreachableZones(s *survey) (list []control.Incident) {
+// findUnreachableZones gives each zone an incident, so that its open alert does not swallow that of the next.
+func findUnreachableZones(s *survey) (list []finding) {
 	shared := s.problems(problem.NameServersFailing)
 	for _, p := range s.allProblems(problem.DelegationLost) {
-		x := s.describeUnreachable(kindDelegationLost, p, "is no longer delegated to its name servers.")
+		x := examineUnreachable(s, kindDelegationLost, p)
 		holdsNameServers := slices.ContainsFunc(shared, func(o problem.Problem) bool { return o.Zone == p.Zone })
 		if holdsNameServers && !s.isKnownAsBogus(p.Zone) {
 			x.Cause = kindNameServers
@@ -60,13 +62,10 @@ func unreachableZones(s *survey) (list []control.Incident) {
 	}
 	for _, p := range s.allProblems(problem.ZoneUnresolvable) {
 		if !s.isKnownAsBogus(p.Zone) {
-			list = append(list, s.describeUnreachable(kindUnresolvable, p, "can no longer be resolved."))
+			list = append(list, examineUnreachable(s, kindUnresolvable, p))
 		}
 	}
-	list = append(list, misconfiguredZones(s)...)
-	// The newest come first, because the others have had their message.
-	slices.SortStableFunc(list, func(a, b control.Incident) int { return cmp.Or(worstFirst(a, b), b.Since.Compare(a.Since)) })
-	return truncateIncidents(list, maxIncidents)
+	return keepWorst(s, append(list, findMisconfiguredZones(s)...))
 }
 
 // allProblems includes the problems that the status only counts, so that no zone hides behind others.
@@ -74,12 +73,19 @@ func (s *survey) allProblems(code problem.Code) []problem.Problem {
 	return where(s.Status.AllProblems, func(p problem.Problem) bool { return p.Code == code })
 }
 
-func (s *survey) describeUnreachable(kind string, p problem.Problem, predicate string) control.Incident {
-	x := control.Incident{Kind: kind, Since: p.Since, Advice: []control.Advice{users(asCachesExpire, ""), adviseOnProblem(p)}}
-	x.Subjects = []string{short(p.Zone)}
-	x.Headline = short(p.Zone) + " " + predicate
-	x.Level = s.capLevel(p.Zone, s.levelOf(&x))
-	return x
+func examineUnreachable(s *survey, kind string, p problem.Problem) finding {
+	f := newFinding(kind, p.Since, short(p.Zone))
+	f.onlyNonCritical = s.areNonCritical(p.Zone)
+	f.describe = func(x *control.Incident) { describeUnreachable(x, p) }
+	return f
+}
+
+func describeUnreachable(x *control.Incident, p problem.Problem) {
+	x.Headline = short(p.Zone) + " can no longer be resolved."
+	if p.Code == problem.DelegationLost {
+		x.Headline = short(p.Zone) + " is no longer delegated to its name servers."
+	}
+	x.Advice = []control.Advice{users(asCachesExpire, ""), adviseOnProblem(p)}
 }
 
 // failingListedSecondaries returns, for each listed name server that fails, the outside secondary at its address, or "".

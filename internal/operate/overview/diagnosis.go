@@ -146,8 +146,7 @@ func adviseOnDead(s *survey, fix control.Advice, n *name) control.Advice {
 		if len(broken) == 0 {
 			return waitFor(n.awaited())
 		}
-		_, why := failures(broken)
-		return todo("Repair "+join(failedNodes(broken))+".", why+" The other nodes return by themselves.")
+		return todo("Repair "+join(failedNodes(broken))+".", describeFailures(broken)+" The other nodes return by themselves.")
 	case allAre(n.failures, s.returns) && !slices.ContainsFunc(s.broken(), s.staysDown):
 		return waitForPeers()
 	case allAre(n.failures, rejectsHost) && n.Records.Live == 0:

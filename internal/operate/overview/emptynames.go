@@ -102,9 +102,9 @@ func (n EmptyName) asFailed() []string {
 	return lists.Map(types, func(t wire.Type) string { return n.String() + " " + wire.TypeString(t) })
 }
 
-// emptyNames reports the empty names. It shares its kind with deadNames, so that a name whose nodes first fail
+// findEmptyNames reports the empty names. It shares its kind with findDeadNames, so that a name whose nodes first fail
 // and then deregister has one incident.
-func emptyNames(s *survey) (list []control.Incident) {
+func findEmptyNames(s *survey) (list []finding) {
 	zoneOf := func(n EmptyName) string { return n.Zone }
 	var shared, own []EmptyName
 	for _, group := range groupBy(s.Empty, func(n EmptyName) string { return s.sourcesOf(n)[0] }) {
@@ -115,41 +115,46 @@ func emptyNames(s *survey) (list []control.Incident) {
 		}
 	}
 	if shared != nil {
-		list = append(list, describeEmpty(s, shared))
+		list = append(list, examineEmpty(s, shared))
 	}
 	groups := groupBy(own, zoneOf)
 	if len(groups) > fewZones {
-		x := describeEmpty(s, own)
+		x := examineEmpty(s, own)
 		zones := distinct(lists.Map(own, zoneOf))
 		x.ID = idOfManyPools
-		x.Level = s.capForAll(zones)
+		x.onlyNonCritical = s.areNonCritical(zones...)
 		x.Hides = lists.Map(zones, s.idOfPool)
 		return append(list, x)
 	}
 	for _, group := range groups {
-		x := describeEmpty(s, group)
+		x := examineEmpty(s, group)
 		x.ID = s.idOfPool(group[0].Zone)
-		x.Level = s.capLevel(group[0].Zone, control.LevelCritical)
+		x.onlyNonCritical = s.areNonCritical(group[0].Zone)
 		list = append(list, x)
 	}
 	return list
 }
 
-func describeEmpty(s *survey, empty []EmptyName) control.Incident {
-	names := distinct(empty)
-	x := control.Incident{
-		Kind: kindNameDown, Runbook: "runbooks/everything-is-down.md#a-name-has-no-address", Subjects: names,
-		Headline: clause(names, "has", "have") + " no address left.",
-		Explains: []problem.Code{problem.PolicyIdle, problem.AliasEmpty},
+func examineEmpty(s *survey, empty []EmptyName) finding {
+	f := newFinding(kindNameDown, time.Time{}, distinct(empty)...)
+	f.Explains = []problem.Code{problem.PolicyIdle, problem.AliasEmpty}
+	for _, n := range empty {
+		f.Since = due.Later(f.Since, n.loss.At)
+		f.Failed = append(f.Failed, n.asFailed()...)
+		f.Failed = append(f.Failed, control.EmptyPart(n.String())) // this is news, even if its nodes were down before
 	}
+	f.describe = func(x *control.Incident) { describeEmpty(s, x, empty) }
+	return f
+}
+
+func describeEmpty(s *survey, x *control.Incident, empty []EmptyName) {
+	x.Runbook = "runbooks/everything-is-down.md#a-name-has-no-address"
+	x.Headline = clause(empty, "has", "have") + " no address left."
 	var hosts []string
 	for _, n := range empty {
-		x.Since = due.Later(x.Since, n.loss.At)
-		x.Failed = append(x.Failed, n.asFailed()...)
-		x.Failed = append(x.Failed, control.EmptyPart(n.String())) // this is news, even if its nodes were down before
 		hosts = append(hosts, lists.Map(n.hosts, func(host []byte) string { return short(wire.NameString(host)) })...)
 		if n.Type != wire.TypeA {
-			x.Headline = clause(names, "has", "have") + " no records left to steer."
+			x.Headline = clause(empty, "has", "have") + " no records left to steer."
 		}
 	}
 	if hosts != nil {
@@ -163,10 +168,9 @@ func describeEmpty(s *survey, empty []EmptyName) control.Incident {
 		done("It serves the zone as it is.", "It does not bring deleted records back."),
 		fix,
 	}
-	return x
 }
 
-// isEmpty reports whether emptyNames reports a name, whose probes then fail only for that reason.
+// isEmpty reports whether findEmptyNames reports a name, whose probes then fail only for that reason.
 func (s *survey) isEmpty(n *name) bool {
 	return n.rule.PoolHosts() != nil && slices.ContainsFunc(s.Empty, func(x EmptyName) bool { return x.String() == n.Name })
 }

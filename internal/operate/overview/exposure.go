@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"geodns/internal/base/due"
+	"geodns/internal/base/lists"
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
 	"geodns/internal/operate/cached"
@@ -35,12 +36,11 @@ type exposure struct {
 	// expires is when the last answer that no longer goes out expires, or zero if none is known.
 	// spareExpires also covers answers that a name server with other probe results could have given.
 	expires, spareExpires time.Time
-	// elsewhere is a sentence about a name server that still points to the nodes. doubts explains why
-	// that is unknown.
-	elsewhere string
-	doubts    doubts
-	// reported is set if elsewhere comes from the report of a server in the fleet.
-	reported bool
+	// bySecondary and byMember are set if such a name server still points to the nodes, and elsewhere is a sentence about it.
+	bySecondary, byMember bool
+	elsewhere             string
+	// doubts explains why that is unknown.
+	doubts doubts
 	// lagging is set if a secondary that still responds may lack the latest changes.
 	lagging bool
 	// unmonitored lists the name servers that are not monitored.
@@ -131,6 +131,8 @@ func notMonitored(servers []string) string {
 	return "servers " + join(servers) + " are not monitored from here"
 }
 
+func (e *exposure) byOthers() bool { return e.bySecondary || e.byMember }
+
 func (e *exposure) add(s *survey, o *cached.Offer) {
 	name := short(o.Name)
 	switch {
@@ -196,6 +198,9 @@ func (s *survey) unusedStandby(n *node, o *cached.Offer) bool {
 
 // plainText names the unsteered names. The ledger keeps only the first few of an address.
 func (e *exposure) plainText() string {
+	if len(e.plain) == 0 {
+		return ""
+	}
 	if names := distinct(e.plain); names[len(names)-1] == otherNames {
 		return names[0] + " and other unsteered names still point there."
 	}
@@ -262,6 +267,7 @@ func (s *survey) askSecondaries(e *exposure, names []*name, addrs map[netip.Addr
 		if errs[i] != nil {
 			e.doubts.add(queryUnanswered, theSecondary(s, servers[i].String())+" did not answer a query for "+n.Name+".")
 		} else if len(found) > 0 || hosts[strings.ToLower(r.Host)] || s.isAlias(n, r.Host, sites) || hasExtraRecords {
+			e.bySecondary = true
 			e.elsewhere = theSecondary(s, servers[i].String()) + " still points " + n.Name +
 				" there. It may not steer, or have other probe results."
 		}
@@ -351,17 +357,40 @@ func includesAny(addrs []netip.Addr, servers []netip.AddrPort) bool {
 
 // impact is the effect on users of nodes that are down.
 type impact struct {
-	control.Advice
 	exposure
-	// ongoing is set if this server's steered answers still lead to errors. over is set if nothing but
-	// cached answers can, on any name server.
-	ongoing, over bool
-	// kept is a sentence about the hosts on the nodes that stay in answers, or "".
-	kept string
-	// needsIPv4 is a sentence about the names that are left with hosts without IPv6, or "".
-	needsIPv4 string
-	// unserved says what the remaining hosts cannot do for users until the nodes are back, or is "".
-	unserved string
+	nodes []*node
+	// Of the names that use the nodes, dead have no live node, unprobed rely on nodes that are not probed, withoutIPv6
+	// have only hosts that lost IPv6, and queued have a backup MX that may have to keep the mail.
+	dead, unprobed, withoutIPv6, queued []*name
+	// keepsHosts is set if hosts on the nodes stay in answers.
+	keepsHosts bool
+	// assumedOff lists the name servers that count as lost with their sites.
+	assumedOff []absentee
+}
+
+// isOngoing reports whether this server's steered answers still lead to errors.
+func (m *impact) isOngoing() bool { return len(m.dead) > 0 || len(m.unchecked) > 0 }
+
+func (m *impact) stopsMail() bool { return len(m.queued) > 0 && m.keepsHosts }
+
+// lacksHosts reports whether the remaining hosts cannot serve some users until the nodes are back.
+func (m *impact) lacksHosts() bool { return m.stopsMail() || len(m.withoutIPv6) > 0 }
+
+func (m *impact) outlastsCaches() bool { return len(m.plain) > 0 || len(m.queued) > 0 || m.keepsHosts }
+
+// isOver reports whether nothing but cached answers can lead to errors, on any name server.
+func (m *impact) isOver() bool {
+	isKnown := len(m.unprobed) == 0 && len(m.doubts) == 0
+	goesOn := m.isOngoing() || m.byOthers() || m.lacksHosts() || m.outlastsCaches()
+	return isKnown && !goesOn
+}
+
+// describeLack says what the remaining hosts cannot do, or returns "".
+func describeLack(m *impact) string {
+	if m.stopsMail() {
+		return "Mail for " + join(m.queued) + " is not being delivered."
+	}
+	return needsIPv4Text(m.nodes)
 }
 
 // programsKeep qualifies the claim that old answers have expired. Chromium keeps an address for a minute,
@@ -374,66 +403,71 @@ func (s *survey) impactOnAll(nodes []*node, sites ...*site) impact {
 	for _, x := range sites {
 		all = x.nodes
 	}
-	m := impact{exposure: s.exposure(all, sites...), kept: keptText(nodes), needsIPv4: needsIPv4Text(nodes)}
+	names := namesUsing(nodes)
+	m := impact{
+		exposure: s.exposure(all, sites...), nodes: nodes, keepsHosts: keepsHosts(nodes),
+		dead: namesOf(nodes, (*node).deadNames), withoutIPv6: where(names, (*name).needsIPv4),
+		unprobed: where(names, func(n *name) bool { return n.refused }),
+		queued:   where(names, func(n *name) bool { return n.census.Queued }),
+	}
 	if m.doubts.worst().rank == serverUnmonitored {
 		s.askFleet(&m.exposure, &m.expires, outageKey(all), "has not reported the same failure")
 	} else {
 		s.addReports(&m.exposure, &m.expires, outageKey(all)) // so that all servers judge by the same facts
 	}
-	doubt := m.doubts.worst()
-	dead := namesOf(nodes, (*node).deadNames)
-	cached := m.expires.After(s.Now)
-	unsure := namesOf(nodes, func(n *node) []*name { return where(n.names, func(of *name) bool { return of.refused }) })
-	failed := slices.MinFunc(nodes, func(a, b *node) int { return a.failure.Since.Compare(b.failure.Since) }).failure.Since
-	until := s.deadline(m.expires)
-	queued := queuedNames(nodes)
-	m.unserved = m.needsIPv4
-	if len(queued) > 0 && m.kept != "" {
-		m.unserved = "Mail for " + join(queued) + " is not being delivered."
-	}
-	outlastsCaches := len(m.plain) > 0 || len(queued) > 0 || m.kept != ""
-	switch {
-	case len(dead) > 0 && allAre(dead, staysOnRecoveringNodes):
-		m.Advice, m.ongoing = usersOfRecovery(), true
-	case len(dead) > 0:
-		m.Advice, m.ongoing = users("Yes.", noneLive(dead, "no live node")), true
-	case len(m.unchecked) > 0:
-		m.Advice = users("Possibly.", clause(m.unchecked, "has", "have")+" no health check and can still send users there.")
-		m.ongoing = true
-	case m.elsewhere != "":
-		m.Advice = users("Yes, some.", m.elsewhere)
-	case m.needsIPv4 != "" && cached:
-		m.Advice = users("Yes, some.", "Resolvers may have the old addresses cached until "+until+".")
-	case m.needsIPv4 != "":
-		m.Advice = users("Yes, some.", "")
-	case len(unsure) > 0:
-		m.Advice = users("Unknown.", clause(unsure, "now relies", "now rely")+" on nodes that are not probed.")
-	case doubt.rank != noDoubt && cached:
-		m.Advice = users("Some, until "+until+" or later.", "Resolvers may still have the old addresses cached. "+doubt.text)
-	case doubt.rank != noDoubt:
-		m.Advice = users("Unknown.", doubt.text+" This server's old answers have expired.")
-	case outlastsCaches && cached:
-		m.Advice = users("Some.", "Resolvers may have the old addresses cached until "+until+".")
-	case len(queued) > 0:
-		m.Advice = users("Mail may be delayed.", "")
-	case m.kept != "":
-		m.Advice = users("Possibly.", "Some clients are still sent there.")
-	case len(m.plain) > 0:
-		m.Advice = users("Only those of unsteered names.", "")
-	case cached:
-		m.Advice, m.over = users("Some, until "+until+".", "Resolvers may still have the old addresses cached. New answers are good."), true
-	case m.expires.IsZero() || m.expires.Before(failed):
-		m.Advice, m.over = users("No.", "No recent answer pointed there."), true
-	default:
-		m.Advice, m.over = users("Not any more.", sentences("The last old answers expired at "+until+".", programsKeep)), true
-	}
-	m.Long = sentences(m.Long, m.needsIPv4)
-	if len(m.plain) > 0 {
-		m.Long = sentences(m.Long, m.plainText())
-	}
-	m.Long = sentences(m.Long, m.otherMXText())
-	if len(queued) > 0 {
-		m.Long = sentences(m.Long, "The backup MX keeps the mail for "+join(queued)+" while it cannot reach the main one.")
-	}
 	return m
+}
+
+// describeImpact answers control.UsersQuestion.
+func describeImpact(s *survey, m *impact) control.Advice {
+	a := summariseImpact(s, m)
+	a.Long = sentences(a.Long, needsIPv4Text(m.nodes), m.plainText(), m.otherMXText())
+	if len(m.queued) > 0 {
+		a.Long = sentences(a.Long, "The backup MX keeps the mail for "+join(m.queued)+" while it cannot reach the main one.")
+	}
+	if m.assumedOff != nil && m.isOver() {
+		labels := lists.Map(m.assumedOff, func(a absentee) string { return a.label })
+		a.Long = sentences(a.Long, "This assumes that "+clause(labels, "is down with its site.", "are down with their sites."))
+	}
+	return a
+}
+
+func summariseImpact(s *survey, m *impact) control.Advice {
+	doubt := m.doubts.worst()
+	cached := m.expires.After(s.Now)
+	failed := slices.MinFunc(m.nodes, func(a, b *node) int { return a.failure.Since.Compare(b.failure.Since) }).failure.Since
+	until := s.deadline(m.expires)
+	switch {
+	case len(m.dead) > 0 && allAre(m.dead, staysOnRecoveringNodes):
+		return usersOfRecovery()
+	case len(m.dead) > 0:
+		return users("Yes.", noneLive(m.dead, "no live node"))
+	case len(m.unchecked) > 0:
+		return users("Possibly.", clause(m.unchecked, "has", "have")+" no health check and can still send users there.")
+	case m.byOthers():
+		return users("Yes, some.", m.elsewhere)
+	case len(m.withoutIPv6) > 0 && cached:
+		return users("Yes, some.", "Resolvers may have the old addresses cached until "+until+".")
+	case len(m.withoutIPv6) > 0:
+		return users("Yes, some.", "")
+	case len(m.unprobed) > 0:
+		return users("Unknown.", clause(m.unprobed, "now relies", "now rely")+" on nodes that are not probed.")
+	case doubt.rank != noDoubt && cached:
+		return users("Some, until "+until+" or later.", "Resolvers may still have the old addresses cached. "+doubt.text)
+	case doubt.rank != noDoubt:
+		return users("Unknown.", doubt.text+" This server's old answers have expired.")
+	case m.outlastsCaches() && cached:
+		return users("Some.", "Resolvers may have the old addresses cached until "+until+".")
+	case len(m.queued) > 0:
+		return users("Mail may be delayed.", "")
+	case m.keepsHosts:
+		return users("Possibly.", "Some clients are still sent there.")
+	case len(m.plain) > 0:
+		return users("Only those of unsteered names.", "")
+	case cached:
+		return users("Some, until "+until+".", "Resolvers may still have the old addresses cached. New answers are good.")
+	case m.expires.IsZero() || m.expires.Before(failed):
+		return users("No.", "No recent answer pointed there.")
+	}
+	return users("Not any more.", sentences("The last old answers expired at "+until+".", programsKeep))
 }

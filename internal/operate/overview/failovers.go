@@ -191,7 +191,7 @@ func adviseOnReturn(s *survey, names []*name) control.Advice {
 }
 
 // hideFailbacks keeps the message about a move open while the preferred choice is out again, so that it is sent only once.
-func hideFailbacks(s *survey, list []control.Incident) {
+func hideFailbacks(s *survey, list []finding) {
 	if !slices.ContainsFunc(s.names, func(n *name) bool { return isFailedOver(n) && !mayReturn(n) }) {
 		return
 	}

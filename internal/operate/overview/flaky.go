@@ -10,18 +10,23 @@ import (
 // isDead reports whether a target that is down has stopped passing any probes. It stays marked as flaky for longer.
 func isDead(t *control.Target) bool { return t.Verdict == "down" && t.Fails >= health.FlakyPatience }
 
-// flakyNodes reports the nodes that fail many of their probes, unless they are drained.
-func flakyNodes(s *survey) []control.Incident {
+// findFlakyNodes reports the nodes that fail many of their probes, unless they are drained.
+func findFlakyNodes(s *survey) []finding {
 	nodes := where(s.nodes, func(n *node) bool { return n.flaky != nil && !s.drilled(n.site) })
 	if len(nodes) == 0 {
 		return nil
 	}
 	oldest := slices.MinFunc(nodes, func(a, b *node) int { return a.flaky.Flaky.Since.Compare(b.flaky.Flaky.Since) })
-	x := control.Incident{
-		Kind: kindFlaky, Subjects: distinct(nodes), Failed: failedNodes(nodes), Since: oldest.flaky.Flaky.Since,
-		Headline: clause(nodes, "fails many of its", "fail many of their") + " probes.",
-		Detail:   sentence(oldest.Name + " is " + oldest.flaky.Flaky.String()),
-	}
+	f := newFinding(kindFlaky, oldest.flaky.Flaky.Since, distinct(nodes)...)
+	f.Failed = failedNodes(nodes)
+	f.outvoted = allAre(nodes, func(n *node) bool { return n.flaky.Flaky.Outvoted && !n.flaky.Flaky.Avoided })
+	f.describe = func(x *control.Incident) { describeFlakyNodes(s, x, nodes, oldest) }
+	return []finding{f}
+}
+
+func describeFlakyNodes(s *survey, x *control.Incident, nodes []*node, oldest *node) {
+	x.Headline = clause(nodes, "fails many of its", "fail many of their") + " probes."
+	x.Detail = sentence(oldest.Name + " is " + oldest.flaky.Flaky.String())
 	repair := todo("Repair "+join(nodes)+".", "Look for overload, restarts or packet loss.")
 	unprotected := where(nodes, func(n *node) bool { return !n.flaky.Flaky.Avoided && !n.flaky.Flaky.Outvoted })
 	switch {
@@ -42,7 +47,6 @@ func flakyNodes(s *survey) []control.Incident {
 			x.Advice = []control.Advice{users("Possibly.", "Some clients are still sent there."), done(movedSome, staying), repair}
 		}
 	default:
-		x.Level = control.LevelNotice
 		x.Headline = fromHere + x.Headline
 		x.Advice = []control.Advice{
 			users("Possibly.", "Clients on this server's network path may see the failures too."),
@@ -50,5 +54,4 @@ func flakyNodes(s *survey) []control.Incident {
 			todo("Check the path from this server.", "Look for packet loss."),
 		}
 	}
-	return []control.Incident{x}
 }

@@ -198,20 +198,21 @@ func disputes(s *survey) []control.Incident {
 // qualify gives an incident about failed nodes its advice. It limits both to this server's view if others find one
 // of the nodes up and no majority decides, or if this server may be the one that is cut off. claim is the
 // headline's first sentence.
-func qualify(s *survey, x control.Incident, b briefing, claim string, failed []*node) control.Incident {
+func qualify(s *survey, x *control.Incident, b briefing, claim string, failed []*node) {
 	if x.Kind != kindNameDown && s.returning(failed) {
-		return asRecovery(x, b, claim, failed)
+		describeRecovery(x, b, claim, failed)
+		return
 	}
+	x.Advice = b.list()
 	f := cmp.Or(s.Status.Fleet, &control.Fleet{})
-	inDoubt := func(why string, fix control.Advice) control.Incident {
+	inDoubt := func(why string, fix control.Advice) {
 		x.Headline, x.Until = claim+" "+why, time.Time{}
-		if isolation(s) == nil { // otherwise incidents adds it
+		if isolation(s) == nil { // otherwise addWords adds it
 			x.Headline = fromHere + x.Headline
 		}
 		b.Users = users("Unknown.", "The fault may be in this server's network path.")
 		b.Todo = fix
 		x.Advice = b.list()
-		return x
 	}
 	for _, v := range where(f.Disputes, func(v control.Vote) bool { return !v.Decided && v.Verdict == "down" && !s.onlyAwaited(v) }) {
 		if !slices.ContainsFunc(failed, func(n *node) bool { return slices.Contains(n.Addresses, short(v.Address)) }) {
@@ -222,14 +223,13 @@ func qualify(s *survey, x control.Incident, b briefing, claim string, failed []*
 			fix = s.adviseOnNAT(v)
 			x.Runbook = natRecipe
 		}
-		return inDoubt("Other name servers disagree.", fix)
+		inDoubt("Other name servers disagree.", fix)
+		return
 	}
 	if home, alone := cutOff(s.Status); alone && slices.ContainsFunc(failed, func(n *node) bool { return n.site.Label != home }) {
-		return inDoubt("This server hears no other site.", todo("Run geodns status at another site before you drain anything.",
+		inDoubt("This server hears no other site.", todo("Run geodns status at another site before you drain anything.",
 			"If those name servers hear each other, this site is cut off."))
 	}
-	x.Advice = b.list()
-	return x
 }
 
 // nodeName returns the label of the node with an address or host, or else the address.

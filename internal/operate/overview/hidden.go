@@ -105,7 +105,7 @@ func hiddenByFailure(nodes []*node, since time.Time) (ids []string) {
 }
 
 // truncateIncidents keeps the first n. The last of them hides the rest.
-func truncateIncidents(list []control.Incident, n int) []control.Incident {
+func truncateIncidents(list []finding, n int) []finding {
 	kept := first(list, n)
 	for _, x := range list[len(kept):] {
 		last := &kept[len(kept)-1]
@@ -116,9 +116,9 @@ func truncateIncidents(list []control.Incident, n int) []control.Incident {
 }
 
 // tidyHidden sorts each Hides, and removes the incidents that are shown after all.
-func tidyHidden(list []control.Incident) {
+func tidyHidden(list []finding) {
 	isShown := func(id string) bool {
-		return slices.ContainsFunc(list, func(x control.Incident) bool { return x.ID == id })
+		return slices.ContainsFunc(list, func(x finding) bool { return x.ID == id })
 	}
 	for i := range list {
 		x := &list[i]

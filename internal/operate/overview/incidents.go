@@ -20,40 +20,92 @@ const fromHere = "As seen from here: "
 // movedSome says what geodns did about failed nodes that are still in some answers.
 const movedSome = "Moved the traffic where it could."
 
+// finding is an incident on its way through the three steps. Its finder sets the kind, the identity and the facts.
+type finding struct {
+	control.Incident
+	facts
+	// describe adds the words. It is nil if the incident came with them: see withoutFacts.
+	describe func(*control.Incident)
+}
+
+func newFinding(kind string, since time.Time, subjects ...string) finding {
+	return finding{Incident: control.Incident{Kind: kind, Since: since, Subjects: subjects}}
+}
+
+// withoutFacts converts incidents whose kind and age alone decide their level.
+func withoutFacts(groups ...[]control.Incident) []finding {
+	return lists.Map(slices.Concat(groups...), func(x control.Incident) finding { return finding{Incident: x} })
+}
+
 // incidents lists everything that needs attention, worst first.
 func incidents(s *survey) []control.Incident {
-	broken := brokenNames(s)
-	list := slices.Concat(writers(s), checkEdits(s, problem.CheckTrialExpired), deadNames(s, awaitsCommand), emptyNames(s),
-		deadNames(s, noNode), deadNames(s, stuck), deadNames(s, lostFamily), deadNames(s, stranded), overload(s),
-		unavailableZones(s), bogusZones(s), signingFaults(s), sitesDown(s), busyNodes(s), broken,
-		noPrimary(s), unsteered(s), secondaries(s), unrefreshed(s),
-		splitFailovers(s), spills(s), degraded(s), unchecked(s.names), unprobed(s), drill(s), drains(s), localDrains(s),
-		nodesDown(s), flakyNodes(s), disputes(s), misaddressed(s), fleetProblems(s), stoppedServers(s), failbacks(s),
-		removedNames(s), warnings(s))
-	ofZones := unreachableZones(s)
-	list = slices.Concat(isolation(s), failingNameServers(s), list, aliasTargets(s), cutOffServer(s), etcdDown(s), fromProblems(s),
-		lostKeyFiles(s), ofZones, waitingKeys(s), checkEdits(s, problem.CheckOnTrial)) // last of its level, because it affects no user yet
+	list, limit := findIncidents(s)
+	setLevels(s, list)
+	addWords(s, list)
+	return addReported(s, arrangeIncidents(s, list, limit))
+}
+
+// findIncidents returns the findings in their order within a level, and how many of them may be shown.
+func findIncidents(s *survey) (list []finding, limit int) {
+	broken := findBrokenNames(s)
+	unreachable := findUnreachableZones(s)
+	list = slices.Concat(
+		withoutFacts(isolation(s)), findFailingNameServers(s), withoutFacts(writers(s)),
+		findCheckEdits(s, problem.CheckTrialExpired), findDeadNames(s, awaitsCommand), findEmptyNames(s),
+		findDeadNames(s, noNode), findDeadNames(s, stuck), findDeadNames(s, lostFamily), findDeadNames(s, stranded),
+		withoutFacts(overload(s), unavailableZones(s)), findBogusZones(s), findSigningFaults(s),
+		findLostSites(s), findBusyNodes(s), broken,
+		withoutFacts(noPrimary(s)), findUnsteered(s), withoutFacts(secondaries(s)), findUnrefreshed(s), findSplits(s),
+		withoutFacts(spills(s), degraded(s), unchecked(s.names), unprobed(s), drill(s)),
+		findDrains(s), withoutFacts(localDrains(s)), findFailedNodes(s), findFlakyNodes(s),
+		withoutFacts(disputes(s), misaddressed(s), fleetProblems(s), stoppedServers(s), failbacks(s), removedNames(s), warnings(s)),
+		findAliasFaults(s), withoutFacts(cutOffServer(s)), etcdDown(s), fromProblems(s),
+		withoutFacts(lostKeyFiles(s)), unreachable, withoutFacts(waitingKeys(s)),
+		findCheckEdits(s, problem.CheckOnTrial), // last of its level, because it affects no user yet
+	)
 	if len(list) == 0 {
-		list = append(list, healthy(s))
+		list = []finding{{Incident: healthy(s)}}
 	}
+	return list, maxIncidents + len(unreachable) + len(broken) // the faults of customers must not displace the rest
+}
+
+func addWords(s *survey, list []finding) {
 	for i := range list {
 		x := &list[i]
-		s.kinds[x.Kind].complete(s, x)
+		if x.describe != nil {
+			x.describe(&x.Incident)
+		}
 		x.Detail = strings.TrimSpace(s.since(x.Since) + x.Detail)
 		fromProbes := slices.Contains([]string{kindWriter, kindNameDown, kindSplit, kindSiteDown, kindNodesDown}, x.Kind)
 		if list[0].Kind == kindIsolated && fromProbes {
 			x.Headline, x.Advice = fromHere+x.Headline, nil
 		}
 	}
-	slices.SortStableFunc(list, worstFirst)
-	list = truncateIncidents(list, maxIncidents+len(ofZones)+len(broken)) // the faults of customers must not displace the rest
+}
+
+// arrangeIncidents sorts and limits the findings, and relates them to each other.
+func arrangeIncidents(s *survey, list []finding, limit int) []control.Incident {
+	for i := range list {
+		s.kinds[list[i].Kind].complete(s, &list[i].Incident)
+	}
+	slices.SortStableFunc(list, finding.compare)
+	list = truncateIncidents(list, limit)
 	hideFailbacks(s, list)
 	tidyHidden(list)
 	link(s, list)
-	calmStops(list)
+	calmStops(s, list)
 	mentionTakeover(s, list)
-	return addReported(s, list)
+	return lists.Map(list, func(f finding) control.Incident { return f.Incident })
 }
+
+// keepWorst limits the findings of many zones. The newest of a level come first, because the others have had their messages.
+func keepWorst(s *survey, list []finding) []finding {
+	setLevels(s, list)
+	slices.SortStableFunc(list, func(a, b finding) int { return cmp.Or(a.compare(b), b.Since.Compare(a.Since)) })
+	return truncateIncidents(list, maxIncidents)
+}
+
+func (f finding) compare(other finding) int { return worstFirst(f.Incident, other.Incident) }
 
 // worstFirst orders incidents by level. Isolation comes first, because it puts every probe result in doubt.
 func worstFirst(a, b control.Incident) int {
@@ -137,19 +189,22 @@ func unchecked(all []*name) []control.Incident {
 	}}
 }
 
-// failures summarises nodes that are down: when the last one failed, and why.
-func failures(nodes []*node) (since time.Time, why string) {
-	var reasons []string
-	// The text has room for few nodes, and those that need a repair matter most.
-	nodes = slices.Clone(nodes)
-	slices.SortStableFunc(nodes, func(a, b *node) int { return trueFirst(!a.recovering(), !b.recovering()) })
+// lastFailure returns when the last of some nodes went down.
+func lastFailure(nodes []*node) (since time.Time) {
 	for _, n := range nodes {
-		since, reasons = due.Later(since, n.Since), append(reasons, n.Reason+n.checkAside())
+		since = due.Later(since, n.Since)
 	}
-	if len(nodes) > 0 {
-		why = fmt.Sprintf("On %s: %s.", join(nodes), strings.Join(first(distinct(reasons), 3), "; "))
+	return since
+}
+
+// describeFailures says why nodes are down.
+func describeFailures(nodes []*node) string {
+	if len(nodes) == 0 {
+		return ""
 	}
-	return since, why
+	nodes = failingFirst(nodes)
+	reasons := lists.Map(nodes, func(n *node) string { return n.Reason + n.checkAside() })
+	return fmt.Sprintf("On %s: %s.", join(nodes), strings.Join(first(distinct(reasons), 3), "; "))
 }
 
 // failedNodes returns the entries of nodes in Incident.Failed. They include an address, because zones can share a label.
@@ -190,87 +245,99 @@ func (s *survey) failedAtLiveSites() []*node {
 	return where(s.nodes, func(n *node) bool { return n.down() && !n.site.down() && !s.drilled(n.site) })
 }
 
-func sitesDown(s *survey) (list []control.Incident) {
-	for _, at := range s.failedSites() {
-		nodes := where(at.nodes, (*node).down)
-		claim := at.Name + " is down."
-		x := control.Incident{
-			Kind: kindSiteDown, Subjects: []string{at.ID}, Failed: failedNodes(nodes), Headline: claim + dampingNote(nodes) + expiryNote(nodes),
+func findLostSites(s *survey) []finding {
+	return lists.Map(s.failedSites(), func(at *site) finding {
+		m := s.impact(where(at.nodes, (*node).down), at)
+		f := examineNodes(s, kindSiteDown, m.nodes, at.ID)
+		switch {
+		case len(m.dead) > 0, m.lacksHosts():
+			f.effect = unserved
+		case m.isOngoing(), m.byOthers():
+			f.effect = sentToLostSite
 		}
-		x.Since, x.Detail = failures(nodes)
-		x.Hides = hiddenByFailure(nodes, x.Since)
-		m := s.impact(nodes, at)
-		s.expect(&m, at.Name)
-		did := done("Took it out of the answers.", "")
-		if len(at.movedTo) > 0 {
-			did = done("Moved its traffic to "+join(at.movedTo)+".", loads(at.movedTo))
-		}
-		if m.kept != "" {
-			did = done(movedSome, sentences(m.kept, did.Long))
-		}
-		drain, on := drainCommand(s, at)
-		fix := todo("Repair the site.", "Traffic returns once its checks pass. To keep it out until you are done, drain it"+on+":", drain)
-		if slices.ContainsFunc(namesUsing(nodes), func(n *name) bool { return n.rule.Shared() }) {
-			fix.Long = "Manual failovers stay where they are; other names return by themselves. To keep it out, drain it" + on + ":"
-		}
-		if !s.needsPromotion(at) { // promoteFirst has its own warning
-			fix = s.checkOtherHalf(fix)
-		}
-		if !slices.ContainsFunc(nodes, func(n *node) bool { return !n.strained }) {
-			fix = todo("Check the load.", "The site still gives right replies, late or now and then. "+
-				"Do not drain it if the other sites lack the capacity.")
-		}
-		dead := namesOf(nodes, (*node).deadNames)
-		switch cached := m.expires.After(s.Now); {
-		case slices.ContainsFunc(dead, needsCommand):
-			x.Level = control.LevelCritical
-			did, fix = adviseOnSwitch(s, where(dead, needsCommand))
-		case len(dead) > 0 && !slices.ContainsFunc(dead, func(n *name) bool { return !n.inputs.ActiveStep(n.rule).Unproven }):
-			x.Level = control.LevelCritical
-			did = done("It has not switched yet.", "A failover waits for new probes of both choices.")
-		case len(dead) > 0 && len(where(dead, isStuck)) == len(dead):
-			x.Level = control.LevelCritical
-			did, fix = adviseOnStuck(s, dead)
-			if !s.aboutToSwitch(dead) {
-				did.Short = "It did not switch " + join(dead) + "."
-			}
-		case len(dead) > 0:
-			x.Level = control.LevelCritical
-			did.Short = "It cannot move names without other live nodes."
-			fix = adviseOnDead(s, todo("Bring back a node.", ""), dead[0])
-		case m.ongoing:
-			x.Level, did.Short = control.LevelCritical, "Moved only the names with a health check."
-			fix = todo("Repair or drain the site.", "Draining"+on+" also moves the traffic of names that have no health check:", drain)
-		case m.reported:
-			x.Level, x.Headline = control.LevelCritical, x.Headline+" Another name server still sends users there."
-			fix = todo("Repair the site.", "Run geodns status on that name server to see why it has not moved them.")
-		case m.elsewhere != "":
-			x.Level, x.Headline = control.LevelCritical, x.Headline+" A secondary still sends users there."
-			fix = todo("Repair the site.", "Or remove its addresses from the zone: a secondary that does not steer ignores drains.")
-		case m.unserved != "":
-			x.Level = control.LevelCritical
-			x.Headline += " " + m.unserved
-		case cached && m.over:
-			x.Until = m.expires
-			x.Headline += " Some users may get errors until " + s.deadline(m.expires) + "."
-		case cached:
-			x.Headline += " Some users may get errors."
-		case len(at.movedTo) > 0 && m.over:
-			x.Headline += " Users are served from " + join(at.movedTo) + "."
-		}
-		s.downgradeIfWaiting(&x, dead)
-		if slices.Contains(fix.Commands, drain) && s.needsPromotion(at) {
-			promoteFirst(s, &fix)
-		}
-		b := briefing{Users: m.Advice, Done: did, Todo: adviseOnResponding(fix, nodes)}
-		list = append(list, qualify(s, x, b, claim, nodes))
+		s.noteWaiting(&f, m.dead)
+		f.describe = func(x *control.Incident) { describeLostSite(s, x, at, &m) }
+		return f
+	})
+}
+
+// examineNodes begins the finding for nodes that are down.
+func examineNodes(s *survey, kind string, nodes []*node, subjects ...string) finding {
+	f := newFinding(kind, lastFailure(nodes), subjects...)
+	f.Failed = failedNodes(nodes)
+	f.Hides = hiddenByFailure(nodes, f.Since)
+	s.noteReturning(&f, nodes)
+	return f
+}
+
+func describeLostSite(s *survey, x *control.Incident, at *site, m *impact) {
+	nodes := m.nodes
+	claim := at.Name + " is down."
+	x.Headline = claim + dampingNote(nodes) + expiryNote(nodes)
+	x.Detail = describeFailures(nodes)
+	s.expect(m, at.Name)
+	did := done("Took it out of the answers.", "")
+	if len(at.movedTo) > 0 {
+		did = done("Moved its traffic to "+join(at.movedTo)+".", loads(at.movedTo))
 	}
-	return list
+	if m.keepsHosts {
+		did = done(movedSome, sentences(keptText(nodes), did.Long))
+	}
+	drain, on := drainCommand(s, at)
+	fix := todo("Repair the site.", "Traffic returns once its checks pass. To keep it out until you are done, drain it"+on+":", drain)
+	if usedBy(nodes, func(n *name) bool { return n.rule.Shared() }) {
+		fix.Long = "Manual failovers stay where they are; other names return by themselves. To keep it out, drain it" + on + ":"
+	}
+	if !s.needsPromotion(at) { // promoteFirst has its own warning
+		fix = s.checkOtherHalf(fix)
+	}
+	if !slices.ContainsFunc(nodes, func(n *node) bool { return !n.strained }) {
+		fix = todo("Check the load.", "The site still gives right replies, late or now and then. "+
+			"Do not drain it if the other sites lack the capacity.")
+	}
+	dead := m.dead
+	switch cached := m.expires.After(s.Now); {
+	case slices.ContainsFunc(dead, needsCommand):
+		did, fix = adviseOnSwitch(s, where(dead, needsCommand))
+	case len(dead) > 0 && !slices.ContainsFunc(dead, func(n *name) bool { return !n.inputs.ActiveStep(n.rule).Unproven }):
+		did = done("It has not switched yet.", "A failover waits for new probes of both choices.")
+	case len(dead) > 0 && len(where(dead, isStuck)) == len(dead):
+		did, fix = adviseOnStuck(s, dead)
+		if !s.aboutToSwitch(dead) {
+			did.Short = "It did not switch " + join(dead) + "."
+		}
+	case len(dead) > 0:
+		did.Short = "It cannot move names without other live nodes."
+		fix = adviseOnDead(s, todo("Bring back a node.", ""), dead[0])
+	case m.isOngoing():
+		did.Short = "Moved only the names with a health check."
+		fix = todo("Repair or drain the site.", "Draining"+on+" also moves the traffic of names that have no health check:", drain)
+	case m.byMember:
+		x.Headline += " Another name server still sends users there."
+		fix = todo("Repair the site.", "Run geodns status on that name server to see why it has not moved them.")
+	case m.bySecondary:
+		x.Headline += " A secondary still sends users there."
+		fix = todo("Repair the site.", "Or remove its addresses from the zone: a secondary that does not steer ignores drains.")
+	case m.lacksHosts():
+		x.Headline += " " + describeLack(m)
+	case cached && m.isOver():
+		x.Until = m.expires
+		x.Headline += " Some users may get errors until " + s.deadline(m.expires) + "."
+	case cached:
+		x.Headline += " Some users may get errors."
+	case len(at.movedTo) > 0 && m.isOver():
+		x.Headline += " Users are served from " + join(at.movedTo) + "."
+	}
+	if slices.Contains(fix.Commands, drain) && s.needsPromotion(at) {
+		promoteFirst(s, &fix)
+	}
+	b := briefing{Users: describeImpact(s, m), Done: did, Todo: adviseOnResponding(fix, nodes)}
+	qualify(s, x, b, claim, nodes)
 }
 
 // expect notes when the old answers with a subject expire, if that is known.
 func (s *survey) expect(m *impact, subject string) {
-	if m.over && m.expires.After(s.Now) {
+	if m.isOver() && m.expires.After(s.Now) {
 		s.expiries = append(s.expiries, control.Event{
 			At: m.expires, When: s.timeOfDay(s.roundUp(m.expires)), Subject: "Old answers", Text: "with " + subject + " expire",
 		})
@@ -287,53 +354,57 @@ func loads(sites []*site) string {
 	return strings.Join(text, " ")
 }
 
-// nodesDown reports failed nodes at sites that are still up.
-func nodesDown(s *survey) []control.Incident {
+// findFailedNodes reports failed nodes at sites that are still up.
+func findFailedNodes(s *survey) []finding {
 	nodes := s.failedAtLiveSites()
 	if len(nodes) == 0 {
 		return nil
 	}
-	since, why := failures(nodes)
-	x := control.Incident{
-		Kind: kindNodesDown, Subjects: distinct(nodes), Failed: failedNodes(nodes), Hides: hiddenByFailure(nodes, since),
-		Since: since, Detail: sentences(why, describeMoves(nodes)), Headline: clause(nodes, "is", "are") + " down",
+	m := s.impact(nodes)
+	f := examineNodes(s, kindNodesDown, nodes, distinct(nodes)...)
+	leaveTheirSite := slices.ContainsFunc(nodes, func(n *node) bool { return len(n.site.movedTo) > 0 })
+	othersAreDrained := slices.ContainsFunc(s.Status.Nodes.Drains, func(d control.Drain) bool { return d.Active })
+	othersAreBusy := usedBy(nodes, func(n *name) bool { return n.census.Spread })
+	switch {
+	case m.lacksHosts():
+		f.effect = unserved
+	case m.isOngoing(), m.byOthers():
+		f.effect = sentToFailedNodes
+	case leaveTheirSite, othersAreDrained, othersAreBusy:
+		f.effect = shortOfNodes
 	}
+	f.describe = func(x *control.Incident) { describeFailedNodes(s, x, &m) }
+	return []finding{f}
+}
+
+func describeFailedNodes(s *survey, x *control.Incident, m *impact) {
+	nodes := m.nodes
+	x.Headline = clause(nodes, "is", "are") + " down"
+	x.Detail = sentences(describeFailures(nodes), describeMoves(nodes))
 	if len(nodes) > 2 {
 		x.Headline = fmt.Sprintf("%d of %d nodes are down", len(nodes), len(where(s.nodes, func(n *node) bool { return n.probed })))
 	}
 	x.Headline += forNames(nodes) + "."
 	claim := x.Headline
 	x.Headline += dampingNote(nodes) + expiryNote(nodes)
-	m := s.impact(nodes)
-	s.expect(&m, join(nodes))
+	s.expect(m, join(nodes))
 	did := done("Stopped sending users there.", "The remaining nodes take the traffic.")
 	fix := todo("Repair "+join(nodes)+".", "A node is live again once it passes its health check.")
 	if i := slices.IndexFunc(nodes, func(n *node) bool { return len(n.site.movedTo) > 0 }); i >= 0 {
 		at := nodes[i].site
-		x.Level = control.LevelWarning
 		did.Long = fmt.Sprintf("Some traffic of %s now goes to %s. %s", at, join(at.movedTo), loads(at.movedTo))
 	}
-	if slices.ContainsFunc(s.Status.Nodes.Drains, func(d control.Drain) bool { return d.Active }) {
-		x.Level = control.LevelWarning // fewer nodes are left, and the drain must not hide that
-	}
-	if slices.ContainsFunc(namesUsing(nodes), func(n *name) bool { return n.census.Spread }) {
-		x.Level = control.LevelWarning // the remaining nodes are too busy
-	}
-	if m.ongoing || m.elsewhere != "" || m.needsIPv4 != "" {
-		x.Level = control.LevelWarning
-		did = done(movedSome, m.kept)
+	if m.isOngoing() || m.byOthers() || len(m.withoutIPv6) > 0 {
+		did = done(movedSome, keptText(nodes))
 		fix.Short = "Bring the nodes back."
-	} else if m.kept != "" {
-		did = done(movedSome, m.kept)
-	} else if m.over {
+	} else if m.keepsHosts {
+		did = done(movedSome, keptText(nodes))
+	} else if m.isOver() {
 		x.Headline += " Other nodes serve the users."
 	}
-	if m.unserved != "" {
-		x.Level = control.LevelCritical
-		x.Headline += " " + m.unserved
-	}
-	b := briefing{Users: m.Advice, Done: did, Todo: adviseOnResponding(fix, nodes)}
-	return []control.Incident{qualify(s, x, b, claim, nodes)}
+	x.Headline = sentences(x.Headline, describeLack(m))
+	b := briefing{Users: describeImpact(s, m), Done: did, Todo: adviseOnResponding(fix, nodes)}
+	qualify(s, x, b, claim, nodes)
 }
 
 func writers(s *survey) (list []control.Incident) {

@@ -77,26 +77,40 @@ func (s *survey) unsteadyHosts(n *name) (hosts []steer.Member) {
 // another name server may find them steady.
 func (n *name) mostHosts() int { return max(n.census.Live, n.census.Up) + len(n.keptHosts()) }
 
-// keptText describes the kept hosts that are on the nodes. It returns "" if there are none.
-func keptText(nodes []*node) string {
-	return stayingText(nodes, func(n *name) []steer.Member { return slices.Concat(n.keptHosts(), n.withoutIPv6) })
+func (n *name) stayingHosts() []steer.Member { return slices.Concat(n.keptHosts(), n.withoutIPv6) }
+
+// hostsOn returns the hosts that are one of the nodes, or have an address of one.
+func hostsOn(nodes []*node, hosts []steer.Member) []steer.Member {
+	return where(hosts, func(host steer.Member) bool {
+		return slices.ContainsFunc(nodes, func(n *node) bool {
+			isOfNode := func(a steer.Member) bool { return slices.Contains(n.addrs, a.Addr) }
+			return n.host == host.Host || slices.ContainsFunc(host.Addresses(), isOfNode)
+		})
+	})
 }
+
+// keepsHosts reports whether hosts on the nodes stay in answers.
+func keepsHosts(nodes []*node) bool {
+	return usedBy(nodes, func(n *name) bool { return hostsOn(nodes, n.stayingHosts()) != nil })
+}
+
+// usedBy reports whether a matching name uses any of the nodes.
+func usedBy(nodes []*node, match func(*name) bool) bool {
+	return slices.ContainsFunc(nodes, func(n *node) bool { return slices.ContainsFunc(n.names, match) })
+}
+
+// keptText describes the kept hosts that are on the nodes. It returns "" if there are none.
+func keptText(nodes []*node) string { return stayingText(nodes, (*name).stayingHosts) }
 
 // stayingText says why some hosts on the nodes stay in answers. hostsOf returns those of one name.
 func stayingText(nodes []*node, hostsOf func(*name) []steer.Member) string {
-	onNodes := func(a steer.Member) bool {
-		return slices.ContainsFunc(nodes, func(n *node) bool { return slices.Contains(n.addrs, a.Addr) })
-	}
 	used := namesUsing(nodes)
 	explain := func(unfiltered bool, reason string) string {
 		var hosts, names []string
 		for _, n := range where(used, func(n *name) bool { return n.unfiltered() == unfiltered }) {
-			for _, host := range hostsOf(n) {
-				isNode := slices.ContainsFunc(nodes, func(x *node) bool { return x.host == host.Host })
-				if isNode || slices.ContainsFunc(host.Addresses(), onNodes) {
-					hosts = append(hosts, short(host.Host))
-					names = append(names, n.Name)
-				}
+			for _, host := range hostsOn(nodes, hostsOf(n)) {
+				hosts = append(hosts, short(host.Host))
+				names = append(names, n.Name)
 			}
 		}
 		if hosts == nil {
@@ -105,9 +119,4 @@ func stayingText(nodes []*node, hostsOf func(*name) []steer.Member) string {
 		return clause(hosts, "stays", "stay") + " in the answers for " + join(names) + ", because " + reason + "."
 	}
 	return sentences(explain(false, "some clients have no better host"), explain(true, control.UnfilteredText))
-}
-
-// queuedNames returns the names that use one of the nodes, and whose backups may have to keep the mail.
-func queuedNames(nodes []*node) []*name {
-	return where(namesUsing(nodes), func(n *name) bool { return n.census.Queued })
 }

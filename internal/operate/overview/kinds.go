@@ -103,8 +103,8 @@ const (
 
 // kind is what all incidents of one kind have in common.
 type kind struct {
-	// level applies unless the incident sets its own. Critical incidents and warnings are sent to all receivers
-	// of notifications. Of the rest, only a few are: see deservesMessage in package notification.
+	// level applies unless facts change it: see chooseLevel. Critical incidents and warnings are sent to all
+	// receivers. Of the rest, only a few are: see deservesMessage in package notification.
 	level   control.Level
 	runbook string // below docs/
 	about   subject

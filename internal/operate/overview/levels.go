@@ -1,7 +1,6 @@
 package overview
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -11,58 +10,100 @@ import (
 	"geodns/internal/control"
 )
 
-// This file decides how time and the settings of zones change the level of an incident.
+// This file is the second step: it turns the facts of a finding into a level. No other code chooses one.
 
-// isYoung reports whether a fault is still within the patience of its kind. One whose start is unknown is not.
-func (s *survey) isYoung(kind string, since time.Time) bool {
-	patience := s.kinds[kind].patience
-	return patience > 0 && s.Now.Sub(since) < patience // since may come from a clock that is ahead
+// facts is all that a level depends on, besides the kind. The zero value has nothing unusual.
+type facts struct {
+	// Who is affected?
+	effect          effect
+	onlyNonCritical bool // the fault is the own fault of zones with "critical: false"
+	deadlineIsNear  bool // signatures or a copy of a zone are about to expire
+
+	// How sure are we?
+	outvoted    bool // most sites do not see the failures
+	unconfirmed bool // only this server's resolver shows it, and the other members are stopped
+	fromPeer    bool // another member has shared it, which members do only with critical incidents
+
+	// Is it planned?
+	followsStop    bool // its cause is the planned stop of a member
+	drainUnmatched bool // the drain names nothing that is being served
+	nodeRetired    bool // that is because its node was removed
+
+	// Is it passing?
+	age               time.Duration
+	nodesReturn       bool // all failed nodes pass their probes again, and no name lacks them
+	answeredNodesPass bool // names have no live node, but the nodes in their answers pass their probes
 }
 
-// levelOf returns the level that an incident has set, or else that of its kind at its age.
-func (s *survey) levelOf(x *control.Incident) control.Level {
-	if s.isYoung(x.Kind, x.Since) {
-		return cmp.Or(x.Level, control.LevelNotice)
+// effect is what happens to users, where that differs among the incidents of one kind.
+type effect int
+
+const (
+	usualEffect       effect = iota
+	keptOnDrained            // failover=manual keeps them on drained nodes that work
+	shortOfNodes             // they go to another site, or further nodes are drained or busy
+	missAliasTarget          // they get no address of an ALIAS target
+	sentToFailedNodes        // some answers still lead to failed nodes
+	sentToLostSite           // some answers still lead to a lost site
+	unserved                 // no node can serve some of them
+)
+
+// chooseLevel returns the level of an incident. Each case is a row of the tables in docs/incidents.md.
+func chooseLevel(k kind, f facts) control.Level {
+	level := k.level
+	switch {
+	case f.nodesReturn: // old answers lead to working nodes
+	case f.effect == unserved, f.effect == sentToLostSite, f.deadlineIsNear, f.fromPeer:
+		level = control.LevelCritical
+	case f.effect == sentToFailedNodes, f.effect == shortOfNodes, f.effect == missAliasTarget, f.effect == keptOnDrained:
+		level = control.LevelWarning
+	case k.stillWaits(f.age), f.outvoted, f.nodeRetired:
+		level = control.LevelNotice
+	case f.drainUnmatched:
+		level = control.LevelWarning
 	}
-	return cmp.Or(x.Level, s.kinds[x.Kind].level)
-}
 
-// capLevel returns the level of a fault that is one zone's own. The zone's name has its final dot.
-func (s *survey) capLevel(zone string, level control.Level) control.Level {
-	if level == control.LevelCritical && s.NonCritical != nil && s.NonCritical(zone) {
-		return control.LevelWarning
+	if level == control.LevelCritical && (f.answeredNodesPass || f.onlyNonCritical || f.unconfirmed) {
+		level = control.LevelWarning
+	}
+	if level == control.LevelWarning && f.followsStop {
+		level = control.LevelPlanned
 	}
 	return level
 }
 
-// capForAll returns the level of a critical fault that each of some zones has. An unknown zone keeps it critical, and
-// so does a list that may have been cut short.
-func (s *survey) capForAll(zones []string) control.Level {
-	isCritical := func(zone string) bool {
-		return zone == "" || s.capLevel(zone, control.LevelCritical) == control.LevelCritical
-	}
-	if len(zones) == 0 || len(zones) >= plain.MaxListed || slices.ContainsFunc(zones, isCritical) {
-		return control.LevelCritical
-	}
-	return control.LevelWarning
-}
+// stillWaits reports whether a fault is within the kind's patience. Its age is negative if another clock is ahead.
+func (k kind) stillWaits(age time.Duration) bool { return k.patience > 0 && age < k.patience }
 
-func (s *survey) isNear(e control.Expiry) bool { return !s.Now.Before(e.CriticalFrom()) }
+// setLevels judges findings by their facts.
+func setLevels(s *survey, list []finding) {
+	for i := range list {
+		f := &list[i]
+		f.age = s.Now.Sub(f.Since) // an unknown start is long ago
+		f.Level = chooseLevel(s.kinds[f.Kind], f.facts)
 
-// setDeadline adds the date to the headline, because messages show no more of a consequence. claim is the sentence
-// without the date.
-func (s *survey) setDeadline(x *control.Incident, e control.Expiry, claim string) {
-	x.Deadline = e.At
-	x.Headline += " " + claim + " on " + e.At.UTC().Format("2 Jan 2006 at 15:04") + " UTC."
-	if s.isNear(e) {
-		x.Level = control.LevelCritical
+		stillFailing := f.facts
+		stillFailing.answeredNodesPass = false
+		f.Downgraded = f.Level != chooseLevel(s.kinds[f.Kind], stillFailing)
 	}
 }
 
-// cannotWait reports whether an incident's deadline is near.
-func cannotWait(x *control.Incident) bool {
-	return !x.Deadline.IsZero() && x.Level == control.LevelCritical
+func (s *survey) isYoung(kind string, since time.Time) bool {
+	return s.kinds[kind].stillWaits(s.Now.Sub(since))
 }
+
+// areNonCritical reports whether all zones have "critical: false". That is unknown for a list that may have been cut short.
+func (s *survey) areNonCritical(zones ...string) bool {
+	areKnown := len(zones) < plain.MaxListed && !slices.Contains(zones, "")
+	return areKnown && s.NonCritical != nil && allAre(zones, s.NonCritical)
+}
+
+func (s *survey) isNear(e control.Expiry) bool {
+	return !e.At.IsZero() && !s.Now.Before(e.CriticalFrom())
+}
+
+// onDate ends a headline with a deadline, because messages show no more of a consequence.
+func onDate(t time.Time) string { return " on " + t.UTC().Format("2 Jan 2006 at 15:04") + " UTC." }
 
 // KindRow describes a kind of incident for the manual.
 type KindRow struct {

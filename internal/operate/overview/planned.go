@@ -93,7 +93,7 @@ func (s *survey) inForce() (list []control.Drain) {
 	return list
 }
 
-func drains(s *survey) (list []control.Incident) {
+func findDrains(s *survey) (list []finding) {
 	inForce := first(s.inForce(), maxIncidents)
 	covered := s.Meter.covered.update(s, inForce)
 	for _, d := range inForce {
@@ -104,40 +104,75 @@ func drains(s *survey) (list []control.Incident) {
 		if retired && !d.Until.IsZero() {
 			continue // the drain ends by itself
 		}
-		x := control.Incident{
-			Kind:     kindDrain,
-			Subjects: strings.Fields(d.Name + " " + short(s.zoneFlag(&d)) + " " + short(d.Owner)),
-			Since:    d.From, Until: d.Until,
-			Headline: s.displayName(d.Name, d.Zone) + " is drained" + s.extent(&d) + ".",
-			Detail:   "Reason: " + cmp.Or(d.Reason, "none given") + ".",
+		f := newFinding(kindDrain, d.From, strings.Fields(d.Name+" "+short(s.zoneFlag(&d))+" "+short(d.Owner))...)
+		f.Until = d.Until
+		f.drainUnmatched = d.Unmatched
+		f.nodeRetired = retired
+		if d.Unmatched {
+			f.describe = func(x *control.Incident) { describeUnmatchedDrain(s, x, &d, retired) }
+		} else {
+			examineDrain(s, &f, &d)
 		}
-		if d.Token != "" {
-			x.Detail += " Set by token " + d.Token + "."
-		}
-		switch {
-		case !d.Unmatched:
-			adviseOnDrain(s, &x, &d)
-		case s.mayBeUnavailable(&d):
-			x.Level = control.LevelWarning
-			x.Headline = "The drain of " + d.Name + d.For() + " cannot be checked while a zone is not being served."
-			x.Detail = "No other zone uses that name. If it was renamed, drain it by its new name."
-		default:
-			x.Level, x.Headline = control.LevelWarning, "The drain of "+d.Name+d.For()+" has no effect."
-			x.Detail = "No zone uses that name any more. If it was renamed, drain it by its new name."
-			if d.Owner != "" {
-				x.Detail = "That name does not use it any more."
-			}
-			cli, on := cliFor(s, &d)
-			undrain := commandOn(cli, "undrain", &d, s.zoneFlag(&d))
-			x.Advice = []control.Advice{todo("Cancel this drain"+on+".", "", undrain)}
-			if retired {
-				x.Level, x.Headline = control.LevelNotice, d.Name+" was removed while it was drained."
-				x.Detail = "No steered name uses its addresses any more."
-			}
-		}
-		list = append(list, x)
+		list = append(list, f)
 	}
 	return list
+}
+
+// drainState is how far a drain has come.
+type drainState struct {
+	nodes     []*node
+	switchOff control.Advice
+	proof     drainProof
+	// failure is set if drained nodes have failed and users may notice, unless the nodes are returning.
+	failure   *impact
+	returning bool
+}
+
+func examineDrain(s *survey, f *finding, d *control.Drain) {
+	nodes, sites := s.drained(d)
+	state := drainState{nodes: nodes, switchOff: control.Advice{Question: control.SwitchOffQuestion}}
+	state.switchOff.Short, state.switchOff.Long, state.proof = s.canSwitchOff(d, nodes, sites)
+	// Once the nodes can be switched off, their failure cannot reach any user.
+	if failed := where(nodes, (*node).failing); len(failed) > 0 && state.proof != proven {
+		m := s.impact(failed)
+		exposed := m.expires.After(s.Now) || m.isOngoing() || m.byOthers()
+		drainHarms := keepsHosts(nodes) || usedBy(nodes, (*name).needsIPv4)
+		switch {
+		case !exposed && m.isOver():
+		case s.returning(failed) && !drainHarms:
+			state.returning = true
+		case exposed:
+			f.effect = sentToFailedNodes
+			state.failure = &m
+		default:
+			state.failure = &m
+		}
+	}
+	if len(nodes) > 0 && nodes[0].site.dark() {
+		f.Continues = kindSiteDown + ":" + nodes[0].site.ID
+		if nodes[0].site.failedBefore(d.From) {
+			f.Runbook = s.kinds[kindSiteDown].runbook
+		}
+	}
+	f.describe = func(x *control.Incident) { describeDrain(s, x, d, &state) }
+}
+
+func describeUnmatchedDrain(s *survey, x *control.Incident, d *control.Drain, retired bool) {
+	x.Headline = "The drain of " + d.Name + d.For() + " has no effect."
+	x.Detail = "No zone uses that name any more. If it was renamed, drain it by its new name."
+	switch {
+	case s.mayBeUnavailable(d):
+		x.Headline = "The drain of " + d.Name + d.For() + " cannot be checked while a zone is not being served."
+		x.Detail = "No other zone uses that name. If it was renamed, drain it by its new name."
+		return
+	case retired:
+		x.Headline = d.Name + " was removed while it was drained."
+		x.Detail = "No steered name uses its addresses any more."
+	case d.Owner != "":
+		x.Detail = "That name does not use it any more."
+	}
+	cli, on := cliFor(s, d)
+	x.Advice = []control.Advice{todo("Cancel this drain"+on+".", "", commandOn(cli, "undrain", d, s.zoneFlag(d)))}
 }
 
 // mayBeUnavailable reports whether what a drain names may be in a zone that is not being served.
@@ -178,43 +213,30 @@ func (s *survey) unrecorded(d *control.Drain) bool {
 	return s.knownSince.Sub(d.From) > time.Second && s.Now.Sub(d.From) < 24*time.Hour
 }
 
-func adviseOnDrain(s *survey, x *control.Incident, d *control.Drain) {
-	nodes, sites := s.drained(d)
+func describeDrain(s *survey, x *control.Incident, d *control.Drain, state *drainState) {
+	nodes := state.nodes
+	x.Headline = s.displayName(d.Name, d.Zone) + " is drained" + s.extent(d) + "."
+	x.Detail = "Reason: " + cmp.Or(d.Reason, "none given") + "."
+	if d.Token != "" {
+		x.Detail += " Set by token " + d.Token + "."
+	}
 	affected := users("No.", "Other nodes serve them.")
 	if at := s.siteNamed(d.Name, d.Zone); at != nil && len(at.movedTo) > 0 {
 		affected.Long = sentences("They are served from "+join(at.movedTo)+".", loads(at.movedTo))
 	}
-	if keptText(nodes) != "" {
+	if keepsHosts(nodes) {
 		affected = users("Possibly.", "Some clients are still sent there.")
 	}
 	if text := needsIPv4Text(nodes); text != "" {
 		affected = users("Yes, some.", text)
 	}
-	short, long, proof := s.canSwitchOff(d, nodes, sites)
-	failed := where(nodes, (*node).failing)
-	if len(failed) > 0 {
+	if failed := where(nodes, (*node).failing); len(failed) > 0 {
 		x.Headline += " " + clause(failed, "is", "are") + " also down."
 	}
-	// Once the nodes can be switched off, their failure cannot reach any user.
-	if len(failed) > 0 && proof != proven {
-		m := s.impact(failed)
-		exposed := m.expires.After(s.Now) || m.ongoing || m.elsewhere != ""
-		drainHarms := keptText(nodes) != "" || needsIPv4Text(nodes) != ""
-		switch {
-		case !exposed && m.over:
-		case s.returning(failed) && !drainHarms:
-			affected = usersOfRecovery()
-		case exposed:
-			x.Level, affected = control.LevelWarning, m.Advice
-		default:
-			affected = m.Advice
-		}
-	}
-	if len(nodes) > 0 && nodes[0].site.dark() {
-		x.Continues = kindSiteDown + ":" + nodes[0].site.ID
-		if nodes[0].site.failedBefore(d.From) {
-			x.Runbook = s.kinds[kindSiteDown].runbook
-		}
+	if state.returning {
+		affected = usersOfRecovery()
+	} else if state.failure != nil {
+		affected = describeImpact(s, state.failure)
 	}
 	if dead := namesOf(nodes, (*node).deadNames); len(dead) > 0 {
 		affected = users("Yes.", noneLive(dead, "no other live node"))
@@ -231,10 +253,11 @@ func adviseOnDrain(s *survey, x *control.Incident, d *control.Drain) {
 			fix.Commands[0])
 	}
 	notes := roleWarnings(s, d)
-	if proof == proven && len(notes) > 0 {
-		short = "The nodes, yes; the name server, not yet."
+	off := state.switchOff
+	if state.proof == proven && len(notes) > 0 {
+		off.Short = "The nodes, yes; the name server, not yet."
 	}
-	off := control.Advice{Question: control.SwitchOffQuestion, Short: short, Long: sentences(long, sentences(notes...))}
+	off.Long = sentences(off.Long, sentences(notes...))
 	x.Advice = []control.Advice{affected, off, fix}
 }
 
@@ -271,15 +294,14 @@ func (s *survey) canSwitchOff(d *control.Drain, nodes []*node, sites []*site) (s
 		return "No.", "It may be needed to end the outage.", unproven
 	case d.Isolated || (!d.Primary && slices.ContainsFunc(names, func(n *name) bool { return n.inputs.Copy })):
 		return "No.", "This drain applies only to this name server.", unproven
-	case e.elsewhere != "":
+	case e.byOthers():
 		return "No.", e.elsewhere, unproven
 	case len(names) == 0:
 		return "Unknown.", "No steered name uses it.", unproven
 	case s.Status.Role.PrimaryLacksKeys():
 		return "Unknown.", "The primary lacks signing keys, so its signed zones may not follow this drain.", unproven
 	}
-	kept := sentences(keptText(nodes), e.otherMXText())
-	otherFamily := s.otherFamilyText(d)
+	otherFamily := s.missedAddresses(d)
 	switch {
 	case doubt.rank == secondaryLate:
 		short, long = "Not yet.", doubt.text
@@ -296,15 +318,15 @@ func (s *survey) canSwitchOff(d *control.Drain, nodes []*node, sites []*site) (s
 			" are not on record, and may have had a longer TTL. Check its traffic."
 	case len(e.plain) > 0:
 		short, long = "Only if unsteered names can go down.", "Other old answers have expired."
-	case otherFamily != "" && len(sites) > 0 && !s.nodeLabels[d.Name]:
+	case otherFamily.addrs != nil && len(sites) > 0 && !s.nodeLabels[d.Name]:
 		proof = provenWithCondition
 		short = "Only if the site has no other address in service."
 		long = "Old answers with its known addresses have expired."
-	case otherFamily != "":
+	case otherFamily.addrs != nil:
 		proof = provenWithCondition
 		short = "Only if the machine has no other address in service."
 		long = "Old answers with " + d.Name + " have expired."
-	case kept != "":
+	case keepsHosts(nodes), len(e.withOtherMX) > 0:
 		proof = provenWithCondition
 		short, long = "Only if some mail or requests can wait until it is back.", "Other old answers have expired."
 	default:
@@ -312,7 +334,7 @@ func (s *survey) canSwitchOff(d *control.Drain, nodes []*node, sites []*site) (s
 		short = "Yes, since " + s.deadline(due.Later(e.spareExpires, d.From)) + "."
 		long = "Old answers have expired."
 	}
-	long = sentences(long, otherFamily, kept)
+	long = sentences(long, otherFamily.text(), keptText(nodes), e.otherMXText())
 	if proof != unproven {
 		long += " " + checkTraffic
 	}
@@ -322,25 +344,16 @@ func (s *survey) canSwitchOff(d *control.Drain, nodes []*node, sites []*site) (s
 	if cached && !d.Until.IsZero() && d.Until.Before(e.spareExpires) {
 		long += " The drain ends before that: extend it."
 	}
-	if len(e.plain) > 0 {
-		long += " " + e.plainText()
-	}
-	return short, long, proof
+	return short, sentences(long, e.plainText()), proof
 }
 
-// otherFamilyText describes the addresses that a drain may have missed.
-func (s *survey) otherFamilyText(d *control.Drain) string {
-	if d.Owner != "" {
-		return ""
-	}
+// missedAddresses returns the addresses that a drain for all names may have missed.
+func (s *survey) missedAddresses(d *control.Drain) *OtherFamily {
 	scope := drainScope{d.Name, s.zoneFlag(d)}
-	text, known := s.otherFamily[scope]
-	if !known {
-		o := OtherFamilyOf(s.World, health.Drain{Name: scope.name, Zone: scope.zone, From: d.From}, nil)
-		text = o.text()
-		s.otherFamily[scope] = text
+	if s.otherFamily[scope] == nil {
+		s.otherFamily[scope] = new(OtherFamilyOf(s.World, health.Drain{Name: scope.name, Zone: scope.zone, From: d.From}, nil))
 	}
-	return text
+	return s.otherFamily[scope]
 }
 
 func (s *survey) drilled(x *site) bool {

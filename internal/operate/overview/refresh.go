@@ -32,29 +32,32 @@ func unrefreshedCopies(s *survey) []*control.TransferStatus {
 	return copies
 }
 
-// unrefreshed reports the secondary zones that will expire unless a primary responds. A primary outside
+// findUnrefreshed reports the secondary zones that will expire unless a primary responds. A primary outside
 // the fleet sends no message.
-func unrefreshed(s *survey) []control.Incident {
+func findUnrefreshed(s *survey) []finding {
 	copies := unrefreshedCopies(s)
 	if len(copies) == 0 {
 		return nil
 	}
-	zones := lists.Map(copies, func(c *control.TransferStatus) string { return short(c.Zone) })
 	next := copies[0]
-	x := control.Incident{
-		Kind: kindRefresh, Failed: zones, Since: next.FailingSince,
-		Headline: s.Server + " cannot refresh " + join(zones) + ".",
-		Detail:   sentence("The last error for " + zones[0] + ": " + next.Error),
-		Advice: []control.Advice{
-			users("Not yet, but they miss recent changes.",
-				zones[0]+" expires in "+plain.Span(next.Expires.Sub(s.Now))+", and this server then returns SERVFAIL."),
-			done("It serves its copy, and keeps trying.", ""),
-			todo("Repair the primary, the link or the TSIG key.", "Then run this on "+s.Server+":",
-				s.CLI.CommandOn("zone retransfer", zones[0])),
-		},
+	f := newFinding(kindRefresh, next.FailingSince)
+	f.Failed = lists.Map(copies, func(c *control.TransferStatus) string { return short(c.Zone) })
+	f.Deadline = next.Expires
+	f.deadlineIsNear = s.isNear(expiryOf(next))
+	f.describe = func(x *control.Incident) { describeUnrefreshed(s, x, next) }
+	return []finding{f}
+}
+
+func describeUnrefreshed(s *survey, x *control.Incident, next *control.TransferStatus) {
+	zone := short(next.Zone)
+	x.Headline = s.Server + " cannot refresh " + join(x.Failed) + ". Its copy of " + zone + " expires" + onDate(next.Expires)
+	x.Detail = sentence("The last error for " + zone + ": " + next.Error)
+	x.Advice = []control.Advice{
+		users("Not yet, but they miss recent changes.",
+			zone+" expires in "+plain.Span(next.Expires.Sub(s.Now))+", and this server then returns SERVFAIL."),
+		done("It serves its copy, and keeps trying.", ""),
+		todo("Repair the primary, the link or the TSIG key.", "Then run this on "+s.Server+":", s.CLI.CommandOn("zone retransfer", zone)),
 	}
-	s.setDeadline(&x, expiryOf(next), "Its copy of "+zones[0]+" expires")
-	return []control.Incident{x}
 }
 
 // failingPrimaries returns the servers that the unrefreshed zones come from, or "" for one outside the fleet.

@@ -71,7 +71,8 @@ func (s *survey) repeatIncident(r *IncidentReport) control.Incident {
 	kind, _, _ := strings.Cut(id, ":")
 	fix := todo("Run geodns status on "+server+".", "It has the details and the remedy.")
 	return control.Incident{
-		ID: id, Kind: kind, Level: control.LevelCritical, ReportedBy: server, Since: r.Since, Deadline: r.Deadline,
+		ID: id, Kind: kind, Level: chooseLevel(s.kinds[kind], facts{fromPeer: true}),
+		ReportedBy: server, Since: r.Since, Deadline: r.Deadline,
 		Headline: server + " reports: " + plain.Text(r.Headline), Detail: strings.TrimSpace(s.since(r.Since)),
 		Advice: []control.Advice{users(cmp.Or(plain.Text(r.Users), "Unknown from here."), ""), fix},
 		Next:   &fix, Runbook: s.kinds[kind].runbook,

@@ -77,8 +77,13 @@ func (s *survey) returns(t *control.Target) bool {
 
 // returning reports whether nodes that are down will all come up by themselves, and no user lacks them until then.
 func (s *survey) returning(nodes []*node) bool {
-	missed := len(namesOf(nodes, (*node).deadNames)) > 0 || needsIPv4Text(nodes) != ""
+	missed := len(namesOf(nodes, (*node).deadNames)) > 0 || usedBy(nodes, (*name).needsIPv4)
 	return len(nodes) > 0 && !missed && !slices.ContainsFunc(nodes, s.staysDown)
+}
+
+func (s *survey) noteReturning(f *finding, nodes []*node) {
+	f.nodesReturn = s.returning(nodes)
+	f.Recovering = f.nodesReturn
 }
 
 func (s *survey) staysDown(n *node) bool { return !allAre(n.failures, s.returns) }
@@ -92,10 +97,9 @@ func waitForPeers() control.Advice {
 	return todo("Wait.", "The other name servers only wait for more good probes.")
 }
 
-// asRecovery rewrites an incident about nodes that are returning. claim is the headline's first sentence.
-func asRecovery(x control.Incident, b briefing, claim string, nodes []*node) control.Incident {
-	x.Recovering = true
-	x.Level, x.Until = "", time.Time{} // old answers lead to working nodes, so the kind's usual level applies
+// describeRecovery rewords an incident about nodes that are returning. claim is the headline's first sentence.
+func describeRecovery(x *control.Incident, b briefing, claim string, nodes []*node) {
+	x.Until = time.Time{} // old answers lead to working nodes
 	if !slices.ContainsFunc(nodes, func(n *node) bool { return n.Standing != control.StandingReturning }) {
 		claim = clause(nodes, "is", "are") + " returning."
 		if x.Kind == kindSiteDown {
@@ -113,5 +117,4 @@ func asRecovery(x control.Incident, b briefing, claim string, nodes []*node) con
 	}
 	b.Todo.Long = sentences("There is nothing to repair.", b.Todo.Long)
 	x.Advice = b.list()
-	return x
 }

@@ -55,9 +55,9 @@ func noPrimary(s *survey) []control.Incident {
 
 // mentionTakeover names the new primary if the former one has been silent since it was replaced. That goes into
 // a headline too, because notifications omit what geodns did.
-func mentionTakeover(s *survey, list []control.Incident) {
+func mentionTakeover(s *survey, list []finding) {
 	r := s.Status.Role
-	i := slices.IndexFunc(list, func(x control.Incident) bool { return x.Kind == kindSilent })
+	i := slices.IndexFunc(list, func(x finding) bool { return x.Kind == kindSilent })
 	replaced := func(x control.FleetServer) bool {
 		return x.Name == r.Former && x.LastHeard.Before(r.Replaced) && slices.Contains(x.Problems, control.FleetSilent)
 	}
@@ -74,7 +74,7 @@ func mentionTakeover(s *survey, list []control.Incident) {
 }
 
 // etcdDown reports that this server cannot use etcd, or one of its servers.
-func etcdDown(s *survey) []control.Incident {
+func etcdDown(s *survey) []finding {
 	problems := s.problems(problem.EtcdUnusable)
 	if r := s.Status.Role; r != nil && r.Takeover != nil && !r.Takeover.Etcd {
 		return problemIncident(kindEtcd, "etcd does not answer.", "No. But no server can take over if the primary fails.", problems)

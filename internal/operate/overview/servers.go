@@ -140,8 +140,9 @@ func degraded(s *survey) (list []control.Incident) {
 		}
 		for _, x := range list {
 			list[0].Failed = append(list[0].Failed, x.Subjects...)
+			list[0].Hides = append(list[0].Hides, idOf(x.Kind, x.Subjects...))
 		}
-		list = truncateIncidents(list, 1)
+		list = list[:1]
 		list[0].FailedTruncated = s.Status.BrokenAll > len(s.Status.Broken)
 		list[0].Headline = count + " are missing or have errors."
 		b := adviseOnFile(s, &broken[0])

@@ -13,23 +13,23 @@ import (
 	"geodns/internal/steer/world"
 )
 
-// bogusZones reports the zones whose signatures have expired, which is the fault of the name servers.
-func bogusZones(s *survey) []control.Incident {
+// findBogusZones reports the zones whose signatures have expired, which is the fault of the name servers.
+func findBogusZones(s *survey) []finding {
 	sum := cmp.Or(s.Status.DNSSEC, &control.SigningSummary{})
 	expired := where(sum.Bogus, func(zone string) bool { return !slices.Contains(sum.Misconfigured, zone) })
 	if len(expired) == 0 {
 		return nil
 	}
-	return []control.Incident{describeBogus(s.adviseOnBogus(expired[0]), expired...)}
+	return []finding{examineBogus(s, nil, expired...)}
 }
 
-// misconfiguredZones reports each zone that validating resolvers reject for a reason of its own.
-func misconfiguredZones(s *survey) (list []control.Incident) {
-	addZone := func(zone string, since time.Time, fix control.Advice) {
-		x := describeBogus(fix, zone)
+// findMisconfiguredZones reports each zone that validating resolvers reject for a reason of its own.
+func findMisconfiguredZones(s *survey) (list []finding) {
+	addZone := func(zone string, since time.Time, wrongDS *problem.Problem) {
+		x := examineBogus(s, wrongDS, zone)
 		x.Subjects = x.Failed
 		x.Since = since
-		x.Level = s.capLevel(zone, control.LevelCritical)
+		x.onlyNonCritical = s.areNonCritical(zone)
 		x.Explains = []problem.Code{problem.DelegationDSWrong}
 		list = append(list, x)
 	}
@@ -38,59 +38,63 @@ func misconfiguredZones(s *survey) (list []control.Incident) {
 	for _, p := range s.lastingWrongDS() {
 		since[p.Zone] = p.Since
 		if !slices.Contains(fromSigner, p.Zone) {
-			addZone(p.Zone, p.Since, adviseOnProblem(p))
+			addZone(p.Zone, p.Since, &p)
 		}
 	}
 	for _, zone := range fromSigner {
-		addZone(zone, since[zone], s.adviseOnBogus(zone))
+		addZone(zone, since[zone], nil)
 	}
 	return list
 }
 
-func (s *survey) adviseOnBogus(zone string) control.Advice {
+func (s *survey) adviseOnSigning(zone string) control.Advice {
 	return todo("Find the cause.", "This shows it, with the remedy:", s.here().CommandOn("dnssec status", zone))
 }
 
-func describeBogus(fix control.Advice, names ...string) control.Incident {
-	zones := lists.Map(names, short)
-	return control.Incident{
-		Kind: kindDNSSECBogus, Failed: zones, FailedTruncated: len(zones) >= plain.MaxListed,
-		Headline: "DNSSEC validation fails for " + plain.List(zones, 3) + ".",
-		Advice: []control.Advice{
-			users("Yes, if the parent has a DS.", "Validating resolvers return SERVFAIL for the zone."),
-			done("It serves the last version that it has.", ""),
-			fix,
-		},
-	}
+// examineBogus returns one finding for zones. wrongDS is nil if the signer has found the fault.
+func examineBogus(s *survey, wrongDS *problem.Problem, zones ...string) finding {
+	f := newFinding(kindDNSSECBogus, time.Time{})
+	f.Failed = lists.Map(zones, short)
+	f.FailedTruncated = len(zones) >= plain.MaxListed
+	f.describe = func(x *control.Incident) { describeBogus(s, x, zones[0], wrongDS) }
+	return f
 }
 
-// signingFaults reports the zones that cannot be signed.
-func signingFaults(s *survey) (list []control.Incident) {
+func describeBogus(s *survey, x *control.Incident, zone string, wrongDS *problem.Problem) {
+	fix := s.adviseOnSigning(zone)
+	if wrongDS != nil {
+		fix = adviseOnProblem(*wrongDS)
+	}
+	x.Headline = "DNSSEC validation fails for " + plain.List(x.Failed, 3) + "."
+	affected := users("Yes, if the parent has a DS.", "Validating resolvers return SERVFAIL for the zone.")
+	x.Advice = []control.Advice{affected, done("It serves the last version that it has.", ""), fix}
+}
+
+// findSigningFaults reports the zones that cannot be signed.
+func findSigningFaults(s *survey) []finding {
 	sum := s.Status.DNSSEC
-	if sum == nil {
+	if sum == nil || len(sum.Failing) == 0 {
 		return nil
 	}
-	if zones := lists.Map(sum.Failing, short); len(zones) > 0 {
-		next := sum.MostUrgent
-		x := control.Incident{
-			Kind: kindDNSSECFailing, Failed: zones, FailedTruncated: len(zones) >= plain.MaxListed,
-			Headline: clause(zones, "is", "are") + " not being signed.",
-			Advice: []control.Advice{
-				users("Not yet.", "But edits, updates and drains are not published. "+
-					"Validating resolvers will reject the zone once its signatures expire."),
-				done("It serves the last version that it has.", ""),
-				todo("Find the cause.", "This shows it, with the remedy:",
-					s.here().CommandOn("dnssec status", cmp.Or(next.Zone, sum.Failing[0]))),
-			},
-		}
-		if next.At.After(s.Now) {
-			s.setDeadline(&x, next, "The signatures of "+short(next.Zone)+" expire")
-		} else if !next.At.IsZero() { // it is not bogus, because no DS record has been seen
-			s.setDeadline(&x, next, "The signatures of "+short(next.Zone)+" expired")
-		}
-		list = append(list, x)
+	f := newFinding(kindDNSSECFailing, time.Time{})
+	f.Failed = lists.Map(sum.Failing, short)
+	f.FailedTruncated = len(f.Failed) >= plain.MaxListed
+	f.Deadline = sum.MostUrgent.At
+	f.deadlineIsNear = s.isNear(sum.MostUrgent)
+	f.describe = func(x *control.Incident) { describeSigningFault(s, x, cmp.Or(sum.MostUrgent.Zone, sum.Failing[0])) }
+	return []finding{f}
+}
+
+func describeSigningFault(s *survey, x *control.Incident, zone string) {
+	x.Headline = clause(x.Failed, "is", "are") + " not being signed."
+	if x.Deadline.After(s.Now) {
+		x.Headline += " The signatures of " + short(zone) + " expire" + onDate(x.Deadline)
+	} else if !x.Deadline.IsZero() { // it is not bogus, because no DS record has been seen
+		x.Headline += " The signatures of " + short(zone) + " expired" + onDate(x.Deadline)
 	}
-	return list
+	affected := users("Not yet.", "But edits, updates and drains are not published. "+
+		"Validating resolvers will reject the zone once its signatures expire.")
+	x.Advice = []control.Advice{affected, done("It serves the last version that it has.", ""), s.adviseOnSigning(zone)}
 }
 
 // lostKeyFiles reports the keys that the running server can still save.

@@ -39,30 +39,34 @@ func (s *survey) noteSplit(names []*name) {
 	}
 }
 
-// splitFailovers reports the failovers whose clients use two steps at once.
-func splitFailovers(s *survey) []control.Incident {
+// findSplits reports the failovers whose clients use two steps at once.
+func findSplits(s *survey) []finding {
 	splits := where(s.splits, func(x split) bool { return !s.drillsName(x.name) })
 	if len(splits) == 0 {
 		return nil
 	}
 	slices.SortFunc(splits, func(a, b split) int { return strings.Compare(a.name, b.name) })
-	one := splits[0]
-	x := control.Incident{
-		Kind: kindSplit, Subjects: distinct(splits),
-		Headline: one.name + " sends IPv4 clients to " + one.ipv4 + ", and IPv6 clients to " + one.ipv6 + ".",
-	}
-	if len(splits) > 1 {
-		x.Headline = join(splits) + " send IPv4 clients and IPv6 clients to different choices."
-	}
 	var failed []*node
 	for _, each := range first(splits, maxNames) {
 		failed = append(failed, each.failed...)
 	}
-	x.Since, x.Detail = failures(failed)
+	f := newFinding(kindSplit, lastFailure(failed), distinct(splits)...)
+	s.noteReturning(&f, failed)
+	f.describe = func(x *control.Incident) { describeSplits(s, x, splits, failed) }
+	return []finding{f}
+}
+
+func describeSplits(s *survey, x *control.Incident, splits []split, failed []*node) {
+	one := splits[0]
+	x.Headline = one.name + " sends IPv4 clients to " + one.ipv4 + ", and IPv6 clients to " + one.ipv6 + "."
+	if len(splits) > 1 {
+		x.Headline = join(splits) + " send IPv4 clients and IPv6 clients to different choices."
+	}
+	x.Detail = describeFailures(failed)
 	b := briefing{
 		Users: users("Possibly.", "Two choices are in use at once, which matters if they do not share their data."),
 		Done:  done("It chose a choice for each address family.", "Each family gets a choice where it still works."),
 		Todo:  todo("Make one choice work over both IPv4 and IPv6.", "To keep all clients at one choice, add failback=manual to the policy."),
 	}
-	return []control.Incident{qualify(s, x, b, x.Headline, failed)}
+	qualify(s, x, b, x.Headline, failed)
 }

@@ -42,23 +42,25 @@ func stoppedServers(s *survey) []control.Incident {
 	return []control.Incident{x}
 }
 
-// calmStops lowers the warnings that only follow from a stop to its level. link has set the causes.
-func calmStops(list []control.Incident) {
-	i := slices.IndexFunc(list, func(x control.Incident) bool { return x.Kind == kindStopped })
+// calmStops judges the consequences of a planned stop again, because only link finds that fact.
+func calmStops(s *survey, list []finding) {
+	i := slices.IndexFunc(list, func(x finding) bool { return x.Kind == kindStopped })
 	if i < 0 {
 		return
 	}
 	for j := range list {
-		if x := &list[j]; x.Cause == list[i].ID && x.Level == control.LevelWarning {
-			x.Level = control.LevelPlanned
+		x := &list[j]
+		x.followsStop = x.Cause == list[i].ID
+		if level := chooseLevel(s.kinds[x.Kind], x.facts); level != x.Level {
+			x.Level = level
 			x.Advice = nil // it is about a repair
 		}
 	}
 	// The stop goes before its consequences, which now have the same level.
-	slices.SortStableFunc(list, func(a, b control.Incident) int {
+	slices.SortStableFunc(list, func(a, b finding) int {
 		if a.Level == b.Level && a.Level == control.LevelPlanned {
 			return trueFirst(a.Cause == "", b.Cause == "")
 		}
-		return worstFirst(a, b)
+		return a.compare(b)
 	})
 }

@@ -51,8 +51,8 @@ type survey struct {
 	knownSince time.Time
 	lagged     map[string]bool // see laggedNames
 	askUntil   time.Time
-	// otherFamily caches otherFamilyText, because a secondary has a copy of a drain for each zone.
-	otherFamily map[drainScope]string
+	// otherFamily caches missedAddresses, because a secondary has a copy of a drain for each zone.
+	otherFamily map[drainScope]*OtherFamily
 	// awaited caches awaitedHere.
 	awaited map[string]bool
 	// expiries lists when old answers expire, where the incidents could tell.
@@ -188,7 +188,7 @@ func newSurvey(in *Input) *survey {
 		Input: in, chooser: steer.NewChooser(), declared: map[string]declaration{}, byKey: map[siteKey]*site{},
 		byLabel: map[string][]*site{}, byAddr: map[netip.Addr]*node{}, targets: map[uint32]*control.Target{},
 		byHost: map[string]*node{}, nodeLabels: map[string]bool{}, byName: map[string]*world.Served{},
-		otherFamily: map[drainScope]string{}, kinds: kinds(),
+		otherFamily: map[drainScope]*OtherFamily{}, kinds: kinds(),
 	}
 	for z := range in.World.Zones.Each {
 		if z.Zone == nil && wire.NameString(z.Apex()) != in.Catalog {

@@ -1,12 +1,9 @@
 package overview
 
-import (
-	"geodns/internal/base/problem"
-	"geodns/internal/control"
-)
+import "geodns/internal/base/problem"
 
-// checkEdits reports the edited checks that no node passes. One commit can edit many, so they are one incident.
-func checkEdits(s *survey, code problem.Code) []control.Incident {
+// findCheckEdits reports the edited checks that no node passes. One commit can edit many, so they are one incident.
+func findCheckEdits(s *survey, code problem.Code) []finding {
 	problems, affected := s.problems(code), "Not yet. The previous check decides for ten minutes."
 	if len(problems) == 0 {
 		return nil
@@ -15,6 +12,6 @@ func checkEdits(s *survey, code problem.Code) []control.Incident {
 		affected = "Probably. The nodes now count as down."
 	}
 	list := problemIncident(kindCheckEdit, "An edited check in "+short(problems[0].Zone)+" fails on every node.", affected, problems)
-	list[0].Level = s.capForAll(zonesOfProblems(problems))
+	list[0].onlyNonCritical = s.areNonCritical(zonesOfProblems(problems)...)
 	return list
 }

@@ -64,13 +64,12 @@ func (s *survey) allOnlyWait(names []*name) bool {
 	return len(names) > 0 && !slices.ContainsFunc(names, func(n *name) bool { return !s.onlyWaits(n) })
 }
 
-// downgradeIfWaiting makes an incident a warning if its dead names only wait. A node that still fails keeps its message.
-func (s *survey) downgradeIfWaiting(x *control.Incident, names []*name) {
+// noteWaiting records whether the dead names of a finding only wait. A node that still fails keeps its message.
+func (s *survey) noteWaiting(f *finding, names []*name) {
 	if !s.allOnlyWait(names) {
 		return
 	}
-	x.Downgraded = s.levelOf(x) == control.LevelCritical
-	x.Level = control.LevelWarning
+	f.answeredNodesPass = true
 	stillFails := func(n *node) bool { return !slices.ContainsFunc(n.failures, s.works) }
-	x.Recovering = !slices.ContainsFunc(names, func(n *name) bool { return slices.ContainsFunc(n.failed, stillFails) })
+	f.Recovering = !slices.ContainsFunc(names, func(n *name) bool { return slices.ContainsFunc(n.failed, stillFails) })
 }
