@@ -29,15 +29,15 @@ func (a absentee) is(name, address string) bool {
 }
 
 // mayBeCutOff reports whether the fault may be in this server's own network. Silent servers then probably run.
-func (s *survey) mayBeCutOff() bool {
-	_, alone := cutOff(s.Status)
-	return alone || isolation(s) != nil
+func (fv *fleetView) mayBeCutOff() bool {
+	_, alone := cutOff(fv.Status)
+	return alone || isIsolated(fv.Status)
 }
 
 // silentSecondaries returns the secondaries that are heard neither over DNS nor in the fleet.
-func silentSecondaries(s *survey) (list []absentee) {
-	f := cmp.Or(s.Status.Fleet, &control.Fleet{})
-	for _, p := range s.Peers.Peers {
+func (fv *fleetView) silentSecondaries() (list []absentee) {
+	f := cmp.Or(fv.Status.Fleet, &control.Fleet{})
+	for _, p := range fv.Peers.Peers {
 		at, _ := netip.ParseAddrPort(p.Address)
 		a := absentee{p.Name, at, p.Label()}
 		heard := func(x control.FleetServer) bool { return x.Heard && a.is(x.Name, x.Address) }
@@ -52,17 +52,17 @@ func silentSecondaries(s *survey) (list []absentee) {
 // explains both. If such a server still runs, it sends users to its own site only if it reaches the nodes there.
 func lostWithSites(s *survey) (list []absentee) {
 	lost := where(s.sites, func(x *site) bool { return x.ID != "" && x.dark() })
-	if len(lost) == 0 || s.mayBeCutOff() {
+	if len(lost) == 0 || s.fleet.mayBeCutOff() {
 		return nil
 	}
 	inLostSite := func(a absentee) bool {
 		return slices.ContainsFunc(lost, func(x *site) bool { return s.inside(x, a.at.Addr()) })
 	}
-	silent := silentSecondaries(s)
+	silent := s.fleet.silentSecondaries()
 	for _, x := range allServers(s.Status) {
 		atLostSite := slices.ContainsFunc(lost, func(at *site) bool { return strings.EqualFold(at.Label, x.Site) })
 		runs := x.Self || x.Heard || slices.Contains(x.Problems, control.FleetUnreadable)
-		if a := s.asAbsentee(x); atLostSite && !runs && !s.answersQueries(a) {
+		if a := s.fleet.asAbsentee(x); atLostSite && !runs && !s.fleet.answersQueries(a) {
 			list = append(list, a)
 			silent = where(silent, func(p absentee) bool { return !a.is(p.name, p.at.String()) && p.at.Addr() != a.at.Addr() })
 		}
@@ -71,10 +71,10 @@ func lostWithSites(s *survey) (list []absentee) {
 }
 
 // asAbsentee prefers the address in fleet.servers, because the fleet may use another network than the resolvers.
-func (s *survey) asAbsentee(x control.FleetServer) absentee {
+func (fv *fleetView) asAbsentee(x control.FleetServer) absentee {
 	a := absentee{label: x.Name}
 	a.at, _ = netip.ParseAddrPort(x.Address)
-	for _, listed := range cmp.Or(s.Status.Role, &control.Role{}).Servers {
+	for _, listed := range cmp.Or(fv.Status.Role, &control.Role{}).Servers {
 		if listed.Name == x.Name {
 			a.name = x.Name
 			a.at, _ = netip.ParseAddrPort(listed.Address)
@@ -84,8 +84,8 @@ func (s *survey) asAbsentee(x control.FleetServer) absentee {
 }
 
 // answersQueries reports whether a server is a secondary that still responds to this one.
-func (s *survey) answersQueries(a absentee) bool {
-	return slices.ContainsFunc(s.Peers.Peers, func(p control.Peer) bool { return p.Silent.IsZero() && a.is(p.Name, p.Address) })
+func (fv *fleetView) answersQueries(a absentee) bool {
+	return slices.ContainsFunc(fv.Peers.Peers, func(p control.Peer) bool { return p.Silent.IsZero() && a.is(p.Name, p.Address) })
 }
 
 // without returns a copy of the survey in which some servers answer no client.
@@ -93,9 +93,12 @@ func (s *survey) without(off []absentee) *survey {
 	isOff := func(name, address string) bool {
 		return slices.ContainsFunc(off, func(a absentee) bool { return a.is(name, address) })
 	}
-	s.readOffers()
-	rest := new(*s)
-	rest.Input = new(*s.Input)
+	s.tracer.readOffers()
+	same := *s.topology
+	same.Input = new(*s.Input)
+	rest := assembleSurvey(&same)
+	rest.tracer.knownSince = s.tracer.knownSince
+	rest.tracer.lagged = s.tracer.lagged
 
 	f := *cmp.Or(s.Status.Fleet, &control.Fleet{})
 	f.Servers = where(f.Servers, func(x control.FleetServer) bool { return !isOff(x.Name, x.Address) })
@@ -104,25 +107,25 @@ func (s *survey) without(off []absentee) *survey {
 	rest.Status.Fleet = &f
 
 	for _, a := range off {
-		rest.assumedOff = append(rest.assumedOff, a.at)
+		rest.poll.assumedOff = append(rest.poll.assumedOff, a.at)
 	}
 	rest.Peers.Peers = slices.Clone(s.Peers.Peers)
 	for i, p := range s.Peers.Peers {
 		if at, _ := netip.ParseAddrPort(p.Address); !p.Silent.IsZero() && isOff(p.Name, p.Address) {
-			rest.assumedOff = append(rest.assumedOff, at)
+			rest.poll.assumedOff = append(rest.poll.assumedOff, at)
 			rest.Peers.Peers[i] = control.Peer{Address: p.Address}
 		}
 	}
 	rest.Secondaries = func(apex []byte) []netip.AddrPort {
-		return where(s.Secondaries(apex), func(at netip.AddrPort) bool { return !slices.Contains(rest.assumedOff, at) })
+		return where(s.Secondaries(apex), func(at netip.AddrPort) bool { return !slices.Contains(rest.poll.assumedOff, at) })
 	}
 
 	// Any other silent secondary still makes the result unknown: see exposure.
-	rest.offers = slices.Clone(s.offers)
-	for i, o := range rest.offers {
+	rest.tracer.offers = slices.Clone(s.tracer.offers)
+	for i, o := range rest.tracer.offers {
 		if !o.ExpiresIfOff.IsZero() {
-			rest.offers[i].Expires = o.ExpiresIfOff
-			rest.offers[i].Late = netip.AddrPort{}
+			rest.tracer.offers[i].Expires = o.ExpiresIfOff
+			rest.tracer.offers[i].Late = netip.AddrPort{}
 		}
 	}
 	return rest
@@ -132,16 +135,16 @@ func (s *survey) without(off []absentee) *survey {
 func (s *survey) impact(nodes []*node, sites ...*site) impact {
 	off := lostWithSites(s)
 	if off == nil {
-		return s.impactOnAll(nodes, sites...)
+		return s.tracer.impactOnAll(nodes, sites...)
 	}
 	if s.survivors == nil {
 		s.survivors = s.without(off)
 		// A server that went with its site is not late.
-		s.survivors.lagged = laggedNames(where(s.offers, func(o cached.Offer) bool { return o.ExpiresIfOff.IsZero() }), s.Now)
+		s.survivors.tracer.lagged = laggedNames(where(s.tracer.offers, func(o cached.Offer) bool { return o.ExpiresIfOff.IsZero() }), s.Now)
 	}
-	s.survivors.askUntil = s.askUntil // one limit covers all queries
-	m := s.survivors.impactOnAll(nodes, sites...)
-	s.askUntil = s.survivors.askUntil
+	s.survivors.poll.askUntil = s.poll.askUntil // one limit covers all queries
+	m := s.survivors.tracer.impactOnAll(nodes, sites...)
+	s.poll.askUntil = s.survivors.poll.askUntil
 	m.assumedOff = off
 	return m
 }

@@ -80,7 +80,7 @@ func findUnsteered(s *survey) []finding {
 		return nil
 	}
 	f := newFinding(kindUnsteered, time.Time{})
-	f.Hides = s.hiddenWithSteering()
+	f.Hides = s.ids.hiddenWithSteering()
 	f.Failed = lists.Map(zones, short)
 	f.FailedTruncated = s.Status.UnsteeredAll > len(zones)
 	f.onlyNonCritical = s.areNonCritical(zones...)

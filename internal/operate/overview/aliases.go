@@ -65,9 +65,9 @@ func describeGoneAlias(s *survey, x *control.Incident, t *control.AliasTarget) {
 }
 
 // findZone returns the served zone that a name belongs to, or "".
-func (s *survey) findZone(name string) string {
+func (tp *topology) findZone(name string) string {
 	for apex := []byte(zonefile.Apex(name)); len(apex) > 1; apex = wire.Parent(apex) {
-		if s.World.Zones.Get(apex) != nil {
+		if tp.World.Zones.Get(apex) != nil {
 			return wire.NameString(apex)
 		}
 	}

@@ -16,8 +16,12 @@ import (
 	"geodns/internal/steer"
 )
 
-// A name that fails on all its nodes, while other names work on the same service there, has a broken application. If
+// blame finds broken applications: a name fails on all its nodes, while other names work on the same service there. If
 // its nodes counted as down, nobody would hear when one of them really dies.
+type blame struct {
+	*topology
+	recovery *recovery
+}
 
 // fault is a probe target that keeps a node out of a name's answers.
 type fault struct {
@@ -55,17 +59,17 @@ func (n *name) mayBeBroken() bool {
 }
 
 // blameSuspects decides whether the faults of names that may be broken are their own, or those of their nodes.
-func (s *survey) blameSuspects() {
-	suspects := where(s.names, (*name).mayBeBroken)
+func (bl *blame) blameSuspects() {
+	suspects := where(bl.names, (*name).mayBeBroken)
 	if len(suspects) == 0 {
 		return
 	}
-	s.brokenNames = map[string]bool{}
-	up := s.listWitnesses()
-	passing := s.addRecoveringWitnesses(up)
+	bl.brokenNames = map[string]bool{}
+	up := bl.listWitnesses()
+	passing := bl.addRecoveringWitnesses(up)
 	for _, n := range suspects {
 		witnesses := passing
-		if s.getsWorkingNodes(n) { // names that recover together prove nothing about each other
+		if bl.recovery.getsWorkingNodes(n) { // names that recover together prove nothing about each other
 			witnesses = up
 		}
 		own := where(n.faults, func(f fault) bool { return !f.isDrained() && witnesses[n.serviceOf(f.local)].works })
@@ -74,11 +78,11 @@ func (s *survey) blameSuspects() {
 			continue
 		}
 		n.State = control.NameBroken
-		s.brokenNames[n.Name] = true
+		bl.brokenNames[n.Name] = true
 		for _, f := range own {
 			since := witnesses[n.serviceOf(f.local)].since
-			n.followsOthers = n.followsOthers || s.Now.Sub(since) < health.DampingWindow
-			n.awaitsTurn = n.awaitsTurn || (f.target.At.Before(since) && s.Now.Sub(f.target.At) > sameFault)
+			n.followsOthers = n.followsOthers || bl.Now.Sub(since) < health.DampingWindow
+			n.awaitsTurn = n.awaitsTurn || (f.target.At.Before(since) && bl.Now.Sub(f.target.At) > sameFault)
 		}
 		for _, f := range n.faults {
 			// Where other names use the service, they show whether the node is down.
@@ -96,18 +100,18 @@ type witness struct {
 }
 
 // listWitnesses returns the services of the names that are not dead, and whether some name works on each.
-func (s *survey) listWitnesses() map[service]witness {
+func (bl *blame) listWitnesses() map[service]witness {
 	all := map[service]witness{}
-	for _, n := range s.names {
+	for _, n := range bl.names {
 		if n.dead() || n.inputs.Slots == nil {
 			continue
 		}
 		n.rule.EachTarget(func(local uint32) {
 			at := n.serviceOf(local)
 			slot := n.inputs.Slots[local]
-			isOnlyBusy := n.census.Spread && s.World.Verdicts.Has(health.Serving, slot)
-			w := witness{works: s.World.Verdicts.State(slot) == health.Up || isOnlyBusy}
-			if t := s.targets[slot]; t != nil {
+			isOnlyBusy := n.census.Spread && bl.World.Verdicts.Has(health.Serving, slot)
+			w := witness{works: bl.World.Verdicts.State(slot) == health.Up || isOnlyBusy}
+			if t := bl.targets[slot]; t != nil {
 				w.since = t.Since
 			}
 			if !all[at].works || (w.works && w.since.Before(all[at].since)) {
@@ -120,12 +124,12 @@ func (s *survey) listWitnesses() map[service]witness {
 
 // addRecoveringWitnesses returns a copy that also counts the dead names whose nodes pass again. Otherwise a broken
 // name would turn each rolling deploy into an outage.
-func (s *survey) addRecoveringWitnesses(up map[service]witness) map[service]witness {
+func (bl *blame) addRecoveringWitnesses(up map[service]witness) map[service]witness {
 	all := maps.Clone(up)
-	for _, n := range where(s.names, func(n *name) bool { return n.dead() && s.getsWorkingNodes(n) }) {
+	for _, n := range where(bl.names, func(n *name) bool { return n.dead() && bl.recovery.getsWorkingNodes(n) }) {
 		for _, f := range n.faults {
 			if at := n.serviceOf(f.local); !all[at].works {
-				all[at] = witness{works: s.works(f.target), since: s.Now}
+				all[at] = witness{works: bl.recovery.works(f.target), since: bl.Now}
 			}
 		}
 	}
@@ -187,13 +191,13 @@ func (n *name) isBroken() bool { return n.State == control.NameBroken }
 // findBrokenNames reports the names whose own application fails. They explain no other incident.
 func findBrokenNames(s *survey) []finding {
 	names := where(s.names, (*name).isBroken)
-	if breakTogether(where(names, func(n *name) bool { return !s.onlyWaits(n) })) {
+	if breakTogether(where(names, func(n *name) bool { return !s.recovery.onlyWaits(n) })) {
 		return []finding{examineBroken(s, names)}
 	}
 	var list []finding
 	var waiting []*name
 	for _, group := range groupBy(names, func(n *name) string { return n.zone }) {
-		if s.allOnlyWait(group) {
+		if s.recovery.allOnlyWait(group) {
 			waiting = append(waiting, group...)
 		} else {
 			list = append(list, examineBroken(s, group))
@@ -227,7 +231,7 @@ func examineBroken(s *survey, names []*name) finding {
 func examineNames(s *survey, names []*name) finding {
 	f := newFinding(kindNameDown, time.Time{}, distinct(names)...)
 	f.Failed = lists.Map(names, (*name).asFailed)
-	s.noteWaiting(&f, names)
+	s.recovery.noteWaiting(&f, names)
 	return f
 }
 

@@ -62,7 +62,7 @@ func describeBusyNodes(s *survey, x *control.Incident, names []*name, struggle b
 	case signLasts:
 		did.Long += " This goes on for at least " + plain.Span(steer.CascadeLasts) + " after a node is steady again."
 	case ends.After(s.Now):
-		did.Long += " This goes on until at least " + s.deadline(ends) + "."
+		did.Long += " This goes on until at least " + s.clock.deadline(ends) + "."
 	}
 	x.Advice = []control.Advice{affected, did, fix}
 }

@@ -19,7 +19,7 @@ func fromProblems(s *survey) (list []finding) {
 		if k.headline == "" {
 			continue
 		}
-		problems := s.problems(k.explains...)
+		problems := s.problems.listed(k.explains...)
 		// A young problem must not join the messages about an older one.
 		if lasting := where(problems, func(p problem.Problem) bool { return !s.isYoung(name, p.Since) }); len(lasting) > 0 {
 			problems = lasting
@@ -85,10 +85,13 @@ func subjectOf(p problem.Problem) string {
 	return short(cmp.Or(p.Node, p.File, p.Zone))
 }
 
-// problems returns the problems with any of the codes, in the order of the codes.
-func (s *survey) problems(codes ...problem.Code) (list []problem.Problem) {
+// problemList looks up the problems of the status.
+type problemList struct{ *Input }
+
+// listed returns the problems with any of the codes, in the order of the codes.
+func (pl *problemList) listed(codes ...problem.Code) (list []problem.Problem) {
 	for _, code := range codes {
-		list = append(list, where(s.Status.Problems, func(p problem.Problem) bool { return p.Code == code })...)
+		list = append(list, where(pl.Status.Problems, func(p problem.Problem) bool { return p.Code == code })...)
 	}
 	return list
 }
@@ -105,9 +108,9 @@ func (k kind) complete(s *survey, x *control.Incident) {
 	if k.about != ofNodes && k.about != ofNames {
 		x.ID = idOf(x.Kind, x.Subjects...)
 	}
-	x.Hides = append(x.Hides, s.hiddenBy(x)...)
+	x.Hides = append(x.Hides, hiddenBy(s, x)...)
 	x.FailedFor = k.failedFor(x.Kind)
-	explained := s.problems(append(x.Explains, k.explains...)...)
+	explained := s.problems.listed(append(x.Explains, k.explains...)...)
 	x.Explains = nil
 	for _, p := range explained {
 		x.Explains = lists.AppendNew(x.Explains, p.Code)
@@ -203,7 +206,7 @@ func covers(s *survey, cause, effect *finding) bool {
 		return false
 	}
 	if cause.Kind == kindNameDown && (effect.Kind == kindRisky || effect.Kind == kindZoneDiffers) {
-		return s.emptiedBy(&cause.Incident, s.kinds[effect.Kind].explains)
+		return emptiedBy(s, &cause.Incident, s.kinds[effect.Kind].explains)
 	}
 	parts, failed := s.kinds[effect.Kind].parts(s, effect.Subjects), s.kinds[cause.Kind].parts(s, cause.Subjects)
 	hit := func(p part) bool { return failed[p] }
@@ -216,7 +219,7 @@ func covers(s *survey, cause, effect *finding) bool {
 	case kindDrain:
 		sites := serverSites(s.Status)
 		hit = func(p part) bool {
-			return failed[p] || (slices.Equal(cause.Subjects, []string{sites[p.server]}) && s.underMaintenance(sites[p.server]))
+			return failed[p] || (slices.Equal(cause.Subjects, []string{sites[p.server]}) && s.drains.underMaintenance(sites[p.server]))
 		}
 	case kindRelayed:
 		sites := serverSites(s.Status)

@@ -27,7 +27,7 @@ func otherServers(s *survey) []string {
 }
 
 func driftedServers(s *survey) []string {
-	if s.problems(problem.TakeoverConfig) != nil {
+	if s.problems.listed(problem.TakeoverConfig) != nil {
 		return []string{""} // revoked tokens may work again, which must stay in view
 	}
 	return members(s, func(x control.RoleServer) bool { return x.DriftSeconds > 0 })
@@ -47,7 +47,7 @@ func withoutCommits(s *survey) []string {
 
 // etcdHosts returns, for each unusable etcd server, another server on its machine or in its lost site.
 func etcdHosts(s *survey) (names []string) {
-	for _, p := range s.problems(problem.EtcdUnusable) {
+	for _, p := range s.problems.listed(problem.EtcdUnusable) {
 		u, err := url.Parse(p.Peer)
 		beside := members(s, func(x control.RoleServer) bool {
 			return err == nil && x.Name != s.Status.Role.Self && failsWith(s, &x, u.Hostname())
@@ -75,7 +75,7 @@ func failsWith(s *survey, x *control.RoleServer, host string) bool {
 // diverged reports whether a secondary answers with a newer or different version, which no network fault explains.
 func diverged(s *survey, name string) bool {
 	return slices.ContainsFunc(s.Peers.Peers, func(p control.Peer) bool {
-		return p.Silent.IsZero() && p.Ahead+p.Differs > 0 && peerName(s, &p) == name
+		return p.Silent.IsZero() && p.Ahead+p.Differs > 0 && s.fleet.peerName(&p) == name
 	})
 }
 
@@ -85,7 +85,7 @@ func hasOtherKey(s *survey) bool {
 	for _, x := range where(s.Status.Fleet.Servers, func(x control.FleetServer) bool { return !x.Heard }) {
 		addresses = append(addresses, x.Address)
 	}
-	problems := s.problems(problem.FleetWrongKey)
+	problems := s.problems.listed(problem.FleetWrongKey)
 	return problems != nil && slices.ContainsFunc(addresses, func(address string) bool {
 		return address != "" && strings.HasPrefix(problems[0].Peer, strings.TrimRight(address, "0123456789"))
 	})

@@ -62,11 +62,11 @@ func localSurvey(in *Input) *survey {
 func OutageReports(in *Input) map[string]DrainReport {
 	s, reports := localSurvey(in), map[string]DrainReport{}
 	report := func(down, all []*node, sites ...*site) {
-		e := s.exposure(all, sites...)
+		e := s.tracer.exposure(all, sites...)
 		reports[outageKey(all)] = DrainReport{
 			Needed:       len(e.unchecked) > 0 || len(namesOf(down, (*node).deadNames)) > 0,
 			CachedMillis: e.expires.Sub(s.Now).Milliseconds(),
-			Serves:       first(s.ownNameServers(e.zones), maxServes),
+			Serves:       first(s.poll.ownNameServers(e.zones), maxServes),
 			Lagging:      e.lagging,
 		}
 	}
@@ -76,14 +76,14 @@ func OutageReports(in *Input) map[string]DrainReport {
 	if nodes := s.failedAtLiveSites(); len(nodes) > 0 {
 		report(nodes, nodes)
 	}
-	for _, d := range first(s.inForce(), maxIncidents) {
-		nodes, _ := s.drained(&d)
+	for _, d := range first(s.drains.inForce(), maxIncidents) {
+		nodes, _ := s.drains.drained(&d)
 		failed := where(nodes, (*node).failing)
 		if _, reported := reports[outageKey(failed)]; len(failed) > 0 && !reported {
 			report(failed, failed)
 		}
 	}
-	for _, address := range first(slices.Sorted(maps.Keys(s.awaitedHere())), maxReturning) {
+	for _, address := range first(slices.Sorted(maps.Keys(s.recovery.awaitedHere())), maxReturning) {
 		reports[returnKey(address)] = DrainReport{} // its presence says it all
 	}
 	return reports
@@ -92,13 +92,13 @@ func OutageReports(in *Input) map[string]DrainReport {
 // DrainReports returns this server's reports on the active drains, by key. It sends no queries.
 func DrainReports(in *Input) map[string]DrainReport {
 	s, reports := localSurvey(in), map[string]DrainReport{}
-	for _, d := range first(where(s.drains, func(d control.Drain) bool { return d.Active && d.Owner == "" }), maxIncidents) {
-		nodes, sites := s.drained(&d)
-		e := s.exposure(nodes, sites...)
+	for _, d := range first(where(s.drains.list, func(d control.Drain) bool { return d.Active && d.Owner == "" }), maxIncidents) {
+		nodes, sites := s.drains.drained(&d)
+		e := s.tracer.exposure(nodes, sites...)
 		r := DrainReport{
 			Needed:       len(e.steered) > 0 || len(namesOf(nodes, (*node).deadNames)) > 0,
 			CachedMillis: due.Later(e.spareExpires, d.From).Sub(s.Now).Milliseconds(),
-			Unrecorded:   s.unrecorded(&d), Serves: first(s.ownNameServers(e.zones), maxServes),
+			Unrecorded:   s.tracer.unrecorded(&d), Serves: first(s.poll.ownNameServers(e.zones), maxServes),
 		}
 		if !d.Primary && slices.ContainsFunc(nodes, (*node).inCopy) {
 			r.Local = d.Name
@@ -169,13 +169,13 @@ func reportKey(event string, nodes []*node) string {
 }
 
 // ownNameServers returns this server's addresses among those of the zones' NS records.
-func (s *survey) ownNameServers(zones map[string]bool) (own []netip.Addr) {
+func (sp *serverPoll) ownNameServers(zones map[string]bool) (own []netip.Addr) {
 	for zone := range zones {
-		if z := s.byName[zone]; z != nil {
+		if z := sp.byName[zone]; z != nil {
 			set, _ := z.Zone.ApexNode().Set(wire.TypeNS)
 			for host := range wire.Records(set.Records) {
-				addrs, _ := s.World.Addresses(wire.AppendLower(nil, host))
-				own = append(own, where(addrs, s.Own)...)
+				addrs, _ := sp.World.Addresses(wire.AppendLower(nil, host))
+				own = append(own, where(addrs, sp.Own)...)
 			}
 		}
 	}
@@ -184,9 +184,9 @@ func (s *survey) ownNameServers(zones map[string]bool) (own []netip.Addr) {
 }
 
 // addReports adds the other servers' reports with a key to e, and postpones expires to theirs.
-func (s *survey) addReports(e *exposure, expires *time.Time, key string) {
-	for _, x := range cmp.Or(s.Status.Fleet, &control.Fleet{}).Servers {
-		r, reported := s.Reports[key][x.Name]
+func (sp *serverPoll) addReports(e *exposure, expires *time.Time, key string) {
+	for _, x := range cmp.Or(sp.Status.Fleet, &control.Fleet{}).Servers {
+		r, reported := sp.Reports[key][x.Name]
 		if !reported || x.Self {
 			continue
 		}
@@ -194,8 +194,8 @@ func (s *survey) addReports(e *exposure, expires *time.Time, key string) {
 		the := "The name server " + x.Name
 		switch {
 		case !x.Heard || x.Duplicate != "":
-		case r.Needed && r.overdue(s.Now):
-			e.doubts.add(fleetUnconfirmed, the+" sent users there at "+s.clock(r.At)+", and has not reported on it since.")
+		case r.Needed && r.overdue(sp.Now):
+			e.doubts.add(fleetUnconfirmed, the+" sent users there at "+sp.clock.format(r.At)+", and has not reported on it since.")
 		case r.Needed:
 			e.elsewhere, e.byMember = the+" still sends users there.", true
 		case r.Lagging:
@@ -206,8 +206,8 @@ func (s *survey) addReports(e *exposure, expires *time.Time, key string) {
 
 // askFleet is like addReports, but also requires a report from each server. missing describes a server
 // without one. It returns false if there are no others.
-func (s *survey) askFleet(e *exposure, expires *time.Time, key, missing string) bool {
-	f := s.Status.Fleet
+func (sp *serverPoll) askFleet(e *exposure, expires *time.Time, key, missing string) bool {
+	f := sp.Status.Fleet
 	if f == nil || len(f.Servers)+len(f.Unreached) < 2 {
 		return false
 	}
@@ -215,8 +215,8 @@ func (s *survey) askFleet(e *exposure, expires *time.Time, key, missing string) 
 	for _, address := range f.Unreached {
 		e.doubts.add(fleetUnconfirmed, "The name server at "+address+" cannot be reached.")
 	}
-	s.addReports(e, expires, key)
-	reports := s.Reports[key]
+	sp.addReports(e, expires, key)
+	reports := sp.Reports[key]
 	for _, x := range where(f.Servers, func(x control.FleetServer) bool { return !x.Self || x.Duplicate != "" }) {
 		r, reported := reports[x.Name]
 		the := "The name server " + x.Name
@@ -235,7 +235,7 @@ func (s *survey) askFleet(e *exposure, expires *time.Time, key, missing string) 
 	// The reports stand in for monitoring, but only at the addresses that they list.
 	e.doubts.remove(serverUnmonitored)
 	unlisted := where(e.unmonitored, func(host string) bool {
-		addrs, _ := s.World.Addresses([]byte(zonefile.Apex(host)))
+		addrs, _ := sp.World.Addresses([]byte(zonefile.Apex(host)))
 		return !slices.ContainsFunc(addrs, func(a netip.Addr) bool { return slices.Contains(served, a) })
 	})
 	if len(unlisted) > 0 {

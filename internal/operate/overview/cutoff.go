@@ -10,6 +10,12 @@ import (
 	"geodns/internal/steer/decision"
 )
 
+// fleetView knows which other name servers run and are heard.
+type fleetView struct {
+	*Input
+	copies map[string]*control.TransferStatus // by zone, on first use
+}
+
 // allServers returns the servers of the fleet, including listed ones that were never heard.
 func allServers(st *control.Status) (list []control.FleetServer) {
 	if st.Fleet != nil {
@@ -32,6 +38,10 @@ func serverSites(st *control.Status) map[string]string {
 		sites[x.Name] = strings.ToLower(x.Site)
 	}
 	return sites
+}
+
+func isIsolated(st *control.Status) bool {
+	return st.Nodes.Isolation != nil && st.Nodes.Isolation.Isolated
 }
 
 // cutOff returns this server's site, and whether it hears no other site while most sites or servers are silent.
@@ -61,8 +71,8 @@ func cutOffWarning(s *survey) string {
 }
 
 // unheardHalf returns the servers at the other of two sites, if none of them is heard.
-func (s *survey) unheardHalf() []control.FleetServer {
-	all := allServers(s.Status)
+func (fv *fleetView) unheardHalf() []control.FleetServer {
+	all := allServers(fv.Status)
 	isUnheard := func(x control.FleetServer) bool { return !x.Heard && !x.Self }
 	sites := groupBy(all, func(x control.FleetServer) string { return x.Site })
 	isSilent := func(site []control.FleetServer) bool { return allAre(site, isUnheard) }
@@ -76,8 +86,8 @@ func (s *survey) unheardHalf() []control.FleetServer {
 }
 
 // outsideWarning returns sentences and a space if no third site can tell whether the other one is lost, or else "".
-func (s *survey) outsideWarning() string {
-	silent := s.unheardHalf()
+func (ad *adviser) outsideWarning() string {
+	silent := ad.fleet.unheardHalf()
 	if len(silent) == 0 {
 		return ""
 	}
@@ -98,19 +108,19 @@ func checkOutsideFirst(server string, fix control.Advice) control.Advice {
 }
 
 // checkOtherHalf applies checkOutsideFirst if the other of two sites is silent.
-func (s *survey) checkOtherHalf(fix control.Advice) control.Advice {
-	if silent := s.unheardHalf(); len(silent) > 0 {
+func (ad *adviser) checkOtherHalf(fix control.Advice) control.Advice {
+	if silent := ad.fleet.unheardHalf(); len(silent) > 0 {
 		return checkOutsideFirst(silent[0].Name, fix)
 	}
 	return fix
 }
 
 // checkBeforeSwitch is like checkOtherHalf, but also covers a secondary without a fleet.
-func (s *survey) checkBeforeSwitch(n *name, fix control.Advice) control.Advice {
-	if len(allServers(s.Status)) < 2 && n.inputs.Link == decision.Lost {
+func (ad *adviser) checkBeforeSwitch(n *name, fix control.Advice) control.Advice {
+	if len(allServers(ad.Status)) < 2 && n.inputs.Link == decision.Lost {
 		return checkOutsideFirst("the primary", fix)
 	}
-	return s.checkOtherHalf(fix)
+	return ad.checkOtherHalf(fix)
 }
 
 // cutOffServer reports that this server may be cut off. A fleet that is still being set up is not.
@@ -120,13 +130,13 @@ func cutOffServer(s *survey) []control.Incident {
 		return nil
 	}
 	unexpected := func(x control.FleetServer) bool {
-		return !x.Heard && !x.Self && !s.wasStopped(x.Name) && !s.underMaintenance(strings.ToLower(x.Site))
+		return !x.Heard && !x.Self && !s.fleet.wasStopped(x.Name) && !s.drains.underMaintenance(strings.ToLower(x.Site))
 	}
 	if !slices.ContainsFunc(allServers(s.Status), unexpected) {
 		return nil
 	}
 	affected := users("Unknown from here.", "")
-	if s.problems(problem.FleetWrongKey) != nil {
+	if s.problems.listed(problem.FleetWrongKey) != nil {
 		fix := todo("Compare fleet.key-file with another server's, and do not promote.",
 			"This one may have missed a key rotation, or come from a backup before it. Copy the current file here, then run:",
 			s.CLI.Command("reload"))
@@ -143,7 +153,7 @@ func cutOffServer(s *survey) []control.Incident {
 	}
 	fix := todo("Run geodns status at another site.", "If the servers there hear each other, repair the network of "+s.Server+
 		"; if they have stopped, start them. Do not promote or drain until you know: "+drainMovesMore+ifOthersAreLost(s))
-	if waiting := where(s.names, needsCommand); len(waiting) > 0 && !s.allOnlyWait(waiting) {
+	if waiting := where(s.names, needsCommand); len(waiting) > 0 && !s.recovery.allOnlyWait(waiting) {
 		_, move := adviseOnSwitch(s, waiting)
 		fix.Long += " If a check from outside shows that they are lost, switch " + join(waiting) + " here:"
 		fix.Commands = move.Commands

@@ -137,12 +137,12 @@ func findDeadNames(s *survey, why loss) []finding {
 	names := where(s.names, func(n *name) bool { return n.loss() == why && n.inputs.ActiveStep(n.rule).Alarm.IsZero() })
 	names = slices.DeleteFunc(names, s.isEmpty)
 	names = slices.DeleteFunc(names, (*name).isDrilled)
-	ids := s.identifyLosses(names)
+	ids := s.ids.identifyLosses(names)
 	groups := groupBy(names, func(n *name) string { return ids[n] })
 	return lists.Map(groups, func(group []*name) finding {
 		f := examineNames(s, group)
 		f.ID = ids[group[0]]
-		f.Hides = s.hiddenByLoss(f.ID, group)
+		f.Hides = s.ids.hiddenByLoss(f.ID, group)
 		var failed []*node
 		for _, n := range first(group, maxNames) {
 			failed = append(failed, n.failed...)
@@ -163,7 +163,7 @@ func describeLoss(s *survey, x *control.Incident, why loss, names []*name, faile
 	n := names[0]
 	affected, did := fallbackOfFirst(names)
 	// This incident hides those of the nodes, whose headlines may only count them.
-	if others := s.brokenBesides(names); len(others) > 0 {
+	if others := s.recovery.brokenBesides(names); len(others) > 0 {
 		x.Detail = sentences(x.Detail, "Also down: "+join(failedNodes(others))+".")
 		if n.census.Stage == steer.Reached && n.recovering() {
 			affected = users("Possibly.", "The nodes of "+n.Name+" pass their probes again, but "+clause(others, "is", "are")+" still down.")
@@ -188,12 +188,12 @@ func describeLoss(s *survey, x *control.Incident, why loss, names []*name, faile
 	case n.Records.Drained > 0:
 		fix.Short, fix.Long = "Cancel a drain, or bring back a node.",
 			clause(where(n.nodes, func(x *node) bool { return x.drained }), "is", "are")+" drained."
-		for _, d := range s.drains {
+		for _, d := range s.drains.list {
 			if d.Active && n.coveredBy(&d) &&
 				slices.ContainsFunc(n.nodes, func(x *node) bool { return x.failure == nil && x.coveredBy(&d) }) {
-				cli, at := cliFor(s, &d)
+				cli, at := s.adviser.cliFor(&d)
 				fix = todo("Cancel a drain, if that is safe.", s.displayName(d.Name, d.Zone)+" is drained, but not down. Run this"+at+":",
-					commandOn(cli, "undrain", &d, s.zoneFlag(&d)))
+					commandOn(cli, "undrain", &d, s.drains.zoneFlag(&d)))
 				break
 			}
 		}
@@ -296,23 +296,23 @@ func afterRepair(n *name, stage steer.Stage) string {
 const switchingTime = time.Minute
 
 // aboutToSwitch reports whether stuck failovers all wait only for probes, or for the primary's decision.
-func (s *survey) aboutToSwitch(names []*name) bool {
+func (rm *recentMoves) aboutToSwitch(names []*name) bool {
 	return !slices.ContainsFunc(names, func(n *name) bool {
 		state := n.inputs.ActiveStep(n.rule)
 		automatic := state.Unproven || (state.Link == decision.Connected && state.By != steer.ByForce)
-		return !automatic || s.Now.Sub(lastFailure(n.failed)) >= switchingTime
+		return !automatic || rm.Now.Sub(lastFailure(n.failed)) >= switchingTime
 	})
 }
 
 // adviseOnStuck says why the first of some failovers has not switched to a live step, and how to switch it.
 func adviseOnStuck(s *survey, names []*name) (did, fix control.Advice) {
 	n := names[0]
-	cli, at := failbackAt(s, n)
+	cli, at := s.adviser.failbackAt(n)
 	condition := "Failover: " + report.SwitchCondition(n.rule, new(n.inputs.ActiveStep(n.rule))) + "."
 	failback := cli.CommandOn("failback", n.Name)
-	if s.aboutToSwitch(names) {
+	if s.moves.aboutToSwitch(names) {
 		byHand := "geodns switches by itself. If it has not done so within a minute, switch by hand. " + at
-		return done("It has not switched yet.", condition), todo("Wait a few seconds.", s.outsideWarning()+byHand, failback)
+		return done("It has not switched yet.", condition), todo("Wait a few seconds.", s.adviser.outsideWarning()+byHand, failback)
 	}
-	return done("It did not switch.", condition), s.checkBeforeSwitch(n, todo("Switch to a live choice.", at, failback))
+	return done("It did not switch.", condition), s.adviser.checkBeforeSwitch(n, todo("Switch to a live choice.", at, failback))
 }

@@ -15,13 +15,13 @@ const asCachesExpire = "Yes, as the caches of resolvers expire."
 
 // findFailingNameServers lists no zones as failed, because each server notices the fault with other zones.
 func findFailingNameServers(s *survey) []finding {
-	faults := where(s.problems(problem.NameServersFailing), func(p problem.Problem) bool { return !s.isKnownAsBogus(p.Zone) })
+	faults := where(s.problems.listed(problem.NameServersFailing), func(p problem.Problem) bool { return !s.problems.isKnownAsBogus(p.Zone) })
 	if len(faults) == 0 {
 		return nil
 	}
 	p := problem.Oldest(faults)
 	f := newFinding(kindNameServers, p.Since)
-	f.unconfirmed = s.lacksSecondOpinion(faults) && !s.isYoung(f.Kind, f.Since)
+	f.unconfirmed = s.problems.lacksSecondOpinion(faults) && !s.isYoung(f.Kind, f.Since)
 	f.describe = func(x *control.Incident) { describeFailingNameServers(s, x, p, f.unconfirmed) }
 	return []finding{f}
 }
@@ -39,38 +39,38 @@ func describeFailingNameServers(s *survey, x *control.Incident, p problem.Proble
 }
 
 // lacksSecondOpinion reports whether faults rest on this server's resolver alone. A lost delegation is the parent's own word.
-func (s *survey) lacksSecondOpinion(faults []problem.Problem) bool {
-	lost := zonesOfProblems(s.allProblems(problem.DelegationLost))
+func (pl *problemList) lacksSecondOpinion(faults []problem.Problem) bool {
+	lost := zonesOfProblems(pl.all(problem.DelegationLost))
 	isLost := func(p problem.Problem) bool { return slices.Contains(lost, p.Zone) }
-	return s.Status.Fleet != nil && s.Status.Fleet.OthersOff && !slices.ContainsFunc(faults, isLost)
+	return pl.Status.Fleet != nil && pl.Status.Fleet.OthersOff && !slices.ContainsFunc(faults, isLost)
 }
 
-func (s *survey) isKnownAsBogus(zone string) bool {
-	return s.Status.DNSSEC != nil && slices.Contains(s.Status.DNSSEC.Bogus, zone)
+func (pl *problemList) isKnownAsBogus(zone string) bool {
+	return pl.Status.DNSSEC != nil && slices.Contains(pl.Status.DNSSEC.Bogus, zone)
 }
 
 // findUnreachableZones gives each zone an incident, so that its open alert does not swallow that of the next.
 func findUnreachableZones(s *survey) (list []finding) {
-	shared := s.problems(problem.NameServersFailing)
-	for _, p := range s.allProblems(problem.DelegationLost) {
+	shared := s.problems.listed(problem.NameServersFailing)
+	for _, p := range s.problems.all(problem.DelegationLost) {
 		x := examineUnreachable(s, kindDelegationLost, p)
 		holdsNameServers := slices.ContainsFunc(shared, func(o problem.Problem) bool { return o.Zone == p.Zone })
-		if holdsNameServers && !s.isKnownAsBogus(p.Zone) {
+		if holdsNameServers && !s.problems.isKnownAsBogus(p.Zone) {
 			x.Cause = kindNameServers
 		}
 		list = append(list, x)
 	}
-	for _, p := range s.allProblems(problem.ZoneUnresolvable) {
-		if !s.isKnownAsBogus(p.Zone) {
+	for _, p := range s.problems.all(problem.ZoneUnresolvable) {
+		if !s.problems.isKnownAsBogus(p.Zone) {
 			list = append(list, examineUnreachable(s, kindUnresolvable, p))
 		}
 	}
 	return keepWorst(s, append(list, findMisconfiguredZones(s)...))
 }
 
-// allProblems includes the problems that the status only counts, so that no zone hides behind others.
-func (s *survey) allProblems(code problem.Code) []problem.Problem {
-	return where(s.Status.AllProblems, func(p problem.Problem) bool { return p.Code == code })
+// all includes the problems that the status only counts, so that no zone hides behind others.
+func (pl *problemList) all(code problem.Code) []problem.Problem {
+	return where(pl.Status.AllProblems, func(p problem.Problem) bool { return p.Code == code })
 }
 
 func examineUnreachable(s *survey, kind string, p problem.Problem) finding {
@@ -91,11 +91,11 @@ func describeUnreachable(x *control.Incident, p problem.Problem) {
 // failingListedSecondaries returns, for each listed name server that fails, the outside secondary at its address, or "".
 // A member's closed port has a remedy of its own, so it is no mere consequence.
 func failingListedSecondaries(s *survey) (names []string) {
-	for _, fault := range s.problems(problem.DelegationServerSilent) {
+	for _, fault := range s.problems.listed(problem.DelegationServerSilent) {
 		name := ""
 		for _, p := range s.Peers.Peers {
 			if at, _ := netip.ParseAddrPort(p.Address); p.Name == "" && at.Addr().String() == fault.Peer {
-				name = peerName(s, &p)
+				name = s.fleet.peerName(&p)
 			}
 		}
 		names = append(names, name)
@@ -105,14 +105,14 @@ func failingListedSecondaries(s *survey) (names []string) {
 
 // lastingWrongDS returns the wrong DS records that are worth a message. The signer may find the same fault, so both
 // share one incident.
-func (s *survey) lastingWrongDS() []problem.Problem {
-	return where(s.allProblems(problem.DelegationDSWrong), func(p problem.Problem) bool {
-		return s.Now.Sub(p.Since) >= control.DelegationPatience
+func (pl *problemList) lastingWrongDS() []problem.Problem {
+	return where(pl.all(problem.DelegationDSWrong), func(p problem.Problem) bool {
+		return pl.Now.Sub(p.Since) >= control.DelegationPatience
 	})
 }
 
 // delegatesElsewhere reports whether a parent sends resolvers for any of the zones to a server that is not ours.
-func (s *survey) delegatesElsewhere(zones map[string]bool) bool {
-	faults := s.problems(problem.DelegationForeignServer, problem.DelegationGlueWrong, problem.DelegationLost)
+func (pl *problemList) delegatesElsewhere(zones map[string]bool) bool {
+	faults := pl.listed(problem.DelegationForeignServer, problem.DelegationGlueWrong, problem.DelegationLost)
 	return slices.ContainsFunc(faults, func(p problem.Problem) bool { return zones[p.Zone] })
 }

@@ -108,19 +108,19 @@ func (n *name) awaited() []*control.Target {
 }
 
 // broken returns the nodes that are down and will not return by themselves, unless a drill simulates that.
-func (s *survey) broken() []*node {
-	return where(s.nodes, func(n *node) bool { return n.down() && !n.recovering() && !s.drilled(n.site) })
+func (rc *recovery) broken() []*node {
+	return where(rc.nodes, func(n *node) bool { return n.down() && !n.recovering() && !rc.drilled(n.site) })
 }
 
 // brokenBesides is like broken, but leaves out the failed nodes of names.
-func (s *survey) brokenBesides(names []*name) []*node {
+func (rc *recovery) brokenBesides(names []*name) []*node {
 	failed := map[*node]bool{}
 	for _, of := range names {
 		for _, n := range of.failed {
 			failed[n] = true
 		}
 	}
-	return where(s.broken(), func(n *node) bool { return !failed[n] })
+	return where(rc.broken(), func(n *node) bool { return !failed[n] })
 }
 
 // checkAside returns a space and the check that a node fails, in brackets, if its policy has several. Otherwise it is "".
@@ -142,12 +142,12 @@ func adviseOnDead(s *survey, fix control.Advice, n *name) control.Advice {
 	case allAre(n.failures, isExpired):
 		return renew(where(s.nodes, func(x *node) bool { return slices.Contains(n.failed, x) || (x.down() && x.onlyExpired()) }))
 	case n.recovering():
-		broken := s.broken()
+		broken := s.recovery.broken()
 		if len(broken) == 0 {
 			return waitFor(n.awaited())
 		}
 		return todo("Repair "+join(failedNodes(broken))+".", describeFailures(broken)+" The other nodes return by themselves.")
-	case allAre(n.failures, s.returns) && !slices.ContainsFunc(s.broken(), s.staysDown):
+	case allAre(n.failures, s.recovery.returns) && !slices.ContainsFunc(s.recovery.broken(), s.recovery.staysDown):
 		return waitForPeers()
 	case allAre(n.failures, rejectsHost) && n.Records.Live == 0:
 		codes := join(lists.Map(n.failures, func(t *control.Target) string { return strconv.Itoa(t.HTTPStatus) }))

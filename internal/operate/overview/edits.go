@@ -8,10 +8,10 @@ import (
 )
 
 // addSteps completes advice to edit a file with the steps that apply the edit.
-func addSteps(s *survey, w problem.Workflow, fix control.Advice) control.Advice {
+func (ad *adviser) addSteps(w problem.Workflow, fix control.Advice) control.Advice {
 	text, command := w.Steps()
 	fix.Long = strings.TrimSpace(fix.Long + " " + text)
-	cli := s.CLI
+	cli := ad.CLI
 	if w == problem.Pulled {
 		cli.Socket = "" // geodns pull has no such flag
 	}

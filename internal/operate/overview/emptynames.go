@@ -123,12 +123,12 @@ func findEmptyNames(s *survey) (list []finding) {
 		zones := distinct(lists.Map(own, zoneOf))
 		x.ID = idOfManyPools
 		x.onlyNonCritical = s.areNonCritical(zones...)
-		x.Hides = lists.Map(zones, s.idOfPool)
+		x.Hides = lists.Map(zones, s.ids.idOfPool)
 		return append(list, x)
 	}
 	for _, group := range groups {
 		x := examineEmpty(s, group)
-		x.ID = s.idOfPool(group[0].Zone)
+		x.ID = s.ids.idOfPool(group[0].Zone)
 		x.onlyNonCritical = s.areNonCritical(group[0].Zone)
 		list = append(list, x)
 	}
@@ -162,7 +162,7 @@ func describeEmpty(s *survey, x *control.Incident, empty []EmptyName) {
 	}
 	n := empty[0]
 	fix := todo(redirect(s.Status.Workflows.Zones, "Add the records again, or remove the name's policy or ALIAS."),
-		"To see which change deleted them, run:", s.here().Command("zone", "history", short(s.sourcesOf(n)[0])))
+		"To see which change deleted them, run:", s.adviser.here().Command("zone", "history", short(s.sourcesOf(n)[0])))
 	x.Advice = []control.Advice{
 		users("Yes.", "They get no address, unless the policy's empty= or a wildcard gives one."),
 		done("It serves the zone as it is.", "It does not bring deleted records back."),
@@ -171,14 +171,14 @@ func describeEmpty(s *survey, x *control.Incident, empty []EmptyName) {
 }
 
 // isEmpty reports whether findEmptyNames reports a name, whose probes then fail only for that reason.
-func (s *survey) isEmpty(n *name) bool {
-	return n.rule.PoolHosts() != nil && slices.ContainsFunc(s.Empty, func(x EmptyName) bool { return x.String() == n.Name })
+func (tp *topology) isEmpty(n *name) bool {
+	return n.rule.PoolHosts() != nil && slices.ContainsFunc(tp.Empty, func(x EmptyName) bool { return x.String() == n.Name })
 }
 
 // sourcesOf returns the zones in which a change can have emptied a name, the likeliest first.
-func (s *survey) sourcesOf(n EmptyName) (zones []string) {
+func (tp *topology) sourcesOf(n EmptyName) (zones []string) {
 	for _, host := range n.hosts {
-		if _, z := s.World.Addresses(host); z != nil {
+		if _, z := tp.World.Addresses(host); z != nil {
 			zones = append(zones, wire.NameString(z.Apex()))
 		}
 	}
@@ -191,7 +191,7 @@ const sameChange = 10 * time.Second
 // emptiedBy reports whether cause is about empty names, and accounts for all problems with the codes. Each must be
 // only about those names and their hosts, or have begun with a loss. A name may be empty for days, and must not
 // hide what else happens in its zone.
-func (s *survey) emptiedBy(cause *control.Incident, codes []problem.Code) bool {
+func emptiedBy(s *survey, cause *control.Incident, codes []problem.Code) bool {
 	isSubject := func(n EmptyName) bool { return slices.Contains(first(cause.Subjects, 1), n.String()) }
 	if !slices.ContainsFunc(s.Empty, isSubject) {
 		return false
@@ -215,5 +215,5 @@ func (s *survey) emptiedBy(cause *control.Incident, codes []problem.Code) bool {
 		aboutThem := p.Names != "" && !slices.ContainsFunc(strings.Split(p.Names, "\n"), isOtherName)
 		return !aboutThem && !slices.ContainsFunc(losses[p.Zone], beganAt)
 	}
-	return !slices.ContainsFunc(s.problems(codes...), unrelated)
+	return !slices.ContainsFunc(s.problems.listed(codes...), unrelated)
 }

@@ -22,10 +22,10 @@ func TestEmptyNameExplainsOnlyItsOwnChange(t *testing.T) {
 		{"a change of unknown time", "example.", time.Time{}, false},
 		{"a change to another zone", "other.", lost, false},
 	} {
-		s := survey{Input: new(Input)}
+		s := assembleSurvey(&topology{Input: &Input{Status: &control.Status{}}})
 		s.Empty = []EmptyName{{Gap: cached.Gap{Zone: "example.", Name: "www.example."}, loss: cached.Loss{At: lost}}}
 		s.Status = &control.Status{Problems: []problem.Problem{{Code: problem.RiskyChange, Zone: tt.zone, Since: tt.since}}}
-		if got := s.emptiedBy(&control.Incident{Subjects: []string{"www.example"}}, []problem.Code{problem.RiskyChange}); got != tt.want {
+		if got := emptiedBy(s, &control.Incident{Subjects: []string{"www.example"}}, []problem.Code{problem.RiskyChange}); got != tt.want {
 			t.Errorf("%s: got a link %t, want %t", tt.name, got, tt.want)
 		}
 	}

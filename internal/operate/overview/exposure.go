@@ -22,6 +22,18 @@ import (
 // askTimeout limits the time that one overview spends on queries to secondaries.
 const askTimeout = 3 * time.Second
 
+// tracer finds the answers, current or cached, that lead clients to some nodes.
+type tracer struct {
+	*topology
+	fleet    *fleetView
+	poll     *serverPoll
+	problems problemList
+	// offers and knownSince come from the Ledger, on first use.
+	offers     []cached.Offer
+	knownSince time.Time
+	lagged     map[string]bool // see laggedNames
+}
+
 // otherNames stands for the names that the ledger leaves out. It sorts last.
 const otherNames = "\xff"
 
@@ -49,7 +61,7 @@ type exposure struct {
 }
 
 // exposure examines nodes, and all else that belongs to the sites.
-func (s *survey) exposure(nodes []*node, sites ...*site) (e exposure) {
+func (tr *tracer) exposure(nodes []*node, sites ...*site) (e exposure) {
 	addrs := map[netip.Addr]bool{}
 	listed := map[netip.Addr]bool{}
 	hosts := map[string]bool{}
@@ -72,55 +84,55 @@ func (s *survey) exposure(nodes []*node, sites ...*site) (e exposure) {
 	leadsThere := func(o cached.Key) bool {
 		here := func(x *site) bool {
 			// Where several sites share a label, the zone tells them apart.
-			labelled := o.Site == x.Label && (len(s.byLabel[x.Label]) == 1 || zones[o.Zone])
-			return labelled || s.inside(x, o.Addr)
+			labelled := o.Site == x.Label && (len(tr.byLabel[x.Label]) == 1 || zones[o.Zone])
+			return labelled || tr.inside(x, o.Addr)
 		}
 		toNode := addrs[o.Addr] || (o.Plain && listed[o.Addr])
 		return toNode || hosts[o.Host] || slices.ContainsFunc(sites, here)
 	}
-	s.readOffers()
-	for _, o := range s.offers {
+	tr.readOffers()
+	for _, o := range tr.offers {
 		if !leadsThere(o.Key) {
 			continue
 		}
-		if s.hasOtherMX(&o, leadsThere) {
+		if tr.hasOtherMX(&o, leadsThere) {
 			e.withOtherMX = append(e.withOtherMX, plainName(&o))
 		} else {
-			e.add(s, &o)
+			tr.addOffer(&e, &o)
 		}
 		zones[o.Zone] = true
 	}
 	for _, list := range []*[]string{&e.steered, &e.unchecked, &e.plain, &e.withOtherMX} {
 		slices.Sort(*list)
 	}
-	for _, p := range s.Peers.Peers {
+	for _, p := range tr.Peers.Peers {
 		concerned := !p.Silent.IsZero() || p.ListAll > len(p.List) ||
 			slices.ContainsFunc(p.List, func(z control.PeerZone) bool { return zones[z.Zone] })
-		if text, _ := s.peerProblem(&p); text != "" && concerned {
-			e.doubts.add(secondaryLate, theSecondary(s, p.Address)+" "+text+".")
+		if text, _ := tr.fleet.peerProblem(&p); text != "" && concerned {
+			e.doubts.add(secondaryLate, tr.fleet.theSecondary(p.Address)+" "+text+".")
 		}
 	}
 	if e.doubts.worst().rank != secondaryLate {
-		s.askSecondaries(&e, names, addrs, hosts, sites)
+		tr.poll.askSecondaries(&e, names, addrs, hosts, sites)
 	}
 	for zone := range zones {
-		e.unmonitored = append(e.unmonitored, s.unmonitored(s.byName[zone])...)
+		e.unmonitored = append(e.unmonitored, tr.poll.unmonitored(tr.byName[zone])...)
 	}
 	slices.Sort(e.unmonitored)
 	if len(e.unmonitored) > 0 {
 		e.doubts.add(serverUnmonitored, "The name "+notMonitored(e.unmonitored)+".")
 	}
-	if s.delegatesElsewhere(zones) {
+	if tr.problems.delegatesElsewhere(zones) {
 		e.doubts.add(serverForeign, "The delegation is wrong, so another name server may still send users there.")
 	}
 	e.zones = zones
 	return e
 }
 
-func (s *survey) readOffers() {
-	if s.offers == nil {
-		s.offers, s.knownSince = s.Meter.Ledger.Offers()
-		s.lagged = laggedNames(s.offers, s.Now)
+func (tr *tracer) readOffers() {
+	if tr.offers == nil {
+		tr.offers, tr.knownSince = tr.Meter.Ledger.Offers()
+		tr.lagged = laggedNames(tr.offers, tr.Now)
 	}
 }
 
@@ -133,27 +145,27 @@ func notMonitored(servers []string) string {
 
 func (e *exposure) byOthers() bool { return e.bySecondary || e.byMember }
 
-func (e *exposure) add(s *survey, o *cached.Offer) {
+func (tr *tracer) addOffer(e *exposure, o *cached.Offer) {
 	name := short(o.Name)
 	switch {
 	case !o.Left.IsZero():
 		e.spareExpires = due.Later(e.spareExpires, o.Expires)
-		if !o.Spare || s.madeBySecondary(o) {
+		if !o.Spare || tr.madeBySecondary(o) {
 			// A silent secondary is a doubt. As an expiry, it would be one TTL from now for as long as it is silent.
 			e.expires = due.Later(e.expires, cmp.Or(o.ExpiresIfOff, o.Expires))
 		}
 		if o.Late.IsValid() {
 			e.lagging = e.lagging || o.ExpiresIfOff.IsZero()
-			e.doubts.add(secondaryLate, theSecondary(s, o.Late.String())+" may not have the latest changes.")
+			e.doubts.add(secondaryLate, tr.fleet.theSecondary(o.Late.String())+" may not have the latest changes.")
 		}
 	case o.Spare:
 		// With an older version, a secondary may have had no live node, and answered with a dead one or the last resort.
-		if !o.Checked && s.lagged[o.Name] {
+		if !o.Checked && tr.lagged[o.Name] {
 			e.doubts.add(secondaryCaughtUp, "A secondary got changes late, so it may have sent users there.")
 		}
 	case o.Plain:
 		e.plain = append(e.plain, cmp.Or(plainName(o), otherNames))
-	case o.Checked, s.brokenNames[name]: // the users of a broken name get errors on any node
+	case o.Checked, tr.brokenNames[name]: // the users of a broken name get errors on any node
 		e.steered = append(e.steered, name)
 	default:
 		e.steered, e.unchecked = append(e.steered, name), append(e.unchecked, name)
@@ -173,15 +185,15 @@ func laggedNames(offers []cached.Offer, now time.Time) map[string]bool {
 
 // madeBySecondary reports whether a spare offer probably reached clients: a secondary was late to withdraw it, and the
 // node failed after this server withdrew the offer.
-func (s *survey) madeBySecondary(o *cached.Offer) bool {
-	n := s.byAddr[o.Addr]
+func (tr *tracer) madeBySecondary(o *cached.Offer) bool {
+	n := tr.byAddr[o.Addr]
 	failedLater := n != nil && n.failure != nil && n.failure.Since.After(o.Left)
-	return o.Prolonged() && failedLater && !s.unusedStandby(n, o)
+	return o.Prolonged() && failedLater && !tr.unusedStandby(n, o)
 }
 
 // unusedStandby reports whether a node was a healthy standby when its spare offer was withdrawn, and an earlier step of
 // the failover has been up ever since. A secondary then had no reason to send clients to the node.
-func (s *survey) unusedStandby(n *node, o *cached.Offer) bool {
+func (tr *tracer) unusedStandby(n *node, o *cached.Offer) bool {
 	at := slices.IndexFunc(n.names, func(of *name) bool { return of.Name == short(o.Name) && of.census.Type == o.Type })
 	if !o.Checked || at < 0 || n.names[at].inputs.Slots == nil {
 		return false
@@ -189,7 +201,7 @@ func (s *survey) unusedStandby(n *node, o *cached.Offer) bool {
 	of := n.names[at]
 	members := of.inputs.Members(of.rule, o.Type)
 	own := slices.IndexFunc(members, func(x steer.Member) bool { return x.Addr == o.Addr })
-	changed := func(local uint32) bool { return !s.Target(of.inputs.Slots[local]).Since.Before(o.Left) }
+	changed := func(local uint32) bool { return !tr.Target(of.inputs.Slots[local]).Since.Before(o.Left) }
 	return own >= 0 && slices.ContainsFunc(members, func(x steer.Member) bool {
 		earlier := !x.Stray() && x.Step() < members[own].Step()
 		return earlier && x.At(steer.Normal) == steer.Eligible && !slices.ContainsFunc(x.Targets, changed)
@@ -209,7 +221,7 @@ func (e *exposure) plainText() string {
 
 // inside reports whether an address that is not another site's node is in a site's networks, and in no
 // narrower network of another site.
-func (s *survey) inside(x *site, a netip.Addr) bool {
+func (tp *topology) inside(x *site, a netip.Addr) bool {
 	bits := func(x *site) (longest int) {
 		for _, n := range x.nets {
 			if n.Contains(a) {
@@ -219,17 +231,26 @@ func (s *survey) inside(x *site, a netip.Addr) bool {
 		return longest
 	}
 	own := bits(x)
-	n := s.byAddr[a]
+	n := tp.byAddr[a]
 	ofOtherSite := n != nil && n.site != x && n.site.ID != ""
 	if own == 0 || ofOtherSite {
 		return false
 	}
-	return !slices.ContainsFunc(s.sites, func(o *site) bool { return bits(o) > own })
+	return !slices.ContainsFunc(tp.sites, func(o *site) bool { return bits(o) > own })
+}
+
+// serverPoll finds out where the other name servers send clients, by their reports and by queries.
+type serverPoll struct {
+	*topology
+	fleet      *fleetView
+	clock      clock
+	askUntil   time.Time
+	assumedOff []netip.AddrPort // the name servers that survey.without has left out
 }
 
 // askSecondaries queries each secondary for one of the names that no longer point to the nodes or sites.
 // That reveals those that don't steer, whatever their software.
-func (s *survey) askSecondaries(e *exposure, names []*name, addrs map[netip.Addr]bool, hosts map[string]bool, sites []*site) {
+func (sp *serverPoll) askSecondaries(e *exposure, names []*name, addrs map[netip.Addr]bool, hosts map[string]bool, sites []*site) {
 	names = where(names, func(n *name) bool { return !slices.Contains(e.steered, n.Name) })
 	if len(names) == 0 {
 		return
@@ -245,30 +266,30 @@ func (s *survey) askSecondaries(e *exposure, names []*name, addrs map[netip.Addr
 	slices.SortStableFunc(names, func(a, b *name) int {
 		return cmp.Or(trueFirst(ordinary(a), ordinary(b)), trueFirst(a.addresses(), b.addresses()))
 	})
-	s.askUntil = cmp.Or(s.askUntil, time.Now().Add(askTimeout))
-	ctx, cancel := context.WithDeadline(context.Background(), s.askUntil)
+	sp.askUntil = cmp.Or(sp.askUntil, time.Now().Add(askTimeout))
+	ctx, cancel := context.WithDeadline(context.Background(), sp.askUntil)
 	defer cancel()
-	servers, about := s.secondariesFor(names)
+	servers, about := sp.secondariesFor(names)
 	replies, errs := make([]cached.Reply, len(servers)), make([]error, len(servers))
 	var queries sync.WaitGroup
 	for i, server := range servers {
 		n := about[i]
 		client := n.clientAt(addrs, hosts)
-		queries.Go(func() { replies[i], errs[i] = s.Ask(ctx, server, client, n.Name, n.census.Type) })
+		queries.Go(func() { replies[i], errs[i] = sp.Ask(ctx, server, client, n.Name, n.census.Type) })
 	}
 	queries.Wait()
 	for i, r := range replies {
 		n := about[i]
 		found := where(r.Addrs, func(a netip.Addr) bool { return addrs[a] })
 		for _, a := range found {
-			s.Meter.Ledger.Seen(cached.Offer{Key: cached.Key{Addr: a, Zone: n.zone, Name: n.Name + ".", Type: n.census.Type}, TTL: r.TTL})
+			sp.Meter.Ledger.Seen(cached.Offer{Key: cached.Key{Addr: a, Zone: n.zone, Name: n.Name + ".", Type: n.census.Type}, TTL: r.TTL})
 		}
 		hasExtraRecords := r.Host == "" && !n.addresses() && r.Records > n.mostHosts()
 		if errs[i] != nil {
-			e.doubts.add(queryUnanswered, theSecondary(s, servers[i].String())+" did not answer a query for "+n.Name+".")
-		} else if len(found) > 0 || hosts[strings.ToLower(r.Host)] || s.isAlias(n, r.Host, sites) || hasExtraRecords {
+			e.doubts.add(queryUnanswered, sp.fleet.theSecondary(servers[i].String())+" did not answer a query for "+n.Name+".")
+		} else if len(found) > 0 || hosts[strings.ToLower(r.Host)] || sp.isAlias(n, r.Host, sites) || hasExtraRecords {
 			e.bySecondary = true
-			e.elsewhere = theSecondary(s, servers[i].String()) + " still points " + n.Name +
+			e.elsewhere = sp.fleet.theSecondary(servers[i].String()) + " still points " + n.Name +
 				" there. It may not steer, or have other probe results."
 		}
 	}
@@ -276,19 +297,19 @@ func (s *survey) askSecondaries(e *exposure, names []*name, addrs map[netip.Addr
 
 // secondariesFor returns the secondaries that serve any of the names, and the first such name of each. Zones
 // may have different secondaries.
-func (s *survey) secondariesFor(names []*name) (servers []netip.AddrPort, about []*name) {
+func (sp *serverPoll) secondariesFor(names []*name) (servers []netip.AddrPort, about []*name) {
 	seen := map[string]bool{}
 	for _, n := range names {
 		if seen[n.zone] {
 			continue
 		}
 		seen[n.zone] = true
-		for _, server := range s.Secondaries(n.served.Apex()) {
+		for _, server := range sp.Secondaries(n.served.Apex()) {
 			if !slices.Contains(servers, server) {
 				servers, about = append(servers, server), append(about, n)
 			}
 		}
-		if len(servers) >= len(s.Peers.Peers) {
+		if len(servers) >= len(sp.Peers.Peers) {
 			break // usually the first zone has them all
 		}
 	}
@@ -308,8 +329,8 @@ func (n *name) clientAt(addrs map[netip.Addr]bool, hosts map[string]bool) (clien
 }
 
 // isAlias reports whether host is a name's cname= for one of the sites, and no longer in its answers.
-func (s *survey) isAlias(n *name, host string, sites []*site) bool {
-	return host != "" && slices.ContainsFunc(report.Offers(s.chooser, n.inputs, n.rule, n.census), func(o report.Offer) bool {
+func (sp *serverPoll) isAlias(n *name, host string, sites []*site) bool {
+	return host != "" && slices.ContainsFunc(report.Offers(sp.chooser, n.inputs, n.rule, n.census), func(o report.Offer) bool {
 		return o.Out && strings.EqualFold(wire.NameString(o.Host), host) &&
 			slices.ContainsFunc(sites, func(x *site) bool { return x.Label == o.Site })
 	})
@@ -318,7 +339,7 @@ func (s *survey) isAlias(n *name, host string, sites []*site) bool {
 func (n *name) addresses() bool { return n.census.Type == wire.TypeA || n.census.Type == wire.TypeAAAA }
 
 // unmonitored lists the hosts in a zone's NS set that are neither this server nor a monitored secondary.
-func (s *survey) unmonitored(z *world.Served) (hosts []string) {
+func (sp *serverPoll) unmonitored(z *world.Served) (hosts []string) {
 	if z == nil || z.Zone == nil {
 		return nil
 	}
@@ -327,15 +348,15 @@ func (s *survey) unmonitored(z *world.Served) (hosts []string) {
 	listed := false
 	for host := range wire.Records(set.Records) {
 		host = wire.AppendLower(nil, host)
-		addrs, _ := s.World.Addresses(host)
-		if len(addrs) == 0 && s.LookedUp != nil {
-			addrs = s.LookedUp(host)
+		addrs, _ := sp.World.Addresses(host)
+		if len(addrs) == 0 && sp.LookedUp != nil {
+			addrs = sp.LookedUp(host)
 		}
 		switch {
-		case slices.ContainsFunc(addrs, s.Own):
+		case slices.ContainsFunc(addrs, sp.Own):
 			listed = true
-		case includesAny(addrs, s.assumedOff):
-		case secondary || !includesAny(addrs, s.Secondaries(z.Apex())):
+		case includesAny(addrs, sp.assumedOff):
+		case secondary || !includesAny(addrs, sp.Secondaries(z.Apex())):
 			hosts = append(hosts, short(wire.NameString(host)))
 		}
 	}
@@ -343,7 +364,7 @@ func (s *survey) unmonitored(z *world.Served) (hosts []string) {
 		return hosts
 	}
 	// This server may be behind NAT. It is then the SOA's MNAME, or the only name server.
-	if set.Count() == 1 && len(s.Peers.Peers) == 0 {
+	if set.Count() == 1 && len(sp.Peers.Peers) == 0 {
 		return nil
 	}
 	mname := short(wire.NameString(wire.AppendLower(nil, wire.Target(wire.TypeSOA, z.Zone.SOA().Data))))
@@ -398,22 +419,22 @@ func describeLack(m *impact) string {
 const programsKeep = "Some programs keep an address longer."
 
 // impactOnAll is like impact, but needs to know the answers of every name server in the survey.
-func (s *survey) impactOnAll(nodes []*node, sites ...*site) impact {
+func (tr *tracer) impactOnAll(nodes []*node, sites ...*site) impact {
 	all := nodes
 	for _, x := range sites {
 		all = x.nodes
 	}
 	names := namesUsing(nodes)
 	m := impact{
-		exposure: s.exposure(all, sites...), nodes: nodes, keepsHosts: keepsHosts(nodes),
+		exposure: tr.exposure(all, sites...), nodes: nodes, keepsHosts: keepsHosts(nodes),
 		dead: namesOf(nodes, (*node).deadNames), withoutIPv6: where(names, (*name).needsIPv4),
 		unprobed: where(names, func(n *name) bool { return n.refused }),
 		queued:   where(names, func(n *name) bool { return n.census.Queued }),
 	}
 	if m.doubts.worst().rank == serverUnmonitored {
-		s.askFleet(&m.exposure, &m.expires, outageKey(all), "has not reported the same failure")
+		tr.poll.askFleet(&m.exposure, &m.expires, outageKey(all), "has not reported the same failure")
 	} else {
-		s.addReports(&m.exposure, &m.expires, outageKey(all)) // so that all servers judge by the same facts
+		tr.poll.addReports(&m.exposure, &m.expires, outageKey(all)) // so that all servers judge by the same facts
 	}
 	return m
 }
@@ -436,7 +457,7 @@ func summariseImpact(s *survey, m *impact) control.Advice {
 	doubt := m.doubts.worst()
 	cached := m.expires.After(s.Now)
 	failed := slices.MinFunc(m.nodes, func(a, b *node) int { return a.failure.Since.Compare(b.failure.Since) }).failure.Since
-	until := s.deadline(m.expires)
+	until := s.clock.deadline(m.expires)
 	switch {
 	case len(m.dead) > 0 && allAre(m.dead, staysOnRecoveringNodes):
 		return usersOfRecovery()

@@ -68,26 +68,26 @@ func describeStays(names []*name) (text string) {
 func adviseOnSwitch(s *survey, names []*name) (did, fix control.Advice) {
 	n := names[0]
 	did = done("It did not switch "+join(names)+".", "The policy has failover=manual.")
-	if s.allOnlyWait(names) || allAre(names, staysOnRecoveringNodes) {
+	if s.recovery.allOnlyWait(names) || allAre(names, staysOnRecoveringNodes) {
 		return did, todo("Wait.", "The nodes at "+n.activeStep()+" pass their probes again.")
 	}
 	fix = todo("Repair "+n.activeStep()+", or switch to "+n.bestStep()+".", "")
 	if staysOnWorkingNodes(n) {
 		fix.Short = "Cancel the drain, or switch to " + n.bestStep() + "."
 	}
-	cli, at := failbackAt(s, n)
+	cli, at := s.adviser.failbackAt(n)
 	fix.Long = "Switch only if the data at " + n.bestStep() + " is recent enough. " + at
-	for _, x := range first(s.switchedAlike(names), plain.MaxListed) {
+	for _, x := range first(s.adviser.switchedAlike(names), plain.MaxListed) {
 		fix.Commands = lists.AppendNew(fix.Commands, cli.CommandOn("failback", x.Name, "--to", x.bestStep()))
 	}
-	return did, s.checkBeforeSwitch(n, fix)
+	return did, s.adviser.checkBeforeSwitch(n, fix)
 }
 
 // switchedAlike returns the names whose command runs at the same place as that of the first.
-func (s *survey) switchedAlike(names []*name) []*name {
-	_, at := failbackAt(s, names[0])
+func (ad *adviser) switchedAlike(names []*name) []*name {
+	_, at := ad.failbackAt(names[0])
 	return where(names, func(n *name) bool {
-		_, other := failbackAt(s, n)
+		_, other := ad.failbackAt(n)
 		return other == at
 	})
 }
@@ -109,30 +109,33 @@ func mayReturn(n *name) bool {
 	return isFailedOver(n) && !n.dead() && !n.atBestStep() && !slices.ContainsFunc(n.nodes, isUnknown)
 }
 
+// recentMoves finds the failovers that have just moved, or are about to.
+type recentMoves struct{ Now time.Time }
+
 // wasOverruled reports whether a failure has just moved a name from an operator's choice to its first step.
-func (s *survey) wasOverruled(n *name) bool {
+func (rm *recentMoves) wasOverruled(n *name) bool {
 	if !movedByItself(n) || n.rule.Spec.ByHand || n.Level != control.LevelOK {
 		return false
 	}
 	state := n.inputs.ActiveStep(n.rule)
 	isFirstMoveAfterCommand := state.Commands > 0 && state.Turns == 1
-	return isFirstMoveAfterCommand && s.justMovedToFirst(&state)
+	return isFirstMoveAfterCommand && rm.justMovedToFirst(&state)
 }
 
 // lostItsChoice reports whether a name with failover=manual has just moved, because its active choice was removed.
-func (s *survey) lostItsChoice(n *name) bool {
+func (rm *recentMoves) lostItsChoice(n *name) bool {
 	if !n.rule.Spec.ByHand {
 		return false
 	}
 	state := n.inputs.ActiveStep(n.rule)
 	isInitial := state.Commands == 0 && state.Turns <= 1
-	return !isInitial && s.justMovedToFirst(&state)
+	return !isInitial && rm.justMovedToFirst(&state)
 }
 
 // justMovedToFirst reports whether the first step has just replaced another, without a command.
-func (s *survey) justMovedToFirst(state *steer.FailoverState) bool {
+func (rm *recentMoves) justMovedToFirst(state *steer.FailoverState) bool {
 	hasMoved := state.By == "" && state.Reason != "" // a promotion raises the counters too, but only a move has a cause
-	return state.First && hasMoved && s.Now.Sub(state.Since) < overruledFor
+	return state.First && hasMoved && rm.Now.Sub(state.Since) < overruledFor
 }
 
 // describeMoves names the failovers that will not return to some nodes after their repair.
@@ -147,8 +150,8 @@ func describeMoves(nodes []*node) string {
 // failbacks reports the automatic moves that have outlasted their cause.
 func failbacks(s *survey) []control.Incident {
 	waiting := where(s.names, mayReturn)
-	overruled := where(s.names, s.wasOverruled)
-	displaced := where(s.names, s.lostItsChoice)
+	overruled := where(s.names, s.moves.wasOverruled)
+	displaced := where(s.names, s.moves.lostItsChoice)
 	if len(waiting)+len(overruled)+len(displaced) == 0 {
 		return nil
 	}
@@ -182,12 +185,12 @@ func failbacks(s *survey) []control.Incident {
 }
 
 func adviseOnReturn(s *survey, names []*name) control.Advice {
-	cli, at := failbackAt(s, names[0])
+	cli, at := s.adviser.failbackAt(names[0])
 	fix := todo("Switch back when you are ready.", at)
-	for _, n := range first(distinct(s.switchedAlike(names)), 3) {
+	for _, n := range first(distinct(s.adviser.switchedAlike(names)), 3) {
 		fix.Commands = append(fix.Commands, cli.CommandOn("failback", n))
 	}
-	return s.checkBeforeSwitch(names[0], fix)
+	return s.adviser.checkBeforeSwitch(names[0], fix)
 }
 
 // hideFailbacks keeps the message about a move open while the preferred choice is out again, so that it is sent only once.
@@ -203,16 +206,16 @@ func hideFailbacks(s *survey, list []finding) {
 }
 
 // failbackAt returns how and where to run geodns failback for a name.
-func failbackAt(s *survey, n *name) (cli control.CLI, sentence string) {
+func (ad *adviser) failbackAt(n *name) (cli control.CLI, sentence string) {
 	switch {
 	case !n.rule.Shared():
-		return s.onEach(), "Run this here, and the same on each other name server:"
+		return ad.onEach(), "Run this here, and the same on each other name server:"
 	case !n.inputs.Copy:
-		return s.here(), "Run this here, on the primary:"
-	case n.inputs.Link == decision.Lost && s.Status.Role != nil && len(s.Status.Role.Servers) == 2:
-		return s.onEach(), "Run this here, on " + s.Status.Role.Self + ":"
+		return ad.here(), "Run this here, on the primary:"
+	case n.inputs.Link == decision.Lost && ad.Status.Role != nil && len(ad.Status.Role.Servers) == 2:
+		return ad.onEach(), "Run this here, on " + ad.Status.Role.Self + ":"
 	case n.inputs.Link == decision.Lost:
-		return s.onEach(), "The primary is unreachable. Run this here, and the same on each other secondary:"
+		return ad.onEach(), "The primary is unreachable. Run this here, and the same on each other secondary:"
 	}
-	return control.OnPrimary(), "Run this" + s.onPrimary(n.zone) + ":"
+	return control.OnPrimary(), "Run this" + ad.onPrimary(n.zone) + ":"
 }

@@ -18,11 +18,11 @@ func fleetProblems(s *survey) (list []control.Incident) {
 		return nil
 	}
 	for _, p := range control.FleetProblems() {
-		servers := where(f.Servers, func(x control.FleetServer) bool { return slices.Contains(x.Problems, p) && !s.wasStopped(x.Name) })
+		servers := where(f.Servers, func(x control.FleetServer) bool { return slices.Contains(x.Problems, p) && !s.fleet.wasStopped(x.Name) })
 		names := lists.Map(servers, func(x control.FleetServer) string { return x.Name })
 		if p == control.FleetSilent {
-			for _, address := range where(f.Unreached, func(address string) bool { return s.heardElsewhere(address) == nil }) {
-				if name := cmp.Or(s.Status.Role.NameAt(address), address); !s.wasStopped(name) {
+			for _, address := range where(f.Unreached, func(address string) bool { return s.fleet.heardElsewhere(address) == nil }) {
+				if name := cmp.Or(s.Status.Role.NameAt(address), address); !s.fleet.wasStopped(name) {
 					names = append(names, name)
 				}
 			}
@@ -35,9 +35,9 @@ func fleetProblems(s *survey) (list []control.Incident) {
 }
 
 // heardElsewhere returns the server that fleet.servers lists at an unreached address, if it is heard from another one.
-func (s *survey) heardElsewhere(address string) *control.FleetServer {
-	name := s.Status.Role.NameAt(address)
-	for _, x := range s.Status.Fleet.Servers {
+func (fv *fleetView) heardElsewhere(address string) *control.FleetServer {
+	name := fv.Status.Role.NameAt(address)
+	for _, x := range fv.Status.Fleet.Servers {
 		if x.Name == name && (x.Heard || x.Self) {
 			return &x
 		}
@@ -51,7 +51,7 @@ func misaddressed(s *survey) (list []control.Incident) {
 		return nil
 	}
 	for _, address := range s.Status.Fleet.Unreached {
-		x := s.heardElsewhere(address)
+		x := s.fleet.heardElsewhere(address)
 		if x == nil {
 			continue
 		}
@@ -60,7 +60,7 @@ func misaddressed(s *survey) (list []control.Incident) {
 			Headline: "The name server " + x.Name + " is at " + x.Address + ", but fleet.servers on " + s.Server + " has " + address + ".",
 			Advice: []control.Advice{
 				users("Possibly.", "Zones and updates are sent to the listed address, so they may not arrive."),
-				addSteps(s, s.Status.Workflows.Config, todo("Correct the entry of "+x.Name+" in fleet.servers.",
+				s.adviser.addSteps(s.Status.Workflows.Config, todo("Correct the entry of "+x.Name+" in fleet.servers.",
 					"All servers need the same list. If the list is right, run geodns upgrade on "+x.Name+" instead. Otherwise correct it.")),
 			},
 		})
@@ -157,7 +157,7 @@ func disputes(s *survey) []control.Incident {
 		return nil
 	}
 	// Servers need different numbers of good probes if they have seen different failures.
-	votes := where(f.Disputes, func(v control.Vote) bool { return !s.onlyAwaited(v) })
+	votes := where(f.Disputes, func(v control.Vote) bool { return !s.recovery.onlyAwaited(v) })
 	if f.DisputesAll > len(f.Disputes) {
 		votes = f.Disputes // nothing is known about the rest
 	}
@@ -181,7 +181,7 @@ func disputes(s *survey) []control.Incident {
 			"Look for a firewall, a missing route or NAT. "+nodes[0]+" is "+oldest.String()+"."),
 	}
 	if s.downOnlyAtHome(oldest) {
-		b.Todo = s.adviseOnNAT(oldest)
+		b.Todo = adviseOnNAT(s, oldest)
 		x.Runbook = natRecipe
 	}
 	if !slices.ContainsFunc(votes, func(v control.Vote) bool { return !v.Decided || v.Verdict != "down" }) {
@@ -199,7 +199,7 @@ func disputes(s *survey) []control.Incident {
 // of the nodes up and no majority decides, or if this server may be the one that is cut off. claim is the
 // headline's first sentence.
 func qualify(s *survey, x *control.Incident, b briefing, claim string, failed []*node) {
-	if x.Kind != kindNameDown && s.returning(failed) {
+	if x.Kind != kindNameDown && s.recovery.returning(failed) {
 		describeRecovery(x, b, claim, failed)
 		return
 	}
@@ -207,20 +207,20 @@ func qualify(s *survey, x *control.Incident, b briefing, claim string, failed []
 	f := cmp.Or(s.Status.Fleet, &control.Fleet{})
 	inDoubt := func(why string, fix control.Advice) {
 		x.Headline, x.Until = claim+" "+why, time.Time{}
-		if isolation(s) == nil { // otherwise addWords adds it
+		if !isIsolated(s.Status) { // otherwise addWords adds it
 			x.Headline = fromHere + x.Headline
 		}
 		b.Users = users("Unknown.", "The fault may be in this server's network path.")
 		b.Todo = fix
 		x.Advice = b.list()
 	}
-	for _, v := range where(f.Disputes, func(v control.Vote) bool { return !v.Decided && v.Verdict == "down" && !s.onlyAwaited(v) }) {
+	for _, v := range where(f.Disputes, func(v control.Vote) bool { return !v.Decided && v.Verdict == "down" && !s.recovery.onlyAwaited(v) }) {
 		if !slices.ContainsFunc(failed, func(n *node) bool { return slices.Contains(n.Addresses, short(v.Address)) }) {
 			continue
 		}
 		fix := todo("Test it from a third place before you drain it.", s.nodeName(v.Address)+" is "+v.String()+".")
 		if s.downOnlyAtHome(v) {
-			fix = s.adviseOnNAT(v)
+			fix = adviseOnNAT(s, v)
 			x.Runbook = natRecipe
 		}
 		inDoubt("Other name servers disagree.", fix)
@@ -233,17 +233,17 @@ func qualify(s *survey, x *control.Incident, b briefing, claim string, failed []
 }
 
 // nodeName returns the label of the node with an address or host, or else the address.
-func (s *survey) nodeName(address string) string {
-	if n := s.nodeAt(address); n != nil {
+func (tp *topology) nodeName(address string) string {
+	if n := tp.nodeAt(address); n != nil {
 		return n.Name
 	}
 	return address
 }
 
 // nodeAt returns the node with an address or host, or nil.
-func (s *survey) nodeAt(address string) *node {
-	if i := slices.IndexFunc(s.nodes, func(n *node) bool { return slices.Contains(n.Addresses, short(address)) }); i >= 0 {
-		return s.nodes[i]
+func (tp *topology) nodeAt(address string) *node {
+	if i := slices.IndexFunc(tp.nodes, func(n *node) bool { return slices.Contains(n.Addresses, short(address)) }); i >= 0 {
+		return tp.nodes[i]
 	}
 	return nil
 }

@@ -12,8 +12,8 @@ const natRecipe = "networks.md#nodes-behind-nat"
 
 // downOnlyAtHome reports whether a name server at the node's own site finds the node down, while all other sites find it up.
 // That is how a NAT gateway without hairpin looks.
-func (s *survey) downOnlyAtHome(v control.Vote) bool {
-	n := s.nodeAt(v.Address)
+func (tp *topology) downOnlyAtHome(v control.Vote) bool {
+	n := tp.nodeAt(v.Address)
 	onlyRecovering := v.Own == "down" && v.Reason == ""
 	if n == nil || onlyRecovering {
 		return false
@@ -24,7 +24,7 @@ func (s *survey) downOnlyAtHome(v control.Vote) bool {
 }
 
 // adviseOnNAT returns the remedy for a node that only its own site finds down.
-func (s *survey) adviseOnNAT(v control.Vote) control.Advice {
+func adviseOnNAT(s *survey, v control.Vote) control.Advice {
 	name := s.nodeName(v.Address)
 	return todo("Test "+name+" from outside. If it works, its site may lack hairpin NAT.",
 		"See docs/"+natRecipe+". "+name+" is "+v.String()+".")

@@ -36,7 +36,7 @@ func groupsOf(names []string) [][]string {
 }
 
 // hiddenBy returns the IDs that an incident hides because of its kind.
-func (s *survey) hiddenBy(x *control.Incident) (ids []string) {
+func hiddenBy(s *survey, x *control.Incident) (ids []string) {
 	k := s.kinds[x.Kind]
 	for _, name := range k.hides {
 		subjects := x.Subjects
@@ -56,13 +56,13 @@ func (s *survey) hiddenBy(x *control.Incident) (ids []string) {
 		ids = append(ids, kindRisky, kindRiskyRefused)
 	}
 	if k.unheard {
-		ids = append(ids, s.knownOnlyTo(x.Subjects)...)
+		ids = append(ids, knownOnlyTo(s, x.Subjects)...)
 	}
 	return ids
 }
 
 // knownOnlyTo returns the IDs of the incidents that servers report about themselves.
-func (s *survey) knownOnlyTo(servers []string) (ids []string) {
+func knownOnlyTo(s *survey, servers []string) (ids []string) {
 	for name, k := range s.kinds {
 		if k.about != ofThisServer {
 			continue
@@ -76,12 +76,12 @@ func (s *survey) knownOnlyTo(servers []string) (ids []string) {
 
 // hiddenWithSteering returns what cannot be judged after the loss of all steered names. While some are left, a zone
 // that stays broken must not keep their incidents open.
-func (s *survey) hiddenWithSteering() []string {
-	if len(s.names) > 0 {
+func (ai *alertIDs) hiddenWithSteering() []string {
+	if len(ai.names) > 0 {
 		return nil
 	}
 	ids := []string{kindNameDown, kindNodesDown, kindFlaky, kindBusy, kindSplit}
-	for _, label := range serverSites(s.Status) {
+	for _, label := range serverSites(ai.Status) {
 		ids = append(ids, idOf(kindSiteDown, label))
 	}
 	return ids

@@ -75,7 +75,7 @@ func addWords(s *survey, list []finding) {
 		if x.describe != nil {
 			x.describe(&x.Incident)
 		}
-		x.Detail = strings.TrimSpace(s.since(x.Since) + x.Detail)
+		x.Detail = strings.TrimSpace(s.clock.since(x.Since) + x.Detail)
 		fromProbes := slices.Contains([]string{kindWriter, kindNameDown, kindSplit, kindSiteDown, kindNodesDown}, x.Kind)
 		if list[0].Kind == kindIsolated && fromProbes {
 			x.Headline, x.Advice = fromHere+x.Headline, nil
@@ -168,7 +168,7 @@ func unprobed(s *survey) []control.Incident {
 		Advice: []control.Advice{
 			users("Unknown.", "A failure there would go unnoticed."),
 			done("It treats unprobed nodes as up.", "Private and local addresses are probed only with permission."),
-			addSteps(s, s.Status.Workflows.Config, todo("Add the addresses to probe-allow.", "It is a list in geodns.yaml.")),
+			s.adviser.addSteps(s.Status.Workflows.Config, todo("Add the addresses to probe-allow.", "It is a list in geodns.yaml.")),
 		},
 	}}
 }
@@ -236,13 +236,13 @@ func namesUsing(nodes []*node, sites ...*site) []*name {
 }
 
 // failedSites returns the first sites that are down, unless a drill simulates that.
-func (s *survey) failedSites() []*site {
-	return where(first(where(s.sites, (*site).down), maxIncidents), func(x *site) bool { return !s.drilled(x) })
+func (tp *topology) failedSites() []*site {
+	return where(first(where(tp.sites, (*site).down), maxIncidents), func(x *site) bool { return !tp.drilled(x) })
 }
 
 // failedAtLiveSites returns the nodes that are down at sites that are not, unless a drill simulates that.
-func (s *survey) failedAtLiveSites() []*node {
-	return where(s.nodes, func(n *node) bool { return n.down() && !n.site.down() && !s.drilled(n.site) })
+func (tp *topology) failedAtLiveSites() []*node {
+	return where(tp.nodes, func(n *node) bool { return n.down() && !n.site.down() && !tp.drilled(n.site) })
 }
 
 func findLostSites(s *survey) []finding {
@@ -255,7 +255,7 @@ func findLostSites(s *survey) []finding {
 		case m.isOngoing(), m.byOthers():
 			f.effect = sentToLostSite
 		}
-		s.noteWaiting(&f, m.dead)
+		s.recovery.noteWaiting(&f, m.dead)
 		f.describe = func(x *control.Incident) { describeLostSite(s, x, at, &m) }
 		return f
 	})
@@ -266,7 +266,7 @@ func examineNodes(s *survey, kind string, nodes []*node, subjects ...string) fin
 	f := newFinding(kind, lastFailure(nodes), subjects...)
 	f.Failed = failedNodes(nodes)
 	f.Hides = hiddenByFailure(nodes, f.Since)
-	s.noteReturning(&f, nodes)
+	s.recovery.noteReturning(&f, nodes)
 	return f
 }
 
@@ -275,7 +275,7 @@ func describeLostSite(s *survey, x *control.Incident, at *site, m *impact) {
 	claim := at.Name + " is down."
 	x.Headline = claim + dampingNote(nodes) + expiryNote(nodes)
 	x.Detail = describeFailures(nodes)
-	s.expect(m, at.Name)
+	expect(s, m, at.Name)
 	did := done("Took it out of the answers.", "")
 	if len(at.movedTo) > 0 {
 		did = done("Moved its traffic to "+join(at.movedTo)+".", loads(at.movedTo))
@@ -283,13 +283,13 @@ func describeLostSite(s *survey, x *control.Incident, at *site, m *impact) {
 	if m.keepsHosts {
 		did = done(movedSome, sentences(keptText(nodes), did.Long))
 	}
-	drain, on := drainCommand(s, at)
+	drain, on := s.adviser.drainCommand(at)
 	fix := todo("Repair the site.", "Traffic returns once its checks pass. To keep it out until you are done, drain it"+on+":", drain)
 	if usedBy(nodes, func(n *name) bool { return n.rule.Shared() }) {
 		fix.Long = "Manual failovers stay where they are; other names return by themselves. To keep it out, drain it" + on + ":"
 	}
-	if !s.needsPromotion(at) { // promoteFirst has its own warning
-		fix = s.checkOtherHalf(fix)
+	if !s.fleet.needsPromotion(at) { // promoteFirst has its own warning
+		fix = s.adviser.checkOtherHalf(fix)
 	}
 	if !slices.ContainsFunc(nodes, func(n *node) bool { return !n.strained }) {
 		fix = todo("Check the load.", "The site still gives right replies, late or now and then. "+
@@ -303,7 +303,7 @@ func describeLostSite(s *survey, x *control.Incident, at *site, m *impact) {
 		did = done("It has not switched yet.", "A failover waits for new probes of both choices.")
 	case len(dead) > 0 && len(where(dead, isStuck)) == len(dead):
 		did, fix = adviseOnStuck(s, dead)
-		if !s.aboutToSwitch(dead) {
+		if !s.moves.aboutToSwitch(dead) {
 			did.Short = "It did not switch " + join(dead) + "."
 		}
 	case len(dead) > 0:
@@ -322,13 +322,13 @@ func describeLostSite(s *survey, x *control.Incident, at *site, m *impact) {
 		x.Headline += " " + describeLack(m)
 	case cached && m.isOver():
 		x.Until = m.expires
-		x.Headline += " Some users may get errors until " + s.deadline(m.expires) + "."
+		x.Headline += " Some users may get errors until " + s.clock.deadline(m.expires) + "."
 	case cached:
 		x.Headline += " Some users may get errors."
 	case len(at.movedTo) > 0 && m.isOver():
 		x.Headline += " Users are served from " + join(at.movedTo) + "."
 	}
-	if slices.Contains(fix.Commands, drain) && s.needsPromotion(at) {
+	if slices.Contains(fix.Commands, drain) && s.fleet.needsPromotion(at) {
 		promoteFirst(s, &fix)
 	}
 	b := briefing{Users: describeImpact(s, m), Done: did, Todo: adviseOnResponding(fix, nodes)}
@@ -336,10 +336,10 @@ func describeLostSite(s *survey, x *control.Incident, at *site, m *impact) {
 }
 
 // expect notes when the old answers with a subject expire, if that is known.
-func (s *survey) expect(m *impact, subject string) {
+func expect(s *survey, m *impact, subject string) {
 	if m.isOver() && m.expires.After(s.Now) {
 		s.expiries = append(s.expiries, control.Event{
-			At: m.expires, When: s.timeOfDay(s.roundUp(m.expires)), Subject: "Old answers", Text: "with " + subject + " expire",
+			At: m.expires, When: s.clock.timeOfDay(s.clock.roundUp(m.expires)), Subject: "Old answers", Text: "with " + subject + " expire",
 		})
 	}
 }
@@ -387,7 +387,7 @@ func describeFailedNodes(s *survey, x *control.Incident, m *impact) {
 	x.Headline += forNames(nodes) + "."
 	claim := x.Headline
 	x.Headline += dampingNote(nodes) + expiryNote(nodes)
-	s.expect(m, join(nodes))
+	expect(s, m, join(nodes))
 	did := done("Stopped sending users there.", "The remaining nodes take the traffic.")
 	fix := todo("Repair "+join(nodes)+".", "A node is live again once it passes its health check.")
 	if i := slices.IndexFunc(nodes, func(n *node) bool { return len(n.site.movedTo) > 0 }); i >= 0 {

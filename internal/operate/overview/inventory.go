@@ -69,7 +69,7 @@ func (a *Alarms) Inventory(in *Input, limit int) Inventory {
 	s := a.routine.startSurvey(*in)
 	last := &takenInventory{Inventory: inventory(s, limit), world: weak.Make(in.World), at: in.Now, names: len(s.names)}
 	last.Incidents = countIncidents(incidents(s))
-	last.steady = len(s.targets) == 0 && len(s.drains) == 0 && len(in.Empty) == 0
+	last.steady = len(s.targets) == 0 && len(s.drains.list) == 0 && len(in.Empty) == 0
 	a.inventory.Store(last)
 	return last.withTotals(in.Meter)
 }

@@ -52,7 +52,7 @@ func TestChangesListOnlyRealDisputes(t *testing.T) {
 		}
 		var texts []string
 		for _, e := range journal.newest() {
-			texts = append(texts, describe(&survey{}, e).Text)
+			texts = append(texts, describe(&survey{topology: &topology{}}, e).Text)
 		}
 		if got := strings.Join(texts, "; "); got != tt.want {
 			t.Errorf("%s: the changes are %q, want %q", name, got, tt.want)
@@ -69,7 +69,7 @@ func TestPromotionIsNoChangeOfConfiguration(t *testing.T) {
 	log.Info("", "event", "config-changed", "keys", "shrink-limit", "cause", "reload")
 	var got []string
 	for _, e := range journal.newest() {
-		change := describe(&survey{}, e)
+		change := describe(&survey{topology: &topology{}}, e)
 		got = append(got, change.Subject+" "+change.Text)
 	}
 	slices.Sort(got)

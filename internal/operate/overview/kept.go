@@ -27,11 +27,11 @@ func (n *name) keptHosts() []steer.Member {
 }
 
 // hostsWithoutIPv6 returns the hosts that have lost IPv6, but are in a name's answers because no host is better.
-func (s *survey) hostsWithoutIPv6(n *name) []steer.Member {
+func (bd *builder) hostsWithoutIPv6(n *name) []steer.Member {
 	if n.addresses() || n.census.Stage != steer.BelowFloor {
 		return nil
 	}
-	offers := report.Offers(s.chooser, n.inputs, n.rule, n.census)
+	offers := report.Offers(bd.chooser, n.inputs, n.rule, n.census)
 	return where(n.inputs.Members(n.rule, n.census.Type), func(x steer.Member) bool {
 		lostIPv6 := x.At(steer.BelowFloor) == steer.Eligible && x.At(steer.Normal) != steer.Eligible
 		return lostIPv6 && slices.ContainsFunc(offers, func(o report.Offer) bool { return !o.Out && bytes.Equal(o.Host, x.WireHost()) })
@@ -57,13 +57,13 @@ func needsIPv4Text(nodes []*node) string {
 }
 
 // unsteadyHosts is like keptHosts, but includes the flaky hosts, which a census counts as live.
-func (s *survey) unsteadyHosts(n *name) (hosts []steer.Member) {
+func (tp *topology) unsteadyHosts(n *name) (hosts []steer.Member) {
 	if n.rule.Kind() != steer.Targets {
 		return nil
 	}
 	var trace steer.Trace
-	s.chooser.Reset()
-	s.chooser.FilterHosts(n.inputs, n.rule, &trace)
+	tp.chooser.Reset()
+	tp.chooser.FilterHosts(n.inputs, n.rule, &trace)
 	for i, x := range n.inputs.Members(n.rule, n.census.Type) {
 		inAnswers := n.unfiltered() || slices.Contains(trace.Candidates, uint16(i))
 		if inAnswers && x.At(steer.Steady) != steer.Eligible {

@@ -154,7 +154,7 @@ func TestRecordsOfSecondary(t *testing.T) {
 				return cached.Reply{Records: tt.returned}, nil
 			}
 			s := newSurvey(in)
-			if got := s.exposure([]*node{s.byAddr[netip.MustParseAddr(dead)]}).elsewhere; (got != "") != tt.tooMany {
+			if got := s.tracer.exposure([]*node{s.byAddr[netip.MustParseAddr(dead)]}).elsewhere; (got != "") != tt.tooMany {
 				t.Errorf("%s: got %q, want a complaint: %t", tt.name, got, tt.tooMany)
 			}
 		})

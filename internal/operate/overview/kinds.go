@@ -86,6 +86,9 @@ const (
 
 const lostPrimary = "runbooks/lost-primary.md"
 
+// usualLag is how far any change may put a secondary behind.
+const usualLag = 10 * time.Second
+
 // rightsMayRemain says how users are affected while a server lacks the latest configuration.
 const rightsMayRemain = "Unknown. Removed keys and permissions may still work there."
 
@@ -219,7 +222,7 @@ func kinds() map[string]kind {
 		kindSecondary: {
 			level: warning, runbook: general + "#a-secondary-is-behind", about: ofServers,
 			causes:   networkOr(kindSilent, kindStopped, kindAddress, kindRelayed, kindDeaf),
-			patience: 10 * time.Second,
+			patience: usualLag,
 		},
 		kindRefresh: {
 			level: warning, runbook: general + "#a-secondary-cannot-refresh", explains: staleCodes(), servers: failingPrimaries,

@@ -98,8 +98,8 @@ func (s *survey) areNonCritical(zones ...string) bool {
 	return areKnown && s.NonCritical != nil && allAre(zones, s.NonCritical)
 }
 
-func (s *survey) isNear(e control.Expiry) bool {
-	return !e.At.IsZero() && !s.Now.Before(e.CriticalFrom())
+func (ck *clock) isNear(e control.Expiry) bool {
+	return !e.At.IsZero() && !ck.Now.Before(e.CriticalFrom())
 }
 
 // onDate ends a headline with a deadline, because messages show no more of a consequence.

@@ -100,9 +100,9 @@ func TestOtherFamilyIsFoundOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		in := scene{records: dualStack, edit: draining("10.0.1.7")}.input(t)
 		s := newSurvey(in)
-		want := s.missedAddresses(&control.Drain{Name: "10.0.1.7", Zone: "example.", Primary: true}).text()
+		want := s.drains.missedAddresses(&control.Drain{Name: "10.0.1.7", Zone: "example.", Primary: true}).text()
 		in.World = world.New() // a second visit would find nothing
-		if got := s.missedAddresses(&control.Drain{Name: "10.0.1.7", Zone: "other.", Primary: true}).text(); got != want || got == "" {
+		if got := s.drains.missedAddresses(&control.Drain{Name: "10.0.1.7", Zone: "other.", Primary: true}).text(); got != want || got == "" {
 			t.Errorf("got %q for the second copy, want %q", got, want)
 		}
 	})

@@ -82,7 +82,7 @@ func Incidents(in *Input) []control.Incident { return incidents(newSurvey(in)) }
 func Build(in *Input) control.Overview {
 	s := newSurvey(in)
 	o := control.Overview{
-		Server: in.Server, Version: in.Status.Version, At: in.Now, CLI: in.CLI, Here: s.here(),
+		Server: in.Server, Version: in.Status.Version, At: in.Now, CLI: in.CLI, Here: s.adviser.here(),
 		Incidents: incidents(s), Next: upcoming(s), Fleet: placedFleet(s),
 		Sites: []control.SiteView{}, SitesAll: len(s.sites),
 		Names: []control.NameView{}, NamesAll: len(s.names), ZonesAll: zoneCount(in),
@@ -113,7 +113,7 @@ func Build(in *Input) control.Overview {
 func dated(s *survey, events []control.Event) []control.Event {
 	list := []control.Event{}
 	for _, e := range first(events, maxEvents) {
-		e.When = cmp.Or(e.When, s.timeOfDay(e.At))
+		e.When = cmp.Or(e.When, s.clock.timeOfDay(e.At))
 		list = append(list, e)
 	}
 	return list

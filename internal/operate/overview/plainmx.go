@@ -24,7 +24,7 @@ func plainName(o *cached.Offer) string {
 
 // hasOtherMX reports whether an offer is part of an unsteered MX set with a host that senders can use instead.
 // gone reports whether an address or a host is on the nodes in question.
-func (s *survey) hasOtherMX(o *cached.Offer, gone func(cached.Key) bool) bool {
+func (tr *tracer) hasOtherMX(o *cached.Offer, gone func(cached.Key) bool) bool {
 	isCurrentMX := o.Plain && o.Type == wire.TypeMX && o.Left.IsZero()
 	if !isCurrentMX {
 		return false
@@ -34,12 +34,12 @@ func (s *survey) hasOtherMX(o *cached.Offer, gone func(cached.Key) bool) bool {
 	if err != nil || !name.Set(owner) {
 		return false
 	}
-	z, _ := s.World.Zones.Find(&name, false)
+	z, _ := tr.World.Zones.Find(&name, false)
 	if z == nil || z.Zone == nil {
 		return false
 	}
 	for data := range wire.Records(z.Zone.Set(owner, wire.TypeMX).Records) {
-		if s.canReplace(wire.AppendLower(nil, wire.Target(wire.TypeMX, data)), o, gone) {
+		if tr.canReplace(wire.AppendLower(nil, wire.Target(wire.TypeMX, data)), o, gone) {
 			return true
 		}
 	}
@@ -47,16 +47,16 @@ func (s *survey) hasOtherMX(o *cached.Offer, gone func(cached.Key) bool) bool {
 }
 
 // canReplace reports whether nothing is known that keeps a host from taking the mail that an offer leads to.
-func (s *survey) canReplace(host []byte, o *cached.Offer, gone func(cached.Key) bool) bool {
+func (tr *tracer) canReplace(host []byte, o *cached.Offer, gone func(cached.Key) bool) bool {
 	name := wire.NameString(host)
-	if gone(cached.Key{Host: name}) || s.byHost[name].outOfService() {
+	if gone(cached.Key{Host: name}) || tr.byHost[name].outOfService() {
 		return false
 	}
-	addrs, z := s.World.Addresses(host)
+	addrs, z := tr.World.Addresses(host)
 	if z == nil {
 		return true // its zone is served elsewhere
 	}
-	unusable := func(a netip.Addr) bool { return gone(cached.Key{Addr: a, Plain: true}) || s.byAddr[a].outOfService() }
+	unusable := func(a netip.Addr) bool { return gone(cached.Key{Addr: a, Plain: true}) || tr.byAddr[a].outOfService() }
 	// Many senders have only IPv4, and hardly any only IPv6.
 	reachable := func(a netip.Addr) bool { return a.Is4() || o.Addr.Is6() }
 	return !slices.ContainsFunc(addrs, unusable) && slices.ContainsFunc(addrs, reachable)

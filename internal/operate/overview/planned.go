@@ -16,26 +16,26 @@ import (
 )
 
 // siteNamed returns the only site with a label, or nil. An empty zone matches all zones.
-func (s *survey) siteNamed(label, zone string) *site {
-	if sites := where(s.byLabel[label], func(x *site) bool { return zone == "" || x.zones[zone] }); len(sites) == 1 && label != "" {
+func (tp *topology) siteNamed(label, zone string) *site {
+	if sites := where(tp.byLabel[label], func(x *site) bool { return zone == "" || x.zones[zone] }); len(sites) == 1 && label != "" {
 		return sites[0]
 	}
 	return nil
 }
 
-func (s *survey) displayName(label, zone string) string {
-	if x := s.siteNamed(label, zone); x != nil {
+func (tp *topology) displayName(label, zone string) string {
+	if x := tp.siteNamed(label, zone); x != nil {
 		return x.Name
 	}
 	return label
 }
 
 // extent returns the words that limit a drain to a name and a time.
-func (s *survey) extent(d *control.Drain) string {
+func (ck *clock) extent(d *control.Drain) string {
 	if d.Until.IsZero() {
 		return d.For()
 	}
-	return d.For() + " until " + s.clock(d.Until)
+	return d.For() + " until " + ck.format(d.Until)
 }
 
 // command returns a command about a site or node, limited to a zone unless that is empty.
@@ -46,10 +46,33 @@ func command(cli control.CLI, verb, label, zone string, more ...string) string {
 	return cli.CommandOn(verb, label, more...)
 }
 
+// drainList knows the drains, and what they cover.
+type drainList struct {
+	*topology
+	// list lacks the copies that a secondary gets for each further zone.
+	list        []control.Drain
+	otherFamily map[drainScope]*OtherFamily // caches missedAddresses
+}
+
+func listDrains(tp *topology) drainList {
+	dl := drainList{topology: tp, otherFamily: map[drainScope]*OtherFamily{}}
+	seen := map[control.Drain]bool{}
+	for _, d := range tp.Status.Nodes.Drains {
+		key := d
+		if d.Primary {
+			key.Zone = ""
+		}
+		if !seen[key] {
+			dl.list, seen[key] = append(dl.list, d), true
+		}
+	}
+	return dl
+}
+
 // zoneFlag returns the --zone for commands about a drain. A transferred drain always has a zone, even
 // if the primary's command had none.
-func (s *survey) zoneFlag(d *control.Drain) string {
-	if d.Primary && len(s.byLabel[d.Name]) < 2 {
+func (dl *drainList) zoneFlag(d *control.Drain) string {
+	if d.Primary && len(dl.byLabel[d.Name]) < 2 {
 		return ""
 	}
 	return d.Zone
@@ -65,8 +88,8 @@ func commandOn(cli control.CLI, verb string, d *control.Drain, zone string, more
 
 // drainCommand returns a command line that drains a site, but nothing else with the same label, and
 // where to run it.
-func drainCommand(s *survey, x *site) (line, on string) {
-	cli, on := cliToDrain(s, x)
+func (ad *adviser) drainCommand(x *site) (line, on string) {
+	cli, on := ad.cliToDrain(x)
 	in := func(zone string) string {
 		return command(cli, "drain", x.Label, zone, "--for", "6h", "--reason", "repair")
 	}
@@ -75,10 +98,10 @@ func drainCommand(s *survey, x *site) (line, on string) {
 
 // inForce returns the active drains. Overlapping ones of the same thing count as the one that ends last,
 // with the earliest start.
-func (s *survey) inForce() (list []control.Drain) {
+func (dl *drainList) inForce() (list []control.Drain) {
 	at := map[control.Drain]int{}
-	for _, d := range where(s.drains, func(d control.Drain) bool { return d.Active }) {
-		key := control.Drain{Name: d.Name, Zone: s.zoneFlag(&d), Owner: d.Owner, Primary: d.Primary, Isolated: d.Isolated}
+	for _, d := range where(dl.list, func(d control.Drain) bool { return d.Active }) {
+		key := control.Drain{Name: d.Name, Zone: dl.zoneFlag(&d), Owner: d.Owner, Primary: d.Primary, Isolated: d.Isolated}
 		i, seen := at[key]
 		if !seen {
 			at[key], list = len(list), append(list, d)
@@ -94,17 +117,17 @@ func (s *survey) inForce() (list []control.Drain) {
 }
 
 func findDrains(s *survey) (list []finding) {
-	inForce := first(s.inForce(), maxIncidents)
+	inForce := first(s.drains.inForce(), maxIncidents)
 	covered := s.Meter.covered.update(s, inForce)
 	for _, d := range inForce {
-		retired := d.Unmatched && !s.mayBeUnavailable(&d) && s.retired(&d, covered[targetOf(&d)])
+		retired := d.Unmatched && !s.drains.mayBeUnavailable(&d) && s.tracer.retired(&d, covered[targetOf(&d)])
 		if retired {
-			s.markRetired(targetOf(&d))
+			s.drains.markRetired(targetOf(&d))
 		}
 		if retired && !d.Until.IsZero() {
 			continue // the drain ends by itself
 		}
-		f := newFinding(kindDrain, d.From, strings.Fields(d.Name+" "+short(s.zoneFlag(&d))+" "+short(d.Owner))...)
+		f := newFinding(kindDrain, d.From, strings.Fields(d.Name+" "+short(s.drains.zoneFlag(&d))+" "+short(d.Owner))...)
 		f.Until = d.Until
 		f.drainUnmatched = d.Unmatched
 		f.nodeRetired = retired
@@ -129,9 +152,9 @@ type drainState struct {
 }
 
 func examineDrain(s *survey, f *finding, d *control.Drain) {
-	nodes, sites := s.drained(d)
+	nodes, sites := s.drains.drained(d)
 	state := drainState{nodes: nodes, switchOff: control.Advice{Question: control.SwitchOffQuestion}}
-	state.switchOff.Short, state.switchOff.Long, state.proof = s.canSwitchOff(d, nodes, sites)
+	state.switchOff.Short, state.switchOff.Long, state.proof = canSwitchOff(s, d, nodes, sites)
 	// Once the nodes can be switched off, their failure cannot reach any user.
 	if failed := where(nodes, (*node).failing); len(failed) > 0 && state.proof != proven {
 		m := s.impact(failed)
@@ -139,7 +162,7 @@ func examineDrain(s *survey, f *finding, d *control.Drain) {
 		drainHarms := keepsHosts(nodes) || usedBy(nodes, (*name).needsIPv4)
 		switch {
 		case !exposed && m.isOver():
-		case s.returning(failed) && !drainHarms:
+		case s.recovery.returning(failed) && !drainHarms:
 			state.returning = true
 		case exposed:
 			f.effect = sentToFailedNodes
@@ -161,7 +184,7 @@ func describeUnmatchedDrain(s *survey, x *control.Incident, d *control.Drain, re
 	x.Headline = "The drain of " + d.Name + d.For() + " has no effect."
 	x.Detail = "No zone uses that name any more. If it was renamed, drain it by its new name."
 	switch {
-	case s.mayBeUnavailable(d):
+	case s.drains.mayBeUnavailable(d):
 		x.Headline = "The drain of " + d.Name + d.For() + " cannot be checked while a zone is not being served."
 		x.Detail = "No other zone uses that name. If it was renamed, drain it by its new name."
 		return
@@ -171,32 +194,32 @@ func describeUnmatchedDrain(s *survey, x *control.Incident, d *control.Drain, re
 	case d.Owner != "":
 		x.Detail = "That name does not use it any more."
 	}
-	cli, on := cliFor(s, d)
-	x.Advice = []control.Advice{todo("Cancel this drain"+on+".", "", commandOn(cli, "undrain", d, s.zoneFlag(d)))}
+	cli, on := s.adviser.cliFor(d)
+	x.Advice = []control.Advice{todo("Cancel this drain"+on+".", "", commandOn(cli, "undrain", d, s.drains.zoneFlag(d)))}
 }
 
 // mayBeUnavailable reports whether what a drain names may be in a zone that is not being served.
-func (s *survey) mayBeUnavailable(d *control.Drain) bool {
-	return len(s.unavailable) > 0 && (d.Zone == "" || slices.Contains(s.unavailable, d.Zone))
+func (dl *drainList) mayBeUnavailable(d *control.Drain) bool {
+	return len(dl.unavailable) > 0 && (d.Zone == "" || slices.Contains(dl.unavailable, d.Zone))
 }
 
 // underMaintenance reports whether a whole site is drained until a set time. Its machines may then stop and start in any
 // order. A drain without an end could hide the loss of a name server permanently.
-func (s *survey) underMaintenance(label string) bool {
-	return slices.ContainsFunc(s.drains, func(d control.Drain) bool {
-		wholeSite := d.Name == label && d.Owner == "" && s.zoneFlag(&d) == ""
+func (dl *drainList) underMaintenance(label string) bool {
+	return slices.ContainsFunc(dl.list, func(d control.Drain) bool {
+		wholeSite := d.Name == label && d.Owner == "" && dl.zoneFlag(&d) == ""
 		return wholeSite && d.Active && !d.Until.IsZero()
 	})
 }
 
 // drained returns what a drain covers.
-func (s *survey) drained(d *control.Drain) ([]*node, []*site) {
-	nodes := where(s.nodes, func(n *node) bool { return n.coveredBy(d) })
+func (dl *drainList) drained(d *control.Drain) ([]*node, []*site) {
+	nodes := where(dl.nodes, func(n *node) bool { return n.coveredBy(d) })
 	// If the host's own addresses are steered, the host can stay in a pool without the drained one.
 	if slices.ContainsFunc(nodes, func(n *node) bool { return n.host == "" }) {
 		nodes = where(nodes, func(n *node) bool { return n.drained || !n.hostHas(d) })
 	}
-	return nodes, where(s.byLabel[d.Name], func(x *site) bool { return x.coveredBy(d) })
+	return nodes, where(dl.byLabel[d.Name], func(x *site) bool { return x.coveredBy(d) })
 }
 
 // withDrainedAddress adds the address by which a host was drained, because other names may point to it too.
@@ -209,13 +232,13 @@ func withDrainedAddress(d *control.Drain, nodes []*node) []*node {
 }
 
 // unrecorded reports whether a drain outlived the record of answers, as after a lost store.
-func (s *survey) unrecorded(d *control.Drain) bool {
-	return s.knownSince.Sub(d.From) > time.Second && s.Now.Sub(d.From) < 24*time.Hour
+func (tr *tracer) unrecorded(d *control.Drain) bool {
+	return tr.knownSince.Sub(d.From) > time.Second && tr.Now.Sub(d.From) < 24*time.Hour
 }
 
 func describeDrain(s *survey, x *control.Incident, d *control.Drain, state *drainState) {
 	nodes := state.nodes
-	x.Headline = s.displayName(d.Name, d.Zone) + " is drained" + s.extent(d) + "."
+	x.Headline = s.displayName(d.Name, d.Zone) + " is drained" + s.clock.extent(d) + "."
 	x.Detail = "Reason: " + cmp.Or(d.Reason, "none given") + "."
 	if d.Token != "" {
 		x.Detail += " Set by token " + d.Token + "."
@@ -244,12 +267,12 @@ func describeDrain(s *survey, x *control.Incident, d *control.Drain, state *drai
 			affected = usersOfDrainedChoice()
 		}
 	}
-	cli, on := cliFor(s, d)
-	fix := todo("Cancel the drain"+on+" when you are done.", "", commandOn(cli, "undrain", d, s.zoneFlag(d)))
+	cli, on := s.adviser.cliFor(d)
+	fix := todo("Cancel the drain"+on+" when you are done.", "", commandOn(cli, "undrain", d, s.drains.zoneFlag(d)))
 	if !d.Until.IsZero() {
 		hours := fmt.Sprintf("%dh", int(d.Until.Sub(s.Now).Hours())+3)
-		fix = todo("Finish by "+s.clock(d.Until)+".", "Or extend the drain"+on+", or end it early:",
-			commandOn(cli, "drain", d, s.zoneFlag(d), "--for", hours, "--reason", cmp.Or(d.Reason, "maintenance")),
+		fix = todo("Finish by "+s.clock.format(d.Until)+".", "Or extend the drain"+on+", or end it early:",
+			commandOn(cli, "drain", d, s.drains.zoneFlag(d), "--for", hours, "--reason", cmp.Or(d.Reason, "maintenance")),
 			fix.Commands[0])
 	}
 	notes := roleWarnings(s, d)
@@ -274,13 +297,13 @@ const (
 )
 
 // canSwitchOff answers whether clients can still be sent to drained nodes.
-func (s *survey) canSwitchOff(d *control.Drain, nodes []*node, sites []*site) (short, long string, proof drainProof) {
+func canSwitchOff(s *survey, d *control.Drain, nodes []*node, sites []*site) (short, long string, proof drainProof) {
 	names := namesUsing(nodes, sites...)
-	e := s.exposure(withDrainedAddress(d, nodes), sites...)
-	inFleet := s.askFleet(&e, &e.spareExpires, drainKey(d, nodes),
+	e := s.tracer.exposure(withDrainedAddress(d, nodes), sites...)
+	inFleet := s.poll.askFleet(&e, &e.spareExpires, drainKey(d, nodes),
 		"has not confirmed the drain. It may not have it yet, or serve other zones")
 	doubt := e.doubts.worst()
-	until, cached := s.deadline(e.spareExpires), e.spareExpires.After(s.Now)
+	until, cached := s.clock.deadline(e.spareExpires), e.spareExpires.After(s.Now)
 	ours := "This server's old answers have expired."
 	if cached {
 		ours = "Old answers may be cached until " + until + "."
@@ -301,20 +324,20 @@ func (s *survey) canSwitchOff(d *control.Drain, nodes []*node, sites []*site) (s
 	case s.Status.Role.PrimaryLacksKeys():
 		return "Unknown.", "The primary lacks signing keys, so its signed zones may not follow this drain.", unproven
 	}
-	otherFamily := s.missedAddresses(d)
+	otherFamily := s.drains.missedAddresses(d)
 	switch {
 	case doubt.rank == secondaryLate:
 		short, long = "Not yet.", doubt.text
-	case d.Primary && !inFleet && s.primaryTrouble(d.Zone) != "":
-		short, long = "Unknown.", "Check the other name servers, because "+s.primaryTrouble(d.Zone)+". "+ours
+	case d.Primary && !inFleet && s.fleet.primaryTrouble(d.Zone) != "":
+		short, long = "Unknown.", "Check the other name servers, because "+s.fleet.primaryTrouble(d.Zone)+". "+ours
 	case d.Primary && !inFleet:
 		short, long = "Unknown.", "Ask the primary, which monitors the other name servers. "+ours
 	case doubt.rank != noDoubt:
 		short, long = "Unknown.", doubt.text+" "+ours
 	case cached:
 		short, long = "Not before "+until+".", "Until then, resolvers may have its addresses cached."
-	case s.unrecorded(d):
-		short, long = "Unknown.", "Answers from before "+s.clock(s.knownSince)+
+	case s.tracer.unrecorded(d):
+		short, long = "Unknown.", "Answers from before "+s.clock.format(s.tracer.knownSince)+
 			" are not on record, and may have had a longer TTL. Check its traffic."
 	case len(e.plain) > 0:
 		short, long = "Only if unsteered names can go down.", "Other old answers have expired."
@@ -331,15 +354,15 @@ func (s *survey) canSwitchOff(d *control.Drain, nodes []*node, sites []*site) (s
 		short, long = "Only if some mail or requests can wait until it is back.", "Other old answers have expired."
 	default:
 		proof = proven
-		short = "Yes, since " + s.deadline(due.Later(e.spareExpires, d.From)) + "."
+		short = "Yes, since " + s.clock.deadline(due.Later(e.spareExpires, d.From)) + "."
 		long = "Old answers have expired."
 	}
 	long = sentences(long, otherFamily.text(), keptText(nodes), e.otherMXText())
 	if proof != unproven {
 		long += " " + checkTraffic
 	}
-	if proof != unproven && s.Now.Sub(s.knownSince) < 24*time.Hour {
-		long += " Answers from before " + s.clock(s.knownSince) + " are not on record."
+	if proof != unproven && s.Now.Sub(s.tracer.knownSince) < 24*time.Hour {
+		long += " Answers from before " + s.clock.format(s.tracer.knownSince) + " are not on record."
 	}
 	if cached && !d.Until.IsZero() && d.Until.Before(e.spareExpires) {
 		long += " The drain ends before that: extend it."
@@ -348,16 +371,16 @@ func (s *survey) canSwitchOff(d *control.Drain, nodes []*node, sites []*site) (s
 }
 
 // missedAddresses returns the addresses that a drain for all names may have missed.
-func (s *survey) missedAddresses(d *control.Drain) *OtherFamily {
-	scope := drainScope{d.Name, s.zoneFlag(d)}
-	if s.otherFamily[scope] == nil {
-		s.otherFamily[scope] = new(OtherFamilyOf(s.World, health.Drain{Name: scope.name, Zone: scope.zone, From: d.From}, nil))
+func (dl *drainList) missedAddresses(d *control.Drain) *OtherFamily {
+	scope := drainScope{d.Name, dl.zoneFlag(d)}
+	if dl.otherFamily[scope] == nil {
+		dl.otherFamily[scope] = new(OtherFamilyOf(dl.World, health.Drain{Name: scope.name, Zone: scope.zone, From: d.From}, nil))
 	}
-	return s.otherFamily[scope]
+	return dl.otherFamily[scope]
 }
 
-func (s *survey) drilled(x *site) bool {
-	d := s.Status.Drill
+func (tp *topology) drilled(x *site) bool {
+	d := tp.Status.Drill
 	return d != nil && x.coveredBy(&control.Drain{Name: d.Site, Zone: d.Zone})
 }
 
@@ -368,8 +391,8 @@ func (n *name) isDrilled() bool {
 }
 
 // drillsName reports whether that is true of any records with a name.
-func (s *survey) drillsName(text string) bool {
-	return slices.ContainsFunc(s.names, func(n *name) bool { return n.Name == text && n.isDrilled() })
+func (tp *topology) drillsName(text string) bool {
+	return slices.ContainsFunc(tp.names, func(n *name) bool { return n.Name == text && n.isDrilled() })
 }
 
 func drill(s *survey) []control.Incident {
@@ -419,9 +442,9 @@ func upcoming(s *survey) (list []control.Event) {
 		}
 	}
 	n := &s.Status.Nodes
-	for _, d := range s.drains {
+	for _, d := range s.drains.list {
 		add(d.From, s.displayName(d.Name, d.Zone), because("will be drained"+d.For(), d.Reason))
-		prolonged := slices.ContainsFunc(s.drains, func(other control.Drain) bool { return prolongs(&other, &d) })
+		prolonged := slices.ContainsFunc(s.drains.list, func(other control.Drain) bool { return prolongs(&other, &d) })
 		if !prolonged && !d.Unmatched {
 			add(d.Until, s.displayName(d.Name, d.Zone), "returns from its drain"+d.For())
 		}

@@ -16,13 +16,13 @@ func expiryOf(c *control.TransferStatus) control.Expiry {
 
 // unrefreshedCopies returns the served secondary zones that need attention, with the most urgent first.
 func unrefreshedCopies(s *survey) []*control.TransferStatus {
-	if s.problems(staleCodes()...) == nil {
+	if s.problems.listed(staleCodes()...) == nil {
 		return nil // listing the copies takes long if there are many
 	}
 	copies := where(s.Copies(), func(c *control.TransferStatus) bool { return c.Error != "" && c.Expires.After(s.Now) })
 	// One zone's brief failure must not worsen the incident of another.
 	copies = prefer(copies, func(c *control.TransferStatus) bool {
-		return !s.isYoung(kindRefresh, c.FailingSince) || s.isNear(expiryOf(c))
+		return !s.isYoung(kindRefresh, c.FailingSince) || s.clock.isNear(expiryOf(c))
 	})
 	// No user has made the fleet's catalog.
 	copies = prefer(copies, func(c *control.TransferStatus) bool { return c.Zone != s.Catalog })
@@ -43,7 +43,7 @@ func findUnrefreshed(s *survey) []finding {
 	f := newFinding(kindRefresh, next.FailingSince)
 	f.Failed = lists.Map(copies, func(c *control.TransferStatus) string { return short(c.Zone) })
 	f.Deadline = next.Expires
-	f.deadlineIsNear = s.isNear(expiryOf(next))
+	f.deadlineIsNear = s.clock.isNear(expiryOf(next))
 	f.describe = func(x *control.Incident) { describeUnrefreshed(s, x, next) }
 	return []finding{f}
 }
@@ -63,7 +63,7 @@ func describeUnrefreshed(s *survey, x *control.Incident, next *control.TransferS
 // failingPrimaries returns the servers that the unrefreshed zones come from, or "" for one outside the fleet.
 func failingPrimaries(s *survey) (names []string) {
 	for _, c := range unrefreshedCopies(s) {
-		name := s.silentServer(c.Primary)
+		name := s.fleet.silentServer(c.Primary)
 		if name == "" && s.PrimaryOf != nil {
 			name = s.PrimaryOf([]byte(zonefile.Apex(c.Zone)))
 		}

@@ -91,7 +91,7 @@ func removedNames(s *survey) []control.Incident {
 	return []control.Incident{{
 		Kind: kindNameRemoved, Subjects: names,
 		Headline: clause(names, "was", "were") + " removed while still in use.",
-		Detail:   fmt.Sprintf("The last answer was at %s. This notice ends at %s.", s.clock(last), s.deadline(last.Add(demandKept))),
+		Detail:   fmt.Sprintf("The last answer was at %s. This notice ends at %s.", s.clock.format(last), s.clock.deadline(last.Add(demandKept))),
 		Advice: []control.Advice{
 			users("Yes, if they still ask.", "Queries since the removal are not counted."),
 			todo("If the removal was a mistake, undo it.", "Otherwise there is nothing to do."),

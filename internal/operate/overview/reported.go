@@ -46,7 +46,7 @@ func addReported(s *survey, list []control.Incident) []control.Incident {
 	reports := slices.Clone(s.Reported)
 	slices.SortStableFunc(reports, func(a, b IncidentReport) int { return trueFirst(a.Cause == "", b.Cause == "") })
 	for _, r := range reports {
-		x := s.repeatIncident(&r)
+		x := repeatIncident(s, &r)
 		related := find(x.ID)
 		if related >= 0 && list[related].Level == control.LevelCritical {
 			continue
@@ -65,7 +65,7 @@ func addReported(s *survey, list []control.Incident) []control.Incident {
 }
 
 // repeatIncident leaves the remedy to the server that sees the fault, because its commands are meant to run there.
-func (s *survey) repeatIncident(r *IncidentReport) control.Incident {
+func repeatIncident(s *survey, r *IncidentReport) control.Incident {
 	id := plain.Text(r.ID)
 	server := plain.Text(r.Server)
 	kind, _, _ := strings.Cut(id, ":")
@@ -73,7 +73,7 @@ func (s *survey) repeatIncident(r *IncidentReport) control.Incident {
 	return control.Incident{
 		ID: id, Kind: kind, Level: chooseLevel(s.kinds[kind], facts{fromPeer: true}),
 		ReportedBy: server, Since: r.Since, Deadline: r.Deadline,
-		Headline: server + " reports: " + plain.Text(r.Headline), Detail: strings.TrimSpace(s.since(r.Since)),
+		Headline: server + " reports: " + plain.Text(r.Headline), Detail: strings.TrimSpace(s.clock.since(r.Since)),
 		Advice: []control.Advice{users(cmp.Or(plain.Text(r.Users), "Unknown from here."), ""), fix},
 		Next:   &fix, Runbook: s.kinds[kind].runbook,
 	}

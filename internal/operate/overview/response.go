@@ -10,24 +10,24 @@ import (
 const timedNames = 8
 
 // addResponseTimes gives each node the duration of its newest good probe. For a busy node, a failed one counts too.
-func (s *survey) addResponseTimes() {
+func (tp *topology) addResponseTimes() {
 	newest := map[*node]time.Time{}
 	looks := map[*node]int{}
-	for _, of := range first(s.names, maxNames) {
+	for _, of := range first(tp.names, maxNames) {
 		if of.inputs.Slots == nil || !of.probed {
 			continue
 		}
 		for _, u := range report.Uses(of.inputs, of.rule, of.census.Type) {
-			n := s.byAddr[u.Addr]
+			n := tp.byAddr[u.Addr]
 			if u.Host != "" {
-				n = s.byHost[u.Host]
+				n = tp.byHost[u.Host]
 			}
 			looks[n]++
 			if n == nil || looks[n] > timedNames || n.down() {
 				continue
 			}
 			for _, local := range report.TargetsOf(&u) {
-				if t := s.Target(of.inputs.Slots[local]); (t.OK || n.busy) && t.At.After(newest[n]) {
+				if t := tp.Target(of.inputs.Slots[local]); (t.OK || n.busy) && t.At.After(newest[n]) {
 					newest[n] = t.At
 					n.ResponseSeconds = t.Seconds
 				}

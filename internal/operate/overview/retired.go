@@ -37,7 +37,7 @@ func (c *coverages) update(s *survey, drains []control.Drain) map[drainTarget]*c
 	for _, d := range drains {
 		key := targetOf(&d)
 		next[key] = c.last[key]
-		if nodes, _ := s.drained(&d); len(nodes) > 0 {
+		if nodes, _ := s.drains.drained(&d); len(nodes) > 0 {
 			next[key] = coverageOf(nodes)
 		}
 	}
@@ -62,12 +62,12 @@ func coverageOf(nodes []*node) *coverage {
 }
 
 // retired reports whether it is known that nothing that a drain covered is back in service. c may be nil.
-func (s *survey) retired(d *control.Drain, c *coverage) bool {
+func (tr *tracer) retired(d *control.Drain, c *coverage) bool {
 	if c == nil {
-		return s.WasRetired != nil && s.WasRetired(d)
+		return tr.WasRetired != nil && tr.WasRetired(d)
 	}
-	s.readOffers()
-	return !slices.ContainsFunc(s.offers, func(o cached.Offer) bool {
+	tr.readOffers()
+	return !slices.ContainsFunc(tr.offers, func(o cached.Offer) bool {
 		leadsThere := o.Left.IsZero() && (c.addrs[o.Addr] || c.hosts[o.Host])
 		// The drain never applied to other unsteered names, such as the machine's own.
 		neverCovered := o.Plain && o.Name != "" && !c.names[short(o.Name)]
@@ -76,9 +76,9 @@ func (s *survey) retired(d *control.Drain, c *coverage) bool {
 }
 
 // markRetired sets Drain.Retired in the status, so that its list of drains agrees with the incidents.
-func (s *survey) markRetired(target drainTarget) {
-	for i := range s.Status.Nodes.Drains {
-		if d := &s.Status.Nodes.Drains[i]; targetOf(d) == target {
+func (dl *drainList) markRetired(target drainTarget) {
+	for i := range dl.Status.Nodes.Drains {
+		if d := &dl.Status.Nodes.Drains[i]; targetOf(d) == target {
 			d.Retired = true
 		}
 	}

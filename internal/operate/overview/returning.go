@@ -10,8 +10,12 @@ import (
 	"geodns/internal/control"
 )
 
-// This file finds the nodes that no name server fails to reach any more. A vote does not say why it is "down", so
-// a server that only waits for more good probes says so with a report.
+// recovery finds the nodes and names that only wait for rise= or damping to end, as after a rolling deploy. A vote does
+// not say why it is "down", so a server that only waits for more good probes says so with a report.
+type recovery struct {
+	*topology
+	awaited map[string]bool // caches awaitedHere
+}
 
 // maxReturning limits the addresses that one server reports as recovering.
 const maxReturning = 50
@@ -20,40 +24,40 @@ const maxReturning = 50
 func returnKey(address string) string { return reportKey("recovering "+address, nil) }
 
 // awaitedHere returns the addresses and hosts that this server's own probes hold down, although they pass.
-func (s *survey) awaitedHere() map[string]bool {
-	if s.awaited != nil {
-		return s.awaited
+func (rc *recovery) awaitedHere() map[string]bool {
+	if rc.awaited != nil {
+		return rc.awaited
 	}
-	s.awaited = map[string]bool{}
+	rc.awaited = map[string]bool{}
 	ofBroken := map[*control.Target]bool{} // they say nothing about their nodes
-	for _, t := range failuresOf(where(s.names, (*name).isBroken)) {
+	for _, t := range failuresOf(where(rc.names, (*name).isBroken)) {
 		ofBroken[t] = true
 	}
-	heldDown := where(slices.Collect(maps.Values(s.targets)), func(t *control.Target) bool {
+	heldDown := where(slices.Collect(maps.Values(rc.targets)), func(t *control.Target) bool {
 		return cmp.Or(t.Own, t.Verdict) == "down" && !t.FromPeers
 	})
 	for _, t := range where(heldDown, passes) {
-		s.awaited[t.Address] = true
+		rc.awaited[t.Address] = true
 	}
 	for _, t := range where(heldDown, func(t *control.Target) bool { return !passes(t) && !ofBroken[t] }) {
-		delete(s.awaited, t.Address)
+		delete(rc.awaited, t.Address)
 	}
-	return s.awaited
+	return rc.awaited
 }
 
 // passes reports whether a target passed its last probe, and is likely to pass the next ones.
 func passes(t *control.Target) bool { return t.OK && t.Flaky == nil }
 
 // onlyAwaited reports whether all servers that vote "down" only wait for more good probes.
-func (s *survey) onlyAwaited(v control.Vote) bool {
+func (rc *recovery) onlyAwaited(v control.Vote) bool {
 	var against []string
 	for _, at := range v.Sites {
 		against = append(against, at.Down...)
 	}
-	reports := s.Reports[returnKey(v.Address)]
+	reports := rc.Reports[returnKey(v.Address)]
 	return len(against) > 0 && !slices.ContainsFunc(against, func(server string) bool {
-		if server == s.Server {
-			return !s.awaitedHere()[v.Address]
+		if server == rc.Server {
+			return !rc.awaitedHere()[v.Address]
 		}
 		_, waits := reports[server]
 		return !waits
@@ -61,32 +65,32 @@ func (s *survey) onlyAwaited(v control.Vote) bool {
 }
 
 // returns reports whether a target that is down will come up by itself, as far as this server can tell.
-func (s *survey) returns(t *control.Target) bool {
-	all := cmp.Or(s.Status.Fleet, &control.Fleet{}).Disputes
+func (rc *recovery) returns(t *control.Target) bool {
+	all := cmp.Or(rc.Status.Fleet, &control.Fleet{}).Disputes
 	votes := where(all, func(v control.Vote) bool { return v.Address == t.Address })
 	switch {
 	case !t.FromPeers && !passes(t):
 		return false
 	case len(votes) > 0:
-		return len(where(votes, s.onlyAwaited)) == len(votes)
+		return len(where(votes, rc.onlyAwaited)) == len(votes)
 	case t.FromPeers:
-		return len(s.Reports[returnKey(t.Address)]) > 0
+		return len(rc.Reports[returnKey(t.Address)]) > 0
 	}
 	return t.Own == "" // otherwise the dispute is not listed
 }
 
 // returning reports whether nodes that are down will all come up by themselves, and no user lacks them until then.
-func (s *survey) returning(nodes []*node) bool {
+func (rc *recovery) returning(nodes []*node) bool {
 	missed := len(namesOf(nodes, (*node).deadNames)) > 0 || usedBy(nodes, (*name).needsIPv4)
-	return len(nodes) > 0 && !missed && !slices.ContainsFunc(nodes, s.staysDown)
+	return len(nodes) > 0 && !missed && !slices.ContainsFunc(nodes, rc.staysDown)
 }
 
-func (s *survey) noteReturning(f *finding, nodes []*node) {
-	f.nodesReturn = s.returning(nodes)
+func (rc *recovery) noteReturning(f *finding, nodes []*node) {
+	f.nodesReturn = rc.returning(nodes)
 	f.Recovering = f.nodesReturn
 }
 
-func (s *survey) staysDown(n *node) bool { return !allAre(n.failures, s.returns) }
+func (rc *recovery) staysDown(n *node) bool { return !allAre(n.failures, rc.returns) }
 
 // usersOfRecovery is the effect on users of nodes that are returning.
 func usersOfRecovery() control.Advice {

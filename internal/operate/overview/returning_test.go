@@ -97,7 +97,7 @@ func TestDrainOfALostSite(t *testing.T) {
 
 // Regression: an incident whose nodes were all drained, such as a split failover, passed for a recovery and was not notified.
 func TestNoFailureIsNoRecovery(t *testing.T) {
-	if (&survey{}).returning(nil) {
+	if (&recovery{}).returning(nil) {
 		t.Error("returning(nil) = true, want false")
 	}
 }

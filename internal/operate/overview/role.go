@@ -75,7 +75,7 @@ func mentionTakeover(s *survey, list []finding) {
 
 // etcdDown reports that this server cannot use etcd, or one of its servers.
 func etcdDown(s *survey) []finding {
-	problems := s.problems(problem.EtcdUnusable)
+	problems := s.problems.listed(problem.EtcdUnusable)
 	if r := s.Status.Role; r != nil && r.Takeover != nil && !r.Takeover.Etcd {
 		return problemIncident(kindEtcd, "etcd does not answer.", "No. But no server can take over if the primary fails.", problems)
 	}
@@ -96,7 +96,7 @@ func sentence(text string) string {
 // promoteAdvice says which server should replace a lost primary.
 func promoteAdvice(s *survey) control.Advice {
 	r := s.Status.Role
-	next, cli := s.nextPrimary()
+	next, cli := s.adviser.nextPrimary()
 	fix := todo("Restart "+r.Primary+", or promote another server.", "Run this on "+next+":", cli.Command("promote"))
 	if next == r.Self {
 		fix.Long = "Run this here, on " + next + ":"
@@ -105,7 +105,7 @@ func promoteAdvice(s *survey) control.Advice {
 	}
 	risk := "If " + r.Primary + " still runs, the updates that it accepts meanwhile will be set aside. "
 	fix.Long = cmp.Or(cutOffWarning(s), risk) + unreadyWarning(r, next) + fix.Long
-	return s.checkOtherHalf(fix)
+	return s.adviser.checkOtherHalf(fix)
 }
 
 // unreadyWarning returns a sentence and a space if the server to promote is not ready, or else "".
@@ -124,10 +124,10 @@ func ifOthersAreLost(s *survey) string {
 	if r == nil {
 		return ""
 	}
-	primarySilent := s.problems(problem.PrimarySilent) != nil
+	primarySilent := s.problems.listed(problem.PrimarySilent) != nil
 	next := r.Primary
 	if primarySilent {
-		next, _ = s.nextPrimary()
+		next, _ = s.adviser.nextPrimary()
 	}
 	// The built-in etcd has lost its majority with the other sites. A plain promotion would accept no changes.
 	if t := r.Takeover; t != nil && t.BuiltIn && !t.Etcd && next != "" {
@@ -140,12 +140,12 @@ func ifOthersAreLost(s *survey) string {
 }
 
 // nextPrimary returns the server that should replace a lost primary, and the command line for it.
-func (s *survey) nextPrimary() (name string, cli control.CLI) {
-	r := s.Status.Role
+func (ad *adviser) nextPrimary() (name string, cli control.CLI) {
+	r := ad.Status.Role
 	if name = successor(r, func(x control.RoleServer) bool { return x.Name != r.Primary }); name != "" && name != r.Self {
 		return name, control.OnPrimary()
 	}
-	return r.Self, s.CLI
+	return r.Self, ad.CLI
 }
 
 // successor returns the most ready of the eligible servers that are heard. Keys count most, because a pull or
@@ -190,9 +190,9 @@ func roleWarnings(s *survey, d *control.Drain) (notes []string) {
 }
 
 // onPrimary returns the words that send the operator to the primary of a zone, by name if that is known.
-func (s *survey) onPrimary(zones ...string) string {
-	if len(zones) == 0 || s.PrimaryOf == nil {
+func (ad *adviser) onPrimary(zones ...string) string {
+	if len(zones) == 0 || ad.PrimaryOf == nil {
 		return " on the primary"
 	}
-	return " on the primary" + plain.Aside(s.PrimaryOf([]byte(zonefile.Apex(zones[0]))))
+	return " on the primary" + plain.Aside(ad.PrimaryOf([]byte(zonefile.Apex(zones[0]))))
 }

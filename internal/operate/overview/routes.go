@@ -35,11 +35,11 @@ func regions() []region {
 }
 
 // route fills in a name's Routes, and records which sites took over clients from which.
-func (s *survey) route(n *name) {
+func (bd *builder) route(n *name) {
 	if !n.census.Writer && !n.census.AllSteady() {
-		for usual, now := range report.Moves(s.chooser, n.inputs, n.rule, n.census.Type) {
-			to := s.sitesOf(now)
-			for _, from := range where(s.sitesOf(usual), func(x *site) bool { return !slices.Contains(to, x) }) {
+		for usual, now := range report.Moves(bd.chooser, n.inputs, n.rule, n.census.Type) {
+			to := bd.sitesOf(now)
+			for _, from := range where(bd.sitesOf(usual), func(x *site) bool { return !slices.Contains(to, x) }) {
 				for _, x := range to {
 					from.movedTo = lists.AppendNew(from.movedTo, x)
 				}
@@ -47,38 +47,38 @@ func (s *survey) route(n *name) {
 		}
 	}
 	if !n.rule.Ranks() {
-		n.Routes = []control.Route{s.routeAt(n, nil)}
+		n.Routes = []control.Route{bd.routeAt(n, nil)}
 		return
 	}
 	for _, r := range regions() {
-		n.Routes = append(n.Routes, s.routeAt(n, r.client))
+		n.Routes = append(n.Routes, bd.routeAt(n, r.client))
 	}
 }
 
-func (s *survey) sitesOf(uses []steer.Member) (sites []*site) {
+func (bd *builder) sitesOf(uses []steer.Member) (sites []*site) {
 	for _, u := range uses {
 		if u.Site != nil {
-			sites = lists.AppendNew(sites, s.site(u.Site))
+			sites = lists.AppendNew(sites, bd.site(u.Site))
 		}
 	}
 	return sites
 }
 
-func (s *survey) routeAt(n *name, client *place.Place) control.Route {
-	to := s.destinations(n, n.inputs, client)
+func (bd *builder) routeAt(n *name, client *place.Place) control.Route {
+	to := bd.destinations(n, n.inputs, client)
 	if n.census.Writer {
 		return control.Route{To: to} // any node may be the writer
 	}
-	usual := s.destinations(n, n.inputs.Program.AllUp(), client)
+	usual := bd.destinations(n, n.inputs.Program.AllUp(), client)
 	if slices.Equal(to, usual) {
 		return control.Route{To: to}
 	}
 	return control.Route{To: to, Usual: usual}
 }
 
-func (s *survey) destinations(n *name, m *steer.Inputs, client *place.Place) []string {
+func (bd *builder) destinations(n *name, m *steer.Inputs, client *place.Place) []string {
 	labels := []string{}
-	for _, u := range report.Destinations(s.chooser, m, n.rule, n.census.Type, client) {
+	for _, u := range report.Destinations(bd.chooser, m, n.rule, n.census.Type, client) {
 		switch {
 		case u.Site != nil:
 			labels = append(labels, u.Site.Name)

@@ -7,8 +7,9 @@ import (
 	"geodns/internal/base/lists"
 )
 
-// This file gives the faults of names their IDs. A pager has one alert for each ID, so a fault of one zone must not
+// alertIDs gives the faults of names their IDs. A pager has one alert for each ID, so a fault of one zone must not
 // take the ID that the loss of shared nodes needs. That ID is plain kindNameDown.
+type alertIDs struct{ *topology }
 
 const (
 	// fewZones is how many zones can have the same fault by chance.
@@ -22,8 +23,8 @@ const (
 func idOfBroken(zone string) string { return idOf(kindNameDown, short(zone)) }
 
 // idOfPool returns the ID for the loss of nodes that only one zone misses.
-func (s *survey) idOfPool(zone string) string {
-	if len(s.byName) < 2 {
+func (ai *alertIDs) idOfPool(zone string) string {
+	if len(ai.byName) < 2 {
 		return kindNameDown
 	}
 	return idOfManyPools + "," + short(zone)
@@ -44,7 +45,7 @@ func groupBy[T any](list []T, keyOf func(T) string) [][]T {
 }
 
 // identifyLosses returns the ID of the incident for each name that has lost its nodes.
-func (s *survey) identifyLosses(names []*name) map[*name]string {
+func (ai *alertIDs) identifyLosses(names []*name) map[*name]string {
 	ids := map[*name]string{}
 	for _, n := range names {
 		ids[n] = kindNameDown
@@ -52,7 +53,7 @@ func (s *survey) identifyLosses(names []*name) map[*name]string {
 	alone := where(names, (*name).failsAlone)
 	isMany := len(zonesOf(alone)) > fewZones
 	for _, n := range alone {
-		ids[n] = s.idOfPool(n.zone)
+		ids[n] = ai.idOfPool(n.zone)
 		if isMany {
 			ids[n] = idOfManyPools
 		}
@@ -72,9 +73,9 @@ func (n *name) failsAlone() bool {
 }
 
 // hiddenByLoss returns the narrower incidents that cannot be judged while names have lost their nodes.
-func (s *survey) hiddenByLoss(id string, names []*name) (ids []string) {
+func (ai *alertIDs) hiddenByLoss(id string, names []*name) (ids []string) {
 	for _, zone := range zonesOf(names) {
-		ids = append(ids, idOfBroken(zone), s.idOfPool(zone))
+		ids = append(ids, idOfBroken(zone), ai.idOfPool(zone))
 	}
 	if id == kindNameDown {
 		ids = append(ids, idOfManyBroken, idOfManyPools)

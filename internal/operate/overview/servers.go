@@ -19,22 +19,22 @@ import (
 // This file covers the name servers and their zones, as opposed to the nodes behind them.
 
 func isolation(s *survey) []control.Incident {
-	i := s.Status.Nodes.Isolation
-	if i == nil || !i.Isolated {
+	if !isIsolated(s.Status) {
 		return nil
 	}
+	i := s.Status.Nodes.Isolation
 	x := control.Incident{
 		Kind: kindIsolated, Since: i.Since,
 		Headline: "This name server is cut off. Other sites may be fine.", Detail: "No connectivity check and no remote node responds.",
 	}
 	b := briefing{
 		Users: users("Unknown from here.", "Look at another name server."),
-		Done:  done("Marked unreachable nodes down.", "It waited until "+s.clock(i.Until)+" for the network to return."),
+		Done:  done("Marked unreachable nodes down.", "It waited until "+s.clock.format(i.Until)+" for the network to return."),
 		Todo:  todo("Fix the network of "+s.Server+".", "Do not drain sites because of what this server reports."),
 	}
 	if i.Until.After(s.Now) {
 		x.Until = i.Until
-		b.Done = done("Kept its answers unchanged.", "At "+s.clock(i.Until)+" it will mark unreachable nodes down.")
+		b.Done = done("Kept its answers unchanged.", "At "+s.clock.format(i.Until)+" it will mark unreachable nodes down.")
 	}
 	x.Advice = b.list()
 	return []control.Incident{x}
@@ -69,12 +69,12 @@ func unavailableZones(s *survey) []control.Incident {
 	}
 	names := lists.Map(s.unavailable, short)
 	fix := todo("Fix the zone's file or transfer.", "This shows the cause:", s.CLI.CommandOn("zone status", names[0]))
-	if lost := s.problems(problem.UpdatesLost); len(lost) > 0 {
+	if lost := s.problems.listed(problem.UpdatesLost); len(lost) > 0 {
 		p := slices.MinFunc(lost, func(a, b problem.Problem) int { return cmp.Compare(a.Zone, b.Zone) })
 		fix = todo("Recover "+short(p.Zone)+".", "The store has lost its latest version. "+sentence(p.Remedy))
 	}
-	hidden := s.hiddenWithSteering()
-	if s.problems(problem.ZoneExpired) != nil {
+	hidden := s.ids.hiddenWithSteering()
+	if s.problems.listed(problem.ZoneExpired) != nil {
 		hidden = append(hidden, kindRefresh, kindDNSSECFailing, kindDNSSECBogus)
 	}
 	return []control.Incident{{
@@ -105,7 +105,7 @@ func adviseOnFile(s *survey, z *control.Zone) briefing {
 		effect, remedy = "The zone is still served.", "Restore the file, or confirm the removal."
 	}
 	affected := "No."
-	if !z.Missing && slices.Contains(zonesOfProblems(s.problems(problem.QueryAllowKept)), z.Name) {
+	if !z.Missing && slices.Contains(zonesOfProblems(s.problems.listed(problem.QueryAllowKept)), z.Name) {
 		affected, effect = "Possibly.", "The clients that only the new query-allow admits are still refused."
 	}
 	return briefing{
@@ -154,7 +154,7 @@ func degraded(s *survey) (list []control.Incident) {
 	for _, x := range messages(kindDegraded, "This name server is degraded.", texts) {
 		x.Failed = lists.Map(reasons, func(p problem.Problem) string { return string(p.Code) + plain.Aside(subjectOf(p)) })
 		x.FailedTruncated = len(reasons) > plain.MaxListed
-		if len(s.problems(problem.ReloadFailed)) > 0 {
+		if len(s.problems.listed(problem.ReloadFailed)) > 0 {
 			x.Advice = append([]control.Advice{users(rightsMayRemain, "")}, x.Advice...)
 		}
 		list = append(list, x)
@@ -185,7 +185,7 @@ func messages(kind, headline string, texts []string) []control.Incident {
 }
 
 // peerProblem describes what is wrong with a secondary, or returns "".
-func (s *survey) peerProblem(p *control.Peer) (text string, since time.Time) {
+func (fv *fleetView) peerProblem(p *control.Peer) (text string, since time.Time) {
 	what := plain.Count(p.Behind+p.Ahead, "zone")
 	if p.Behind+p.Ahead == 1 && len(p.List) > 0 {
 		what = short(p.List[0].Zone)
@@ -199,8 +199,8 @@ func (s *survey) peerProblem(p *control.Peer) (text string, since time.Time) {
 		return "has a newer version of " + plain.Count(p.Ahead, "zone"), time.Time{}
 	case p.Ahead > 0:
 		return "has a newer version of " + what, time.Time{}
-	case lag > s.kinds[kindSecondary].patience: // every change makes a shorter lag
-		return "is out of date for " + what, s.Now.Add(-lag)
+	case lag > usualLag:
+		return "is out of date for " + what, fv.Now.Add(-lag)
 	case p.Error != "" && p.Behind == 0:
 		return "cannot be checked", time.Time{}
 	}
@@ -209,7 +209,7 @@ func (s *survey) peerProblem(p *control.Peer) (text string, since time.Time) {
 
 func secondaries(s *survey) (list []control.Incident) {
 	for _, p := range s.Peers.Peers {
-		if text, since := s.peerProblem(&p); text != "" {
+		if text, since := s.fleet.peerProblem(&p); text != "" {
 			next := todo("Read that server's log.", "Check its network, its TSIG key and transfer.allow here. For details:",
 				s.CLI.Command("status", "--peers"))
 			if p.Name != "" { // fleet.servers gives it its key and its permission
@@ -229,7 +229,7 @@ func secondaries(s *survey) (list []control.Incident) {
 				next.Long = `If it is not your secondary, replace "ns" in transfer.notify with the secondaries' addresses. ` + next.Long
 			}
 			list = append(list, control.Incident{
-				Kind: kindSecondary, Subjects: []string{peerName(s, &p)}, Since: since,
+				Kind: kindSecondary, Subjects: []string{s.fleet.peerName(&p)}, Since: since,
 				Headline: "The secondary " + p.Label() + " " + text + ".", Detail: p.Error,
 				Advice: []control.Advice{
 					users("Some may be.", "Resolvers that ask it may get other answers than here, or none."),
@@ -242,19 +242,19 @@ func secondaries(s *survey) (list []control.Incident) {
 	return list
 }
 
-func peerName(s *survey, p *control.Peer) string {
-	return cmp.Or(p.Name, s.silentServer(p.Address), p.Address)
+func (fv *fleetView) peerName(p *control.Peer) string {
+	return cmp.Or(p.Name, fv.silentServer(p.Address), p.Address)
 }
 
 // theSecondary begins a sentence about the secondary with an address.
-func theSecondary(s *survey, address string) string {
-	return "The secondary " + cmp.Or(s.Status.Role.NameAt(address), address)
+func (fv *fleetView) theSecondary(address string) string {
+	return "The secondary " + cmp.Or(fv.Status.Role.NameAt(address), address)
 }
 
 func nameServers(s *survey) control.NameServers {
 	n, waiting := control.NameServers{Level: control.LevelOK}, ""
 	for _, p := range first(s.Peers.Peers, maxEvents) {
-		text, _ := s.peerProblem(&p)
+		text, _ := s.fleet.peerProblem(&p)
 		switch {
 		case text != "":
 			n.Level = control.LevelWarning
@@ -271,7 +271,7 @@ func nameServers(s *survey) control.NameServers {
 		if len(copies) > 0 || len(s.Peers.Peers) == 0 || len(unmonitored) > maxEvents {
 			break
 		}
-		unmonitored = append(unmonitored, s.unmonitored(z)...)
+		unmonitored = append(unmonitored, s.poll.unmonitored(z)...)
 	}
 	for _, c := range copies {
 		text := "This server follows the primary " + cmp.Or(s.Status.Role.NameAt(c.Primary), c.Primary)
@@ -289,7 +289,7 @@ func nameServers(s *survey) control.NameServers {
 	case len(copies) > 0:
 		// A secondary learns nothing between refreshes, if NOTIFYs are lost or refused.
 		oldest := slices.MinFunc(copies, func(a, b *control.TransferStatus) int { return a.Confirmed.Compare(b.Confirmed) })
-		n.Summary = "Up to date as of " + s.clock(oldest.Confirmed) + "."
+		n.Summary = "Up to date as of " + s.clock.format(oldest.Confirmed) + "."
 		n.Details = append(n.Details, "Only the primary knows whether there is a newer version")
 	case len(n.Details) == 0 && s.Status.Fleet != nil && len(s.Status.Fleet.Servers) > 1:
 		n.Summary = "Zone versions agree in the fleet."
@@ -415,7 +415,7 @@ func zoneState(s *survey, z *control.Zone) (control.Level, string) {
 		default:
 			continue
 		}
-		if text, _ := s.peerProblem(&p); text != "" {
+		if text, _ := s.fleet.peerProblem(&p); text != "" {
 			level = control.LevelWarning
 		}
 	}

@@ -35,7 +35,7 @@ func findMisconfiguredZones(s *survey) (list []finding) {
 	}
 	fromSigner := cmp.Or(s.Status.DNSSEC, &control.SigningSummary{}).Misconfigured
 	since := map[string]time.Time{}
-	for _, p := range s.lastingWrongDS() {
+	for _, p := range s.problems.lastingWrongDS() {
 		since[p.Zone] = p.Since
 		if !slices.Contains(fromSigner, p.Zone) {
 			addZone(p.Zone, p.Since, &p)
@@ -47,8 +47,8 @@ func findMisconfiguredZones(s *survey) (list []finding) {
 	return list
 }
 
-func (s *survey) adviseOnSigning(zone string) control.Advice {
-	return todo("Find the cause.", "This shows it, with the remedy:", s.here().CommandOn("dnssec status", zone))
+func (ad *adviser) adviseOnSigning(zone string) control.Advice {
+	return todo("Find the cause.", "This shows it, with the remedy:", ad.here().CommandOn("dnssec status", zone))
 }
 
 // examineBogus returns one finding for zones. wrongDS is nil if the signer has found the fault.
@@ -61,7 +61,7 @@ func examineBogus(s *survey, wrongDS *problem.Problem, zones ...string) finding 
 }
 
 func describeBogus(s *survey, x *control.Incident, zone string, wrongDS *problem.Problem) {
-	fix := s.adviseOnSigning(zone)
+	fix := s.adviser.adviseOnSigning(zone)
 	if wrongDS != nil {
 		fix = adviseOnProblem(*wrongDS)
 	}
@@ -80,7 +80,7 @@ func findSigningFaults(s *survey) []finding {
 	f.Failed = lists.Map(sum.Failing, short)
 	f.FailedTruncated = len(f.Failed) >= plain.MaxListed
 	f.Deadline = sum.MostUrgent.At
-	f.deadlineIsNear = s.isNear(sum.MostUrgent)
+	f.deadlineIsNear = s.clock.isNear(sum.MostUrgent)
 	f.describe = func(x *control.Incident) { describeSigningFault(s, x, cmp.Or(sum.MostUrgent.Zone, sum.Failing[0])) }
 	return []finding{f}
 }
@@ -94,7 +94,7 @@ func describeSigningFault(s *survey, x *control.Incident, zone string) {
 	}
 	affected := users("Not yet.", "But edits, updates and drains are not published. "+
 		"Validating resolvers will reject the zone once its signatures expire.")
-	x.Advice = []control.Advice{affected, done("It serves the last version that it has.", ""), s.adviseOnSigning(zone)}
+	x.Advice = []control.Advice{affected, done("It serves the last version that it has.", ""), s.adviser.adviseOnSigning(zone)}
 }
 
 // lostKeyFiles reports the keys that the running server can still save.
@@ -110,7 +110,7 @@ func lostKeyFiles(s *survey) []control.Incident {
 		Advice: []control.Advice{
 			users("Not yet.", "But a restart may destroy the last copy of the key."),
 			done("It signs with the key in its memory.", ""),
-			todo("Save the key before any restart.", "This shows how:", s.here().CommandOn("dnssec status", names[0])),
+			todo("Save the key before any restart.", "This shows how:", s.adviser.here().CommandOn("dnssec status", names[0])),
 		},
 	}}
 }

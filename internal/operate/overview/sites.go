@@ -14,9 +14,9 @@ import (
 )
 
 // identify gives a site its unique ID and its display name.
-func (s *survey) identify(x *site) {
+func (bd *builder) identify(x *site) {
 	x.Label, x.ID = x.key.label, x.key.label
-	if len(s.byLabel[x.Label]) > 1 || s.nodeLabels[x.Label] {
+	if len(bd.byLabel[x.Label]) > 1 || bd.nodeLabels[x.Label] {
 		x.Zones = lists.Map(slices.Sorted(maps.Keys(x.zones)), short)
 		x.ID += "." + x.Zones[0]
 	}
@@ -24,13 +24,13 @@ func (s *survey) identify(x *site) {
 }
 
 // judge sets the health of a site and its nodes.
-func (s *survey) judge(x *site) {
+func (bd *builder) judge(x *site) {
 	slices.SortFunc(x.nodes, func(a, b *node) int { return cmp.Or(len(a.Name)-len(b.Name), cmp.Compare(a.Name, b.Name)) })
 	count := map[control.Health]int{}
 	partlyUp := false
 	var since time.Time
 	for _, n := range x.nodes {
-		s.judgeNode(n)
+		bd.judgeNode(n)
 		n.Standing = n.findStanding()
 		n.Live = len(n.liveFor) > 0
 		count[n.Health]++
@@ -57,10 +57,10 @@ func (s *survey) judge(x *site) {
 
 func (n *name) checked() bool { return len(n.rule.Spec.Check) > 0 }
 
-func (s *survey) judgeNode(n *node) {
+func (bd *builder) judgeNode(n *node) {
 	var drain *control.Drain // one for all names, if there is any
-	for i := range s.drains {
-		d := &s.drains[i]
+	for i := range bd.drains.list {
+		d := &bd.drains.list[i]
 		narrower := d.Owner != "" && drain != nil && drain.Owner == ""
 		if n.drained && d.Active && n.coveredBy(d) && !narrower {
 			drain = d
@@ -75,7 +75,7 @@ func (s *survey) judgeNode(n *node) {
 	case n.drained && !partly:
 		n.Health, n.Reason = control.HealthDrained, "drained by its zone or its agent"
 		if drain != nil {
-			n.Reason, n.Since = because("drained"+s.extent(drain), drain.Reason), drain.From
+			n.Reason, n.Since = because("drained"+bd.clock.extent(drain), drain.Reason), drain.From
 		}
 		if n.failure != nil {
 			n.Reason += "; also down: " + reasonOf(n.failure)
@@ -172,10 +172,10 @@ func (x *site) rank() int {
 }
 
 // measure sets a site's load. Sites with a capacity have exact counts, as in the metrics.
-func (s *survey) measure(x *site, recent *interval) {
+func (bd *builder) measure(x *site, recent *interval) {
 	counted := recent.sites[x.key]
 	x.Rate = recent.rate(counted.all)
-	for _, l := range first(s.Status.Nodes.Loads, control.MaxListed) {
+	for _, l := range first(bd.Status.Nodes.Loads, control.MaxListed) {
 		ofSite := l.Kind == control.KindSite && l.Name == x.Label
 		ofItsOnlyZone := x.zones[l.Zone] && len(x.zones) == 1
 		if l.Measured && ofSite && ofItsOnlyZone {

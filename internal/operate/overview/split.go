@@ -19,8 +19,8 @@ type split struct {
 
 func (x split) String() string { return x.name }
 
-// noteSplit adds a rule to survey.splits if it belongs there. names holds the rule's RRsets.
-func (s *survey) noteSplit(names []*name) {
+// noteSplit adds a rule to topology.splits if it belongs there. names holds the rule's RRsets.
+func (bd *builder) noteSplit(names []*name) {
 	dualStackFailover := len(names) == 2 && names[0].addresses() && names[0].rule.FailsOver()
 	if !dualStackFailover {
 		return
@@ -32,10 +32,10 @@ func (s *survey) noteSplit(names []*name) {
 	n := names[0]
 	m := &steer.Inputs{LiveProgram: n.inputs.LiveProgram, Verdicts: n.inputs.Verdicts, NoClient: true}
 	stepOf := func(f steer.Family) string {
-		return cmp.Or(report.StandInNow(m, n.rule, f, s.chooser), report.ActiveName(m, n.rule))
+		return cmp.Or(report.StandInNow(m, n.rule, f, bd.chooser), report.ActiveName(m, n.rule))
 	}
 	if ipv4, ipv6 := stepOf(steer.V4), stepOf(steer.V6); ipv4 != ipv6 {
-		s.splits = append(s.splits, split{name: n.Name, ipv4: ipv4, ipv6: ipv6, failed: slices.Concat(n.failed, names[1].failed)})
+		bd.splits = append(bd.splits, split{name: n.Name, ipv4: ipv4, ipv6: ipv6, failed: slices.Concat(n.failed, names[1].failed)})
 	}
 }
 
@@ -51,7 +51,7 @@ func findSplits(s *survey) []finding {
 		failed = append(failed, each.failed...)
 	}
 	f := newFinding(kindSplit, lastFailure(failed), distinct(splits)...)
-	s.noteReturning(&f, failed)
+	s.recovery.noteReturning(&f, failed)
 	f.describe = func(x *control.Incident) { describeSplits(s, x, splits, failed) }
 	return []finding{f}
 }

@@ -50,16 +50,16 @@ func noteStanding(t *control.Target, standing steer.Standing) {
 }
 
 // completeStatus tells the status what the verdicts mean for the answers.
-func (s *survey) completeStatus() {
-	if s.Visit == nil {
+func (bd *builder) completeStatus() {
+	if bd.Visit == nil {
 		return
 	}
-	for _, n := range s.names {
-		s.Visit(n.zone, n.served, n.rule, n.census, n.State)
+	for _, n := range bd.names {
+		bd.Visit(n.zone, n.served, n.rule, n.census, n.State)
 	}
-	nodes := &s.Status.Nodes
+	nodes := &bd.Status.Nodes
 	count := map[control.Standing]int{}
-	for _, t := range s.targets {
+	for _, t := range bd.targets {
 		if t.Verdict == "down" {
 			count[t.Standing]++
 		}
@@ -68,7 +68,7 @@ func (s *survey) completeStatus() {
 	nodes.Counts.Returning = count[control.StandingReturning]
 	for i := range nodes.Targets {
 		listed := &nodes.Targets[i]
-		if t := s.targets[listed.Slot]; t != nil && t.Verdict == listed.Verdict {
+		if t := bd.targets[listed.Slot]; t != nil && t.Verdict == listed.Verdict {
 			listed.Standing = t.Standing
 		}
 	}

@@ -9,31 +9,31 @@ import (
 // This file covers the members that were stopped on purpose, as for a reboot.
 
 // quietStops returns the stops that are no reason for a warning yet.
-func (s *survey) quietStops() []control.FleetStop {
-	if s.Status.Fleet == nil {
+func (fv *fleetView) quietStops() []control.FleetStop {
+	if fv.Status.Fleet == nil {
 		return nil
 	}
-	return where(s.Status.Fleet.Stopped, func(x control.FleetStop) bool { return x.QuietUntil.After(s.Now) })
+	return where(fv.Status.Fleet.Stopped, func(x control.FleetStop) bool { return x.QuietUntil.After(fv.Now) })
 }
 
 // wasStopped reports whether a quiet stop explains the silence of a server.
-func (s *survey) wasStopped(name string) bool {
-	return slices.ContainsFunc(s.quietStops(), func(x control.FleetStop) bool { return x.Name == name })
+func (fv *fleetView) wasStopped(name string) bool {
+	return slices.ContainsFunc(fv.quietStops(), func(x control.FleetStop) bool { return x.Name == name })
 }
 
 // stoppedServers reports the quiet stops as one incident, because a consequence may need them all as its cause.
 func stoppedServers(s *survey) []control.Incident {
-	stops := s.quietStops()
+	stops := s.fleet.quietStops()
 	if len(stops) == 0 {
 		return nil
 	}
 	x := control.Incident{Kind: kindStopped}
 	for _, stop := range stops {
 		x.Subjects = append(x.Subjects, stop.Name)
-		x.Headline = sentences(x.Headline, "The name server "+stop.Name+" was stopped at "+s.clock(stop.At)+".")
+		x.Headline = sentences(x.Headline, "The name server "+stop.Name+" was stopped at "+s.clock.format(stop.At)+".")
 	}
 	next := slices.MinFunc(stops, func(a, b control.FleetStop) int { return a.QuietUntil.Compare(b.QuietUntil) })
-	x.Headline += " This becomes a warning at " + s.deadline(next.QuietUntil) + "."
+	x.Headline += " This becomes a warning at " + s.clock.deadline(next.QuietUntil) + "."
 	x.Advice = []control.Advice{
 		users("No.", "Resolvers try the other name servers."),
 		done("It sends no notification for now.", "Any other fault is reported as usual."),

@@ -5,35 +5,73 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-	"time"
 
 	"geodns/internal/base/lists"
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/health"
-	"geodns/internal/operate/cached"
 	"geodns/internal/steer"
 	"geodns/internal/steer/report"
 	"geodns/internal/steer/world"
 )
 
-// survey is the state of all steered names, and of the sites and nodes that they use.
+// survey is one look at the server. Each of its parts answers one sort of question about the topology or the Input.
 type survey struct {
+	*topology
+	kinds    map[string]kind
+	problems problemList
+	fleet    fleetView
+	drains   drainList
+	recovery recovery
+	moves    recentMoves
+	tracer   tracer
+	poll     serverPoll
+	ids      alertIDs
+	clock    clock
+	adviser  adviser
+	// expiries lists when old answers expire, where the incidents could tell.
+	expiries []control.Event
+	// survivors is the survey without lostWithSites, on first use.
+	survivors *survey
+}
+
+func newSurvey(in *Input) *survey {
+	s := assembleSurvey(&topology{
+		Input: in, chooser: steer.NewChooser(), byKey: map[siteKey]*site{},
+		byLabel: map[string][]*site{}, byAddr: map[netip.Addr]*node{}, targets: map[uint32]*control.Target{},
+		byHost: map[string]*node{}, nodeLabels: map[string]bool{}, byName: map[string]*world.Served{},
+	})
+	bd := builder{s.topology, blame{s.topology, &s.recovery}, &s.drains, s.clock, map[string]declaration{}}
+	bd.build()
+	return s
+}
+
+func assembleSurvey(tp *topology) *survey {
+	s := &survey{
+		topology: tp, kinds: kinds(), problems: problemList{tp.Input}, fleet: fleetView{Input: tp.Input}, drains: listDrains(tp),
+		recovery: recovery{topology: tp}, moves: recentMoves{tp.Now}, ids: alertIDs{tp}, clock: clock{tp.Now},
+	}
+	s.poll = serverPoll{topology: tp, fleet: &s.fleet, clock: s.clock}
+	s.tracer = tracer{topology: tp, fleet: &s.fleet, poll: &s.poll, problems: s.problems}
+	s.adviser = adviser{tp.Input, &s.fleet}
+	return s
+}
+
+// topology is the state of all steered names, and of the sites and nodes that they use.
+type topology struct {
 	*Input
-	kinds map[string]kind
 	// The lists are sorted with problems first.
 	sites []*site
 	nodes []*node
 	names []*name
-	// brokenNames holds the names whose own application fails: see broken.go.
+	// brokenNames holds the names whose own application fails: see blame.
 	brokenNames map[string]bool
 	// splits lists the failovers that answer A and AAAA from different steps.
 	splits []split
 	// unavailable lists the zones that return SERVFAIL.
 	unavailable []string
 
-	declared   map[string]declaration // the last one seen with each label
 	byKey      map[siteKey]*site
 	byLabel    map[string][]*site
 	nodeLabels map[string]bool
@@ -41,26 +79,7 @@ type survey struct {
 	byHost     map[string]*node
 	targets    map[uint32]*control.Target
 	chooser    *steer.Chooser
-	// drains holds the drains, without the copies that a secondary gets for each further zone.
-	drains []control.Drain
-
-	byName map[string]*world.Served           // the steered zones
-	copies map[string]*control.TransferStatus // by zone, on first use
-	// offers and knownSince come from the Ledger, on first use.
-	offers     []cached.Offer
-	knownSince time.Time
-	lagged     map[string]bool // see laggedNames
-	askUntil   time.Time
-	// otherFamily caches missedAddresses, because a secondary has a copy of a drain for each zone.
-	otherFamily map[drainScope]*OtherFamily
-	// awaited caches awaitedHere.
-	awaited map[string]bool
-	// expiries lists when old answers expire, where the incidents could tell.
-	expiries []control.Event
-	// assumedOff lists the name servers that without has left out.
-	assumedOff []netip.AddrPort
-	// survivors is the survey without lostWithSites, on first use.
-	survivors *survey
+	byName     map[string]*world.Served // the steered zones
 }
 
 // drainScope identifies what a drain for all names covers. An empty zone stands for all zones.
@@ -183,76 +202,69 @@ func (n *name) zoneSetOf(t wire.Type) (set zone.RRset) {
 
 func (n *name) dead() bool { return n.census.Dead() }
 
-func newSurvey(in *Input) *survey {
-	s := &survey{
-		Input: in, chooser: steer.NewChooser(), declared: map[string]declaration{}, byKey: map[siteKey]*site{},
-		byLabel: map[string][]*site{}, byAddr: map[netip.Addr]*node{}, targets: map[uint32]*control.Target{},
-		byHost: map[string]*node{}, nodeLabels: map[string]bool{}, byName: map[string]*world.Served{},
-		otherFamily: map[drainScope]*OtherFamily{}, kinds: kinds(),
-	}
-	for z := range in.World.Zones.Each {
-		if z.Zone == nil && wire.NameString(z.Apex()) != in.Catalog {
-			s.unavailable = append(s.unavailable, wire.NameString(z.Apex()))
+// builder makes the topology from the zones and the verdicts.
+type builder struct {
+	*topology
+	blame    blame
+	drains   *drainList
+	clock    clock
+	declared map[string]declaration // the last one seen with each label
+}
+
+// build fills the topology.
+func (bd *builder) build() {
+	for z := range bd.World.Zones.Each {
+		if z.Zone == nil && wire.NameString(z.Apex()) != bd.Catalog {
+			bd.unavailable = append(bd.unavailable, wire.NameString(z.Apex()))
 		} else if z.Zone != nil && z.Steering != nil {
-			s.addNames(z)
+			bd.addNames(z)
 		}
 	}
-	slices.Sort(s.unavailable)
-	markOnlyDeadFamilies(s.names)
-	s.blameSuspects()
-	s.completeStatus()
-	seen := map[control.Drain]bool{}
-	for _, d := range in.Status.Nodes.Drains {
-		key := d
-		if d.Primary {
-			key.Zone = ""
-		}
-		if !seen[key] {
-			s.drains, seen[key] = append(s.drains, d), true
-		}
+	slices.Sort(bd.unavailable)
+	markOnlyDeadFamilies(bd.names)
+	bd.blame.blameSuspects()
+	bd.completeStatus()
+	recent := bd.Meter.recent()
+	for _, x := range bd.sites {
+		bd.identify(x)
+		bd.judge(x)
+		bd.measure(x, recent)
 	}
-	recent := in.Meter.recent()
-	for _, x := range s.sites {
-		s.identify(x)
-		s.judge(x)
-		s.measure(x, recent)
-	}
-	slices.SortFunc(s.sites, func(a, b *site) int {
+	slices.SortFunc(bd.sites, func(a, b *site) int {
 		return cmp.Or(a.rank()-b.rank(), trueFirst(a.ID != "", b.ID != ""), cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID))
 	})
-	for _, x := range s.sites {
-		s.nodes = append(s.nodes, x.nodes...)
+	for _, x := range bd.sites {
+		bd.nodes = append(bd.nodes, x.nodes...)
 	}
-	slices.SortFunc(s.names, func(a, b *name) int {
+	slices.SortFunc(bd.names, func(a, b *name) int {
 		if a.Level != b.Level {
 			return control.WorstFirst(a.Level, b.Level)
 		}
 		return cmp.Or(trueFirst(a.probed, b.probed), strings.Compare(a.Name, b.Name), strings.Compare(a.Type, b.Type))
 	})
-	for _, n := range first(s.names, maxNames) {
-		s.route(n)
+	for _, n := range first(bd.names, maxNames) {
+		bd.route(n)
 	}
-	for _, x := range s.sites {
+	for _, x := range bd.sites {
 		slices.SortFunc(x.movedTo, func(a, b *site) int { return cmp.Compare(a.Name, b.Name) })
 	}
-	return s
 }
 
-func (s *survey) addNames(z *world.Served) {
-	m := &steer.Inputs{LiveProgram: z.Steering, Verdicts: s.World.Verdicts}
+func (bd *builder) addNames(z *world.Served) {
+	m := &steer.Inputs{LiveProgram: z.Steering, Verdicts: bd.World.Verdicts}
 	for i := range m.Sites {
-		x := s.site(&m.Sites[i]) // a site with only CNAMEs has no nodes
+		x := bd.site(&m.Sites[i]) // a site with only CNAMEs has no nodes
 		x.Secondary = x.Secondary || m.Copy
 	}
 	for i := range m.Nodes {
-		s.nodeLabels[m.Nodes[i].Name] = true
+		bd.nodeLabels[m.Nodes[i].Name] = true
 	}
 	zone := wire.NameString(z.Apex())
-	s.byName[zone] = z
+	bd.byName[zone] = z
 	for _, r := range m.Rules() {
-		census := report.CensusOf(m.LiveProgram, r, m.Verdicts, s.chooser)
+		census := report.CensusOf(m.LiveProgram, r, m.Verdicts, bd.chooser)
 		owner := slices.Concat(r.Owner, z.Apex())
-		start := len(s.names)
+		start := len(bd.names)
 		for i := range census {
 			c := &census[i]
 			n := &name{zone: zone, census: c, inputs: m, rule: r, served: z}
@@ -261,22 +273,22 @@ func (s *survey) addNames(z *world.Served) {
 				Records: RecordsOf(c.Count), State: StateOf(c),
 			}
 			for _, u := range report.Uses(m, r, c.Type) {
-				s.addUse(n, s.node(&u), &u)
+				bd.addUse(n, bd.node(&u), &u)
 			}
 			if r.Kind() == steer.Aliases {
 				for _, at := range c.Sites {
-					x := s.site(&m.Sites[m.SiteOf(r, at.Site)])
+					x := bd.site(&m.Sites[m.SiteOf(r, at.Site)])
 					x.aliases = append(x.aliases, n)
 				}
 			}
 			if !n.mayBeBroken() {
 				n.blameNodes()
 			}
-			n.withoutIPv6 = s.hostsWithoutIPv6(n)
+			n.withoutIPv6 = bd.hostsWithoutIPv6(n)
 			n.Level = n.level()
-			s.names = append(s.names, n)
+			bd.names = append(bd.names, n)
 		}
-		s.noteSplit(s.names[start:])
+		bd.noteSplit(bd.names[start:])
 	}
 }
 
@@ -293,25 +305,25 @@ func (n *name) level() control.Level {
 }
 
 // site returns the entry for a declaration, or the one for nodes without a site if d is nil.
-func (s *survey) site(d *steer.Site) *site {
+func (bd *builder) site(d *steer.Site) *site {
 	if d != nil {
 		// Every zone that uses with= has its own copy of the declaration.
-		if was := s.declared[d.Name]; was.Site != nil && was.DisplayName == d.DisplayName &&
+		if was := bd.declared[d.Name]; was.Site != nil && was.DisplayName == d.DisplayName &&
 			was.Lat == d.Lat && was.Lon == d.Lon && slices.Equal(was.Nets, d.Nets) {
 			was.entry.declare(d)
 			return was.entry
 		}
 	}
 	key := keyOf(d)
-	x := s.byKey[key]
+	x := bd.byKey[key]
 	if x == nil {
 		x = &site{key: key, zones: map[string]bool{}, byKey: map[nodeKey]*node{}}
-		s.sites = append(s.sites, x)
-		s.byKey[key] = x
-		s.byLabel[key.label] = append(s.byLabel[key.label], x)
+		bd.sites = append(bd.sites, x)
+		bd.byKey[key] = x
+		bd.byLabel[key.label] = append(bd.byLabel[key.label], x)
 	}
 	if d != nil {
-		s.declared[d.Name] = declaration{d, x}
+		bd.declared[d.Name] = declaration{d, x}
 		x.declare(d)
 	}
 	return x
@@ -332,8 +344,8 @@ func (x *site) declare(d *steer.Site) {
 }
 
 // node returns the entry for an address or host that a zone uses.
-func (s *survey) node(u *steer.Member) *node {
-	x := s.site(u.Site)
+func (bd *builder) node(u *steer.Member) *node {
+	x := bd.site(u.Site)
 	key := nodeKey{addr: u.Addr, host: u.Host}
 	if u.Node != nil && u.Host != "" {
 		key.label = u.Node.Name // several nodes may have one host
@@ -358,20 +370,20 @@ func (s *survey) node(u *steer.Member) *node {
 	}
 	if u.Host != "" {
 		n.Addresses = []string{short(u.Host)}
-		s.byHost[u.Host] = n
+		bd.byHost[u.Host] = n
 		for _, a := range u.Addresses() {
 			n.hostAddrs = lists.AppendNew(n.hostAddrs, a.Addr)
 		}
 	} else if !slices.Contains(n.addrs, u.Addr) {
 		n.addrs = append(n.addrs, u.Addr)
 		n.Addresses = append(n.Addresses, u.Addr.String())
-		s.byAddr[u.Addr] = n
+		bd.byAddr[u.Addr] = n
 	}
 	return n
 }
 
 // addUse records the state of a node for one name.
-func (s *survey) addUse(of *name, n *node, u *steer.Member) {
+func (bd *builder) addUse(of *name, n *node, u *steer.Member) {
 	standing, live := of.census.Judge(u)
 	busy := of.census.Spread && standing == steer.StandsBusy
 	down := standing != steer.StandsUp && u.Health() == steer.Down && !busy
@@ -394,7 +406,7 @@ func (s *survey) addUse(of *name, n *node, u *steer.Member) {
 		return
 	}
 	for _, local := range report.TargetsOf(u) {
-		t := s.target(of.inputs.Slots[local])
+		t := bd.target(of.inputs.Slots[local])
 		if t != nil && t.Local && t.Refused == "" && !t.AwaitsPeers {
 			of.unchecked = append(of.unchecked, n)
 			of.uncheckedWhy = t.Reason
@@ -421,12 +433,12 @@ func (s *survey) addUse(of *name, n *node, u *steer.Member) {
 }
 
 // target returns the details of a probe target, or nil if it has been up for a while.
-func (s *survey) target(slot uint32) *control.Target {
-	if v := s.World.Verdicts; v.State(slot) == health.Up && !v.Troubled(slot) {
+func (bd *builder) target(slot uint32) *control.Target {
+	if v := bd.World.Verdicts; v.State(slot) == health.Up && !v.Troubled(slot) {
 		return nil
 	}
-	if s.targets[slot] == nil {
-		s.targets[slot] = new(s.Target(slot))
+	if bd.targets[slot] == nil {
+		bd.targets[slot] = new(bd.Target(slot))
 	}
-	return s.targets[slot]
+	return bd.targets[slot]
 }

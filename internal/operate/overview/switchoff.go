@@ -23,9 +23,8 @@ func SwitchOff(in *Input, zone, name string) control.SwitchOff {
 	if out.Safe || !out.Drained {
 		return out
 	}
-	if off := silentSecondaries(s); off != nil && !s.mayBeCutOff() {
+	if off := s.fleet.silentSecondaries(); off != nil && !s.fleet.mayBeCutOff() {
 		silent := lists.Map(off, func(x absentee) string { return x.label })
-		s.askUntil = time.Time{}
 		s = s.without(off)
 		rest := switchOff(s, zone, name)
 		out.Silent, out.SafeWithoutSilent = silent, rest.Safe
@@ -45,15 +44,15 @@ func switchOff(s *survey, zone, name string) control.SwitchOff {
 	}
 	// In each zone, the oldest drain proves the most.
 	slices.SortStableFunc(all, func(a, b control.Drain) int { return a.From.Compare(b.From) })
-	out := control.SwitchOff{Drained: true, Why: "The drain starts at " + s.clock(all[0].From) + "."}
+	out := control.SwitchOff{Drained: true, Why: "The drain starts at " + s.clock.format(all[0].From) + "."}
 	seen := map[string]bool{}
 	for _, d := range where(all, func(d control.Drain) bool { return d.Active }) {
 		if seen[d.Zone] || seen[""] {
 			continue
 		}
 		seen[d.Zone] = true
-		nodes, sites := s.drained(&d)
-		short, long, proof := s.canSwitchOff(&d, nodes, sites)
+		nodes, sites := s.drains.drained(&d)
+		short, long, proof := canSwitchOff(s, &d, nodes, sites)
 		out.Safe = proof != unproven
 		out.Why = short + " " + long
 		if !out.Safe {

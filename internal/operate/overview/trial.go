@@ -4,7 +4,7 @@ import "geodns/internal/base/problem"
 
 // findCheckEdits reports the edited checks that no node passes. One commit can edit many, so they are one incident.
 func findCheckEdits(s *survey, code problem.Code) []finding {
-	problems, affected := s.problems(code), "Not yet. The previous check decides for ten minutes."
+	problems, affected := s.problems.listed(code), "Not yet. The previous check decides for ten minutes."
 	if len(problems) == 0 {
 		return nil
 	}

@@ -10,13 +10,11 @@ import (
 	"geodns/internal/steer"
 )
 
-// This file finds the names that have no live node only because rise= or damping is not over, as after a rolling deploy.
-
 // longestRecovery outlasts all damping. Nodes that are still down after it have failed again and again.
 const longestRecovery = health.DampingWindow + 5*time.Minute
 
 // getsWorkingNodes reports whether the clients of a dead name get only nodes that pass their probes.
-func (s *survey) getsWorkingNodes(n *name) bool {
+func (rc *recovery) getsWorkingNodes(n *name) bool {
 	stage := n.census.Stage
 	if stage < steer.PartlyLive || stage > steer.AsIfLive || n.census.Stranded != nil {
 		return false
@@ -24,13 +22,13 @@ func (s *survey) getsWorkingNodes(n *name) bool {
 	if stage != steer.Reached { // no node has passed several probes in a row
 		return n.recovering()
 	}
-	return allAre(n.awaited(), s.works)
+	return allAre(n.awaited(), rc.works)
 }
 
 // works reports whether a target that is down passes this server's probes. A server whose probes fail pages by itself.
-func (s *survey) works(t *control.Target) bool {
+func (rc *recovery) works(t *control.Target) bool {
 	if t.FromPeers {
-		return s.returns(t)
+		return rc.returns(t)
 	}
 	if t.Flaky != nil {
 		return false // a good probe says little about the next
@@ -43,33 +41,33 @@ func (s *survey) works(t *control.Target) bool {
 }
 
 // onlyWaits reports whether a dead name is likely to need nothing but more probes.
-func (s *survey) onlyWaits(n *name) bool {
+func (rc *recovery) onlyWaits(n *name) bool {
 	// After a long outage, names return one by one. The last ones seem broken, and must not page again.
 	if n.isBroken() && n.awaitsTurn {
 		return true
 	}
-	return s.getsWorkingNodes(n) && (n.followsOthers || !s.keepsFailing(n))
+	return rc.getsWorkingNodes(n) && (n.followsOthers || !rc.keepsFailing(n))
 }
 
 // keepsFailing reports whether no node of a dead name has been up for longer than a recovery takes.
-func (s *survey) keepsFailing(n *name) bool {
+func (rc *recovery) keepsFailing(n *name) bool {
 	var lastUp time.Time
 	for _, t := range n.failures {
 		lastUp = due.Later(lastUp, t.Since)
 	}
-	return s.Now.Sub(lastUp) > longestRecovery
+	return rc.Now.Sub(lastUp) > longestRecovery
 }
 
-func (s *survey) allOnlyWait(names []*name) bool {
-	return len(names) > 0 && !slices.ContainsFunc(names, func(n *name) bool { return !s.onlyWaits(n) })
+func (rc *recovery) allOnlyWait(names []*name) bool {
+	return len(names) > 0 && !slices.ContainsFunc(names, func(n *name) bool { return !rc.onlyWaits(n) })
 }
 
 // noteWaiting records whether the dead names of a finding only wait. A node that still fails keeps its message.
-func (s *survey) noteWaiting(f *finding, names []*name) {
-	if !s.allOnlyWait(names) {
+func (rc *recovery) noteWaiting(f *finding, names []*name) {
+	if !rc.allOnlyWait(names) {
 		return
 	}
 	f.answeredNodesPass = true
-	stillFails := func(n *node) bool { return !slices.ContainsFunc(n.failures, s.works) }
+	stillFails := func(n *node) bool { return !slices.ContainsFunc(n.failures, rc.works) }
 	f.Recovering = !slices.ContainsFunc(names, func(n *name) bool { return slices.ContainsFunc(n.failed, stillFails) })
 }

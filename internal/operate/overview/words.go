@@ -10,12 +10,15 @@ import (
 	"geodns/internal/control"
 )
 
-// clock formats a time for a sentence.
-func (s *survey) clock(t time.Time) string { return s.timeOfDay(t) + " UTC" }
+// clock puts times into words.
+type clock struct{ Now time.Time }
+
+// format formats a time for a sentence.
+func (ck *clock) format(t time.Time) string { return ck.timeOfDay(t) + " UTC" }
 
 // timeOfDay formats a time in UTC, with more precision the closer it is.
-func (s *survey) timeOfDay(t time.Time) string {
-	switch d := t.Sub(s.Now).Abs(); {
+func (ck *clock) timeOfDay(t time.Time) string {
+	switch d := t.Sub(ck.Now).Abs(); {
 	case d < 10*time.Minute:
 		return t.UTC().Format(time.TimeOnly)
 	case d < 12*time.Hour:
@@ -24,11 +27,11 @@ func (s *survey) timeOfDay(t time.Time) string {
 	return t.UTC().Format("2 Jan 15:04")
 }
 
-// deadline is like clock, but rounds up.
-func (s *survey) deadline(t time.Time) string { return s.clock(s.roundUp(t)) }
+// deadline is like format, but rounds up.
+func (ck *clock) deadline(t time.Time) string { return ck.format(ck.roundUp(t)) }
 
-func (s *survey) roundUp(t time.Time) time.Time {
-	if t.Sub(s.Now).Abs() < 10*time.Minute-time.Second {
+func (ck *clock) roundUp(t time.Time) time.Time {
+	if t.Sub(ck.Now).Abs() < 10*time.Minute-time.Second {
 		return t.Add(time.Second - 1).Truncate(time.Second)
 	}
 	return t.Add(time.Minute - 1).Truncate(time.Minute)
@@ -40,11 +43,11 @@ func sentences(list ...string) string {
 }
 
 // since returns a sentence about the start of an incident, or "" if the time is unknown.
-func (s *survey) since(t time.Time) string {
+func (ck *clock) since(t time.Time) string {
 	if t.IsZero() {
 		return ""
 	}
-	return fmt.Sprintf("Since %s, for %s. ", s.clock(t), plain.Span(s.Now.Sub(t)))
+	return fmt.Sprintf("Since %s, for %s. ", ck.format(t), plain.Span(ck.Now.Sub(t)))
 }
 
 // join lists up to three distinct items in prose: "a and b", or "a, b and 5 more".
