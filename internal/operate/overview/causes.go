@@ -3,133 +3,19 @@ package overview
 import (
 	"cmp"
 	"maps"
+	"net/netip"
+	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/internal/control"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zonefile"
 )
-
-// fromProblems reports the kinds that have their headline in the table.
-func fromProblems(s *survey) (list []finding) {
-	for _, name := range slices.Sorted(maps.Keys(s.kinds)) {
-		k := s.kinds[name]
-		if k.headline == "" {
-			continue
-		}
-		problems := s.problems.listed(k.explains...)
-		// A young problem must not join the messages about an older one.
-		if lasting := where(problems, func(p problem.Problem) bool { return !s.isYoung(name, p.Since) }); len(lasting) > 0 {
-			problems = lasting
-		}
-		for _, x := range problemIncident(name, headlineOf(s, name), k.affected, problems) {
-			if k.patience > 0 {
-				x.Since = problem.Oldest(problems).Since
-			}
-			if name == kindRisky {
-				x.onlyNonCritical = s.areNonCritical(zonesOfProblems(problems)...)
-			}
-			if name == kindPull && failingPulls(s) != nil {
-				x.Failed = members(s, func(m control.RoleServer) bool {
-					return m.PullFailure != "" && !s.isYoung(name, m.PullSince)
-				})
-			}
-			list = append(list, x)
-		}
-	}
-	return list
-}
-
-// problemIncident returns one finding for problems, if there are any.
-func problemIncident(kind, headline, affected string, problems []problem.Problem) []finding {
-	if len(problems) == 0 {
-		return nil
-	}
-	f := newFinding(kind, time.Time{})
-	f.Failed = where(lists.Map(problems, subjectOf), func(subject string) bool { return subject != "" })
-	f.FailedTruncated = len(problems) > plain.MaxListed
-	f.describe = func(x *control.Incident) { describeProblems(x, headline, affected, problems) }
-	return []finding{f}
-}
-
-func describeProblems(x *control.Incident, headline, affected string, problems []problem.Problem) {
-	x.Headline = headline
-	x.Advice = []control.Advice{users(affected, ""), adviseOnProblem(problems[0])}
-	if len(problems) > 1 {
-		x.Detail = "The long status has " + plain.Count(len(problems), "message") + " about this."
-	}
-}
-
-func headlineOf(s *survey, kind string) string {
-	if kind == kindPull && failingPulls(s) != nil {
-		return "geodns pull is failing on " + join(failingPulls(s)) + "."
-	}
-	return s.kinds[kind].headline
-}
-
-func zonesOfProblems(problems []problem.Problem) []string {
-	return lists.Map(problems, func(p problem.Problem) string { return p.Zone })
-}
-
-func adviseOnProblem(p problem.Problem) control.Advice {
-	return todo(sentence(cmp.Or(p.Remedy, "fix the cause")), "Reported: "+p.Text+".")
-}
-
-// subjectOf returns the node, file or zone that a problem is about, or "".
-func subjectOf(p problem.Problem) string {
-	if p.Code == problem.StoreRefusesChanges { // its zone is only the last that was refused
-		return ""
-	}
-	return short(cmp.Or(p.Node, p.File, p.Zone))
-}
-
-// problemList looks up the problems of the status.
-type problemList struct{ *Input }
-
-// listed returns the problems with any of the codes, in the order of the codes.
-func (pl *problemList) listed(codes ...problem.Code) (list []problem.Problem) {
-	for _, code := range codes {
-		list = append(list, where(pl.Status.Problems, func(p problem.Problem) bool { return p.Code == code })...)
-	}
-	return list
-}
-
-// complete adds to an incident what follows from its kind.
-func (k kind) complete(s *survey, x *control.Incident) {
-	x.Runbook = cmp.Or(x.Runbook, k.runbook)
-	if k.about == ofThisServer {
-		x.Subjects = []string{s.Server}
-	}
-	x.ID = cmp.Or(x.ID, x.Kind)
-	x.Subjects = slices.Compact(slices.Sorted(slices.Values(x.Subjects)))
-	// Nodes and names come and go during one incident.
-	if k.about != ofNodes && k.about != ofNames {
-		x.ID = idOf(x.Kind, x.Subjects...)
-	}
-	x.Hides = append(x.Hides, hiddenBy(s, x)...)
-	x.FailedFor = k.failedFor(x.Kind)
-	explained := s.problems.listed(append(x.Explains, k.explains...)...)
-	x.Explains = nil
-	for _, p := range explained {
-		x.Explains = lists.AppendNew(x.Explains, p.Code)
-	}
-}
-
-// failedFor returns Incident.FailedFor for the kind with a name. One fault of a zone must not hide the end of
-// another, but a part that moves on to a worse kind has not recovered.
-func (k kind) failedFor(name string) []string {
-	switch {
-	case k.aboutUsers(), name == kindUnprobed, name == kindZoneDown:
-		return nil
-	case name == kindDNSSECBogus:
-		return []string{name, kindDNSSECFailing}
-	case name == kindExpired:
-		return []string{name, kindExpiring}
-	}
-	return []string{name}
-}
 
 // link sets the Cause of each consequence, and the Next step of each incident that has no cause.
 func link(s *survey, list []finding) {
@@ -258,9 +144,7 @@ func (k kind) parts(s *survey, subjects []string) map[part]bool {
 	case ofNodes:
 		nodes = where(s.nodes, func(n *node) bool { return has(n.Name) })
 	case ofNames:
-		for _, n := range where(s.names, func(n *name) bool { return n.dead() && has(n.Name) }) {
-			nodes = append(nodes, n.failed...)
-		}
+		nodes = failedNodesOf(where(s.names, func(n *name) bool { return n.dead() && has(n.Name) }))
 	case ofSite:
 		// A site whose nodes still run explains nothing.
 		nodes = where(s.nodes, func(n *node) bool { return has(n.site.ID) && n.failure != nil })
@@ -278,4 +162,129 @@ func (k kind) parts(s *survey, subjects []string) map[part]bool {
 		parts[part{node: n}] = true
 	}
 	return parts
+}
+
+// emptiedBy reports whether cause is about empty names, and accounts for all problems with the codes. Each must be
+// only about those names and their hosts, or have begun with a loss. A name may be empty for days, and must not
+// hide what else happens in its zone.
+func emptiedBy(s *survey, cause *control.Incident, codes []problem.Code) bool {
+	isSubject := func(n EmptyName) bool { return slices.Contains(first(cause.Subjects, 1), n.String()) }
+	if !slices.ContainsFunc(s.Empty, isSubject) {
+		return false
+	}
+	names := map[string]bool{}
+	losses := map[string][]time.Time{} // by source
+	for _, n := range s.Empty {
+		names[n.Name] = true
+		for _, host := range n.hosts {
+			_, behindCNAMEs := s.World.Records(host, wire.TypeA)
+			names[wire.NameString(host)] = true
+			names[wire.NameString(behindCNAMEs)] = true
+		}
+		for _, zone := range s.sourcesOf(n) {
+			losses[zone] = append(losses[zone], n.loss.At)
+		}
+	}
+	isOtherName := func(name string) bool { return !names[name] }
+	unrelated := func(p problem.Problem) bool {
+		beganAt := func(loss time.Time) bool { return !loss.IsZero() && p.Since.Sub(loss).Abs() <= sameChange }
+		aboutThem := p.Names != "" && !slices.ContainsFunc(strings.Split(p.Names, "\n"), isOtherName)
+		return !aboutThem && !slices.ContainsFunc(losses[p.Zone], beganAt)
+	}
+	return !slices.ContainsFunc(s.problems.listed(codes...), unrelated)
+}
+
+// sameChange is how far apart a loss and the warning about its change may be, since a member gets them separately.
+const sameChange = 10 * time.Second
+
+// members returns the names of the entries of fleet.servers that match.
+func members(s *survey, match func(control.RoleServer) bool) (names []string) {
+	for _, x := range where(cmp.Or(s.Status.Role, &control.Role{}).Servers, match) {
+		names = append(names, x.Name)
+	}
+	return names
+}
+
+func otherServers(s *survey) []string {
+	return members(s, func(x control.RoleServer) bool { return x.Name != s.Status.Role.Self })
+}
+
+func driftedServers(s *survey) []string {
+	if s.problems.listed(problem.TakeoverConfig) != nil {
+		return []string{""} // revoked tokens may work again, which must stay in view
+	}
+	return members(s, func(x control.RoleServer) bool { return x.DriftSeconds > 0 })
+}
+
+func failingPulls(s *survey) []string {
+	return members(s, func(x control.RoleServer) bool { return x.PullFailure != "" })
+}
+
+// withoutCommits returns the servers that a failing pull puts out of step with the primary.
+func withoutCommits(s *survey) []string {
+	stuck := failingPulls(s)
+	return members(s, func(x control.RoleServer) bool {
+		return slices.Contains(stuck, x.Name) || slices.Contains(stuck, s.Status.Role.Primary)
+	})
+}
+
+// etcdHosts returns, for each unusable etcd server, another server on its machine or in its lost site.
+func etcdHosts(s *survey) (names []string) {
+	for _, p := range s.problems.listed(problem.EtcdUnusable) {
+		u, err := url.Parse(p.Peer)
+		beside := members(s, func(x control.RoleServer) bool {
+			return err == nil && x.Name != s.Status.Role.Self && failsWith(s, &x, u.Hostname())
+		})
+		names = append(names, append(beside, "")[0])
+	}
+	return names
+}
+
+// failsWith reports whether a host is a server's machine, or lies in its site while no node there is up.
+func failsWith(s *survey, x *control.RoleServer, host string) bool {
+	addr, err := netip.ParseAddr(host)
+	if err != nil {
+		return strings.HasPrefix(host+".", x.Name+".")
+	}
+	for _, own := range []string{x.Address, x.Fleet} {
+		if at, _ := netip.ParseAddrPort(own); at.Addr() == addr {
+			return true
+		}
+	}
+	at := s.siteNamed(x.Site, "")
+	return at != nil && at.dark() && slices.ContainsFunc(at.nets, func(p netip.Prefix) bool { return p.Contains(addr) })
+}
+
+// diverged reports whether a secondary answers with a newer or different version, which no network fault explains.
+func diverged(s *survey, name string) bool {
+	return slices.ContainsFunc(s.Peers.Peers, func(p control.Peer) bool {
+		return p.Silent.IsZero() && p.Ahead+p.Differs > 0 && s.fleet.peerName(&p) == name
+	})
+}
+
+// failingListedSecondaries returns, for each listed name server that fails, the outside secondary at its address, or "".
+// A member's closed port has a remedy of its own, so it is no mere consequence.
+func failingListedSecondaries(s *survey) (names []string) {
+	for _, fault := range s.problems.listed(problem.DelegationServerSilent) {
+		name := ""
+		for _, p := range s.Peers.Peers {
+			if at, _ := netip.ParseAddrPort(p.Address); p.Name == "" && at.Addr().String() == fault.Peer {
+				name = s.fleet.peerName(&p)
+			}
+		}
+		names = append(names, name)
+	}
+	return names
+}
+
+// failingPrimaries returns the servers that the unrefreshed zones come from, or "" for one outside the fleet.
+func failingPrimaries(s *survey) (names []string) {
+	for _, c := range unrefreshedCopies(s) {
+		name := s.fleet.silentServer(c.Primary)
+		if name == "" && s.PrimaryOf != nil {
+			name = s.PrimaryOf([]byte(zonefile.Apex(c.Zone)))
+		}
+		names = lists.AppendNew(names, name)
+	}
+	return names
 }

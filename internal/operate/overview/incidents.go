@@ -2,23 +2,14 @@ package overview
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
 
-	"geodns/internal/base/due"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/internal/control"
 )
-
-// fromHere begins a headline that may be true only for this server.
-const fromHere = "As seen from here: "
-
-// movedSome says what geodns did about failed nodes that are still in some answers.
-const movedSome = "Moved the traffic where it could."
 
 // finding is an incident on its way through the three steps. Its finder sets the kind, the identity and the facts.
 type finding struct {
@@ -75,6 +66,7 @@ func addWords(s *survey, list []finding) {
 		if x.describe != nil {
 			x.describe(&x.Incident)
 		}
+		s.kinds[x.Kind].complete(s, &x.Incident)
 		x.Detail = strings.TrimSpace(s.clock.since(x.Since) + x.Detail)
 		fromProbes := slices.Contains([]string{kindWriter, kindNameDown, kindSplit, kindSiteDown, kindNodesDown}, x.Kind)
 		if list[0].Kind == kindIsolated && fromProbes {
@@ -85,9 +77,6 @@ func addWords(s *survey, list []finding) {
 
 // arrangeIncidents sorts and limits the findings, and relates them to each other.
 func arrangeIncidents(s *survey, list []finding, limit int) []control.Incident {
-	for i := range list {
-		s.kinds[list[i].Kind].complete(s, &list[i].Incident)
-	}
 	slices.SortStableFunc(list, finding.compare)
 	list = truncateIncidents(list, limit)
 	hideFailbacks(s, list)
@@ -112,352 +101,150 @@ func worstFirst(a, b control.Incident) int {
 	return cmp.Or(trueFirst(a.Kind == kindIsolated, b.Kind == kindIsolated), control.WorstFirst(a.Level, b.Level))
 }
 
-func healthy(s *survey) control.Incident {
-	x := control.Incident{Kind: kindNone, Headline: "All sites are up.", Detail: "Nothing to do."}
-	count := map[control.Health]int{}
-	for _, n := range s.nodes {
-		count[n.Health]++
+// complete adds to an incident what follows from its kind.
+func (k kind) complete(s *survey, x *control.Incident) {
+	x.Runbook = cmp.Or(x.Runbook, k.runbook)
+	if k.about == ofThisServer {
+		x.Subjects = []string{s.Server}
 	}
-	switch up := count[control.HealthUp]; {
-	case len(s.names) == 0:
-		x.Headline, x.Detail = "Serving "+plain.Count(zoneCount(s.Input), "zone")+".", "No name is steered."
-	case count[control.HealthUnknown] > 0:
-		x.Headline, x.Detail = "No node is known to be down.", "Waiting for probe results."
-	case up == 0:
-		x.Headline, x.Detail = "No node is probed.", "geodns cannot notice a failure."
-	case count[control.HealthDrained] > 0:
-		x.Headline = "All probed nodes in service are up."
-	case up < len(s.nodes), slices.ContainsFunc(s.sites, func(x *site) bool { return len(x.aliases) > 0 && len(x.nodes) == 0 }):
-		x.Headline = "All probed nodes are up."
-	case s.byKey[siteKey{}] != nil:
-		x.Headline = "All nodes are up."
+	x.ID = cmp.Or(x.ID, x.Kind)
+	x.Subjects = slices.Compact(slices.Sorted(slices.Values(x.Subjects)))
+	// Nodes and names come and go during one incident.
+	if k.about != ofNodes && k.about != ofNames {
+		x.ID = idOf(x.Kind, x.Subjects...)
 	}
-	var parts []string
-	for _, h := range []control.Health{control.HealthUp, control.HealthUnknown, control.HealthDrained, control.HealthUnprobed} {
-		if count[h] > 0 {
-			parts = append(parts, fmt.Sprintf("%d %s", count[h], h))
-		}
-	}
-	if len(parts) > 0 {
-		x.Detail += " Nodes: " + strings.Join(parts, ", ") + "."
-	}
-	return x
-}
-
-// unprobed reports a forgotten probe-allow: checks that don't run at all, or run for only some of a
-// name's nodes.
-func unprobed(s *survey) []control.Incident {
-	anyProbed := slices.ContainsFunc(s.nodes, func(n *node) bool { return n.probed })
-	var nodes, others []*node // others belong only to names without a probed node, and make no incident by themselves
-	for _, n := range where(s.nodes, func(n *node) bool { return n.refused }) {
-		if !anyProbed || slices.ContainsFunc(n.names, func(of *name) bool { return of.probed }) {
-			nodes = append(nodes, n)
-		} else {
-			others = append(others, n)
-		}
-	}
-	if len(nodes) == 0 {
-		return nil
-	}
-	detail := ""
-	if len(others) > 0 {
-		detail = clause(others, "is", "are") + " not being probed either."
-	}
-	return []control.Incident{{
-		Kind: kindUnprobed, Failed: failedNodes(nodes), Headline: clause(nodes, "is", "are") + " not being probed.", Detail: detail,
-		Advice: []control.Advice{
-			users("Unknown.", "A failure there would go unnoticed."),
-			done("It treats unprobed nodes as up.", "Private and local addresses are probed only with permission."),
-			s.adviser.addSteps(s.Status.Workflows.Config, todo("Add the addresses to probe-allow.", "It is a list in geodns.yaml.")),
-		},
-	}}
-}
-
-// unchecked reports probes that fail on this machine, so that their nodes' health is not known.
-func unchecked(all []*name) []control.Incident {
-	names := where(all, func(n *name) bool { return len(n.unchecked) > 0 })
-	if len(names) == 0 {
-		return nil
-	}
-	return []control.Incident{{
-		Kind: kindUnchecked, Failed: distinct(names), Headline: "This server cannot check all nodes of " + join(names) + ".",
-		Advice: []control.Advice{
-			users("Unknown.", "This server would notice neither a failure nor a recovery."),
-			done("It treats those nodes as up.", "Those that were down stay down."),
-			todo("Fix the cause on this server.", "For "+join(names[0].unchecked)+": "+names[0].uncheckedWhy+"."),
-		},
-	}}
-}
-
-// lastFailure returns when the last of some nodes went down.
-func lastFailure(nodes []*node) (since time.Time) {
-	for _, n := range nodes {
-		since = due.Later(since, n.Since)
-	}
-	return since
-}
-
-// describeFailures says why nodes are down.
-func describeFailures(nodes []*node) string {
-	if len(nodes) == 0 {
-		return ""
-	}
-	nodes = failingFirst(nodes)
-	reasons := lists.Map(nodes, func(n *node) string { return n.Reason + n.checkAside() })
-	return fmt.Sprintf("On %s: %s.", join(nodes), strings.Join(first(distinct(reasons), 3), "; "))
-}
-
-// failedNodes returns the entries of nodes in Incident.Failed. They include an address, because zones can share a label.
-func failedNodes(nodes []*node) []string {
-	return lists.Map(nodes, func(n *node) string {
-		if address := slices.Min(n.Addresses); address != n.Name {
-			return n.Name + plain.Aside(address)
-		}
-		return n.Name
-	})
-}
-
-// namesOf returns the names that match for any of the nodes, sorted.
-func namesOf(nodes []*node, match func(*node) []*name) (list []*name) {
-	for _, n := range nodes {
-		list = append(list, match(n)...)
-	}
-	slices.SortFunc(list, func(a, b *name) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Type, b.Type)) })
-	return slices.Compact(list)
-}
-
-// namesUsing returns the names that use any of the nodes, followed by those with a CNAME for any of the sites.
-func namesUsing(nodes []*node, sites ...*site) []*name {
-	names := namesOf(nodes, func(n *node) []*name { return n.names })
-	for _, x := range sites {
-		names = append(names, x.aliases...)
-	}
-	return names
-}
-
-// failedSites returns the first sites that are down, unless a drill simulates that.
-func (tp *topology) failedSites() []*site {
-	return where(first(where(tp.sites, (*site).down), maxIncidents), func(x *site) bool { return !tp.drilled(x) })
-}
-
-// failedAtLiveSites returns the nodes that are down at sites that are not, unless a drill simulates that.
-func (tp *topology) failedAtLiveSites() []*node {
-	return where(tp.nodes, func(n *node) bool { return n.down() && !n.site.down() && !tp.drilled(n.site) })
-}
-
-func findLostSites(s *survey) []finding {
-	return lists.Map(s.failedSites(), func(at *site) finding {
-		m := s.impact(where(at.nodes, (*node).down), at)
-		f := examineNodes(s, kindSiteDown, m.nodes, at.ID)
-		switch {
-		case len(m.dead) > 0, m.lacksHosts():
-			f.effect = unserved
-		case m.isOngoing(), m.byOthers():
-			f.effect = sentToLostSite
-		}
-		s.recovery.noteWaiting(&f, m.dead)
-		f.describe = func(x *control.Incident) { describeLostSite(s, x, at, &m) }
-		return f
-	})
-}
-
-// examineNodes begins the finding for nodes that are down.
-func examineNodes(s *survey, kind string, nodes []*node, subjects ...string) finding {
-	f := newFinding(kind, lastFailure(nodes), subjects...)
-	f.Failed = failedNodes(nodes)
-	f.Hides = hiddenByFailure(nodes, f.Since)
-	s.recovery.noteReturning(&f, nodes)
-	return f
-}
-
-func describeLostSite(s *survey, x *control.Incident, at *site, m *impact) {
-	nodes := m.nodes
-	claim := at.Name + " is down."
-	x.Headline = claim + dampingNote(nodes) + expiryNote(nodes)
-	x.Detail = describeFailures(nodes)
-	expect(s, m, at.Name)
-	did := done("Took it out of the answers.", "")
-	if len(at.movedTo) > 0 {
-		did = done("Moved its traffic to "+join(at.movedTo)+".", loads(at.movedTo))
-	}
-	if m.keepsHosts {
-		did = done(movedSome, sentences(keptText(nodes), did.Long))
-	}
-	drain, on := s.adviser.drainCommand(at)
-	fix := todo("Repair the site.", "Traffic returns once its checks pass. To keep it out until you are done, drain it"+on+":", drain)
-	if usedBy(nodes, func(n *name) bool { return n.rule.Shared() }) {
-		fix.Long = "Manual failovers stay where they are; other names return by themselves. To keep it out, drain it" + on + ":"
-	}
-	if !s.fleet.needsPromotion(at) { // promoteFirst has its own warning
-		fix = s.adviser.checkOtherHalf(fix)
-	}
-	if !slices.ContainsFunc(nodes, func(n *node) bool { return !n.strained }) {
-		fix = todo("Check the load.", "The site still gives right replies, late or now and then. "+
-			"Do not drain it if the other sites lack the capacity.")
-	}
-	dead := m.dead
-	switch cached := m.expires.After(s.Now); {
-	case slices.ContainsFunc(dead, needsCommand):
-		did, fix = adviseOnSwitch(s, where(dead, needsCommand))
-	case len(dead) > 0 && !slices.ContainsFunc(dead, func(n *name) bool { return !n.inputs.ActiveStep(n.rule).Unproven }):
-		did = done("It has not switched yet.", "A failover waits for new probes of both choices.")
-	case len(dead) > 0 && len(where(dead, isStuck)) == len(dead):
-		did, fix = adviseOnStuck(s, dead)
-		if !s.moves.aboutToSwitch(dead) {
-			did.Short = "It did not switch " + join(dead) + "."
-		}
-	case len(dead) > 0:
-		did.Short = "It cannot move names without other live nodes."
-		fix = adviseOnDead(s, todo("Bring back a node.", ""), dead[0])
-	case m.isOngoing():
-		did.Short = "Moved only the names with a health check."
-		fix = todo("Repair or drain the site.", "Draining"+on+" also moves the traffic of names that have no health check:", drain)
-	case m.byMember:
-		x.Headline += " Another name server still sends users there."
-		fix = todo("Repair the site.", "Run geodns status on that name server to see why it has not moved them.")
-	case m.bySecondary:
-		x.Headline += " A secondary still sends users there."
-		fix = todo("Repair the site.", "Or remove its addresses from the zone: a secondary that does not steer ignores drains.")
-	case m.lacksHosts():
-		x.Headline += " " + describeLack(m)
-	case cached && m.isOver():
-		x.Until = m.expires
-		x.Headline += " Some users may get errors until " + s.clock.deadline(m.expires) + "."
-	case cached:
-		x.Headline += " Some users may get errors."
-	case len(at.movedTo) > 0 && m.isOver():
-		x.Headline += " Users are served from " + join(at.movedTo) + "."
-	}
-	if slices.Contains(fix.Commands, drain) && s.fleet.needsPromotion(at) {
-		promoteFirst(s, &fix)
-	}
-	b := briefing{Users: describeImpact(s, m), Done: did, Todo: adviseOnResponding(fix, nodes)}
-	qualify(s, x, b, claim, nodes)
-}
-
-// expect notes when the old answers with a subject expire, if that is known.
-func expect(s *survey, m *impact, subject string) {
-	if m.isOver() && m.expires.After(s.Now) {
-		s.expiries = append(s.expiries, control.Event{
-			At: m.expires, When: s.clock.timeOfDay(s.clock.roundUp(m.expires)), Subject: "Old answers", Text: "with " + subject + " expire",
-		})
+	x.Hides = append(x.Hides, hiddenBy(s, x)...)
+	x.FailedFor = k.failedFor(x.Kind)
+	explained := s.problems.listed(append(x.Explains, k.explains...)...)
+	x.Explains = nil
+	for _, p := range explained {
+		x.Explains = lists.AppendNew(x.Explains, p.Code)
 	}
 }
 
-// loads describes how full sites are, if they have a capacity.
-func loads(sites []*site) string {
-	var text []string
-	for _, x := range first(where(sites, func(x *site) bool { return x.Capacity > 0 }), 3) {
-		percent := 100 * x.Rate / float64(x.Capacity)
-		text = append(text, fmt.Sprintf("%s is at %.0f\u00a0%% of its capacity on this name server.", x, percent))
-	}
-	return strings.Join(text, " ")
-}
-
-// findFailedNodes reports failed nodes at sites that are still up.
-func findFailedNodes(s *survey) []finding {
-	nodes := s.failedAtLiveSites()
-	if len(nodes) == 0 {
-		return nil
-	}
-	m := s.impact(nodes)
-	f := examineNodes(s, kindNodesDown, nodes, distinct(nodes)...)
-	leaveTheirSite := slices.ContainsFunc(nodes, func(n *node) bool { return len(n.site.movedTo) > 0 })
-	othersAreDrained := slices.ContainsFunc(s.Status.Nodes.Drains, func(d control.Drain) bool { return d.Active })
-	othersAreBusy := usedBy(nodes, func(n *name) bool { return n.census.Spread })
+// failedFor returns Incident.FailedFor for the kind with a name. One fault of a zone must not hide the end of
+// another, but a part that moves on to a worse kind has not recovered.
+func (k kind) failedFor(name string) []string {
 	switch {
-	case m.lacksHosts():
-		f.effect = unserved
-	case m.isOngoing(), m.byOthers():
-		f.effect = sentToFailedNodes
-	case leaveTheirSite, othersAreDrained, othersAreBusy:
-		f.effect = shortOfNodes
+	case k.aboutUsers(), name == kindUnprobed, name == kindZoneDown:
+		return nil
+	case name == kindDNSSECBogus:
+		return []string{name, kindDNSSECFailing}
+	case name == kindExpired:
+		return []string{name, kindExpiring}
 	}
-	f.describe = func(x *control.Incident) { describeFailedNodes(s, x, &m) }
-	return []finding{f}
+	return []string{name}
 }
 
-func describeFailedNodes(s *survey, x *control.Incident, m *impact) {
-	nodes := m.nodes
-	x.Headline = clause(nodes, "is", "are") + " down"
-	x.Detail = sentences(describeFailures(nodes), describeMoves(nodes))
-	if len(nodes) > 2 {
-		x.Headline = fmt.Sprintf("%d of %d nodes are down", len(nodes), len(where(s.nodes, func(n *node) bool { return n.probed })))
+// mentionTakeover names the new primary if the former one has been silent since it was replaced. That goes into
+// a headline too, because notifications omit what geodns did.
+func mentionTakeover(s *survey, list []finding) {
+	r := s.Status.Role
+	i := slices.IndexFunc(list, func(x finding) bool { return x.Kind == kindSilent })
+	replaced := func(x control.FleetServer) bool {
+		return x.Name == r.Former && x.LastHeard.Before(r.Replaced) && slices.Contains(x.Problems, control.FleetSilent)
 	}
-	x.Headline += forNames(nodes) + "."
-	claim := x.Headline
-	x.Headline += dampingNote(nodes) + expiryNote(nodes)
-	expect(s, m, join(nodes))
-	did := done("Stopped sending users there.", "The remaining nodes take the traffic.")
-	fix := todo("Repair "+join(nodes)+".", "A node is live again once it passes its health check.")
-	if i := slices.IndexFunc(nodes, func(n *node) bool { return len(n.site.movedTo) > 0 }); i >= 0 {
-		at := nodes[i].site
-		did.Long = fmt.Sprintf("Some traffic of %s now goes to %s. %s", at, join(at.movedTo), loads(at.movedTo))
+	hearsNewPrimary := r != nil && r.Takeover != nil && r.Heard
+	if i < 0 || !hearsNewPrimary || !slices.ContainsFunc(s.Status.Fleet.Servers, replaced) {
+		return
 	}
-	if m.isOngoing() || m.byOthers() || len(m.withoutIPv6) > 0 {
-		did = done(movedSome, keptText(nodes))
-		fix.Short = "Bring the nodes back."
-	} else if m.keepsHosts {
-		did = done(movedSome, keptText(nodes))
-	} else if m.isOver() {
-		x.Headline += " Other nodes serve the users."
+	list[i].Headline += " " + r.Primary + " has replaced " + r.Former + " as the primary."
+	for _, x := range list {
+		if did := x.Answer(control.DoneQuestion); did != nil && x.ID == cmp.Or(list[i].Cause, list[i].ID) {
+			did.Long = sentences(did.Long, r.Primary+" took over as the primary.")
+		}
 	}
-	x.Headline = sentences(x.Headline, describeLack(m))
-	b := briefing{Users: describeImpact(s, m), Done: did, Todo: adviseOnResponding(fix, nodes)}
-	qualify(s, x, b, claim, nodes)
 }
 
-func writers(s *survey) (list []control.Incident) {
-	for _, f := range s.Status.Nodes.Sides {
-		if !f.Alarmed() {
-			continue
-		}
-		if len(f.Writers) == 0 && s.drillsName(short(f.Name)) {
-			continue
-		}
-		x := control.Incident{
-			Kind: kindWriter, Subjects: []string{short(f.Name)}, Since: f.Alarm,
-			Headline: short(f.Name) + " has no writable node that this server can reach.",
-		}
-		b := briefing{
-			Users: users("Probably.", "Writes fail, unless only this server has lost the writer."),
-			Done:  done("It did not switch.", "geodns reports the writer, but never elects one."),
-			Todo: todo("Check the old writer first.",
-				"Promote another node only when the old one is stopped and cannot return as writable."),
-		}
-		if len(f.Writers) > 1 {
-			x.Headline, x.Detail = short(f.Name)+" has more than one writable node.", join(f.Writers)+" accept writes."
-			b.Users = users("Their data is at risk.", "The databases can diverge.")
-			b.Todo = todo("Make all but one read-only.", "")
-		}
-		x.Advice = b.list()
-		list = append(list, x)
+// hideFailbacks keeps the message about a move open while the preferred choice is out again, so that it is sent only once.
+func hideFailbacks(s *survey, list []finding) {
+	if !slices.ContainsFunc(s.names, func(n *name) bool { return isFailedOver(n) && !mayReturn(n) }) {
+		return
 	}
-	return list
+	for i := range list {
+		if x := &list[i]; s.kinds[x.Kind].aboutUsers() || x.Kind == kindDrill {
+			x.Hides = append(x.Hides, kindFailback)
+		}
+	}
 }
 
-func spills(s *survey) (list []control.Incident) {
-	for _, l := range s.Status.Nodes.Loads {
-		if l.Spill > 0 {
-			tag := "capacity="
-			detail := fmt.Sprintf("It gets %.0f answers per second from this name server, and has a capacity of %d for each server.",
-				l.Rate, l.Capacity)
-			if l.FleetIsFuller() {
-				tag = "fleet-capacity="
-				detail = fmt.Sprintf("It gets %.0f answers per second from %s, %.0f of them from this one, and has a capacity of %d.",
-					l.FleetRate, plain.Count(l.Servers, "name server"), l.Rate, l.FleetCapacity)
+// maxGrouped limits the servers whose groups are all listed, since each doubles their number.
+const maxGrouped = 8
+
+// idOf returns the ID of an incident with sorted subjects.
+func idOf(kind string, subjects ...string) string {
+	if len(subjects) == 0 {
+		return kind
+	}
+	return kind + ":" + strings.Join(subjects, ",")
+}
+
+// groupsOf returns the subsets of sorted names, including the empty one. Of many names, it returns only single ones and pairs.
+func groupsOf(names []string) [][]string {
+	groups := [][]string{nil}
+	for _, name := range names {
+		for _, group := range groups {
+			if len(names) <= maxGrouped || len(group) < 2 {
+				groups = append(groups, append(slices.Clip(group), name))
 			}
-			list = append(list, control.Incident{
-				Kind: kindOverCapacity, Subjects: []string{l.Name, short(l.Zone)},
-				Headline: s.displayName(l.Name, l.Zone) + " is at its capacity.",
-				Detail:   detail,
-				Advice: []control.Advice{
-					users("Some may see delays.", "They are served by their second choice."),
-					done(fmt.Sprintf("It diverts %.0f\u00a0%% of the clients.", l.Spill), "They stay if there is no room elsewhere."),
-					todo("Add capacity if this lasts.", redirect(s.Status.Workflows.Zones, "Then raise "+tag+" in "+short(l.Zone))),
-				},
-			})
 		}
 	}
-	return list
+	return groups
+}
+
+// hiddenBy returns the IDs that an incident hides because of its kind, so that no message ends them.
+func hiddenBy(s *survey, x *control.Incident) (ids []string) {
+	k := s.kinds[x.Kind]
+	for _, name := range k.hides {
+		subjects := x.Subjects
+		switch {
+		case s.kinds[name].aboutUsers(): // nodes and names are not part of an ID
+			subjects = nil
+		case name == kindRelayed, name == kindDeaf: // a link has two ends
+			subjects = slices.Sorted(slices.Values(append([]string{s.Server}, subjects...)))
+		case name == kindPrimary: // a lost primary may return, and then wait
+			subjects = []string{s.Status.Role.Primary}
+		}
+		ids = append(ids, lists.Map(groupsOf(subjects), func(group []string) string { return idOf(name, group...) })...)
+	}
+	if r := s.Status.Role; x.Kind == kindCutOff && r != nil && r.Primary != r.Self { // the primary judges changes itself
+		ids = append(ids, kindRisky, kindRiskyRefused)
+	}
+	if k.unheard {
+		ids = append(ids, knownOnlyTo(s, x.Subjects)...)
+	}
+	return ids
+}
+
+// knownOnlyTo returns the IDs of the incidents that servers report about themselves.
+func knownOnlyTo(s *survey, servers []string) (ids []string) {
+	for name, k := range s.kinds {
+		if k.about == ofThisServer {
+			ids = append(ids, lists.Map(servers, func(server string) string { return idOf(name, server) })...)
+		}
+	}
+	return ids
+}
+
+// truncateIncidents keeps the first n. The last of them hides the rest.
+func truncateIncidents(list []finding, n int) []finding {
+	kept := first(list, n)
+	for _, x := range list[len(kept):] {
+		last := &kept[len(kept)-1]
+		last.Hides = append(last.Hides, x.Hides...)
+		last.Hides = append(last.Hides, cmp.Or(x.ID, idOf(x.Kind, x.Subjects...)))
+	}
+	return kept
+}
+
+// tidyHidden sorts each Hides, and removes the incidents that are shown after all.
+func tidyHidden(list []finding) {
+	isShown := func(id string) bool {
+		return slices.ContainsFunc(list, func(x finding) bool { return x.ID == id })
+	}
+	for i := range list {
+		x := &list[i]
+		slices.Sort(x.Hides)
+		x.Hides = slices.DeleteFunc(slices.Compact(x.Hides), isShown)
+	}
 }

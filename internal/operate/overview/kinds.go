@@ -1,8 +1,11 @@
 package overview
 
 import (
+	"maps"
+	"slices"
 	"time"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/base/problem"
 	"geodns/internal/control"
 )
@@ -365,3 +368,20 @@ func kinds() map[string]kind {
 
 // staleCodes returns the codes of the problems that follow when the primary is unreachable.
 func staleCodes() []problem.Code { return []problem.Code{problem.PrimaryLost, problem.RefreshFailed} }
+
+// KindRow describes a kind of incident for the manual.
+type KindRow struct {
+	Kind     string
+	Level    control.Level
+	Patience time.Duration
+	Runbook  string
+}
+
+// KindRows returns all kinds, sorted by name.
+func KindRows() []KindRow {
+	table := kinds()
+	return lists.Map(slices.Sorted(maps.Keys(table)), func(name string) KindRow {
+		k := table[name]
+		return KindRow{Kind: name, Level: k.level, Patience: k.patience, Runbook: k.runbook}
+	})
+}

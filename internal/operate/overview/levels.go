@@ -1,12 +1,10 @@
 package overview
 
 import (
-	"maps"
+	"cmp"
 	"slices"
 	"time"
 
-	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 	"geodns/internal/control"
 )
 
@@ -88,36 +86,23 @@ func setLevels(s *survey, list []finding) {
 	}
 }
 
-func (s *survey) isYoung(kind string, since time.Time) bool {
-	return s.kinds[kind].stillWaits(s.Now.Sub(since))
-}
-
-// areNonCritical reports whether all zones have "critical: false". That is unknown for a list that may have been cut short.
-func (s *survey) areNonCritical(zones ...string) bool {
-	areKnown := len(zones) < plain.MaxListed && !slices.Contains(zones, "")
-	return areKnown && s.NonCritical != nil && allAre(zones, s.NonCritical)
-}
-
-func (ck *clock) isNear(e control.Expiry) bool {
-	return !e.At.IsZero() && !ck.Now.Before(e.CriticalFrom())
-}
-
-// onDate ends a headline with a deadline, because messages show no more of a consequence.
-func onDate(t time.Time) string { return " on " + t.UTC().Format("2 Jan 2006 at 15:04") + " UTC." }
-
-// KindRow describes a kind of incident for the manual.
-type KindRow struct {
-	Kind     string
-	Level    control.Level
-	Patience time.Duration
-	Runbook  string
-}
-
-// KindRows returns all kinds, sorted by name.
-func KindRows() []KindRow {
-	table := kinds()
-	return lists.Map(slices.Sorted(maps.Keys(table)), func(name string) KindRow {
-		k := table[name]
-		return KindRow{Kind: name, Level: k.level, Patience: k.patience, Runbook: k.runbook}
+// calmStops judges the consequences of a planned stop again, because only link finds that fact.
+func calmStops(s *survey, list []finding) {
+	i := slices.IndexFunc(list, func(x finding) bool { return x.Kind == kindStopped })
+	if i < 0 {
+		return
+	}
+	for j := range list {
+		x := &list[j]
+		x.followsStop = x.Cause == list[i].ID
+		if level := chooseLevel(s.kinds[x.Kind], x.facts); level != x.Level {
+			x.Level = level
+			x.Advice = nil // it is about a repair
+		}
+	}
+	// The stop goes before its consequences, which now have the same level.
+	slices.SortStableFunc(list, func(a, b finding) int {
+		isPlannedEffect := func(f finding) bool { return f.Level == control.LevelPlanned && f.Cause != "" }
+		return cmp.Or(a.compare(b), trueFirst(!isPlannedEffect(a), !isPlannedEffect(b)))
 	})
 }

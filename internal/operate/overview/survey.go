@@ -5,12 +5,12 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
-	"geodns/internal/base/lists"
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
-	"geodns/internal/health"
+	"geodns/internal/dns/zonefile"
 	"geodns/internal/steer"
 	"geodns/internal/steer/report"
 	"geodns/internal/steer/world"
@@ -82,9 +82,6 @@ type topology struct {
 	byName     map[string]*world.Served // the steered zones
 }
 
-// drainScope identifies what a drain for all names covers. An empty zone stands for all zones.
-type drainScope struct{ name, zone string }
-
 // siteKey identifies a data centre. Zones that declare it alike mean the same one.
 type siteKey struct {
 	label, name, networks string
@@ -140,7 +137,6 @@ type node struct {
 	failure         *control.Target
 	failedCheck     *steer.Check    // the check of failure, if its policy has several
 	flaky           *control.Target // a flaky probe target of a name that has not drained the node, or nil
-	failsOtherwise  bool            // a failed target has another fault than an expired certificate
 	probed, unknown bool
 	refused         bool // it has a check, but probing it is not allowed
 	drained         bool // for at least one name
@@ -202,243 +198,185 @@ func (n *name) zoneSetOf(t wire.Type) (set zone.RRset) {
 
 func (n *name) dead() bool { return n.census.Dead() }
 
-// builder makes the topology from the zones and the verdicts.
-type builder struct {
-	*topology
-	blame    blame
-	drains   *drainList
-	clock    clock
-	declared map[string]declaration // the last one seen with each label
+// split is a failover that answers A and AAAA queries from different steps, because a step has lost an address family.
+type split struct {
+	name       string
+	ipv4, ipv6 string // the steps
+	failed     []*node
 }
 
-// build fills the topology.
-func (bd *builder) build() {
-	for z := range bd.World.Zones.Each {
-		if z.Zone == nil && wire.NameString(z.Apex()) != bd.Catalog {
-			bd.unavailable = append(bd.unavailable, wire.NameString(z.Apex()))
-		} else if z.Zone != nil && z.Steering != nil {
-			bd.addNames(z)
-		}
-	}
-	slices.Sort(bd.unavailable)
-	markOnlyDeadFamilies(bd.names)
-	bd.blame.blameSuspects()
-	bd.completeStatus()
-	recent := bd.Meter.recent()
-	for _, x := range bd.sites {
-		bd.identify(x)
-		bd.judge(x)
-		bd.measure(x, recent)
-	}
-	slices.SortFunc(bd.sites, func(a, b *site) int {
-		return cmp.Or(a.rank()-b.rank(), trueFirst(a.ID != "", b.ID != ""), cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID))
+func (x split) String() string { return x.name }
+
+func (n *name) addresses() bool { return n.census.Type == wire.TypeA || n.census.Type == wire.TypeAAAA }
+
+func (n *name) activeStep() string { return n.inputs.ActiveStep(n.rule).Step }
+
+// bestStep returns the step that geodns failback would choose.
+func (n *name) bestStep() string {
+	best, _, _ := n.inputs.Failback(n.inputs.Verdicts, n.rule, "", false) // only a named step can be unknown
+	return best.Step
+}
+
+// atBestStep reports whether geodns failback would choose the step that is already active.
+func (n *name) atBestStep() bool { return n.bestStep() == n.activeStep() }
+
+// isDrilled reports whether a drill keeps a working node from the name. Such a name needs no alarm: either the operator
+// has accepted its loss, or the drill is about to end itself.
+func (n *name) isDrilled() bool {
+	return slices.ContainsFunc(n.failures, func(t *control.Target) bool { return t.Drilled })
+}
+
+func (n *node) deadNames() []*name {
+	return where(n.names, func(of *name) bool {
+		return of.dead() && !of.isBroken() && (of.census.Stranded == nil || slices.Contains(of.census.Stranded, n.site.key.label))
 	})
-	for _, x := range bd.sites {
-		bd.nodes = append(bd.nodes, x.nodes...)
-	}
-	slices.SortFunc(bd.names, func(a, b *name) int {
-		if a.Level != b.Level {
-			return control.WorstFirst(a.Level, b.Level)
-		}
-		return cmp.Or(trueFirst(a.probed, b.probed), strings.Compare(a.Name, b.Name), strings.Compare(a.Type, b.Type))
+}
+
+// outOfService reports whether a node is down or drained. n is nil for a machine that no policy uses.
+func (n *node) outOfService() bool { return n != nil && (n.failure != nil || n.drained) }
+
+func (n *node) down() bool { return n.Health == control.HealthDown }
+
+// failing is like down, but also true for a drained node.
+func (n *node) failing() bool { return n.failure != nil }
+
+func (x *site) down() bool { return x.Health == control.HealthDown && x.ID != "" }
+
+// dark reports whether all of a site's probed nodes fail, drained or not.
+func (x *site) dark() bool {
+	return allAre(where(x.nodes, func(n *node) bool { return n.probed }), (*node).failing)
+}
+
+// failedBefore reports whether all failures at a site are known to have begun before a time.
+func (x *site) failedBefore(t time.Time) bool {
+	return !slices.ContainsFunc(where(x.nodes, (*node).failing), func(n *node) bool {
+		return n.failure.Since.IsZero() || !n.failure.Since.Before(t)
 	})
-	for _, n := range first(bd.names, maxNames) {
-		bd.route(n)
-	}
-	for _, x := range bd.sites {
-		slices.SortFunc(x.movedTo, func(a, b *site) int { return cmp.Compare(a.Name, b.Name) })
-	}
 }
 
-func (bd *builder) addNames(z *world.Served) {
-	m := &steer.Inputs{LiveProgram: z.Steering, Verdicts: bd.World.Verdicts}
-	for i := range m.Sites {
-		x := bd.site(&m.Sites[i]) // a site with only CNAMEs has no nodes
-		x.Secondary = x.Secondary || m.Copy
+// namesOf returns the names that match for any of the nodes, sorted.
+func namesOf(nodes []*node, match func(*node) []*name) []*name {
+	list := gather(nodes, match)
+	slices.SortFunc(list, func(a, b *name) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Type, b.Type)) })
+	return slices.Compact(list)
+}
+
+// namesUsing returns the names that use any of the nodes, followed by those with a CNAME for any of the sites.
+func namesUsing(nodes []*node, sites ...*site) []*name {
+	names := namesOf(nodes, func(n *node) []*name { return n.names })
+	return append(names, gather(sites, func(x *site) []*name { return x.aliases })...)
+}
+
+// usedBy reports whether a matching name uses any of the nodes.
+func usedBy(nodes []*node, match func(*name) bool) bool {
+	return slices.ContainsFunc(nodes, func(n *node) bool { return slices.ContainsFunc(n.names, match) })
+}
+
+// findZone returns the served zone that a name belongs to, or "".
+func (tp *topology) findZone(name string) string {
+	for apex := []byte(zonefile.Apex(name)); len(apex) > 1; apex = wire.Parent(apex) {
+		if tp.World.Zones.Get(apex) != nil {
+			return wire.NameString(apex)
+		}
 	}
-	for i := range m.Nodes {
-		bd.nodeLabels[m.Nodes[i].Name] = true
+	return ""
+}
+
+// isEmpty reports whether findEmptyNames reports a name, whose probes then fail only for that reason.
+func (tp *topology) isEmpty(n *name) bool {
+	return n.rule.PoolHosts() != nil && slices.ContainsFunc(tp.Empty, func(x EmptyName) bool { return x.String() == n.Name })
+}
+
+// sourcesOf returns the zones in which a change can have emptied a name, the likeliest first.
+func (tp *topology) sourcesOf(n EmptyName) (zones []string) {
+	for _, host := range n.hosts {
+		if _, z := tp.World.Addresses(host); z != nil {
+			zones = append(zones, wire.NameString(z.Apex()))
+		}
 	}
-	zone := wire.NameString(z.Apex())
-	bd.byName[zone] = z
-	for _, r := range m.Rules() {
-		census := report.CensusOf(m.LiveProgram, r, m.Verdicts, bd.chooser)
-		owner := slices.Concat(r.Owner, z.Apex())
-		start := len(bd.names)
-		for i := range census {
-			c := &census[i]
-			n := &name{zone: zone, census: c, inputs: m, rule: r, served: z}
-			n.NameView = control.NameView{
-				Name: short(wire.NameString(owner)), Type: wire.TypeString(c.Type), Policy: r.PolicyName(),
-				Records: RecordsOf(c.Count), State: StateOf(c),
+	return append(zones, n.Zone)
+}
+
+// inside reports whether an address that is not another site's node is in a site's networks, and in no
+// narrower network of another site.
+func (tp *topology) inside(x *site, a netip.Addr) bool {
+	bits := func(x *site) (longest int) {
+		for _, n := range x.nets {
+			if n.Contains(a) {
+				longest = max(longest, n.Bits()+1)
 			}
-			for _, u := range report.Uses(m, r, c.Type) {
-				bd.addUse(n, bd.node(&u), &u)
-			}
-			if r.Kind() == steer.Aliases {
-				for _, at := range c.Sites {
-					x := bd.site(&m.Sites[m.SiteOf(r, at.Site)])
-					x.aliases = append(x.aliases, n)
-				}
-			}
-			if !n.mayBeBroken() {
-				n.blameNodes()
-			}
-			n.withoutIPv6 = bd.hostsWithoutIPv6(n)
-			n.Level = n.level()
-			bd.names = append(bd.names, n)
 		}
-		bd.noteSplit(bd.names[start:])
+		return longest
 	}
+	own := bits(x)
+	n := tp.byAddr[a]
+	ofOtherSite := n != nil && n.site != x && n.site.ID != ""
+	if own == 0 || ofOtherSite {
+		return false
+	}
+	return !slices.ContainsFunc(tp.sites, func(o *site) bool { return bits(o) > own })
 }
 
-func (n *name) level() control.Level {
-	switch {
-	case n.dead():
-		return control.LevelCritical
-	case len(n.failed) > 0, n.census.Spread, n.census.Flaky+n.census.Returning > 0:
-		return control.LevelWarning
-	case n.Records.Drained > 0:
-		return control.LevelPlanned
+// nodeName returns the label of the node with an address or host, or else the address.
+func (tp *topology) nodeName(address string) string {
+	if n := tp.nodeAt(address); n != nil {
+		return n.Name
 	}
-	return control.LevelOK
+	return address
 }
 
-// site returns the entry for a declaration, or the one for nodes without a site if d is nil.
-func (bd *builder) site(d *steer.Site) *site {
-	if d != nil {
-		// Every zone that uses with= has its own copy of the declaration.
-		if was := bd.declared[d.Name]; was.Site != nil && was.DisplayName == d.DisplayName &&
-			was.Lat == d.Lat && was.Lon == d.Lon && slices.Equal(was.Nets, d.Nets) {
-			was.entry.declare(d)
-			return was.entry
-		}
+// nodeAt returns the node with an address or host, or nil.
+func (tp *topology) nodeAt(address string) *node {
+	if i := slices.IndexFunc(tp.nodes, func(n *node) bool { return slices.Contains(n.Addresses, short(address)) }); i >= 0 {
+		return tp.nodes[i]
 	}
-	key := keyOf(d)
-	x := bd.byKey[key]
-	if x == nil {
-		x = &site{key: key, zones: map[string]bool{}, byKey: map[nodeKey]*node{}}
-		bd.sites = append(bd.sites, x)
-		bd.byKey[key] = x
-		bd.byLabel[key.label] = append(bd.byLabel[key.label], x)
-	}
-	if d != nil {
-		bd.declared[d.Name] = declaration{d, x}
-		x.declare(d)
-	}
-	return x
+	return nil
 }
 
-func (x *site) declare(d *steer.Site) {
-	if len(x.zones) == 0 {
-		x.Name = d.DisplayName
-		x.Capacity = d.Capacity
-		x.nets = d.Nets
-	} else if x.Capacity != d.Capacity {
-		x.Capacity = 0 // the zones disagree
+// downOnlyAtHome reports whether a name server at the node's own site finds the node down, while all other sites find it up.
+// That is how a NAT gateway without hairpin looks.
+func (tp *topology) downOnlyAtHome(v control.Vote) bool {
+	n := tp.nodeAt(v.Address)
+	onlyRecovering := v.Own == "down" && v.Reason == ""
+	if n == nil || onlyRecovering {
+		return false
 	}
-	x.zones[d.Zone] = true
-	if d.Placed && x.At == nil {
-		x.At = &[2]float64{d.Lat, d.Lon}
-	}
+	failing := where(v.Sites, func(x control.SiteVote) bool { return x.Verdict == "down" })
+	reached := slices.ContainsFunc(v.Sites, func(x control.SiteVote) bool { return x.Verdict == "up" })
+	return reached && len(failing) == 1 && strings.EqualFold(failing[0].Site, n.site.Label)
 }
 
-// node returns the entry for an address or host that a zone uses.
-func (bd *builder) node(u *steer.Member) *node {
-	x := bd.site(u.Site)
-	key := nodeKey{addr: u.Addr, host: u.Host}
-	if u.Node != nil && u.Host != "" {
-		key.label = u.Node.Name // several nodes may have one host
-	} else if u.Node != nil && u.Node.Target == "" { // the addresses of an ALIAS target have their own verdicts
-		// Labels are unique only within a zone, so a node is identified by its first address.
-		key.addr = u.Node.Addrs[0]
-	}
-	n := x.byKey[key]
-	if n == nil {
-		n = &node{NodeView: control.NodeView{Name: cmp.Or(short(u.Host), key.addr.String())}, site: x, host: u.Host}
-		x.nodes = append(x.nodes, n)
-		x.byKey[key] = n
-	}
-	if u.Node != nil {
-		n.Name = u.Node.Name
-		n.zones = append(n.zones, u.Node.Zone)
-	}
-	if declared(u) {
-		for _, a := range u.Node.Addrs {
-			n.listed = lists.AppendNew(n.listed, a)
-		}
-	}
-	if u.Host != "" {
-		n.Addresses = []string{short(u.Host)}
-		bd.byHost[u.Host] = n
-		for _, a := range u.Addresses() {
-			n.hostAddrs = lists.AppendNew(n.hostAddrs, a.Addr)
-		}
-	} else if !slices.Contains(n.addrs, u.Addr) {
-		n.addrs = append(n.addrs, u.Addr)
-		n.Addresses = append(n.Addresses, u.Addr.String())
-		bd.byAddr[u.Addr] = n
-	}
-	return n
+// failedSites returns the first sites that are down, unless a drill simulates that.
+func (tp *topology) failedSites() []*site {
+	return where(first(where(tp.sites, (*site).down), maxIncidents), func(x *site) bool { return !tp.drilled(x) })
 }
 
-// addUse records the state of a node for one name.
-func (bd *builder) addUse(of *name, n *node, u *steer.Member) {
-	standing, live := of.census.Judge(u)
-	busy := of.census.Spread && standing == steer.StandsBusy
-	down := standing != steer.StandsUp && u.Health() == steer.Down && !busy
-	n.busy = n.busy || busy
-	n.restarted = n.restarted || (standing == steer.StandsReturning && !of.rule.FailsOver())
-	drained := standing == steer.StandsDrained
-	of.nodes = append(of.nodes, n)
-	n.names = append(n.names, of)
-	n.drained = n.drained || drained
-	if !down && !drained {
-		n.serving = append(n.serving, of)
-	}
-	if !down && !drained && standing != steer.StandsUnknown { // a name without a check says nothing about the node
-		n.standing = max(n.standing, standing)
-	}
-	if live {
-		n.liveFor = append(n.liveFor, of)
-	}
-	if of.inputs.Slots == nil {
-		return
-	}
-	for _, local := range report.TargetsOf(u) {
-		t := bd.target(of.inputs.Slots[local])
-		if t != nil && t.Local && t.Refused == "" && !t.AwaitsPeers {
-			of.unchecked = append(of.unchecked, n)
-			of.uncheckedWhy = t.Reason
-		}
-		noteStanding(t, standing)
-		n.troubled = n.troubled || (t != nil && !t.Joining)
-		n.struggles = n.struggles || (busy && t != nil && !passes(t))
-		flaky := t != nil && t.Flaky != nil && !isDead(t)
-		if flaky && !drained && !busy {
-			n.flaky = t
-		}
-		switch {
-		case t == nil:
-		case t.Refused != "" && !t.FromPeers:
-			n.refused, of.refused = true, true
-			continue
-		case t.Verdict == "down" && down:
-			of.noteFault(fault{n, t, local, standing})
-		case t.Held, t.Joining, t.Verdict == "unknown":
-			n.unknown, n.Reason = true, cmp.Or(t.Reason, "no probe result yet")
-		}
-		n.probed, of.probed = true, true
-	}
+// failedAtLiveSites returns the nodes that are down at sites that are not, unless a drill simulates that.
+func (tp *topology) failedAtLiveSites() []*node {
+	return where(tp.nodes, func(n *node) bool { return n.down() && !n.site.down() && !tp.drilled(n.site) })
 }
 
-// target returns the details of a probe target, or nil if it has been up for a while.
-func (bd *builder) target(slot uint32) *control.Target {
-	if v := bd.World.Verdicts; v.State(slot) == health.Up && !v.Troubled(slot) {
-		return nil
+// siteNamed returns the only site with a label, or nil. An empty zone matches all zones.
+func (tp *topology) siteNamed(label, zone string) *site {
+	if sites := where(tp.byLabel[label], func(x *site) bool { return zone == "" || x.zones[zone] }); len(sites) == 1 && label != "" {
+		return sites[0]
 	}
-	if bd.targets[slot] == nil {
-		bd.targets[slot] = new(bd.Target(slot))
+	return nil
+}
+
+func (tp *topology) displayName(label, zone string) string {
+	if x := tp.siteNamed(label, zone); x != nil {
+		return x.Name
 	}
-	return bd.targets[slot]
+	return label
+}
+
+func (tp *topology) drilled(x *site) bool {
+	d := tp.Status.Drill
+	return d != nil && x.coveredBy(&control.Drain{Name: d.Site, Zone: d.Zone})
+}
+
+// drillsName reports whether that is true of any records with a name.
+func (tp *topology) drillsName(text string) bool {
+	return slices.ContainsFunc(tp.names, func(n *name) bool { return n.Name == text && n.isDrilled() })
 }

@@ -7,14 +7,13 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"geodns/internal/base/due"
 	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
 	"geodns/internal/control"
-	"geodns/internal/dns/wire"
-	"geodns/internal/dns/zonefile"
 )
 
 // DrainReport is what one name server can prove about its own answers during a drain or an outage.
@@ -131,23 +130,6 @@ func LocalDrains(role *control.Role, all map[string]map[string]DrainReport) map[
 	return servers
 }
 
-func localDrains(s *survey) (list []control.Incident) {
-	servers := LocalDrains(s.Status.Role, s.Reports)
-	for _, name := range slices.Sorted(maps.Keys(servers)) {
-		on := join(servers[name])
-		list = append(list, control.Incident{
-			Kind: kindLocalDrain, Subjects: []string{name}, Headline: name + " is drained by a local command on " + on + ".",
-			Detail: "After an undrain there, this report stays for up to 30 seconds.",
-			Advice: []control.Advice{
-				users("Possibly.", "The name servers can give different answers."),
-				todo("Cancel it there, unless it is intended.", "An undrain on the primary does not end it. Run this on "+on+":",
-					command(control.OnPrimary(), "undrain", name, "", s.Status.Role.LocalFlags()...)),
-			},
-		})
-	}
-	return list
-}
-
 // drainKey identifies a drain among servers by its start and its nodes. Its zone would not do: a
 // secondary gets one drain for each zone.
 func drainKey(d *control.Drain, nodes []*node) string {
@@ -158,90 +140,77 @@ func drainKey(d *control.Drain, nodes []*node) string {
 func outageKey(nodes []*node) string { return reportKey("down", nodes) }
 
 func reportKey(event string, nodes []*node) string {
-	var addresses []string
-	for _, n := range nodes {
-		addresses = append(addresses, n.Addresses...)
-	}
+	addresses := gather(nodes, func(n *node) []string { return n.Addresses })
 	slices.Sort(addresses)
 	h := fnv.New64a()
 	fmt.Fprint(h, event, " ", slices.Compact(addresses))
 	return fmt.Sprintf("%016x", h.Sum64())
 }
 
-// ownNameServers returns this server's addresses among those of the zones' NS records.
-func (sp *serverPoll) ownNameServers(zones map[string]bool) (own []netip.Addr) {
-	for zone := range zones {
-		if z := sp.byName[zone]; z != nil {
-			set, _ := z.Zone.ApexNode().Set(wire.TypeNS)
-			for host := range wire.Records(set.Records) {
-				addrs, _ := sp.World.Addresses(wire.AppendLower(nil, host))
-				own = append(own, where(addrs, sp.Own)...)
-			}
-		}
-	}
-	slices.SortFunc(own, netip.Addr.Compare)
-	return slices.Compact(own)
+// IncidentReport is what the fleet learns about one server's critical incident. Other releases read its JSON.
+type IncidentReport struct {
+	Server   string    `json:"-"`
+	ID       string    `json:"id"`
+	Cause    string    `json:"cause,omitempty"`
+	Headline string    `json:"headline"`
+	Users    string    `json:"users,omitempty"` // the short answer to control.UsersQuestion
+	Since    time.Time `json:"since,omitzero"`
+	Deadline time.Time `json:"deadline,omitzero"`
 }
 
-// addReports adds the other servers' reports with a key to e, and postpones expires to theirs.
-func (sp *serverPoll) addReports(e *exposure, expires *time.Time, key string) {
-	for _, x := range cmp.Or(sp.Status.Fleet, &control.Fleet{}).Servers {
-		r, reported := sp.Reports[key][x.Name]
-		if !reported || x.Self {
+// IncidentReports returns the reports of the critical incidents that this server sees itself.
+func IncidentReports(all []control.Incident) []IncidentReport {
+	own := where(all, func(x control.Incident) bool { return x.Level == control.LevelCritical && x.ReportedBy == "" })
+	return lists.Map(own, func(x control.Incident) IncidentReport {
+		affected := cmp.Or(x.Answer(control.UsersQuestion), &control.Advice{})
+		return IncidentReport{ID: x.ID, Cause: x.Cause, Headline: x.Headline, Users: affected.Short, Since: x.Since, Deadline: x.Deadline}
+	})
+}
+
+// DropStartup leaves out what a server sees in its first minute only because it has yet to find the others and
+// fetch its zones. That is no news for the fleet.
+func DropStartup(all []control.Incident, uptime time.Duration) []control.Incident {
+	usual := []string{kindZoneDown, kindUnsteered, kindPrimary, kindCutOff, kindNoRoute}
+	return where(all, func(x control.Incident) bool { return uptime >= time.Minute || !slices.Contains(usual, x.Kind) })
+}
+
+// addReported adds the other servers' critical incidents, unless they are critical here too.
+func addReported(s *survey, list []control.Incident) []control.Incident {
+	find := func(id string) int {
+		return slices.IndexFunc(list, func(x control.Incident) bool { return x.ID == id })
+	}
+	reports := slices.Clone(s.Reported)
+	slices.SortStableFunc(reports, func(a, b IncidentReport) int { return trueFirst(a.Cause == "", b.Cause == "") })
+	for _, r := range reports {
+		x := repeatIncident(s, &r)
+		related := find(x.ID)
+		if related >= 0 && list[related].Level == control.LevelCritical {
 			continue
 		}
-		*expires = due.Later(*expires, r.At.Add(time.Duration(r.CachedMillis)*time.Millisecond))
-		the := "The name server " + x.Name
-		switch {
-		case !x.Heard || x.Duplicate != "":
-		case r.Needed && r.overdue(sp.Now):
-			e.doubts.add(fleetUnconfirmed, the+" sent users there at "+sp.clock.format(r.At)+", and has not reported on it since.")
-		case r.Needed:
-			e.elsewhere, e.byMember = the+" still sends users there.", true
-		case r.Lagging:
-			e.doubts.add(fleetUnconfirmed, the+" reports that a secondary may not have the latest changes.")
+		if related < 0 {
+			related = find(r.Cause)
 		}
+		if related >= 0 { // one fault stays one outage
+			x.Cause = cmp.Or(list[related].Cause, list[related].ID)
+			x.Next = nil
+		}
+		list = slices.DeleteFunc(append(list, x), func(x control.Incident) bool { return x.Kind == kindNone })
+		slices.SortStableFunc(list, worstFirst)
 	}
+	return list
 }
 
-// askFleet is like addReports, but also requires a report from each server. missing describes a server
-// without one. It returns false if there are no others.
-func (sp *serverPoll) askFleet(e *exposure, expires *time.Time, key, missing string) bool {
-	f := sp.Status.Fleet
-	if f == nil || len(f.Servers)+len(f.Unreached) < 2 {
-		return false
+// repeatIncident leaves the remedy to the server that sees the fault, because its commands are meant to run there.
+func repeatIncident(s *survey, r *IncidentReport) control.Incident {
+	id := plain.Text(r.ID)
+	server := plain.Text(r.Server)
+	kind, _, _ := strings.Cut(id, ":")
+	fix := todo("Run geodns status on "+server+".", "It has the details and the remedy.")
+	return control.Incident{
+		ID: id, Kind: kind, Level: chooseLevel(s.kinds[kind], facts{fromPeer: true}),
+		ReportedBy: server, Since: r.Since, Deadline: r.Deadline,
+		Headline: server + " reports: " + plain.Text(r.Headline), Detail: strings.TrimSpace(s.clock.since(r.Since)),
+		Advice: []control.Advice{users(cmp.Or(plain.Text(r.Users), "Unknown from here."), ""), fix},
+		Next:   &fix, Runbook: s.kinds[kind].runbook,
 	}
-	var served []netip.Addr
-	for _, address := range f.Unreached {
-		e.doubts.add(fleetUnconfirmed, "The name server at "+address+" cannot be reached.")
-	}
-	sp.addReports(e, expires, key)
-	reports := sp.Reports[key]
-	for _, x := range where(f.Servers, func(x control.FleetServer) bool { return !x.Self || x.Duplicate != "" }) {
-		r, reported := reports[x.Name]
-		the := "The name server " + x.Name
-		switch {
-		case x.Duplicate != "":
-			e.doubts.add(fleetUnconfirmed, "Two name servers are called "+x.Name+".")
-		case !x.Heard:
-			e.doubts.add(fleetUnconfirmed, the+" is silent, and may still send users there.")
-		case !reported:
-			e.doubts.add(fleetUnconfirmed, the+" "+missing+".")
-		case r.Unrecorded:
-			e.doubts.add(fleetUnconfirmed, the+" has no record of its answers before the drain.")
-		}
-		served = append(served, r.Serves...)
-	}
-	// The reports stand in for monitoring, but only at the addresses that they list.
-	e.doubts.remove(serverUnmonitored)
-	unlisted := where(e.unmonitored, func(host string) bool {
-		addrs, _ := sp.World.Addresses([]byte(zonefile.Apex(host)))
-		return !slices.ContainsFunc(addrs, func(a netip.Addr) bool { return slices.Contains(served, a) })
-	})
-	if len(unlisted) > 0 {
-		// It may be one of the fleet's servers, but nothing proves which one answers there.
-		e.doubts.add(serverUnmonitored,
-			"No fleet server reports listening at "+join(unlisted)+", which may be a proxy or outside the fleet.")
-	}
-	return true
 }

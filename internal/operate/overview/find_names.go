@@ -1,0 +1,284 @@
+package overview
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"geodns/internal/base/due"
+	"geodns/internal/base/lists"
+	"geodns/internal/base/problem"
+	"geodns/internal/control"
+	"geodns/internal/steer"
+)
+
+// findDeadNames reports the names that have one kind of loss.
+func findDeadNames(s *survey, why loss) []finding {
+	names := where(s.names, func(n *name) bool { return n.loss() == why && n.inputs.ActiveStep(n.rule).Alarm.IsZero() })
+	names = slices.DeleteFunc(names, s.isEmpty)
+	names = slices.DeleteFunc(names, (*name).isDrilled)
+	ids := s.ids.identifyLosses(names)
+	groups := groupBy(names, func(n *name) string { return cmp.Or(ids[n], kindNameDown) })
+	return lists.Map(groups, func(group []*name) finding {
+		f := examineNames(s, group)
+		f.ID = cmp.Or(ids[group[0]], kindNameDown)
+		f.Hides = s.ids.hiddenByLoss(f.ID, group)
+		failed := failedNodesOf(first(group, maxNames))
+		f.Since = lastFailure(failed)
+		if allAre(group, staysOnWorkingNodes) {
+			f.effect = keptOnDrained
+		}
+		f.describe = func(x *control.Incident) { describeLoss(s, x, why, group, failed) }
+		return f
+	})
+}
+
+// loss says why a name gives its clients no live node.
+type loss int
+
+const (
+	noLoss loss = iota
+	noNode
+	stuck         // a failover has a live step, but has not switched to it
+	awaitsCommand // likewise, and it has failover=manual
+	lostFamily    // a failover's best step has lost one address family, and all clients must use that step
+	stranded      // only=yes keeps some clients from the live nodes
+)
+
+func (n *name) loss() loss {
+	switch {
+	case !n.dead(), n.isBroken(): // see findBrokenNames
+		return noLoss
+	case n.census.Stranded != nil:
+		return stranded
+	case n.census.Up == 0 || !n.rule.FailsOver():
+		return noNode
+	case n.addresses() && n.atBestStep():
+		return lostFamily
+	case n.rule.Spec.ByHand:
+		return awaitsCommand
+	}
+	return stuck
+}
+
+func hasLostFamily(n *name) bool { return n.loss() == lostFamily }
+
+func isStuck(n *name) bool { return n.loss() == stuck }
+
+func needsCommand(n *name) bool { return n.loss() == awaitsCommand }
+
+// staysOnWorkingNodes reports whether a name needs a command only because its active choice is drained.
+func staysOnWorkingNodes(n *name) bool {
+	worksAtActiveStep := func(x steer.Member) bool {
+		return x.Step() == n.inputs.ActiveIndex(n.rule) && x.Drainer() != steer.NotDrained && x.Health() != steer.Down
+	}
+	return needsCommand(n) && slices.ContainsFunc(n.inputs.Members(n.rule, n.census.Type), worksAtActiveStep)
+}
+
+// staysOnRecoveringNodes reports whether the active choice of a name with failover=manual keeps passing its probes again.
+func staysOnRecoveringNodes(n *name) bool {
+	return needsCommand(n) && n.census.Stage == steer.Reached && n.recovering()
+}
+
+// asFailed returns the entry of a dead name in Incident.Failed.
+func (n *name) asFailed() string {
+	if n.loss() == stranded {
+		return n.Name + " " + n.Type + " (some clients)"
+	}
+	return n.Name + " " + n.Type
+}
+
+// findBrokenNames reports the names whose own application fails. They explain no other incident.
+func findBrokenNames(s *survey) []finding {
+	names := where(s.names, (*name).isBroken)
+	if breakTogether(where(names, func(n *name) bool { return !s.recovery.onlyWaits(n) })) {
+		return []finding{examineBroken(s, names)}
+	}
+	var list []finding
+	var waiting []*name
+	for _, group := range groupBy(names, func(n *name) string { return n.zone }) {
+		if s.recovery.allOnlyWait(group) {
+			waiting = append(waiting, group...)
+		} else {
+			list = append(list, examineBroken(s, group))
+		}
+	}
+	list = keepWorst(s, list)
+	if waiting != nil {
+		list = append(list, examineBroken(s, waiting))
+	}
+	return list
+}
+
+// examineBroken returns one finding for broken names. If they are in several zones, the fault is not a zone's own.
+func examineBroken(s *survey, names []*name) finding {
+	f := examineNames(s, names)
+	for _, t := range failingFirst(names)[0].failures {
+		f.Since = due.First(f.Since, t.Since)
+	}
+	if zones := zonesOf(names); len(zones) == 1 {
+		f.ID = idOfBroken(zones[0])
+		f.onlyNonCritical = s.areNonCritical(zones[0])
+	} else {
+		f.ID = idOfManyBroken
+		f.Hides = lists.Map(zones, idOfBroken)
+	}
+	f.describe = func(x *control.Incident) { describeBroken(s, x, names) }
+	return f
+}
+
+// examineNames begins the finding for names without a live node.
+func examineNames(s *survey, names []*name) finding {
+	f := newFinding(kindNameDown, time.Time{}, distinct(names)...)
+	f.Failed = lists.Map(names, (*name).asFailed)
+	s.recovery.noteWaiting(&f, names)
+	return f
+}
+
+// findEmptyNames reports the empty names. It shares its kind with findDeadNames, so that a name whose nodes first fail
+// and then deregister has one incident.
+func findEmptyNames(s *survey) (list []finding) {
+	zoneOf := func(n EmptyName) string { return n.Zone }
+	var shared, own []EmptyName
+	for _, group := range groupBy(s.Empty, func(n EmptyName) string { return s.sourcesOf(n)[0] }) {
+		if len(groupBy(group, zoneOf)) > 1 {
+			shared = append(shared, group...)
+		} else {
+			own = append(own, group...)
+		}
+	}
+	if shared != nil {
+		list = append(list, examineEmpty(s, shared))
+	}
+	groups := groupBy(own, zoneOf)
+	if len(groups) > fewZones {
+		x := examineEmpty(s, own)
+		zones := distinct(lists.Map(own, zoneOf))
+		x.ID = idOfManyPools
+		x.onlyNonCritical = s.areNonCritical(zones...)
+		x.Hides = lists.Map(zones, s.ids.idOfPool)
+		return append(list, x)
+	}
+	for _, group := range groups {
+		x := examineEmpty(s, group)
+		x.ID = s.ids.idOfPool(group[0].Zone)
+		x.onlyNonCritical = s.areNonCritical(group[0].Zone)
+		list = append(list, x)
+	}
+	return list
+}
+
+func examineEmpty(s *survey, empty []EmptyName) finding {
+	f := newFinding(kindNameDown, time.Time{}, distinct(empty)...)
+	f.Explains = []problem.Code{problem.PolicyIdle, problem.AliasEmpty}
+	for _, n := range empty {
+		f.Since = due.Later(f.Since, n.loss.At)
+		f.Failed = append(f.Failed, n.asFailed()...)
+		f.Failed = append(f.Failed, control.EmptyPart(n.String())) // this is news, even if its nodes were down before
+	}
+	f.describe = func(x *control.Incident) { describeEmpty(s, x, empty) }
+	return f
+}
+
+// findSplits reports the failovers whose clients use two steps at once.
+func findSplits(s *survey) []finding {
+	splits := where(s.splits, func(x split) bool { return !s.drillsName(x.name) })
+	if len(splits) == 0 {
+		return nil
+	}
+	slices.SortFunc(splits, func(a, b split) int { return strings.Compare(a.name, b.name) })
+	failed := gather(first(splits, maxNames), func(x split) []*node { return x.failed })
+	f := newFinding(kindSplit, lastFailure(failed), distinct(splits)...)
+	s.recovery.noteReturning(&f, failed)
+	f.describe = func(x *control.Incident) { describeSplits(s, x, splits, failed) }
+	return []finding{f}
+}
+
+// alertIDs gives the faults of names their IDs. A pager has one alert for each ID, so a fault of one zone must not
+// take the ID that the loss of shared nodes needs. That ID is plain kindNameDown.
+type alertIDs struct{ *topology }
+
+const (
+	// fewZones is how many zones can have the same fault by chance.
+	fewZones = 3
+
+	idOfManyBroken = kindNameDown + ":applications"
+	idOfManyPools  = kindNameDown + ":nodes"
+)
+
+// idOfBroken returns the ID for the broken applications of a zone.
+func idOfBroken(zone string) string { return idOf(kindNameDown, short(zone)) }
+
+// idOfPool returns the ID for the loss of nodes that only one zone misses.
+func (ai *alertIDs) idOfPool(zone string) string {
+	if len(ai.byName) < 2 {
+		return kindNameDown
+	}
+	return idOfManyPools + "," + short(zone)
+}
+
+func zonesOf(names []*name) []string {
+	return slices.Compact(slices.Sorted(slices.Values(lists.Map(names, func(n *name) string { return n.zone }))))
+}
+
+// identifyLosses returns the ID of the incident for each name that has lost nodes of its own.
+func (ai *alertIDs) identifyLosses(names []*name) map[*name]string {
+	ids := map[*name]string{}
+	alone := where(names, (*name).failsAlone)
+	isMany := len(zonesOf(alone)) > fewZones
+	for _, n := range alone {
+		ids[n] = ai.idOfPool(n.zone)
+		if isMany {
+			ids[n] = idOfManyPools
+		}
+	}
+	return ids
+}
+
+// failsAlone reports whether a name has lost a node that no other zone has lost, by itself or with its site.
+func (n *name) failsAlone() bool {
+	failsOtherZone := func(x *node) bool {
+		return slices.ContainsFunc(x.failedFor, func(of *name) bool { return of.zone != n.zone })
+	}
+	return slices.ContainsFunc(n.failed, func(x *node) bool {
+		withSharedSite := x.site.down() && slices.ContainsFunc(x.site.nodes, failsOtherZone)
+		return !failsOtherZone(x) && !withSharedSite
+	})
+}
+
+// hiddenByLoss returns the narrower incidents that cannot be judged while names have lost their nodes.
+func (ai *alertIDs) hiddenByLoss(id string, names []*name) []string {
+	ids := gather(zonesOf(names), func(zone string) []string { return []string{idOfBroken(zone), ai.idOfPool(zone)} })
+	if id == kindNameDown {
+		ids = append(ids, idOfManyBroken, idOfManyPools)
+	}
+	return ids
+}
+
+// breakTogether reports whether broken names hit most zones of their nodes, as when a shared database fails.
+func breakTogether(names []*name) bool {
+	nodes := map[*node]bool{}
+	for _, x := range gather(names, func(n *name) []*node { return n.nodes }) {
+		nodes[x] = true
+	}
+	var hosted []*name
+	for x := range nodes {
+		hosted = append(hosted, where(x.names, func(n *name) bool { return n.probed })...)
+	}
+	broken := len(zonesOf(names))
+	return broken > fewZones && 2*broken > len(zonesOf(hosted))
+}
+
+// hiddenWithSteering returns what cannot be judged after the loss of all steered names. While some are left, a zone
+// that stays broken must not keep their incidents open.
+func (ai *alertIDs) hiddenWithSteering() []string {
+	if len(ai.names) > 0 {
+		return nil
+	}
+	ids := []string{kindNameDown, kindNodesDown, kindFlaky, kindBusy, kindSplit}
+	for _, label := range serverSites(ai.Status) {
+		ids = append(ids, idOf(kindSiteDown, label))
+	}
+	return ids
+}

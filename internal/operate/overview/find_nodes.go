@@ -1,0 +1,201 @@
+package overview
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"geodns/internal/base/due"
+	"geodns/internal/base/lists"
+	"geodns/internal/base/plain"
+	"geodns/internal/control"
+)
+
+func findLostSites(s *survey) []finding {
+	return lists.Map(s.failedSites(), func(at *site) finding {
+		m := s.impact(where(at.nodes, (*node).down), at)
+		f := examineNodes(s, kindSiteDown, m.nodes, at.ID)
+		switch {
+		case len(m.dead) > 0, m.lacksHosts():
+			f.effect = unserved
+		case m.isOngoing(), m.byOthers():
+			f.effect = sentToLostSite
+		}
+		s.recovery.noteWaiting(&f, m.dead)
+		f.describe = func(x *control.Incident) { describeLostSite(s, x, at, &m) }
+		return f
+	})
+}
+
+// findFailedNodes reports failed nodes at sites that are still up.
+func findFailedNodes(s *survey) []finding {
+	nodes := s.failedAtLiveSites()
+	if len(nodes) == 0 {
+		return nil
+	}
+	m := s.impact(nodes)
+	f := examineNodes(s, kindNodesDown, nodes, distinct(nodes)...)
+	leaveTheirSite := slices.ContainsFunc(nodes, func(n *node) bool { return len(n.site.movedTo) > 0 })
+	othersAreDrained := slices.ContainsFunc(s.Status.Nodes.Drains, func(d control.Drain) bool { return d.Active })
+	othersAreBusy := usedBy(nodes, func(n *name) bool { return n.census.Spread })
+	switch {
+	case m.lacksHosts():
+		f.effect = unserved
+	case m.isOngoing(), m.byOthers():
+		f.effect = sentToFailedNodes
+	case leaveTheirSite, othersAreDrained, othersAreBusy:
+		f.effect = shortOfNodes
+	}
+	f.describe = func(x *control.Incident) { describeFailedNodes(s, x, &m) }
+	return []finding{f}
+}
+
+// examineNodes begins the finding for nodes that are down.
+func examineNodes(s *survey, kind string, nodes []*node, subjects ...string) finding {
+	f := newFinding(kind, lastFailure(nodes), subjects...)
+	f.Failed = failedNodes(nodes)
+	f.Hides = hiddenByFailure(nodes, f.Since)
+	s.recovery.noteReturning(&f, nodes)
+	return f
+}
+
+func failedNodesOf(names []*name) []*node {
+	return gather(names, func(n *name) []*node { return n.failed })
+}
+
+// lastFailure returns when the last of some nodes went down.
+func lastFailure(nodes []*node) (since time.Time) {
+	for _, n := range nodes {
+		since = due.Later(since, n.Since)
+	}
+	return since
+}
+
+// failedNodes returns the entries of nodes in Incident.Failed. They include an address, because zones can share a label.
+func failedNodes(nodes []*node) []string {
+	return lists.Map(nodes, func(n *node) string {
+		if address := slices.Min(n.Addresses); address != n.Name {
+			return n.Name + plain.Aside(address)
+		}
+		return n.Name
+	})
+}
+
+// sameFault is how far apart the probes may notice the nodes that one fault has taken down.
+const sameFault = 10 * time.Second
+
+// hiddenByFailure returns the earlier incidents of nodes that are down, the last of them since a time. Nodes that
+// failed together had none, and must not keep those of other nodes open.
+func hiddenByFailure(nodes []*node, since time.Time) (ids []string) {
+	for _, n := range nodes {
+		if since.Sub(n.Since) > sameFault {
+			ids = append(ids, kindNodesDown)
+		}
+		if n.failure.Flaky != nil {
+			ids = append(ids, kindFlaky)
+		}
+	}
+	return ids
+}
+
+// findBusyNodes reports the names whose failures have cascaded. Their serving nodes are in no other incident.
+func findBusyNodes(s *survey) []finding {
+	names := where(s.names, func(n *name) bool { return n.census.Spread })
+	if len(names) == 0 {
+		return nil
+	}
+	nodes := where(s.nodes, func(n *node) bool {
+		return slices.ContainsFunc(n.serving, func(of *name) bool { return of.census.Spread })
+	})
+	f := newFinding(kindBusy, time.Time{}, distinct(nodes)...)
+	// Nodes that are up again still count as failed, because they take turns at failing, and that is no news.
+	f.Failed = failedNodes(where(nodes, func(n *node) bool { return n.troubled }))
+	for _, n := range names {
+		f.Since = due.First(f.Since, n.inputs.Cascade(n.rule).Since)
+	}
+	struggle := slices.ContainsFunc(nodes, func(n *node) bool { return n.struggles })
+	if struggle && slices.ContainsFunc(names, func(n *name) bool { return !n.census.Stage.IsLive() }) {
+		f.effect = unserved
+		f.Hides = []string{kindNameDown, kindNodesDown}
+	}
+	f.describe = func(x *control.Incident) { describeBusyNodes(s, x, names, struggle) }
+	return []finding{f}
+}
+
+// findFlakyNodes reports the nodes that fail many of their probes, unless they are drained.
+func findFlakyNodes(s *survey) []finding {
+	nodes := where(s.nodes, func(n *node) bool { return n.flaky != nil && !s.drilled(n.site) })
+	if len(nodes) == 0 {
+		return nil
+	}
+	oldest := slices.MinFunc(nodes, func(a, b *node) int { return a.flaky.Flaky.Since.Compare(b.flaky.Flaky.Since) })
+	f := newFinding(kindFlaky, oldest.flaky.Flaky.Since, distinct(nodes)...)
+	f.Failed = failedNodes(nodes)
+	f.outvoted = allAre(nodes, func(n *node) bool { return n.flaky.Flaky.Outvoted && !n.flaky.Flaky.Avoided })
+	f.describe = func(x *control.Incident) { describeFlakyNodes(s, x, nodes, oldest) }
+	return []finding{f}
+}
+
+func findDrains(s *survey) (list []finding) {
+	inForce := first(s.drains.inForce(), maxIncidents)
+	covered := s.Meter.covered.update(s, inForce)
+	for _, d := range inForce {
+		retired := d.Unmatched && !s.drains.mayBeUnavailable(&d) && s.tracer.retired(&d, covered[targetOf(&d)])
+		if retired {
+			s.drains.markRetired(targetOf(&d))
+		}
+		if retired && !d.Until.IsZero() {
+			continue // the drain ends by itself
+		}
+		f := newFinding(kindDrain, d.From, strings.Fields(d.Name+" "+short(s.drains.zoneFlag(&d))+" "+short(d.Owner))...)
+		f.Until = d.Until
+		f.drainUnmatched = d.Unmatched
+		f.nodeRetired = retired
+		if d.Unmatched {
+			f.describe = func(x *control.Incident) { describeUnmatchedDrain(s, x, &d, retired) }
+		} else {
+			examineDrain(s, &f, &d)
+		}
+		list = append(list, f)
+	}
+	return list
+}
+
+// drainState is how far a drain has come.
+type drainState struct {
+	nodes     []*node
+	switchOff control.Advice
+	proof     drainProof
+	// failure is set if drained nodes have failed and users may notice, unless the nodes are returning.
+	failure   *impact
+	returning bool
+}
+
+func examineDrain(s *survey, f *finding, d *control.Drain) {
+	nodes, sites := s.drains.drained(d)
+	state := drainState{nodes: nodes, switchOff: control.Advice{Question: control.SwitchOffQuestion}}
+	state.switchOff.Short, state.switchOff.Long, state.proof = canSwitchOff(s, d, nodes, sites)
+	// Once the nodes can be switched off, their failure cannot reach any user.
+	if failed := where(nodes, (*node).failing); len(failed) > 0 && state.proof != proven {
+		m := s.impact(failed)
+		exposed := m.expires.After(s.Now) || m.isOngoing() || m.byOthers()
+		drainHarms := keepsHosts(nodes) || usedBy(nodes, (*name).needsIPv4)
+		switch {
+		case !exposed && m.isOver():
+		case s.recovery.returning(failed) && !drainHarms:
+			state.returning = true
+		case exposed:
+			f.effect = sentToFailedNodes
+			state.failure = &m
+		default:
+			state.failure = &m
+		}
+	}
+	if len(nodes) > 0 && nodes[0].site.dark() {
+		f.Continues = kindSiteDown + ":" + nodes[0].site.ID
+		if nodes[0].site.failedBefore(d.From) {
+			f.Runbook = s.kinds[kindSiteDown].runbook
+		}
+	}
+	f.describe = func(x *control.Incident) { describeDrain(s, x, d, &state) }
+}

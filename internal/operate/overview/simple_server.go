@@ -1,0 +1,197 @@
+package overview
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"geodns/internal/base/lists"
+	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
+	"geodns/internal/control"
+)
+
+func isolation(s *survey) []control.Incident {
+	if !isIsolated(s.Status) {
+		return nil
+	}
+	i := s.Status.Nodes.Isolation
+	x := control.Incident{
+		Kind: kindIsolated, Since: i.Since,
+		Headline: "This name server is cut off. Other sites may be fine.", Detail: "No connectivity check and no remote node responds.",
+	}
+	b := briefing{
+		Users: users("Unknown from here.", "Look at another name server."),
+		Done:  done("Marked unreachable nodes down.", "It waited until "+s.clock.format(i.Until)+" for the network to return."),
+		Todo:  todo("Fix the network of "+s.Server+".", "Do not drain sites because of what this server reports."),
+	}
+	if i.Until.After(s.Now) {
+		x.Until = i.Until
+		b.Done = done("Kept its answers unchanged.", "At "+s.clock.format(i.Until)+" it will mark unreachable nodes down.")
+	}
+	x.Advice = b.list()
+	return []control.Incident{x}
+}
+
+func overload(s *survey) []control.Incident {
+	x := s.Meter.recent()
+	switch many := max(100, x.queries/100); {
+	case x.dropped > many:
+		return []control.Incident{{
+			Kind: kindOverload, Headline: "This name server is overloaded.",
+			Detail: fmt.Sprintf("It answers %.0f queries per second and loses %.0f.", x.rate(x.queries), x.rate(x.dropped)),
+			Advice: []control.Advice{
+				users("Some see delays.", "Their resolvers must retry, or ask another name server."),
+				todo("Find the source of the queries.", "Filter a flood upstream, or give geodns more CPUs."),
+			},
+		}}
+	case x.limited > many:
+		return []control.Incident{{
+			Kind: kindRateLimited, Headline: "Some clients exceed the rate limit.",
+			Detail: fmt.Sprintf(
+				"%.0f responses per second are over the limit. The log names a source; if it is legitimate, add it to rrl.exempt.",
+				x.rate(x.limited)),
+		}}
+	}
+	return nil
+}
+
+func unavailableZones(s *survey) []control.Incident {
+	if len(s.unavailable) == 0 {
+		return nil
+	}
+	names := lists.Map(s.unavailable, short)
+	fix := todo("Fix the zone's file or transfer.", "This shows the cause:", s.CLI.CommandOn("zone status", names[0]))
+	if lost := s.problems.listed(problem.UpdatesLost); len(lost) > 0 {
+		p := slices.MinFunc(lost, func(a, b problem.Problem) int { return cmp.Compare(a.Zone, b.Zone) })
+		fix = todo("Recover "+short(p.Zone)+".", "The store has lost its latest version. "+sentence(p.Remedy))
+	}
+	hidden := s.ids.hiddenWithSteering()
+	if s.problems.listed(problem.ZoneExpired) != nil {
+		hidden = append(hidden, kindRefresh, kindDNSSECFailing, kindDNSSECBogus)
+	}
+	return []control.Incident{{
+		Kind: kindZoneDown, Hides: hidden, Failed: names, Headline: clause(names, "is", "are") + " not being served.",
+		Advice: []control.Advice{
+			users("Yes, unless another name server answers.", "Resolvers try the zone's other name servers."),
+			done("It returns SERVFAIL.", "It has no usable version."),
+			fix,
+		},
+	}}
+}
+
+// maxFileIncidents is how many broken files get an incident each. More usually have a common cause.
+const maxFileIncidents = 3
+
+// keptZone reports a zone that is still served although its file was refused.
+func keptZone(s *survey, z *control.Zone) control.Incident {
+	b := adviseOnFile(s, z)
+	return control.Incident{
+		Kind: kindZoneFile, Subjects: []string{short(z.Name)}, Since: z.Since,
+		Headline: "The file of " + short(z.Name) + " " + fileFault(z) + ".", Advice: b.list(),
+	}
+}
+
+func adviseOnFile(s *survey, z *control.Zone) briefing {
+	effect, remedy := "But the latest edit is not being served.", "Correct the file."
+	if z.Missing {
+		effect, remedy = "The zone is still served.", "Restore the file, or confirm the removal."
+	}
+	affected := "No."
+	if !z.Missing && slices.Contains(zonesOfProblems(s.problems.listed(problem.QueryAllowKept)), z.Name) {
+		affected, effect = "Possibly.", "The clients that only the new query-allow admits are still refused."
+	}
+	return briefing{
+		Users: users(affected, effect),
+		Done:  done("Kept the last good version.", fmt.Sprintf("Its serial is %d.", z.Serial)),
+		Todo:  todo(redirect(s.Status.Workflows.Zones, remedy), z.Findings[0].String()),
+	}
+}
+
+func fileFault(z *control.Zone) string {
+	if z.Missing {
+		return "is missing"
+	}
+	return "has errors"
+}
+
+// degraded reports the reasons for which /readyz fails.
+func degraded(s *survey) (list []control.Incident) {
+	reasons := where(s.Status.Problems, func(p problem.Problem) bool { return p.Unready && p.Code != problem.Isolated })
+	if r := s.Status.Role; r != nil && r.Term == 0 {
+		reasons = where(reasons, func(p problem.Problem) bool { return p.Zone != s.Catalog }) // noPrimary explains it
+	}
+	broken := where(s.Status.Broken, func(z control.Zone) bool { return z.State == control.StateKept && len(z.Findings) > 0 })
+	for _, z := range broken {
+		reasons = where(reasons, func(p problem.Problem) bool { return p.Code != problem.FileBroken || p.Zone != z.Name })
+		list = append(list, keptZone(s, &z))
+	}
+	if len(list) > maxFileIncidents {
+		count := plain.Count(len(list), "zone file")
+		if s.Status.BrokenAll > len(s.Status.Broken) {
+			count = "At least " + count
+		}
+		for _, x := range list {
+			list[0].Failed = append(list[0].Failed, x.Subjects...)
+			list[0].Hides = append(list[0].Hides, idOf(x.Kind, x.Subjects...))
+		}
+		list = list[:1]
+		list[0].FailedTruncated = s.Status.BrokenAll > len(s.Status.Broken)
+		list[0].Headline = count + " are missing or have errors."
+		b := adviseOnFile(s, &broken[0])
+		b.Done = done("Kept the last good versions.", "")
+		b.Todo.Short = "Restore or correct the files. The first problem:"
+		list[0].Advice = b.list()
+	}
+	texts, _ := problem.Lines(reasons)
+	for _, x := range messages(kindDegraded, "This name server is degraded.", texts) {
+		x.Failed = lists.Map(reasons, func(p problem.Problem) string { return string(p.Code) + plain.Aside(subjectOf(p)) })
+		x.FailedTruncated = len(reasons) > plain.MaxListed
+		if len(s.problems.listed(problem.ReloadFailed)) > 0 {
+			x.Advice = append([]control.Advice{users(rightsMayRemain, "")}, x.Advice...)
+		}
+		list = append(list, x)
+	}
+	return list
+}
+
+func warnings(s *survey) []control.Incident {
+	_, texts := problem.Lines(where(s.Status.Problems, func(p problem.Problem) bool {
+		return p.Code != problem.Unsteered && !hasOwnIncident(p)
+	}))
+	if keys := s.Status.Restart; len(keys) > 0 {
+		texts = append(texts, "restart required for: "+strings.Join(keys, ", "))
+	}
+	return messages(kindWarnings, "This name server has "+plain.Count(len(texts), "warning")+".", texts)
+}
+
+// messages turns status messages, which include their own remedies, into one incident.
+func messages(kind, headline string, texts []string) []control.Incident {
+	if len(texts) == 0 {
+		return nil
+	}
+	x := control.Incident{Kind: kind, Headline: headline, Detail: texts[0]}
+	if len(texts) > 1 {
+		x.Advice = []control.Advice{todo(fmt.Sprintf("Start with the first of %d:", len(texts)), texts[0])}
+	}
+	return []control.Incident{x}
+}
+
+// lostKeyFiles reports the keys that the running server can still save.
+func lostKeyFiles(s *survey) []control.Incident {
+	names := cmp.Or(s.Status.DNSSEC, &control.SigningSummary{}).KeysOnlyInMemory
+	if len(names) == 0 {
+		return nil
+	}
+	zones := lists.Map(names, short)
+	return []control.Incident{{
+		Kind: kindKeyFileLost, Failed: first(zones, plain.MaxListed), FailedTruncated: len(zones) > plain.MaxListed,
+		Headline: "A DNSSEC key file of " + plain.List(zones, 3) + " is gone or unreadable.",
+		Advice: []control.Advice{
+			users("Not yet.", "But a restart may destroy the last copy of the key."),
+			done("It signs with the key in its memory.", ""),
+			todo("Save the key before any restart.", "This shows how:", s.adviser.here().CommandOn("dnssec status", names[0])),
+		},
+	}}
+}

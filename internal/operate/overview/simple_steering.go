@@ -1,0 +1,312 @@
+package overview
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"geodns/internal/base/due"
+	"geodns/internal/base/plain"
+	"geodns/internal/control"
+	"geodns/internal/dns/wire"
+	"geodns/internal/steer"
+	"geodns/internal/steer/decision"
+)
+
+func healthy(s *survey) control.Incident {
+	x := control.Incident{Kind: kindNone, Headline: "All sites are up.", Detail: "Nothing to do."}
+	count := map[control.Health]int{}
+	for _, n := range s.nodes {
+		count[n.Health]++
+	}
+	switch up := count[control.HealthUp]; {
+	case len(s.names) == 0:
+		x.Headline, x.Detail = "Serving "+plain.Count(zoneCount(s.Input), "zone")+".", "No name is steered."
+	case count[control.HealthUnknown] > 0:
+		x.Headline, x.Detail = "No node is known to be down.", "Waiting for probe results."
+	case up == 0:
+		x.Headline, x.Detail = "No node is probed.", "geodns cannot notice a failure."
+	case count[control.HealthDrained] > 0:
+		x.Headline = "All probed nodes in service are up."
+	case up < len(s.nodes), slices.ContainsFunc(s.sites, func(x *site) bool { return len(x.aliases) > 0 && len(x.nodes) == 0 }):
+		x.Headline = "All probed nodes are up."
+	case s.byKey[siteKey{}] != nil:
+		x.Headline = "All nodes are up."
+	}
+	var parts []string
+	for _, h := range []control.Health{control.HealthUp, control.HealthUnknown, control.HealthDrained, control.HealthUnprobed} {
+		if count[h] > 0 {
+			parts = append(parts, fmt.Sprintf("%d %s", count[h], h))
+		}
+	}
+	if len(parts) > 0 {
+		x.Detail += " Nodes: " + strings.Join(parts, ", ") + "."
+	}
+	return x
+}
+
+// unprobed reports a forgotten probe-allow: checks that don't run at all, or run for only some of a
+// name's nodes.
+func unprobed(s *survey) []control.Incident {
+	anyProbed := slices.ContainsFunc(s.nodes, func(n *node) bool { return n.probed })
+	var nodes, others []*node // others belong only to names without a probed node, and make no incident by themselves
+	for _, n := range where(s.nodes, func(n *node) bool { return n.refused }) {
+		if !anyProbed || slices.ContainsFunc(n.names, func(of *name) bool { return of.probed }) {
+			nodes = append(nodes, n)
+		} else {
+			others = append(others, n)
+		}
+	}
+	if len(nodes) == 0 {
+		return nil
+	}
+	detail := ""
+	if len(others) > 0 {
+		detail = clause(others, "is", "are") + " not being probed either."
+	}
+	return []control.Incident{{
+		Kind: kindUnprobed, Failed: failedNodes(nodes), Headline: clause(nodes, "is", "are") + " not being probed.", Detail: detail,
+		Advice: []control.Advice{
+			users("Unknown.", "A failure there would go unnoticed."),
+			done("It treats unprobed nodes as up.", "Private and local addresses are probed only with permission."),
+			s.adviser.addSteps(s.Status.Workflows.Config, todo("Add the addresses to probe-allow.", "It is a list in geodns.yaml.")),
+		},
+	}}
+}
+
+// unchecked reports probes that fail on this machine, so that their nodes' health is not known.
+func unchecked(all []*name) []control.Incident {
+	names := where(all, func(n *name) bool { return len(n.unchecked) > 0 })
+	if len(names) == 0 {
+		return nil
+	}
+	return []control.Incident{{
+		Kind: kindUnchecked, Failed: distinct(names), Headline: "This server cannot check all nodes of " + join(names) + ".",
+		Advice: []control.Advice{
+			users("Unknown.", "This server would notice neither a failure nor a recovery."),
+			done("It treats those nodes as up.", "Those that were down stay down."),
+			todo("Fix the cause on this server.", "For "+join(names[0].unchecked)+": "+names[0].uncheckedWhy+"."),
+		},
+	}}
+}
+
+func writers(s *survey) (list []control.Incident) {
+	for _, f := range s.Status.Nodes.Sides {
+		if !f.Alarmed() {
+			continue
+		}
+		if len(f.Writers) == 0 && s.drillsName(short(f.Name)) {
+			continue
+		}
+		x := control.Incident{
+			Kind: kindWriter, Subjects: []string{short(f.Name)}, Since: f.Alarm,
+			Headline: short(f.Name) + " has no writable node that this server can reach.",
+		}
+		b := briefing{
+			Users: users("Probably.", "Writes fail, unless only this server has lost the writer."),
+			Done:  done("It did not switch.", "geodns reports the writer, but never elects one."),
+			Todo: todo("Check the old writer first.",
+				"Promote another node only when the old one is stopped and cannot return as writable."),
+		}
+		if len(f.Writers) > 1 {
+			x.Headline, x.Detail = short(f.Name)+" has more than one writable node.", join(f.Writers)+" accept writes."
+			b.Users = users("Their data is at risk.", "The databases can diverge.")
+			b.Todo = todo("Make all but one read-only.", "")
+		}
+		x.Advice = b.list()
+		list = append(list, x)
+	}
+	return list
+}
+
+func spills(s *survey) (list []control.Incident) {
+	for _, l := range s.Status.Nodes.Loads {
+		if l.Spill > 0 {
+			tag := "capacity="
+			detail := fmt.Sprintf("It gets %.0f answers per second from this name server, and has a capacity of %d for each server.",
+				l.Rate, l.Capacity)
+			if l.FleetIsFuller() {
+				tag = "fleet-capacity="
+				detail = fmt.Sprintf("It gets %.0f answers per second from %s, %.0f of them from this one, and has a capacity of %d.",
+					l.FleetRate, plain.Count(l.Servers, "name server"), l.Rate, l.FleetCapacity)
+			}
+			list = append(list, control.Incident{
+				Kind: kindOverCapacity, Subjects: []string{l.Name, short(l.Zone)},
+				Headline: s.displayName(l.Name, l.Zone) + " is at its capacity.",
+				Detail:   detail,
+				Advice: []control.Advice{
+					users("Some may see delays.", "They are served by their second choice."),
+					done(fmt.Sprintf("It diverts %.0f\u00a0%% of the clients.", l.Spill), "They stay if there is no room elsewhere."),
+					todo("Add capacity if this lasts.", redirect(s.Status.Workflows.Zones, "Then raise "+tag+" in "+short(l.Zone))),
+				},
+			})
+		}
+	}
+	return list
+}
+
+func drill(s *survey) []control.Incident {
+	d := s.Status.Drill
+	if d == nil {
+		return nil
+	}
+	affected := users("They move to other sites.", "The site itself keeps running.")
+	dead := where(s.names, func(n *name) bool { return n.dead() && n.isDrilled() })
+	if lost := where(dead, func(n *name) bool { return !needsCommand(n) }); len(lost) > 0 {
+		affected = users("Possibly.", noneLive(lost, "no live node"))
+	}
+	if staying := where(dead, needsCommand); len(staying) > 0 {
+		affected.Long += " " + clause(staying, "stays", "stay") + " there (failover=manual)."
+	}
+	return []control.Incident{{
+		Kind: kindDrill, Since: d.Since, Until: d.Until, Hides: []string{idOf(kindSiteDown, d.Site)},
+		Headline: "A drill simulates the loss of " + s.displayName(d.Site, d.Zone) + ".",
+		Advice: []control.Advice{
+			affected,
+			done("It treats the site's probes as failed.", "Answers change as in a real outage."),
+			todo("Nothing.", "To end the drill early:", s.CLI.Command("drill", "stop")),
+		},
+	}}
+}
+
+// removedNames reports the names that were removed together with their policies while they were in demand.
+func removedNames(s *survey) []control.Incident {
+	empty := map[string]bool{}
+	for _, n := range s.Empty {
+		empty[n.Name] = true
+	}
+	var names []string
+	var last time.Time
+	for n, at := range s.Meter.demand.wanted(s.Now) {
+		name := []byte(n.owner + n.apex)
+		zoneRemains := s.World.Zones.Get([]byte(n.apex)) != nil // a removed zone has its own warning
+		if zoneRemains && s.World.LacksAddress(name) && !empty[wire.NameString(name)] {
+			names = append(names, short(wire.NameString(name)))
+			last = due.Later(last, at)
+		}
+	}
+	if names == nil {
+		return nil
+	}
+	slices.Sort(names)
+	return []control.Incident{{
+		Kind: kindNameRemoved, Subjects: names,
+		Headline: clause(names, "was", "were") + " removed while still in use.",
+		Detail:   fmt.Sprintf("The last answer was at %s. This notice ends at %s.", s.clock.format(last), s.clock.deadline(last.Add(demandKept))),
+		Advice: []control.Advice{
+			users("Yes, if they still ask.", "Queries since the removal are not counted."),
+			todo("If the removal was a mistake, undo it.", "Otherwise there is nothing to do."),
+		},
+	}}
+}
+
+const (
+	switchRunbook = "runbooks/failback.md#switching-by-hand"
+	// overruledFor is how long the status reports that a failure or an edit has undone an operator's choice.
+	overruledFor = 10 * time.Minute
+)
+
+// failbacks reports the automatic moves that have outlasted their cause.
+func failbacks(s *survey) []control.Incident {
+	waiting := where(s.names, mayReturn)
+	overruled := where(s.names, s.moves.wasOverruled)
+	displaced := where(s.names, s.moves.lostItsChoice)
+	if len(waiting)+len(overruled)+len(displaced) == 0 {
+		return nil
+	}
+	x := control.Incident{Kind: kindFailback, Failed: distinct(slices.Concat(waiting, overruled, displaced))}
+	if len(overruled) > 0 {
+		x.Headline = clause(overruled, "has", "have") + " failed over from the choice that an operator had made."
+		x.Advice = []control.Advice{
+			users("Possibly.", "They are back at the first choice, which may lack their latest data."),
+			todo("Check the data at "+overruled[0].activeStep()+".", "To prevent such moves, add failover=manual to the policy."),
+		}
+	}
+	if len(waiting) > 0 {
+		x.Headline = sentences(clause(waiting, "is", "are")+" still failed over.", x.Headline)
+		x.Detail = "The preferred choice is up again."
+		x.Advice = []control.Advice{
+			users("No.", "The standby serves them."),
+			done("It did not switch back.", "The policy has failback=manual."),
+			adviseOnReturn(s, waiting),
+		}
+	}
+	if len(displaced) > 0 {
+		n := displaced[0]
+		x.Headline = sentences(clause(displaced, "has", "have")+" moved without a command, in spite of failover=manual.", x.Headline)
+		x.Detail = n.Name + " is now at " + n.activeStep() + ", because " + n.inputs.ActiveStep(n.rule).Reason + "."
+		x.Advice = []control.Advice{
+			users("Possibly.", "They are at the first choice, which may lack their latest data."),
+			todo("Check the data at "+n.activeStep()+".", "If that is the wrong copy, move the users with geodns failback --to."),
+		}
+	}
+	return []control.Incident{x}
+}
+
+func adviseOnReturn(s *survey, names []*name) control.Advice {
+	cli, at := s.adviser.failbackAt(names[0])
+	fix := todo("Switch back when you are ready.", at)
+	for _, n := range first(distinct(s.adviser.switchedAlike(names)), 3) {
+		fix.Commands = append(fix.Commands, cli.CommandOn("failback", n))
+	}
+	return s.adviser.checkBeforeSwitch(names[0], fix)
+}
+
+// movedByItself reports whether no operator chose the active step of a name with failback=manual.
+func movedByItself(n *name) bool {
+	if !n.rule.Shared() || n.census.Writer || !n.probed {
+		return false
+	}
+	state := n.inputs.ActiveStep(n.rule)
+	return state.Step != "" && state.By == ""
+}
+
+func isFailedOver(n *name) bool { return movedByItself(n) && !n.inputs.ActiveStep(n.rule).First }
+
+// mayReturn reports whether a failover could return to a preferred step that is known to work.
+func mayReturn(n *name) bool {
+	isUnknown := func(x *node) bool { return x.Health == control.HealthUnknown }
+	return isFailedOver(n) && !n.dead() && !n.atBestStep() && !slices.ContainsFunc(n.nodes, isUnknown)
+}
+
+// switchingTime is how long a failover that switches by itself may need for that. After it, a person should look.
+const switchingTime = time.Minute
+
+// recentMoves finds the failovers that have just moved, or are about to.
+type recentMoves struct{ Now time.Time }
+
+// aboutToSwitch reports whether stuck failovers all wait only for probes, or for the primary's decision.
+func (rm *recentMoves) aboutToSwitch(names []*name) bool {
+	return !slices.ContainsFunc(names, func(n *name) bool {
+		state := n.inputs.ActiveStep(n.rule)
+		automatic := state.Unproven || (state.Link == decision.Connected && state.By != steer.ByForce)
+		return !automatic || rm.Now.Sub(lastFailure(n.failed)) >= switchingTime
+	})
+}
+
+// wasOverruled reports whether a failure has just moved a name from an operator's choice to its first step.
+func (rm *recentMoves) wasOverruled(n *name) bool {
+	if !movedByItself(n) || n.rule.Spec.ByHand || n.Level != control.LevelOK {
+		return false
+	}
+	state := n.inputs.ActiveStep(n.rule)
+	isFirstMoveAfterCommand := state.Commands > 0 && state.Turns == 1
+	return isFirstMoveAfterCommand && rm.justMovedToFirst(&state)
+}
+
+// lostItsChoice reports whether a name with failover=manual has just moved, because its active choice was removed.
+func (rm *recentMoves) lostItsChoice(n *name) bool {
+	if !n.rule.Spec.ByHand {
+		return false
+	}
+	state := n.inputs.ActiveStep(n.rule)
+	isInitial := state.Commands == 0 && state.Turns <= 1
+	return !isInitial && rm.justMovedToFirst(&state)
+}
+
+// justMovedToFirst reports whether the first step has just replaced another, without a command.
+func (rm *recentMoves) justMovedToFirst(state *steer.FailoverState) bool {
+	hasMoved := state.By == "" && state.Reason != "" // a promotion raises the counters too, but only a move has a cause
+	return state.First && hasMoved && rm.Now.Sub(state.Since) < overruledFor
+}

@@ -1,0 +1,335 @@
+package overview
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"geodns/internal/base/due"
+	"geodns/internal/base/lists"
+	"geodns/internal/control"
+	"geodns/internal/health"
+)
+
+// drainList knows the drains, and what they cover.
+type drainList struct {
+	*topology
+	// list lacks the copies that a secondary gets for each further zone.
+	list        []control.Drain
+	otherFamily map[drainTarget]*OtherFamily // caches missedAddresses
+}
+
+func listDrains(tp *topology) drainList {
+	dl := drainList{topology: tp, otherFamily: map[drainTarget]*OtherFamily{}}
+	seen := map[control.Drain]bool{}
+	for _, d := range tp.Status.Nodes.Drains {
+		key := d
+		if d.Primary {
+			key.Zone = ""
+		}
+		if !seen[key] {
+			dl.list, seen[key] = append(dl.list, d), true
+		}
+	}
+	return dl
+}
+
+// zoneFlag returns the --zone for commands about a drain. A transferred drain always has a zone, even
+// if the primary's command had none.
+func (dl *drainList) zoneFlag(d *control.Drain) string {
+	if d.Primary && len(dl.byLabel[d.Name]) < 2 {
+		return ""
+	}
+	return d.Zone
+}
+
+// inForce returns the active drains. Overlapping ones of the same thing count as the one that ends last,
+// with the earliest start.
+func (dl *drainList) inForce() (list []control.Drain) {
+	at := map[control.Drain]int{}
+	for _, d := range where(dl.list, func(d control.Drain) bool { return d.Active }) {
+		key := control.Drain{Name: d.Name, Zone: dl.zoneFlag(&d), Owner: d.Owner, Primary: d.Primary, Isolated: d.Isolated}
+		i, seen := at[key]
+		if !seen {
+			at[key], list = len(list), append(list, d)
+			continue
+		}
+		from := slices.MinFunc([]time.Time{list[i].From, d.From}, time.Time.Compare)
+		if until := list[i].Until; !until.IsZero() && (d.Until.IsZero() || d.Until.After(until)) {
+			list[i] = d
+		}
+		list[i].From = from
+	}
+	return list
+}
+
+// mayBeUnavailable reports whether what a drain names may be in a zone that is not being served.
+func (dl *drainList) mayBeUnavailable(d *control.Drain) bool {
+	return len(dl.unavailable) > 0 && (d.Zone == "" || slices.Contains(dl.unavailable, d.Zone))
+}
+
+// underMaintenance reports whether a whole site is drained until a set time. Its machines may then stop and start in any
+// order. A drain without an end could hide the loss of a name server permanently.
+func (dl *drainList) underMaintenance(label string) bool {
+	return slices.ContainsFunc(dl.list, func(d control.Drain) bool {
+		wholeSite := d.Name == label && d.Owner == "" && dl.zoneFlag(&d) == ""
+		return wholeSite && d.Active && !d.Until.IsZero()
+	})
+}
+
+// drained returns what a drain covers.
+func (dl *drainList) drained(d *control.Drain) ([]*node, []*site) {
+	nodes := where(dl.nodes, func(n *node) bool { return n.coveredBy(d) })
+	// If the host's own addresses are steered, the host can stay in a pool without the drained one.
+	if slices.ContainsFunc(nodes, func(n *node) bool { return n.host == "" }) {
+		nodes = where(nodes, func(n *node) bool { return n.drained || !n.hostHas(d) })
+	}
+	return nodes, where(dl.byLabel[d.Name], func(x *site) bool { return x.coveredBy(d) })
+}
+
+// missedAddresses returns the addresses that a drain for all names may have missed.
+func (dl *drainList) missedAddresses(d *control.Drain) *OtherFamily {
+	scope := drainTarget{name: d.Name, zone: dl.zoneFlag(d)}
+	if dl.otherFamily[scope] == nil {
+		dl.otherFamily[scope] = new(OtherFamilyOf(dl.World, health.Drain{Name: scope.name, Zone: scope.zone, From: d.From}, nil))
+	}
+	return dl.otherFamily[scope]
+}
+
+// markRetired sets Drain.Retired in the status, so that its list of drains agrees with the incidents.
+func (dl *drainList) markRetired(target drainTarget) {
+	for i := range dl.Status.Nodes.Drains {
+		if d := &dl.Status.Nodes.Drains[i]; targetOf(d) == target {
+			d.Retired = true
+		}
+	}
+}
+
+func (x *site) coveredBy(d *control.Drain) bool {
+	return d.Name == x.Label && (d.Zone == "" || x.zones[d.Zone])
+}
+
+func (n *name) coveredBy(d *control.Drain) bool { return d.Owner == "" || short(d.Owner) == n.Name }
+
+func (n *node) coveredBy(d *control.Drain) bool {
+	if !slices.ContainsFunc(n.names, func(of *name) bool { return of.coveredBy(d) }) {
+		return false
+	}
+	if n.site.coveredBy(d) {
+		return true
+	}
+	if d.Name != n.Name && !slices.Contains(n.Addresses, d.Name) && !n.hostHas(d) {
+		return false
+	}
+	return d.Zone == "" || slices.Contains(n.zones, d.Zone) ||
+		slices.ContainsFunc(n.names, func(of *name) bool { return of.zone == d.Zone })
+}
+
+// hostHas reports whether a drain names an address of the node's host.
+func (n *node) hostHas(d *control.Drain) bool {
+	return slices.ContainsFunc(n.hostAddrs, func(a netip.Addr) bool { return a.String() == d.Name })
+}
+
+// withDrainedAddress adds the address by which a host was drained, because other names may point to it too.
+func withDrainedAddress(d *control.Drain, nodes []*node) []*node {
+	if !slices.ContainsFunc(nodes, func(n *node) bool { return n.hostHas(d) }) {
+		return nodes
+	}
+	a, _ := netip.ParseAddr(d.Name)
+	return append(slices.Clip(nodes), &node{addrs: []netip.Addr{a}})
+}
+
+// drainTarget is what a drain names.
+type drainTarget struct{ name, zone, owner string }
+
+func targetOf(d *control.Drain) drainTarget { return drainTarget{d.Name, d.Zone, d.Owner} }
+
+// coverage is what a drain kept out of the answers, and the steered names that used it.
+type coverage struct {
+	addrs        map[netip.Addr]bool
+	hosts, names map[string]bool
+}
+
+// coverages remembers what each drain covered when it last matched. It is not stored.
+type coverages struct {
+	mu   sync.Mutex
+	last map[drainTarget]*coverage
+}
+
+// update returns the coverage of each drain, if it is known, and forgets all other drains.
+func (c *coverages) update(s *survey, drains []control.Drain) map[drainTarget]*coverage {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	next := map[drainTarget]*coverage{}
+	for _, d := range drains {
+		key := targetOf(&d)
+		next[key] = c.last[key]
+		if nodes, _ := s.drains.drained(&d); len(nodes) > 0 {
+			next[key] = coverageOf(nodes)
+		}
+	}
+	c.last = next
+	return next
+}
+
+func coverageOf(nodes []*node) *coverage {
+	c := &coverage{addrs: map[netip.Addr]bool{}, hosts: map[string]bool{}, names: map[string]bool{}}
+	for _, n := range nodes {
+		for _, a := range slices.Concat(n.addrs, n.hostAddrs) {
+			c.addrs[a] = true
+		}
+		if n.host != "" {
+			c.hosts[n.host] = true
+		}
+		for _, of := range n.names {
+			c.names[of.Name] = true
+		}
+	}
+	return c
+}
+
+// cacheSlack is added to the expiry of answers, because a program acts on the result at once. Resolvers count
+// TTLs in whole seconds, and from the arrival of the answer.
+const cacheSlack = 2 * time.Second
+
+// SwitchOff answers control.SwitchOffQuestion for a site or node, as the incidents of its drains do. zone
+// is empty or in lower case with the trailing dot.
+func SwitchOff(in *Input, zone, name string) control.SwitchOff {
+	earlier := *in
+	earlier.Now = in.Now.Add(-cacheSlack)
+	s := newSurvey(&earlier)
+	out := switchOff(s, zone, name)
+	if out.Safe || !out.Drained {
+		return out
+	}
+	if off := s.fleet.silentSecondaries(); off != nil && !s.fleet.mayBeCutOff() {
+		silent := lists.Map(off, func(x absentee) string { return x.label })
+		s = s.without(off)
+		rest := switchOff(s, zone, name)
+		out.Silent, out.SafeWithoutSilent = silent, rest.Safe
+		out.Condition = rest.Condition
+		out.Why += " Apart from " + join(silent) + ": " + rest.Why
+	}
+	return out
+}
+
+func switchOff(s *survey, zone, name string) control.SwitchOff {
+	all := where(s.Status.Nodes.Drains, func(d control.Drain) bool {
+		inZone := zone == "" || d.Zone == "" || d.Zone == zone
+		return d.Name == name && d.Owner == "" && !d.Unmatched && inZone
+	})
+	if len(all) == 0 {
+		return control.SwitchOff{Why: name + " is not drained. The drain has ended, or was cancelled."}
+	}
+	// In each zone, the oldest drain proves the most.
+	slices.SortStableFunc(all, func(a, b control.Drain) int { return a.From.Compare(b.From) })
+	out := control.SwitchOff{Drained: true, Why: "The drain starts at " + s.clock.format(all[0].From) + "."}
+	seen := map[string]bool{}
+	for _, d := range where(all, func(d control.Drain) bool { return d.Active }) {
+		if seen[d.Zone] || seen[""] {
+			continue
+		}
+		seen[d.Zone] = true
+		nodes, sites := s.drains.drained(&d)
+		short, long, proof := canSwitchOff(s, &d, nodes, sites)
+		out.Safe = proof != unproven
+		out.Why = short + " " + long
+		if !out.Safe {
+			out.Condition = ""
+			break
+		}
+		if proof == provenWithCondition {
+			out.Condition = out.Why
+		}
+		out.Why = cmp.Or(out.Condition, out.Why) // a yes for one zone must not hide the condition of another
+	}
+	return out
+}
+
+// checkTraffic follows every answer that allows switching off.
+const checkTraffic = "Check its traffic first: connections may be open, and browsers keep an address for a minute."
+
+// drainProof says whether a drain has done all that it can.
+type drainProof uint8
+
+const (
+	unproven            drainProof = iota
+	provenWithCondition            // the operator must check something that the server cannot
+	proven
+)
+
+// canSwitchOff answers whether clients can still be sent to drained nodes.
+func canSwitchOff(s *survey, d *control.Drain, nodes []*node, sites []*site) (short, long string, proof drainProof) {
+	names := namesUsing(nodes, sites...)
+	e := s.tracer.exposure(withDrainedAddress(d, nodes), sites...)
+	inFleet := s.poll.askFleet(&e, &e.spareExpires, drainKey(d, nodes),
+		"has not confirmed the drain. It may not have it yet, or serve other zones")
+	doubt := e.doubts.worst()
+	until, cached := s.clock.deadline(e.spareExpires), e.spareExpires.After(s.Now)
+	ours := "This server's old answers have expired."
+	if cached {
+		ours = "Old answers may be cached until " + until + "."
+	}
+	switch {
+	case d.Owner != "":
+		return "No.", "This drain is only" + d.For() + ".", unproven
+	case len(e.steered) > 0:
+		return "No.", clause(e.steered, "still points", "still point") + " to it.", unproven
+	case len(namesOf(nodes, (*node).deadNames)) > 0:
+		return "No.", "It may be needed to end the outage.", unproven
+	case d.Isolated || (!d.Primary && slices.ContainsFunc(names, func(n *name) bool { return n.inputs.Copy })):
+		return "No.", "This drain applies only to this name server.", unproven
+	case e.byOthers():
+		return "No.", e.elsewhere, unproven
+	case len(names) == 0:
+		return "Unknown.", "No steered name uses it.", unproven
+	case s.Status.Role.PrimaryLacksKeys():
+		return "Unknown.", "The primary lacks signing keys, so its signed zones may not follow this drain.", unproven
+	}
+	otherFamily := s.drains.missedAddresses(d)
+	switch {
+	case doubt.rank == secondaryLate:
+		short, long = "Not yet.", doubt.text
+	case d.Primary && !inFleet && s.fleet.primaryTrouble(d.Zone) != "":
+		short, long = "Unknown.", "Check the other name servers, because "+s.fleet.primaryTrouble(d.Zone)+". "+ours
+	case d.Primary && !inFleet:
+		short, long = "Unknown.", "Ask the primary, which monitors the other name servers. "+ours
+	case doubt.rank != noDoubt:
+		short, long = "Unknown.", doubt.text+" "+ours
+	case cached:
+		short, long = "Not before "+until+".", "Until then, resolvers may have its addresses cached."
+	case s.tracer.unrecorded(d):
+		short, long = "Unknown.", "Answers from before "+s.clock.format(s.tracer.knownSince)+
+			" are not on record, and may have had a longer TTL. Check its traffic."
+	case len(e.plain) > 0:
+		short, long = "Only if unsteered names can go down.", "Other old answers have expired."
+	case otherFamily.addrs != nil && len(sites) > 0 && !s.nodeLabels[d.Name]:
+		proof = provenWithCondition
+		short = "Only if the site has no other address in service."
+		long = "Old answers with its known addresses have expired."
+	case otherFamily.addrs != nil:
+		proof = provenWithCondition
+		short = "Only if the machine has no other address in service."
+		long = "Old answers with " + d.Name + " have expired."
+	case keepsHosts(nodes), len(e.withOtherMX) > 0:
+		proof = provenWithCondition
+		short, long = "Only if some mail or requests can wait until it is back.", "Other old answers have expired."
+	default:
+		proof = proven
+		short = "Yes, since " + s.clock.deadline(due.Later(e.spareExpires, d.From)) + "."
+		long = "Old answers have expired."
+	}
+	long = sentences(long, otherFamily.text(), keptText(nodes), e.otherMXText())
+	if proof != unproven {
+		long += " " + checkTraffic
+	}
+	if proof != unproven && s.Now.Sub(s.tracer.knownSince) < 24*time.Hour {
+		long += " Answers from before " + s.clock.format(s.tracer.knownSince) + " are not on record."
+	}
+	if cached && !d.Until.IsZero() && d.Until.Before(e.spareExpires) {
+		long += " The drain ends before that: extend it."
+	}
+	return short, sentences(long, e.plainText()), proof
+}

@@ -1,0 +1,217 @@
+package overview
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"geodns/internal/base/lists"
+	"geodns/internal/control"
+	"geodns/internal/steer"
+)
+
+// describeImpact answers control.UsersQuestion.
+func describeImpact(s *survey, m *impact) control.Advice {
+	a := summariseImpact(s, m)
+	a.Long = sentences(a.Long, needsIPv4Text(m.nodes), m.plainText(), m.otherMXText())
+	if len(m.queued) > 0 {
+		a.Long = sentences(a.Long, "The backup MX keeps the mail for "+join(m.queued)+" while it cannot reach the main one.")
+	}
+	if m.assumedOff != nil && m.isOver() {
+		labels := lists.Map(m.assumedOff, func(a absentee) string { return a.label })
+		a.Long = sentences(a.Long, "This assumes that "+clause(labels, "is down with its site.", "are down with their sites."))
+	}
+	return a
+}
+
+// programsKeep qualifies the claim that old answers have expired. Chromium keeps an address for a minute,
+// whatever its TTL, and many programs keep it until they restart.
+const programsKeep = "Some programs keep an address longer."
+
+func summariseImpact(s *survey, m *impact) control.Advice {
+	doubt := m.doubts.worst()
+	cached := m.expires.After(s.Now)
+	failed := slices.MinFunc(m.nodes, func(a, b *node) int { return a.failure.Since.Compare(b.failure.Since) }).failure.Since
+	until := s.clock.deadline(m.expires)
+	switch {
+	case allAre(m.dead, staysOnRecoveringNodes):
+		return usersOfRecovery()
+	case len(m.dead) > 0:
+		return users("Yes.", noneLive(m.dead, "no live node"))
+	case len(m.unchecked) > 0:
+		return users("Possibly.", clause(m.unchecked, "has", "have")+" no health check and can still send users there.")
+	case m.byOthers():
+		return users("Yes, some.", m.elsewhere)
+	case len(m.withoutIPv6) > 0 && cached:
+		return users("Yes, some.", "Resolvers may have the old addresses cached until "+until+".")
+	case len(m.withoutIPv6) > 0:
+		return users("Yes, some.", "")
+	case len(m.unprobed) > 0:
+		return users("Unknown.", clause(m.unprobed, "now relies", "now rely")+" on nodes that are not probed.")
+	case doubt.rank != noDoubt && cached:
+		return users("Some, until "+until+" or later.", "Resolvers may still have the old addresses cached. "+doubt.text)
+	case doubt.rank != noDoubt:
+		return users("Unknown.", doubt.text+" This server's old answers have expired.")
+	case m.outlastsCaches() && cached:
+		return users("Some.", "Resolvers may have the old addresses cached until "+until+".")
+	case len(m.queued) > 0:
+		return users("Mail may be delayed.", "")
+	case m.keepsHosts:
+		return users("Possibly.", "Some clients are still sent there.")
+	case len(m.plain) > 0:
+		return users("Only those of unsteered names.", "")
+	case cached:
+		return users("Some, until "+until+".", "Resolvers may still have the old addresses cached. New answers are good.")
+	case m.expires.IsZero() || m.expires.Before(failed):
+		return users("No.", "No recent answer pointed there.")
+	}
+	return users("Not any more.", sentences("The last old answers expired at "+until+".", programsKeep))
+}
+
+// describeLack says what the remaining hosts cannot do, or returns "".
+func describeLack(m *impact) string {
+	if m.stopsMail() {
+		return "Mail for " + join(m.queued) + " is not being delivered."
+	}
+	return needsIPv4Text(m.nodes)
+}
+
+// plainText names the unsteered names. The ledger keeps only the first few of an address.
+func (e *exposure) plainText() string {
+	if len(e.plain) == 0 {
+		return ""
+	}
+	if names := distinct(e.plain); names[len(names)-1] == otherNames {
+		return names[0] + " and other unsteered names still point there."
+	}
+	return clause(e.plain, "is not steered and still points", "are not steered and still point") + " there."
+}
+
+// otherMXText names the unsteered MX sets that have another host. It returns "" if there are none.
+func (e *exposure) otherMXText() string {
+	names := where(e.withOtherMX, func(name string) bool { return !slices.Contains(e.plain, name) })
+	if len(names) == 0 {
+		return ""
+	}
+	return clause(names, "is", "are") + " not steered, but senders also try the other mail servers."
+}
+
+// needsIPv4Text names what clients without IPv4 cannot reach, of the names that use the nodes. It returns "" if nothing.
+func needsIPv4Text(nodes []*node) string {
+	names := where(namesUsing(nodes), (*name).needsIPv4)
+	if len(names) == 0 {
+		return ""
+	}
+	return "Clients without IPv4 cannot reach the hosts of " + join(names) + "."
+}
+
+// keptText describes the kept hosts that are on the nodes. It returns "" if there are none.
+func keptText(nodes []*node) string { return stayingText(nodes, (*name).stayingHosts) }
+
+// stayingText says why some hosts on the nodes stay in answers. hostsOf returns those of one name.
+func stayingText(nodes []*node, hostsOf func(*name) []steer.Member) string {
+	used := namesUsing(nodes)
+	explain := func(unfiltered bool, reason string) string {
+		var hosts, names []string
+		for _, n := range where(used, func(n *name) bool { return n.unfiltered() == unfiltered }) {
+			for _, host := range hostsOn(nodes, hostsOf(n)) {
+				hosts = append(hosts, short(host.Host))
+				names = append(names, n.Name)
+			}
+		}
+		if hosts == nil {
+			return ""
+		}
+		return clause(hosts, "stays", "stay") + " in the answers for " + join(names) + ", because " + reason + "."
+	}
+	return sentences(explain(false, "some clients have no better host"), explain(true, control.UnfilteredText))
+}
+
+func describeDrain(s *survey, x *control.Incident, d *control.Drain, state *drainState) {
+	nodes := state.nodes
+	x.Headline = s.displayName(d.Name, d.Zone) + " is drained" + s.clock.extent(d) + "."
+	x.Detail = "Reason: " + cmp.Or(d.Reason, "none given") + "."
+	if d.Token != "" {
+		x.Detail += " Set by token " + d.Token + "."
+	}
+	affected := users("No.", "Other nodes serve them.")
+	if at := s.siteNamed(d.Name, d.Zone); at != nil && len(at.movedTo) > 0 {
+		affected.Long = sentences("They are served from "+join(at.movedTo)+".", loads(at.movedTo))
+	}
+	if keepsHosts(nodes) {
+		affected = users("Possibly.", "Some clients are still sent there.")
+	}
+	if text := needsIPv4Text(nodes); text != "" {
+		affected = users("Yes, some.", text)
+	}
+	if failed := where(nodes, (*node).failing); len(failed) > 0 {
+		x.Headline += " " + clause(failed, "is", "are") + " also down."
+	}
+	if state.returning {
+		affected = usersOfRecovery()
+	} else if state.failure != nil {
+		affected = describeImpact(s, state.failure)
+	}
+	if dead := namesOf(nodes, (*node).deadNames); len(dead) > 0 {
+		affected = users("Yes.", noneLive(dead, "no other live node"))
+		if allAre(dead, staysOnWorkingNodes) {
+			affected = usersOfDrainedChoice()
+		}
+	}
+	cli, on := s.adviser.cliFor(d)
+	fix := todo("Cancel the drain"+on+" when you are done.", "", commandOn(cli, "undrain", d, s.drains.zoneFlag(d)))
+	if !d.Until.IsZero() {
+		hours := fmt.Sprintf("%dh", int(d.Until.Sub(s.Now).Hours())+3)
+		fix = todo("Finish by "+s.clock.format(d.Until)+".", "Or extend the drain"+on+", or end it early:",
+			commandOn(cli, "drain", d, s.drains.zoneFlag(d), "--for", hours, "--reason", cmp.Or(d.Reason, "maintenance")),
+			fix.Commands[0])
+	}
+	notes := roleWarnings(s, d)
+	off := state.switchOff
+	if state.proof == proven && len(notes) > 0 {
+		off.Short = "The nodes, yes; the name server, not yet."
+	}
+	off.Long = sentences(off.Long, sentences(notes...))
+	x.Advice = []control.Advice{affected, off, fix}
+}
+
+func describeUnmatchedDrain(s *survey, x *control.Incident, d *control.Drain, retired bool) {
+	x.Headline = "The drain of " + d.Name + d.For() + " has no effect."
+	x.Detail = "No zone uses that name any more. If it was renamed, drain it by its new name."
+	switch {
+	case s.drains.mayBeUnavailable(d):
+		x.Headline = "The drain of " + d.Name + d.For() + " cannot be checked while a zone is not being served."
+		x.Detail = "No other zone uses that name. If it was renamed, drain it by its new name."
+		return
+	case retired:
+		x.Headline = d.Name + " was removed while it was drained."
+		x.Detail = "No steered name uses its addresses any more."
+	case d.Owner != "":
+		x.Detail = "That name does not use it any more."
+	}
+	cli, on := s.adviser.cliFor(d)
+	x.Advice = []control.Advice{todo("Cancel this drain"+on+".", "", commandOn(cli, "undrain", d, s.drains.zoneFlag(d)))}
+}
+
+// roleWarnings returns a sentence each if the primary, or the only copy of a key, is in a drained site.
+func roleWarnings(s *survey, d *control.Drain) (notes []string) {
+	r := s.Status.Role
+	if r == nil || d.Owner != "" {
+		return nil
+	}
+	elsewhere := func(x control.RoleServer) bool { return !strings.EqualFold(x.Site, d.Name) }
+	if strings.EqualFold(r.PrimarySite, d.Name) {
+		remedy := "no server at another site is heard"
+		if next := successor(r, elsewhere); next != "" {
+			remedy = "first run geodns promote on " + next
+		}
+		notes = append(notes, "The primary, "+r.Primary+", is in this site: "+remedy+".")
+	}
+	holders := where(r.Servers, func(x control.RoleServer) bool { return x.Keys == control.KeysAll })
+	if len(holders) > 0 && !slices.ContainsFunc(holders, elsewhere) {
+		notes = append(notes,
+			"The only known copy of a signing key is in this site: another site needs a running server with signer: true.")
+	}
+	return notes
+}
