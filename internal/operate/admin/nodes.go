@@ -138,6 +138,7 @@ func TargetOf(t *monitor.Target) control.Target {
 	if t.FromPeers {
 		out.FromPeers = true
 		out.Verdict = t.Voted.String()
+		out.Since = t.VotedSince
 		out.Local = false
 		out.Reason = "as the other name servers report; " + describeBlindness(t)
 	} else if t.ID != 0 && t.Voted != t.Judged.State {

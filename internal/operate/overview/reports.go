@@ -82,7 +82,10 @@ func OutageReports(in *Input) map[string]DrainReport {
 			report(failed, failed)
 		}
 	}
-	for _, address := range first(slices.Sorted(maps.Keys(s.recovery.awaitedHere())), maxReturning) {
+	awaited := slices.Sorted(maps.Keys(s.recovery.awaitedHere()))
+	// A member without IPv6 depends on the reports of that family.
+	slices.SortStableFunc(awaited, func(a, b string) int { return trueFirst(strings.Contains(a, ":"), strings.Contains(b, ":")) })
+	for _, address := range first(awaited, maxReturning) {
 		reports[returnKey(address)] = DrainReport{} // its presence says it all
 	}
 	return reports

@@ -181,6 +181,8 @@ type name struct {
 	followsOthers, awaitsTurn bool
 	// onlyDeadFamily is set if these A or AAAA records are dead, but the name's records of the other family are not.
 	onlyDeadFamily bool
+	// probedTwin is the other family, if both are dead and this server can probe only that one. It shows how the name fares.
+	probedTwin *name
 }
 
 func (n *name) String() string { return n.Name }

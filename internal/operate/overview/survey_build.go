@@ -35,7 +35,7 @@ func (bd *builder) build() {
 		}
 	}
 	slices.Sort(bd.unavailable)
-	markOnlyDeadFamilies(bd.names)
+	compareFamilies(bd.names)
 	bd.blame.blameSuspects()
 	bd.completeStatus()
 	recent := bd.Meter.recent()
@@ -252,17 +252,28 @@ func (bd *builder) target(slot uint32) *control.Target {
 		return nil
 	}
 	if bd.targets[slot] == nil {
-		bd.targets[slot] = new(bd.Target(slot))
+		t := bd.Target(slot)
+		if t.FromPeers { // the peers' probes stand in for ours, like their verdict
+			t.OK = len(bd.Reports[returnKey(t.Address)]) > 0
+		}
+		bd.targets[slot] = &t
 	}
 	return bd.targets[slot]
 }
 
-// markOnlyDeadFamilies sets name.onlyDeadFamily. The other family may have its own policy, or none.
-func markOnlyDeadFamilies(names []*name) {
+// compareFamilies sets name.onlyDeadFamily and name.probedTwin. The other family may have its own policy, or none.
+func compareFamilies(names []*name) {
 	dead := where(names, func(n *name) bool { return n.addresses() && n.dead() })
 	families := map[string]int{}
+	probed := map[string]*name{}
 	for _, n := range dead {
 		families[n.Name]++
+		if len(n.failures) > 0 && !n.isBorrowed() {
+			probed[n.Name] = n
+		}
+	}
+	for _, n := range where(dead, (*name).isBorrowed) {
+		n.probedTwin = probed[n.Name]
 	}
 	for _, n := range where(dead, func(n *name) bool { return families[n.Name] == 1 }) {
 		n.onlyDeadFamily = n.zoneSetOf(wire.TypeA).Records != nil && n.zoneSetOf(wire.TypeAAAA).Records != nil

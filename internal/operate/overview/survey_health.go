@@ -109,6 +109,9 @@ func reasonOf(t *control.Target) string {
 	if t.Own != "" {
 		return "down by the fleet's vote, though up from here"
 	}
+	if t.OK && t.FromPeers {
+		return "recovering, as the other name servers report"
+	}
 	if t.OK && t.Standing == control.StandingReturning {
 		return fmt.Sprintf("returning, %d of %d good probes", t.Successes, t.Rise)
 	}
@@ -378,10 +381,13 @@ func (n *node) noteFault(of *name, f fault) {
 	}
 }
 
-// explainsMore prefers a target whose last probe failed to one that is recovering. Among equals, the newest counts.
+// explainsMore prefers a target whose last probe failed to one that is recovering, then our own probe, then the newest.
 func explainsMore(t, other *control.Target) bool {
 	if t.OK != other.OK {
 		return !t.OK
+	}
+	if t.FromPeers != other.FromPeers {
+		return other.FromPeers
 	}
 	return t.Since.After(other.Since)
 }

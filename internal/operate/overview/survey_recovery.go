@@ -9,6 +9,7 @@ import (
 
 	"geodns/internal/base/due"
 	"geodns/internal/control"
+	"geodns/internal/dns/wire"
 	"geodns/internal/health"
 	"geodns/internal/steer"
 )
@@ -82,12 +83,10 @@ func (rc *recovery) onlyAwaited(v control.Vote) bool {
 func (rc *recovery) returns(t *control.Target) bool {
 	votes := where(fleetOf(rc.Status).Disputes, func(v control.Vote) bool { return v.Address == t.Address })
 	switch {
-	case !t.FromPeers && !passes(t):
+	case !passes(t):
 		return false
 	case len(votes) > 0:
 		return allAre(votes, rc.onlyAwaited)
-	case t.FromPeers:
-		return len(rc.Reports[returnKey(t.Address)]) > 0
 	}
 	return t.Own == "" // otherwise the dispute is not listed
 }
@@ -107,6 +106,7 @@ func (rc *recovery) staysDown(n *node) bool { return !allAre(n.failures, rc.retu
 
 // getsWorkingNodes reports whether the clients of a dead name get only nodes that pass their probes.
 func (rc *recovery) getsWorkingNodes(n *name) bool {
+	n = cmp.Or(n.probedTwin, n)
 	stage := n.census.Stage
 	if stage < steer.PartlyLive || stage > steer.AsIfLive || n.census.Stranded != nil {
 		return false
@@ -134,6 +134,7 @@ func (rc *recovery) works(t *control.Target) bool {
 
 // onlyWaits reports whether a dead name is likely to need nothing but more probes.
 func (rc *recovery) onlyWaits(n *name) bool {
+	n = cmp.Or(n.probedTwin, n)
 	// After a long outage, names return one by one. The last ones seem broken, and must not page again.
 	if n.isBroken() && n.awaitsTurn {
 		return true
@@ -175,6 +176,10 @@ func (n *name) recovering() bool { return allAre(n.awaited(), isRecovering) }
 
 // awaited returns the failed targets of the nodes that the clients of a dead name get.
 func (n *name) awaited() []*control.Target {
+	n = cmp.Or(n.probedTwin, n)
+	if n.isBorrowed() { // the servers that probe it answer with the recovering nodes, and page if those fail
+		return prefer(n.failures, isRecovering)
+	}
 	if n.census.Stage == steer.Reached && !allAre(n.failures, isRecovering) {
 		return n.reached
 	}
@@ -184,6 +189,25 @@ func (n *name) awaited() []*control.Target {
 // failingFirst returns a copy of names or nodes with the recovering ones last. A text has room only for the first.
 func failingFirst[T interface{ recovering() bool }](list []T) []T {
 	return slices.SortedStableFunc(slices.Values(list), func(a, b T) int { return trueFirst(!a.recovering(), !b.recovering()) })
+}
+
+// isBorrowed reports whether only other servers have seen the name's records fail. With _node records, its faults
+// include those of the other family.
+func (n *name) isBorrowed() bool {
+	isOfRecords := func(f fault) bool {
+		hasSameFamily := n.inputs.Targets[f.local].Addr.Is4() == (n.census.Type == wire.TypeA)
+		return !f.isDrained() && (hasSameFamily || !n.addresses())
+	}
+	return allAre(where(n.faults, isOfRecords), func(f fault) bool { return f.target.FromPeers })
+}
+
+// probedHere leaves out borrowed verdicts if there are others, because they do not say why a target is down.
+func probedHere(targets []*control.Target) []*control.Target {
+	return prefer(targets, func(t *control.Target) bool { return !t.FromPeers })
+}
+
+func isRateLimited(t *control.Target) bool {
+	return !t.OK && t.HTTPStatus == http.StatusTooManyRequests
 }
 
 func isExpired(t *control.Target) bool { return t.Expired }
@@ -203,4 +227,4 @@ func failuresOf(names []*name) []*control.Target {
 	return gather(names, func(n *name) []*control.Target { return n.failures })
 }
 
-func (n *node) onlyExpired() bool { return allAre(n.failures, isExpired) }
+func (n *node) onlyExpired() bool { return allAre(probedHere(n.failures), isExpired) }

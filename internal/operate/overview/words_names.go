@@ -118,7 +118,7 @@ func deadNote(names []*name) string {
 	switch failures := failuresOf(names); {
 	case slices.ContainsFunc(names, func(n *name) bool { return n.Records.Live > 0 || n.Records.Drained > 0 }):
 		return "" // other nodes are not down
-	case allAre(failures, isExpired):
+	case allAre(probedHere(failures), isExpired):
 		return " All certificates have expired."
 	case allAre(failures, isRecovering):
 		return " The probes pass again."
@@ -244,8 +244,10 @@ func afterRepair(n *name, stage steer.Stage) string {
 // That remedy may be the only one shown, so it covers the nodes of other names too.
 func adviseOnDead(s *survey, fix control.Advice, n *name) control.Advice {
 	switch {
-	case allAre(n.failures, isExpired):
+	case allAre(probedHere(n.failures), isExpired):
 		return renew(where(s.nodes, func(x *node) bool { return slices.Contains(n.failed, x) || (x.down() && x.onlyExpired()) }))
+	case allAre(probedHere(n.failures), isRateLimited):
+		return adviseOnRateLimit()
 	case n.recovering():
 		broken := s.recovery.broken()
 		if len(broken) == 0 {
@@ -254,8 +256,8 @@ func adviseOnDead(s *survey, fix control.Advice, n *name) control.Advice {
 		return todo("Repair "+join(failedNodes(broken))+".", describeFailures(broken)+" The other nodes return by themselves.")
 	case allAre(n.failures, s.recovery.returns) && !slices.ContainsFunc(s.recovery.broken(), s.recovery.staysDown):
 		return waitForPeers()
-	case allAre(n.failures, rejectsHost) && n.Records.Live == 0:
-		codes := join(lists.Map(n.failures, func(t *control.Target) string { return strconv.Itoa(t.HTTPStatus) }))
+	case allAre(probedHere(n.failures), rejectsHost) && n.Records.Live == 0:
+		codes := join(lists.Map(probedHere(n.failures), func(t *control.Target) string { return strconv.Itoa(t.HTTPStatus) }))
 		return todo("Check the host name and the path that the probes ask for.",
 			"All nodes of "+n.Name+" reply "+codes+". "+n.hostRemedy())
 	}
@@ -307,7 +309,7 @@ func sharedFamily(names []*name) string {
 
 func adviseOnBroken(s *survey, n *name) control.Advice {
 	switch {
-	case allAre(n.failures, isExpired):
+	case allAre(probedHere(n.failures), isExpired):
 		return todo("Renew the certificate of "+n.Name+".", "Then reload the service on its nodes.")
 	case n.recovering():
 		return waitFor(n.awaited())

@@ -350,6 +350,10 @@ func dampingNote(nodes []*node) string {
 
 // waitFor returns the remedy for targets that pass their probes again.
 func waitFor(targets []*control.Target) control.Advice {
+	targets = where(targets, func(t *control.Target) bool { return !t.FromPeers })
+	if targets == nil {
+		return waitForPeers()
+	}
 	missing := 1
 	for _, t := range targets {
 		missing = max(missing, t.Rise-t.Successes)
@@ -364,6 +368,10 @@ func adviseOnResponding(fix control.Advice, nodes []*node) control.Advice {
 	}
 	if failures := lists.Map(nodes, func(n *node) *control.Target { return n.failure }); allAre(failures, isRecovering) {
 		return waitFor(failures)
+	}
+	isLimited := func(n *node) bool { return allAre(probedHere(n.failures), isRateLimited) }
+	if allAre(nodes, isLimited) && !usedBy(nodes, needsCommand) {
+		return adviseOnRateLimit()
 	}
 	// A command, such as a failback, may help users sooner than a new certificate.
 	if allAre(nodes, (*node).onlyExpired) && len(fix.Commands) == 0 {
@@ -385,6 +393,11 @@ func expiryNote(nodes []*node) string {
 		return " Its certificate has expired."
 	}
 	return " The certificates have expired."
+}
+
+func adviseOnRateLimit() control.Advice {
+	return todo("Exempt the name servers from the rate limit.",
+		"All failed probes got status 429. If visitors get that status too, raise the limit or add capacity.")
 }
 
 // renew returns the remedy for nodes whose certificates have expired.

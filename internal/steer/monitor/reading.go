@@ -47,6 +47,8 @@ type Target struct {
 	Ballot health.State
 	// Voted is the state that answers use. It differs from Judged.State if the fleet overrules this server.
 	Voted health.State
+	// VotedSince is when the outcome of the vote last changed.
+	VotedSince time.Time
 	// FromPeers is true if this server cannot or may not probe the target, so that Voted is the peers' verdict.
 	FromPeers bool
 	// AwaitsPeers is true if this machine has no route to a target that is too new for the peers' verdict.
@@ -193,7 +195,7 @@ func (t *target) snapshot(s schedules, now time.Time) Target {
 		Judged: t.judged, Troubled: t.judged.Troubled(now), SuccessesNeeded: t.successesNeeded(now),
 		Last: t.last, LastAt: t.lastAt, Joining: t.joining.After(now), Why: t.refused,
 		Held: !t.deferredSince.IsZero(), ID: t.poll.id, Voted: t.voted(), Disputed: t.poll.disputed, Flaky: t.snapshotFlaky(),
-		Ballot: t.poll.ballot, FromPeers: t.leftToPeers(), AwaitsPeers: t.awaitsPeers(now),
+		Ballot: t.poll.ballot, FromPeers: t.leftToPeers(), AwaitsPeers: t.awaitsPeers(now), VotedSince: t.poll.changedAt,
 		Drilled: t.isDrilled() && t.undrilled.judged.State != health.Down,
 	}
 	if t.task != nil {

@@ -27,8 +27,13 @@ func TestRefusedTargetFollowsTheVote(t *testing.T) {
 		slot := b.m.Bind(program(t, webCheck, privateNode), func() []steer.Arrival { return []steer.Arrival{steer.Joins} })[0]
 		b.want(slot, health.Joining, "before the peers report")
 		for _, peers := range []health.State{health.Down, health.Up, health.Down, health.Unknown} {
+			time.Sleep(time.Second)
+			reported := time.Now()
 			b.tell(slot, peers)
 			b.wantVote(slot, peers, health.Unknown, "the peers report "+peers.String())
+			if got := b.m.Target(slot).VotedSince; got.Before(reported) {
+				t.Errorf("the verdict %v dates from %v, want the peers' report at %v", peers, got, reported)
+			}
 			if _, got := b.m.LastProbe(slot); (got == health.Failed) != (peers == health.Down) {
 				t.Errorf("the peers report %v: a failover gets the outcome %v, want a failure only for down", peers, got)
 			}

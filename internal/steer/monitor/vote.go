@@ -25,6 +25,7 @@ type poll struct {
 	overruled bool            // result differs from this server's verdict
 	borrowed  bool            // result is the peers' verdict, because this server is blind
 	loan      loan
+	changedAt time.Time // see Target.VotedSince
 	disputed  time.Time // see Target.Disputed
 	calmAt    time.Time // until then the TTL stays short, because the fleet voted the target down
 	provenAt  time.Time // if the fleet votes down a target that is up from here: when that counts as a failed probe
@@ -95,6 +96,9 @@ func (e *election) vote(t *target, own health.State, now time.Time) health.State
 		t.evidence.passingSince = now
 	}
 
+	if voted != p.result {
+		p.changedAt = now
+	}
 	p.ballot = ballot
 	p.tally = tally
 	p.result = voted
