@@ -1,6 +1,7 @@
 # Alert rules for Prometheus: list this file under rule_files: in prometheus.yml.
 # metrics.md describes the metrics. Each alert names a runbook, by a path relative
 # to this file. An alert that pages has a section of its own. See on-call.md.
+# For a new installation, use alerts-short.yml instead. This file gains no more alerts.
 #
 # severity: page alerts the engineer on call at any hour; ticket can wait until
 # morning. The rules expect the scrape job to be named geodns. What several name

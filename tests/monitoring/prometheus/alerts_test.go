@@ -30,9 +30,11 @@ type alertRules struct {
 	}
 }
 
-func readAlerts(t *testing.T) (text string, rules alertRules) {
+func readAlerts(t *testing.T) (text string, rules alertRules) { return readRules(t, alertsFile) }
+
+func readRules(t *testing.T, file string) (text string, rules alertRules) {
 	t.Helper()
-	data, err := os.ReadFile(alertsFile)
+	data, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -46,6 +48,9 @@ func readAlerts(t *testing.T) (text string, rules alertRules) {
 // that docs/metrics.md lists the metrics.
 func TestAlertsNameWhatIs(t *testing.T) {
 	text, rules := readAlerts(t)
+	shortText, shortRules := readRules(t, shortAlertsFile)
+	text += shortText
+	rules.Groups = append(rules.Groups, shortRules.Groups...)
 	known := metricNames(t)
 	docs, err := os.ReadFile(project.Path("docs/metrics.md"))
 	if err != nil {
