@@ -104,9 +104,7 @@ type observation struct {
 	now     time.Time
 	elapsed time.Duration // since the previous round, by the monotonic clock
 	wanted  bool          // the zone has "dnssec: on"
-	// settingDoubted is true if "dnssec: on" is ignored; see hasInheritedLeaving.
-	settingDoubted bool
-	ttl            time.Duration // the zone's greatest TTL
+	ttl     time.Duration // the zone's greatest TTL
 	// servers tells whether all name servers answer what the state prescribes.
 	servers verdict
 	// published is set if this server does.
