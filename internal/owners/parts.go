@@ -1,8 +1,7 @@
 // Package owners groups the owners of a running server's state. Each has its own locks, and drives
 // the mechanisms in change, transfer and cluster.
 //
-// Each calls only those before it: settings, geography, aliases, persist, risk, primary, secondary,
-// keys, files, versions, member.
+// Each calls only those above it in the table of ARCHITECTURE.md.
 package owners
 
 import (
