@@ -99,9 +99,15 @@ func (pr *Primary) Overtook(apex []byte, theirs, ours uint32) {
 		"zone", wire.NameString(apex), "had", theirs, "serial", ours, "remedy", replacedRemedy(wire.NameString(apex), theirs))
 }
 
-// AcceptZone ends the warning from Overtook, since only the operator knows whether anything is still missing.
+// AcceptZone ends the warnings from Overtook and about unproven copies, since only the operator knows whether
+// anything is still missing.
 func (pr *Primary) AcceptZone(apex []byte) {
 	pr.zones.Edit(apex, func(z *zoneState) { z.replaced = replacement{} })
+	pr.ledger.edit(apex, func(x *zoneLedger) {
+		for i := range x.seen {
+			x.seen[i].unproven = false
+		}
+	})
 }
 
 // forgetReplacements ends the warning from Overtook for the zones that another primary now decides. Otherwise the

@@ -79,7 +79,7 @@ type seenCopy struct {
 	followed bool
 	// pending is true until the verdict about the serial has been carried out.
 	pending bool
-	// unproven is true from the verdict warnUnproven until the serial is passed.
+	// unproven is true from the verdict warnUnproven until the serial is passed, or the operator accepts the copy.
 	unproven bool
 	// unpolled is true if the Watcher may not know the serial.
 	unpolled bool

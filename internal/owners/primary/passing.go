@@ -146,7 +146,7 @@ func (f copyFacts) isSuspect() bool {
 		return false
 	}
 	if f.origin == doubtful {
-		return f.copiedStore || f.alone
+		return f.copiedStore || (f.alone && !f.moved)
 	}
 	return f.origin == foreign
 }

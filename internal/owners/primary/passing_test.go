@@ -37,6 +37,7 @@ func TestDecidePassing(t *testing.T) {
 		{"a snapshot, seen too late", copyFacts{lead: -1, origin: doubtful, alone: true, dynamic: true}, warnPassed},
 		{"a snapshot, and no transfer", copyFacts{origin: doubtful, alone: true, dynamic: true}, warnUnproven},
 		{"fetched from another secondary", copyFacts{origin: doubtful, alone: true, dynamic: true, contents: compatible}, ignoreCopy},
+		{"a provider's address was added", copyFacts{origin: doubtful, alone: true, moved: true, dynamic: true}, ignoreCopy},
 		{"fetched from another member", copyFacts{origin: doubtful, dynamic: true}, ignoreCopy},
 		{"restored, dynamic", copyFacts{lead: 5, dynamic: true}, askOperator},
 		{"a follower has jumped", copyFacts{lead: 5, dynamic: true, followed: true}, passByEdit},

@@ -144,8 +144,9 @@ func (pr *Primary) judgeSighting(apex []byte, s sighting) {
 	}
 	pr.ledger.edit(apex, func(x *zoneLedger) {
 		if now := x.copyAt(s.peer); now.serial == c.serial {
+			settledMeanwhile := !now.pending && !now.unproven
+			now.unproven = v == warnUnproven && !settledMeanwhile
 			now.pending = false
-			now.unproven = v == warnUnproven
 			if f.contents == conflicting {
 				now.origin = foreign
 			}

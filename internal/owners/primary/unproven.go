@@ -39,7 +39,8 @@ func (pr *Primary) unprovenWarnings() (list []problem.Problem) {
 				Text: fmt.Sprintf("%s may have other records under serial %d of %s: this server has not sent it that version, "+
 					"and could not transfer the copy to compare it", c.peer, c.serial.n, name),
 				Remedy: fmt.Sprintf("if this server was restored, export the zone on that secondary, and copy the missing records "+
-					"into the zone file here; in any case, raise the file's serial to %d or more", c.serial.n+1),
+					"into the zone file here, with a serial of %d or more; then, or if it was not restored, run geodns zone reload %s --force",
+					c.serial.n+1, name),
 			})
 		}
 	}
