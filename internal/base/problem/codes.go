@@ -119,6 +119,9 @@ var (
 	QueryAllowInherited = OfZones.remembered("query-allow-inherited",
 		"A new primary keeps the former primary's `query-allow`, because its own wider one may be outdated.",
 		"A pull or `geodns reload` succeeds on this server.")
+	DNSSECOffInherited = OfZones.remembered("dnssec-off-inherited",
+		"A new primary goes on turning DNSSEC off for a zone, because its own `dnssec: on` may be outdated.",
+		"A pull or `geodns reload` succeeds on this server.")
 	PullFailed = OfZones.remembered("pull-failed", "`geodns pull` is failing on this server, or its timer has not pulled for 15 minutes.",
 		pullEnd)
 	DNSSEC = OfZones.remembered("dnssec-problem-found", "A signed zone has a problem with its keys, signatures or DS record.",

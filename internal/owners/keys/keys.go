@@ -226,7 +226,7 @@ func (k *KeyKeeper) commit(e *entry, s state, pairs ...*pair) error {
 	}
 	pairs = slices.DeleteFunc(slices.Clone(pairs), func(p *pair) bool { return !signs(p.public) })
 	if k.Signers != nil {
-		s.Edition = s.editionAfter(k.newestState(s.Zone), k.Settings.Role().Term)
+		s.Edition = s.editionAfter(k.newestState(s.Zone), k.termOfStep(&e.state, &s))
 	}
 	if err := k.save(&s, pairs); err != nil {
 		return err

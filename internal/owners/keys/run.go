@@ -58,7 +58,7 @@ func (k *KeyKeeper) check(ctx context.Context, e *entry, why occasion) {
 	apex := apexOf(s.Zone)
 	local := !k.Settings.Secondary(apex) // read once, because the role may be changing
 	on := local && k.Settings.Config().SigningOf(s.Zone).On
-	o := observation{wanted: on && !keepsLeaving, settingDoubted: on && keepsLeaving}
+	o := observation{wanted: on && !keepsLeaving}
 	if s.Phase == control.KeysMoveDS {
 		// This phase comes before the zone is signed here, so it also advances for a secondary or a refused zone.
 		local, gated = true, false

@@ -55,9 +55,6 @@ func (s *state) describe(o *observation) (waits, todo string) {
 		todo = "replace all DS records at the registrar with the new one, unless the parent reads CDS records"
 	case control.KeysLeaving:
 		waits, todo = "the parent to remove the DS", "remove all DS records at the registrar, unless the parent reads CDS records"
-		if o.settingDoubted {
-			return waits, `this server's "dnssec: on" may be outdated; update its geodns.yaml, or run geodns reload here to keep DNSSEC on`
-		}
 	case control.KeysSecure:
 		if p.why != "" {
 			todo = "a wrong DS would go unnoticed, because the parent cannot be checked (" + p.why + ")"

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"geodns/internal/base/lists"
+	"geodns/internal/base/problem"
 	"geodns/internal/control"
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
@@ -200,6 +201,29 @@ func (k *KeyKeeper) hasInheritedLeaving(s *state) bool {
 	return s.Phase == control.KeysLeaving && begunEarlier && k.trustedTerm != term
 }
 
+// warnOfDoubtedSetting returns a problem if hasInheritedLeaving overrides a zone's setting.
+func (k *KeyKeeper) warnOfDoubtedSetting(name string) []problem.Problem {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	e := k.zones.byName[name]
+	if e == nil || !k.hasInheritedLeaving(&e.state) || !k.setting(name).On {
+		return nil
+	}
+	return []problem.Problem{{
+		Code: problem.DNSSECOffInherited, Zone: name,
+		Text:   "DNSSEC is still being turned off for " + name + `, because this server's "dnssec: on" may be older than the former primary's command`,
+		Remedy: k.Settings.Workflows().Config.Update("check that this server's geodns.yaml is up to date,"),
+	}}
+}
+
+// termOfStep returns the term for the edition with which s replaces was. The caller holds the lock.
+func (k *KeyKeeper) termOfStep(was, s *state) uint64 {
+	if s.Phase == control.KeysLeaving && k.hasInheritedLeaving(was) {
+		return was.Edition.Term // it stays inherited, as after geodns dnssec confirm
+	}
+	return k.Settings.Role().Term
+}
+
 // TrustConfiguration notes that an operator or a successful pull vouches for the configuration in force.
 func (k *KeyKeeper) TrustConfiguration() {
 	k.mu.Lock()
@@ -207,6 +231,7 @@ func (k *KeyKeeper) TrustConfiguration() {
 	for _, e := range k.zones.byName {
 		if k.hasInheritedLeaving(&e.state) {
 			k.zones.checkSoon(e)
+			k.zones.changes.Add(1)
 		}
 	}
 	k.trustedTerm = k.Settings.Role().Term

@@ -59,6 +59,9 @@ func (k *KeyKeeper) summarise() (sum *control.SigningSummary, warnings []problem
 		if !s.Bogus && (s.Overdue || s.State == control.KeysBlocked) {
 			addFailing(sum, &s)
 		}
+		if s.State == control.KeysLeaving {
+			warnings = append(warnings, k.warnOfDoubtedSetting(s.Zone)...)
+		}
 		for _, text := range s.Problems {
 			warnings = append(warnings, problem.Problem{Code: problem.DNSSEC, Zone: s.Zone, Text: warning(&s, text)})
 		}

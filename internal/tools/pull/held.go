@@ -56,7 +56,7 @@ func (j *Job) AcceptIfCurrent(ctx context.Context) (current bool, err error) {
 	return true, j.acceptHeld(ctx)
 }
 
-// acceptHeld does what a promoted server has put off because its checkout might be stale: it widens query-allow, loads the
+// acceptHeld does what a promoted server has put off because its checkout might be stale: it applies its settings, loads the
 // held files, and removes the zones whose files git has deleted.
 // Call it only if the checkout has just been found to equal the remote branch.
 func (j *Job) acceptHeld(ctx context.Context) error {
@@ -69,7 +69,7 @@ func (j *Job) acceptHeld(ctx context.Context) error {
 	if errors.As(err, new(control.StoppedError)) {
 		return nil
 	}
-	if slices.ContainsFunc(status.Problems, func(p problem.Problem) bool { return p.Code == problem.QueryAllowInherited }) {
+	if slices.ContainsFunc(status.Problems, doubtsSettings) {
 		if err := j.reload(ctx, true); err != nil {
 			return err
 		}
@@ -208,4 +208,9 @@ func (r repository) tracks(ctx context.Context, file string) bool {
 		_, err = r.git(ctx, "--literal-pathspecs", "ls-files", "--error-unmatch", "--", path)
 	}
 	return err == nil
+}
+
+// doubtsSettings reports whether a problem ends once a reload vouches for geodns.yaml.
+func doubtsSettings(p problem.Problem) bool {
+	return p.Code == problem.QueryAllowInherited || p.Code == problem.DNSSECOffInherited
 }

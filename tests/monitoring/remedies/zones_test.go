@@ -142,6 +142,18 @@ var zoneCases = []remedy{
 		ns3.reload(wider)
 		ns2.reports().run("geodns reload")
 	}},
+	{code: problem.DNSSECOffInherited, play: func(l *lab) {
+		ns1, ns2, _ := l.members(signed)
+		l.begin()
+		ns1.eventually("geodns dnssec ds shop.example --force")
+		ns1.reload("zone:")
+		ns1.sh("geodns dnssec off shop.example")
+		ns2.eventually("grep -q leaving state/keys/*.json")
+		ns2.eventually("geodns promote --force")
+		ns2.eventually("geodns dnssec confirm shop.example")
+		ns1.reload(signed)
+		ns2.reports().run("geodns reload")
+	}},
 	{code: problem.ChildZonePublic, quick: true, play: func(l *lab) {
 		const private = "zone: {shop.example: {query-allow: [10.0.0.0/8]}"
 		s := l.server(private + "}").otherZone("lab.shop.example").start()

@@ -3,9 +3,7 @@
 package reboots
 
 import (
-	"fmt"
 	"os"
-	"strings"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -92,13 +90,10 @@ func TestOutdatedSuccessorKeepsLeaving(t *testing.T) {
 		return err
 	})
 	c.promote(c.Members[1], "--force")
-	c.await(func() error {
-		s := c.readSigning()
-		if !strings.Contains(s.Todo, "geodns reload") {
-			return fmt.Errorf("the zone is %s (to do: %s), want it leaving, with advice about the setting", s, s.Todo)
-		}
-		return s.checkState("leaving")
-	})
-	c.run("reload")
+	c.awaitState("leaving") // reading the state runs a round of checks first
+
+	// The commit is withdrawn, so the successor's pull finds nothing new.
+	c.Clone.MustShell("git push -qf origin HEAD~:main")
+	c.runTimer(c.Members[1])
 	c.passTimeUntil("secure")
 }
