@@ -35,6 +35,8 @@ type pace struct {
 	waiting  map[string][]*Task // queued tasks, by zone or lane
 	turns    []string           // zones or lanes with waiting tasks, in round-robin order
 	gate     due.Item           // timer that releases the next waiting task
+
+	reservation reservation // only for a rota
 }
 
 // paceKey is what a pace limits. It is zero for the whole server.

@@ -186,6 +186,7 @@ type attempt struct {
 	// withholdsSecrets is set once a redirect has led to another port or host than the operator chose.
 	withholdsSecrets bool
 	wasRedirected    bool
+	hops             int            // the redirects so far, including skipped ones
 	cookies          *cookiejar.Jar // nil until a redirect sets one
 	shortcut         *shortcut      // the one that the probe has taken or found, or nil
 

@@ -32,11 +32,11 @@ func (*redirect) Error() string { return "redirect" }
 // followRedirects sends the check's request, and then those that the node's redirects ask for.
 func (r *attempt) followRedirects() (string, error) {
 	learning := r.shortcut == nil
-	for hops := 0; ; hops++ {
+	for {
 		reason, err := r.exchange()
 		to, redirected := errors.AsType[*redirect](err)
 		switch {
-		case redirected && hops == maxRedirects:
+		case redirected && r.hops == maxRedirects:
 			return "", fmt.Errorf("more than %d redirects in a row", maxRedirects)
 		case redirected:
 			if !r.wasRedirected {
@@ -44,8 +44,9 @@ func (r *attempt) followRedirects() (string, error) {
 				defer r.restartTimeout()()
 			}
 			r.goTo(to.next)
+			r.hops++
 			if learning = learning && to.skippable; learning {
-				r.shortcut = &shortcut{to: r.c, withholdsSecrets: r.withholdsSecrets, until: r.start.Add(shortcutLasts)}
+				r.shortcut = r.newShortcut()
 			}
 		case !r.wasRedirected:
 			return reason, err

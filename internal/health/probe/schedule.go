@@ -39,6 +39,7 @@ type Task struct {
 	// SkipsRedirects lets an HTTP probe start where the previous one was redirected to: see shortcut.go.
 	SkipsRedirects atomic.Bool
 	shortcut       atomic.Pointer[shortcut]
+	interrupted    atomic.Bool // the probe has followed a redirect, and then got 429: see reserve.go
 
 	next     due.Item  // the next probe
 	zones    []account // zones that use the task; see Share
@@ -196,6 +197,9 @@ func (s *Schedule) start(ctx context.Context) time.Duration {
 			continue
 		}
 		t := item.Value.(*Task)
+		if s.awaitReservation(t, now) {
+			continue
+		}
 		if !s.pass(t, now) { // the task waits at a rate limiter, which queues it again
 			if takesTurns := t.passed == 0; !takesTurns { // a rota is the first limiter, and no sign of overload
 				s.Reached.Add(limit.ProbeRate)
@@ -254,6 +258,7 @@ func (s *Schedule) finish(ctx context.Context, t *Task, r *Result, began time.Ti
 	gone := ctx.Err() != nil // the task was removed, or the schedule has stopped
 	t.cancel()
 	t.cancel = nil
+	s.updateReservation(t, time.Now())
 	s.mu.Unlock()
 	if gone {
 		return

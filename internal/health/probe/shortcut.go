@@ -2,6 +2,7 @@ package probe
 
 import (
 	"net/http"
+	"net/http/cookiejar"
 	"strings"
 	"time"
 
@@ -10,15 +11,45 @@ import (
 
 // Like a browser, a task remembers the redirects at the start of its path, and skips them for a while. It never skips
 // the last request for its own host name, so a fault of that name, or of its certificate, still shows in every probe.
+//
+// A rate limit is the exception. It may admit only one request at a time, and if each probe spent that on a redirect,
+// none would reach the page. So after a 429, probes resume at the refused request, whichever redirects led there.
 
 // shortcutLasts is how long a fault can stay hidden that only a skipped request would show.
 const shortcutLasts = time.Minute
 
-// shortcut is where a task's first redirects have led. It is immutable.
+// shortcut is where a task's first redirects have led. Only its cookies change.
 type shortcut struct {
+	fromHost         string // one task may visit several names
 	to               *steertxt.Check
+	hops             int
 	withholdsSecrets bool
 	until            time.Time
+
+	// These are set only after a 429. earlier has the certificates of other hosts, and is nil if none is skipped.
+	resumes bool
+	cookies *cookiejar.Jar
+	earlier *Result
+}
+
+// newShortcut returns a shortcut to the current request.
+func (r *attempt) newShortcut() *shortcut {
+	s := &shortcut{fromHost: r.t.Check.Host, to: r.c, hops: r.hops, withholdsSecrets: r.withholdsSecrets, until: r.start.Add(shortcutLasts)}
+	if r.shortcut != nil {
+		s.until = r.shortcut.until // or a lasting limit would hide the first page for ever
+	}
+	return s
+}
+
+// newResumption returns a shortcut to a request that a rate limit has refused.
+func (r *attempt) newResumption() *shortcut {
+	s := r.newShortcut()
+	s.resumes = true
+	s.cookies = r.cookies
+	if !strings.EqualFold(r.c.Host, s.fromHost) {
+		s.earlier = new(r.result("", false))
+	}
+	return s
 }
 
 // maySkip reports whether later probes may skip a redirect from the current request. A temporary redirect to another
@@ -29,23 +60,32 @@ func (r *attempt) maySkip(resp *http.Response, next *steertxt.Check) bool {
 	return (permanent || onlyToHTTPS) && strings.EqualFold(next.Host, r.c.Host) && r.cookies == nil
 }
 
-// requestPage probes by the task's shortcut, if it has one. Only a probe that passes leaves one for the next.
+// requestPage probes by the task's shortcut, if it has one. A failure other than 429 leaves none for the next probe.
 func (r *attempt) requestPage() (string, error) {
 	f := flightOf(r.ctx)
-	if f == nil || !f.task.SkipsRedirects.Load() {
+	if f == nil {
 		return r.followRedirects()
 	}
-	if known := f.task.shortcut.Swap(nil); known != nil && time.Now().Before(known.until) {
+	if known := f.task.shortcut.Swap(nil); r.mayTake(known, f.task) {
 		if err := r.takeShortcut(known); err != nil {
 			return "", err
 		}
 		defer r.restartTimeout()() // as the skipped redirect would
 	}
+	skipped := r.hops
 	reason, err := r.followRedirects()
 	if err == nil {
 		f.task.shortcut.Store(r.shortcut)
+	} else if r.wasRedirected && r.res.Status == http.StatusTooManyRequests {
+		f.task.shortcut.Store(r.newResumption())
+		f.task.interrupted.Store(r.hops > skipped)
 	}
 	return reason, err
+}
+
+func (r *attempt) mayTake(s *shortcut, task *Task) bool {
+	applies := s != nil && s.fromHost == r.t.Check.Host && time.Now().Before(s.until)
+	return applies && (s.resumes || task.SkipsRedirects.Load())
 }
 
 // takeShortcut prepares the attempt for the request that a shortcut leads to. New visitors still need the first port,
@@ -58,6 +98,13 @@ func (r *attempt) takeShortcut(s *shortcut) error {
 	}
 	r.goTo(s.to)
 	r.withholdsSecrets = s.withholdsSecrets
+	r.hops = s.hops
+	r.cookies = s.cookies
+	if s.earlier != nil {
+		r.res.Grade = s.earlier.Grade
+		r.res.Certificate = s.earlier.Certificate
+		r.res.CertDays = s.earlier.CertDays
+	}
 	r.shortcut = s
 	return nil
 }
