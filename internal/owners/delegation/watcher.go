@@ -90,6 +90,7 @@ type entry struct {
 
 // New returns a watcher with the memory of the last run.
 func New(u Uses) *Watcher {
+	u.AvoidsStub = true
 	w := &Watcher{Uses: u, loop: due.NewLoop(), zones: map[string]*entry{}, silent: map[netip.Addr]string{}}
 	w.parents.Asker = u.Asker
 	w.parents.AwaitTurn = (&pacer{gap: w.gapPerServer}).awaitTurn

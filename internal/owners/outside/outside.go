@@ -48,6 +48,8 @@ type Asker struct {
 	Network  Network
 	// Only, if set, takes the place of all resolvers.
 	Only netip.AddrPort
+	// AvoidsStub is for queries about top-level domains: see replaceStub.
+	AvoidsStub bool
 	// AwaitTurn, if set, is called before each query.
 	AwaitTurn func(context.Context)
 }
@@ -92,7 +94,12 @@ func (a Asker) Ask(ctx context.Context, to netip.AddrPort, name string, t uint16
 
 // Resolvers returns the configured resolver, or else the system's.
 func (a Asker) Resolvers() ([]netip.AddrPort, error) {
-	return dnsclient.Resolvers(cmp.Or(a.Only, a.Settings.Config().DNSSEC.Resolver.Addr), dnsclient.ResolvConf)
+	chosen := cmp.Or(a.Only, a.Settings.Config().DNSSEC.Resolver.Addr)
+	list, err := dnsclient.Resolvers(chosen, dnsclient.ResolvConf)
+	if a.AvoidsStub && !chosen.IsValid() {
+		list = replaceStub(list, upstreamConf)
+	}
+	return list, err
 }
 
 // Resolve asks the resolvers until one answers.
