@@ -11,6 +11,8 @@ import (
 const (
 	day  = 24 * 60 * 60 // seconds
 	week = 7 * day
+	// advisedNegativeTTL is one round of the watch of delegations.
+	advisedNegativeTTL = 300
 )
 
 // soa checks the SOA fields (RFC 1912 2.2, RIPE-203).
@@ -52,7 +54,17 @@ func (c *checker) soa() {
 	}
 	if s.Minimum > day {
 		c.at("soa-minimum", rec, fmt.Sprintf("MINIMUM is %s, so cached negative answers can hide a new name for that long",
-			formatDuration(s.Minimum)), "set MINIMUM to between one and three hours, and set the default TTL with $TTL (RFC 2308 4, 5)")
+			formatDuration(s.Minimum)), "set MINIMUM to five minutes (300) or less, and set the default TTL with $TTL (RFC 2308 4)")
+	}
+	c.noteNegativeTTL(rec, &s)
+}
+
+// noteNegativeTTL reports a signed zone whose cached denials (RFC 8198) would keep the watch from seeing an outage.
+func (c *checker) noteNegativeTTL(rec recID, s *wire.SOA) {
+	signed := signedHere(c) || c.apexNode.get(wire.TypeRRSIG) != nil
+	if ttl := min(c.z.rec(rec).ttl, s.Minimum); signed && ttl > advisedNegativeTTL {
+		c.addNote(c.z.pos(rec), fmt.Sprintf("the negative TTL is %d seconds, so geodns may notice an outage of this signed zone that much later", ttl),
+			"set MINIMUM, the last number of the SOA record, to five minutes (300) or less")
 	}
 }
 
