@@ -41,7 +41,8 @@ func newCheck() *cobra.Command {
 		Short: "Check the configuration or individual zone files",
 		Long: `Check parses zone files the same way the server does, then validates each zone and the
 references between zones. With no arguments, it checks the configuration and all its
-zones.
+zones. If a DIRECTORY has no zone file but a geodns.yaml, it checks that configuration and
+its zones, and needs no secrets.
 
 On the server, it also reports what would stop a start, such as a listen address that the
 machine lacks, or a port that another program holds. It takes the machine for the server
@@ -51,8 +52,8 @@ store exists. Elsewhere these are only notes, and --no-secrets omits them.
 The exit code is 0 on success, 1 if errors are found, and 78 if the configuration is
 invalid.`,
 		Example: `  geodns check example.org.zone
-  geodns check --no-secrets --config geodns.yaml   # in your clone
-  geodns check --user geodns                       # on a server, as root`,
+  geodns check .               # in your clone
+  geodns check --user geodns   # on a server, as root`,
 		RunE: f.run,
 	}
 	flags := cmd.Flags()

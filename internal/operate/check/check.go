@@ -112,6 +112,20 @@ func (r *Report) Add(nonZone []zonefile.Finding) {
 	slices.SortStableFunc(r.Findings, byPosition)
 }
 
+// Merge adds what geodns check prints of another report.
+func (r *Report) Merge(other *Report) {
+	r.Findings = append(r.Findings, other.Findings...)
+	slices.SortStableFunc(r.Findings, byPosition)
+	r.Zones = append(r.Zones, other.Zones...)
+	r.Notes = append(r.Notes, other.Notes...)
+	r.Skipped = append(r.Skipped, other.Skipped...)
+	r.Undownloaded = append(r.Undownloaded, other.Undownloaded...)
+	r.Gaps = append(r.Gaps, other.Gaps...)
+	for severity, n := range other.nonZone {
+		r.nonZone[severity] += n
+	}
+}
+
 // Summary is the result for one file.
 type Summary struct {
 	File     string

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net/netip"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -27,14 +28,15 @@ import (
 )
 
 // Check validates the given zone files and directories. If files is empty, it validates the
-// configuration and everything that it refers to.
+// configuration and everything that it refers to. A directory without zone files stands for its geodns.yaml.
 func Check(configuration string, files []string, o check.Options) (check.Report, error) {
 	if len(files) == 0 {
 		return Source{Path: configuration}.Check(o)
 	}
+	given := o
 	builtIn, _ := geography.Open(&config.Config{}, slog.New(slog.DiscardHandler)) // without files, nothing can fail
 	o.Rankings = builtIn.Rankings()
-	var all []string
+	var all, configs []string
 	finders := map[string]*zonedir.Finder{}
 	for _, path := range files {
 		info, err := os.Stat(path)
@@ -46,6 +48,10 @@ func Check(configuration string, files []string, o check.Options) (check.Report,
 		if err != nil {
 			return check.Report{}, err
 		}
+		if inner := filepath.Join(path, configName); len(list) == 0 && exists(inner) {
+			configs = append(configs, inner)
+			continue
+		}
 		finders[path] = o.Finder
 		all = append(all, list...)
 		o.AllZones = len(files) == 1
@@ -54,6 +60,13 @@ func Check(configuration string, files []string, o check.Options) (check.Report,
 	for dir, finder := range finders {
 		report.Gaps = append(report.Gaps, emptySubmodules(&config.Config{Zones: dir, DetectZones: o.Layout.Detect})...)
 		report.Add(wanted(append(noZones(dir, finder), otherFiles(dir, finder, &report)...), o))
+	}
+	for _, path := range configs {
+		more, err := Source{Path: path, NoSecrets: true, Machine: Elsewhere}.Check(given)
+		if err != nil {
+			return check.Report{}, err
+		}
+		report.Merge(&more)
 	}
 	return report, nil
 }
