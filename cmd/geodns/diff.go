@@ -38,7 +38,8 @@ To compare geolocation data, specify two .mmdb files, or one and "builtin", with
 
 If OLD is @HOST or @HOST:PORT, diff compares the records with that running name server. It
 asks for the names in NEW and in --export, and for common ones. It cannot see other names.
-NEW may then also be one or more zone files. See docs/moving.md.
+NEW may then also be one or more zone files. An exported record that works only at
+Cloudflare is a difference, even if NEW has it. See docs/moving.md.
 
 Without a query log, geodns estimates the percentages of clients. With "--weight users", it
 counts Internet users. With "--weight addresses", it counts IPv4 addresses.

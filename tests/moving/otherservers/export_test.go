@@ -57,3 +57,25 @@ func TestDiffOffersNoRecordOfProxy(t *testing.T) {
 		})
 	}
 }
+
+func TestDiffCountsRecordsThatNeedProxy(t *testing.T) {
+	t.Parallel()
+	addr := harness.FreePort(t)
+	p := provider{unpack(t, "proxy", "@PORT@", fmt.Sprint(addr.Port())), addr.String()}
+	startBIND(t, filepath.Join(p.dir, "named.conf"), p.addr, "example.org")
+	const tunnel = "0123.CFargotunnel.com."
+	for _, c := range []struct{ name, exported, copied, want string }{
+		{"tunnel", "CNAME " + tunnel, "CNAME " + tunnel, "-blog CNAME"},
+		{"tunnel as ALIAS", "CNAME " + tunnel, "ALIAS " + tunnel, "-blog CNAME"},
+		{"placeholder", "AAAA 100::", "AAAA 100::", "-blog AAAA"},
+		{"replaced placeholder", "AAAA 100::", "A 198.51.100.8", "-blog AAAA +blog A"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			p.edit(t, "export.txt", "CNAME pages.example.net.", c.exported)
+			p.edit(t, "zones/example.org.zone", "CNAME pages.example.net.", c.copied)
+			if got := changedRecords(t, p.diff(t, "-o json --export export.txt zones", 1, "works only at Cloudflare")); got != c.want {
+				t.Errorf("got the differences %q, want %q", got, c.want)
+			}
+		})
+	}
+}

@@ -47,8 +47,9 @@ func (c *comparison) report(ctx context.Context) {
 			c.diff.Gaps.Add(plain.Skipped, "cannot compare %s, %v; try again, or specify another of the zone's servers", nameText(name), err)
 		default:
 			change := c.compareName(ctx, name)
-			all.Del = append(all.Del, change.Del...)
-			all.Del = append(all.Del, c.compareExport(name)...)
+			lost := slices.Concat(change.Del, c.compareExport(name))
+			all.Del = append(all.Del, lost...)
+			all.Del = append(all.Del, without(c.reportProxyOnly(name), lost)...)
 			all.Add = append(all.Add, change.Add...)
 			c.diff.Server.Names++
 		}

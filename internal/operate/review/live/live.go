@@ -35,7 +35,7 @@ type Coverage struct {
 	// Zones lists the zones that were compared, and Names counts the names in them that were.
 	Zones []string `json:"zones"`
 	Names int      `json:"names"`
-	// Notes describes the differences that belong to a move, and do not count.
+	// Notes describes the differences that belong to a move, and do not count. It also explains some that do.
 	Notes []string `json:"notes"`
 	// Warnings lists those of geodns check about the exports. They do not count either.
 	Warnings []string `json:"warnings"`

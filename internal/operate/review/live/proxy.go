@@ -1,6 +1,7 @@
 package live
 
 import (
+	"net/netip"
 	"slices"
 
 	"github.com/miekg/dns"
@@ -36,6 +37,30 @@ func (c *comparison) undoProxy() {
 			c.diff.notef("%s is proxied by Cloudflare, so the export is compared instead of the proxy's A, AAAA and HTTPS records", nameText(name))
 		}
 	}
+}
+
+// needsProxy reports whether a record has no origin: the CNAME of a tunnel, or the placeholder of a Worker or a redirect.
+func needsProxy(rr wire.RR) bool {
+	if rr.Type == wire.TypeCNAME {
+		return dns.IsSubDomain("cfargotunnel.com.", wire.NameString(rr.Data))
+	}
+	return netip.MustParsePrefix("100::/64").Contains(addressOf(rr)) // discarded (RFC 6666)
+}
+
+// reportProxyOnly notes and returns a name's exported records that a move loses, even if the files have them.
+func (c *comparison) reportProxyOnly(name string) (lost []wire.RR) {
+	if !c.exported.proxied[name] || c.childAt(name) != nil {
+		return nil
+	}
+	for _, rr := range c.exported.records[name] {
+		if needsProxy(rr) {
+			lost = append(lost, rr)
+			note := "the " + wire.TypeString(rr.Type) + " record of " + nameText(name) +
+				" works only at Cloudflare, so do not copy it; point the name to your own server, in the files and the export"
+			c.diff.Server.Notes = slices.Insert(c.diff.Server.Notes, 0, note) // only the first notes are printed
+		}
+	}
+	return lost
 }
 
 // isProxied reports whether a name, or one that its CNAME leads to, has a proxied record.
