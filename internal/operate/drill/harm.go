@@ -106,6 +106,8 @@ func (l *lookout) findHarm(w *world.World, now time.Time) string {
 
 // describeShortfall returns how a name is worse off than planned, or "". Any loss in the plan was accepted with --force.
 func (s *supply) describeShortfall(planned *supply) string {
+	// The site's addresses go down one by one, so a failover that has yet to leave it is below its floor for a moment.
+	stillFalling := s.Up > planned.Up
 	switch {
 	case s.busy > planned.busy:
 		return "has an overloaded node"
@@ -113,7 +115,7 @@ func (s *supply) describeShortfall(planned *supply) string {
 		return "has lost its remaining nodes"
 	case s.Queued && !planned.Queued:
 		return "has only its backup hosts left"
-	case s.Stage == steer.BelowFloor && planned.Stage == steer.Normal:
+	case s.Stage == steer.BelowFloor && planned.Stage == steer.Normal && !stillFalling:
 		return "has too few nodes left"
 	}
 	return ""

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"geodns/internal/health"
+	"geodns/internal/steer"
+	"geodns/internal/steer/report"
 	"geodns/internal/steer/world"
 )
 
@@ -107,5 +109,17 @@ func TestHarmedNameIsNotLate(t *testing.T) {
 	r := d.report(d.state.Since.Add(time.Minute), ending{harm: "www has lost its remaining nodes"}, 0)
 	if got := r.Names[0].Verdict; got != NotJudged || r.Held {
 		t.Errorf("the verdict is %s (held: %t), want the name not judged, and the drill failed", got, r.Held)
+	}
+}
+
+// A failover waits for proof of its standby, while the drilled site has lost only one of its families.
+func TestHalfFailedSiteIsNoHarm(t *testing.T) {
+	makeSupply := func(stage steer.Stage, up int) *supply {
+		return &supply{Census: report.Census{Stage: stage, Count: report.Count{Up: up}}, steady: up}
+	}
+	for up, want := range map[int]string{3: "", 2: "has too few nodes left", 1: "has too few nodes left"} {
+		if got := makeSupply(steer.BelowFloor, up).describeShortfall(makeSupply(steer.Normal, 2)); got != want {
+			t.Errorf("with %d nodes up and 2 in the plan, the harm is %q, want %q", up, got, want)
+		}
 	}
 }
