@@ -101,8 +101,18 @@ func (k *Check) FailureSpan() time.Duration { return HealthRule(&k.Check).Failur
 
 // Detection returns the longest time from a machine's failure to the check's verdict, on each of so many name servers.
 func (k *Check) Detection(servers int) time.Duration {
+	return HealthRule(&k.Check).Detection(k.countSharers(servers))
+}
+
+// PeersProof returns how long a failover waits for proof of a standby that only the other name servers can probe.
+func (k *Check) PeersProof(servers int) time.Duration {
+	return HealthRule(&k.Check).NextResult(k.countSharers(servers)) + health.ReportAge + peersEvery
+}
+
+// countSharers returns how many of so many name servers take turns at the check's probes.
+func (k *Check) countSharers(servers int) int {
 	if takesTurns := k.AsksForPage() && k.SendsName && !k.Written().Every && !k.NoVote; !takesTurns {
-		servers = 1
+		return 1
 	}
-	return HealthRule(&k.Check).Detection(servers)
+	return min(servers, health.MaxSharers)
 }

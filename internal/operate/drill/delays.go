@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"geodns/internal/config"
 	"geodns/internal/operate/forecast"
 	"geodns/internal/steer"
 	"geodns/internal/steer/report"
@@ -80,8 +81,8 @@ func (p *planner) converge(x *subject, n *Name) Converge {
 	if x.rule.Shared() && p.dark != nil {
 		within = p.dark.delayDecision(x, within)
 	}
-	if x.rule.FailsOver() && p.dark != nil {
-		within += x.timeProof()
+	if x.rule.FailsOver() {
+		within += p.timeProof(x)
 	}
 	c.Server = within.Seconds()
 	c.TTL = x.rule.TTL(x.set().TTL, false)
@@ -89,14 +90,31 @@ func (p *planner) converge(x *subject, n *Name) Converge {
 	return c
 }
 
-// timeProof returns how long the probe can take that a standby must pass before it gets the clients.
-func (x *subject) timeProof() (longest time.Duration) {
+// timeProof returns how long a standby can need to prove that it works, before it gets the clients.
+func (p *planner) timeProof(x *subject) (longest time.Duration) {
 	x.rule.EachTarget(func(local uint32) {
-		if !x.Unreachable.Targets[local] {
-			longest = max(longest, x.Before.Checks[x.Before.Targets[local].Check].Timeout)
+		target := &x.Before.Targets[local]
+		switch check := &x.Before.Checks[target.Check]; {
+		case x.Unreachable.Targets[local]:
+		case !check.NoVote && p.o.mayNeedPeers(target.Addr):
+			longest = max(longest, check.PeersProof(p.o.Servers))
+		case p.dark != nil: // a run expects a prompt reply
+			longest = max(longest, check.Timeout)
 		}
 	})
 	return longest
+}
+
+// mayNeedPeers reports whether some server of a fleet may lack the family of an address. Any of them can be the primary.
+func (in *Input) mayNeedPeers(a netip.Addr) bool {
+	if in.Servers <= 1 || !a.IsValid() {
+		return false
+	}
+	if len(in.Members) == 0 {
+		return a.Is6()
+	}
+	hasFamily := func(own netip.AddrPort) bool { return own.Addr().Unmap().BitLen() == a.BitLen() }
+	return slices.ContainsFunc(in.Members, func(m config.Member) bool { return !hasFamily(m.Address) && !hasFamily(m.Second) })
 }
 
 // delayDecision returns when all remaining servers act on a verdict about a shared failover.

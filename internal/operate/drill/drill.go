@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/config"
 	"geodns/internal/geo/place"
 	"geodns/internal/operate/forecast"
 	"geodns/internal/steer"
@@ -60,6 +61,8 @@ type Input struct {
 	Refused func(a netip.Addr, own bool) bool
 	Now     time.Time
 	Servers int // the name servers that probe the nodes, or 0 for one
+	// Members is fleet.servers, which shows the address families that the name servers are sure to have.
+	Members []config.Member
 }
 
 func (in *Input) refused(t *steer.Target) bool { return t.Host == "" && in.Refused(t.Addr, t.Own) }

@@ -93,7 +93,9 @@ func (r *Runner) makePlan(o *Options) (*Plan, error) {
 	o.Input = Input{World: r.server.World(), Table: r.server.Table(), Refused: r.server.Refused, Now: time.Now()}
 	o.PerSecond = r.server.PerSecond()
 	if r.Deployment != nil {
-		o.Servers = r.Deployment().Config.Fleet.CountServers()
+		fleet := &r.Deployment().Config.Fleet
+		o.Servers = fleet.CountServers()
+		o.Members = fleet.Servers
 	}
 	p, err := Make(o)
 	if p != nil {
