@@ -40,6 +40,9 @@ drill stop, or when this command or the server exits. It also ends if a name's r
 nodes fail or become overloaded. Press Ctrl-C twice to skip the report. Each node then
 returns with its first good probe, but failback=manual waits for geodns failback.
 
+With --fleet, the other members go on if this server crashes or is cut off. To end the
+drill, run geodns drill stop on one of them.
+
 The drill is refused if a name would lose its last live node, unless you use --force.
 The exit code is 0 if all names failed over in time and all nodes recovered, and 1
 otherwise. A name with failover=manual is expected to stay at the site.`,
@@ -195,7 +198,9 @@ func newDrillStop() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "stop",
 		Short: "Stop the running drill",
-		Args:  noArgs,
+		Long: `Stop ends the running drill. You can stop a drill of the fleet on any member. The drill
+then ends within five seconds on every member that can be reached.`,
+		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			s, err := r.server.DrillStop(cmd.Context())
 			return r.show(cmd, s, err, func(w *printer) {

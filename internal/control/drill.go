@@ -120,6 +120,9 @@ func (c *Client) Drill(ctx context.Context, o DrillRequest, each func(json.RawMe
 				return nil
 			case err != nil && ctx.Err() != nil:
 				return ctx.Err()
+			case err != nil && o.Fleet:
+				return fmt.Errorf("the server at %s disconnected: %w; unless it has shut down cleanly, the other members go on with the drill; "+
+					"run geodns drill stop on one of them", c.path, cause(err))
 			case err != nil:
 				return fmt.Errorf("the server at %s disconnected, which ended the drill: %w", c.path, cause(err))
 			}

@@ -46,7 +46,7 @@ func (dc *drillCommands) DrillPlan(q control.DrillPlanRequest) (any, error) {
 
 // DrillStop stops the current drill.
 func (dc *drillCommands) DrillStop() (control.DrillState, error) {
-	s, on := dc.Drills.Stop("it was stopped")
+	s, on := dc.Drills.StopEverywhere(context.Background(), "it was stopped")
 	if !on {
 		return control.DrillState{}, errors.New("no drill is running")
 	}

@@ -17,7 +17,7 @@ import (
 )
 
 // In a drill of the fleet, each member runs a drill of its own, with its own deadline and lookout. The member that has
-// started it only passes on an early end, and merges the reports.
+// started it merges the reports. Every member passes on an early end: see stop.go.
 
 // stopEvery is how often a stop is repeated. It can be lost, or overtake the start.
 const stopEvery = 500 * time.Millisecond
@@ -43,10 +43,14 @@ type memberOrder struct {
 	Harm string `json:"harm,omitempty"`
 }
 
-// memberResult is the reply to a start. Different releases exchange it as JSON.
+// memberResult is the reply to an order. Different releases exchange it as JSON.
 type memberResult struct {
 	Report  *Report `json:"report,omitempty"`
 	Refusal string  `json:"refusal,omitempty"`
+	// Recalled is set if another member has ended the drill, and Report.End names that member.
+	Recalled bool `json:"recalled,omitempty"`
+	// Stopped is the drill that a stop has found, if any.
+	Stopped *State `json:"stopped,omitempty"`
 }
 
 // ServeMember carries out an order of the member from. A start returns only with the report.
@@ -56,11 +60,15 @@ func (r *Runner) ServeMember(ctx context.Context, from string, order []byte) ([]
 		return nil, err
 	}
 	if m.Stop != "" {
-		r.endOutage(m.ID, ending{why: plain.Text(m.Stop), harm: plain.Text(m.Harm), early: true})
-		return nil, nil
+		end := ending{why: plain.Text(m.Stop), harm: plain.Text(m.Harm), early: true, recalled: true}
+		return json.Marshal(memberResult{Stopped: r.endOutage(m.ID, end)})
 	}
 	var result memberResult
 	o := Order{Site: Site{m.Site, m.Zone}, For: m.For, How: m.How, Force: m.Force, fleetID: m.ID, startedOn: from}
+	o.endedEarly = func(end ending) {
+		result.Recalled = end.recalled
+		go r.stopOthers(context.WithoutCancel(ctx), m.ID, end) // a silent member must not delay the report
+	}
 	err := r.runHere(ctx, o, func(e Event) error {
 		if e.Refused {
 			return fmt.Errorf("%s would have no live nodes left there", plain.Count(e.Plan.Lost, "name"))
@@ -134,7 +142,7 @@ func (f *fleetDrill) tell(e Event) error {
 // endAll ends the drill on all members, because one has ended or refused it.
 func (f *fleetDrill) endAll(member string, end ending) {
 	f.endOnce.Do(func() {
-		f.end = ending{why: "on " + member + ", " + end.why, harm: end.harm, early: true}
+		f.end = end.asRecall(member)
 		close(f.ended)
 		f.runner.endOutage(f.order.fleetID, f.end)
 	})
@@ -145,12 +153,8 @@ func (f *fleetDrill) runOn(ctx context.Context, name string) {
 	running, done := context.WithCancel(ctx)
 	f.parts.Go(func() { f.passEnd(running, name) })
 	o := &f.order
-	data, err := f.send(ctx, name, memberOrder{Site: o.Site.Name, Zone: o.Site.Zone, For: o.For, How: o.How, Force: o.Force})
+	result, err := f.send(ctx, name, memberOrder{Site: o.Site.Name, Zone: o.Site.Zone, For: o.For, How: o.How, Force: o.Force})
 	done()
-	var result memberResult
-	if err == nil {
-		err = json.Unmarshal(data, &result)
-	}
 	m := Member{Name: name}
 	switch rep := result.Report; {
 	case err != nil:
@@ -161,7 +165,7 @@ func (f *fleetDrill) runOn(ctx context.Context, name string) {
 	default:
 		m = rep.asMember(name)
 		if rep.Early {
-			f.endAll(name, ending{why: plain.Text(rep.End), harm: plain.Text(rep.Harm)})
+			f.endAll(name, ending{why: plain.Text(rep.End), harm: plain.Text(rep.Harm), recalled: result.Recalled})
 		}
 	}
 	if m.Error != "" {
@@ -187,13 +191,21 @@ func (f *fleetDrill) passEnd(running context.Context, name string) {
 	}
 }
 
-func (f *fleetDrill) send(ctx context.Context, name string, o memberOrder) ([]byte, error) {
+func (f *fleetDrill) send(ctx context.Context, name string, o memberOrder) (memberResult, error) {
 	o.ID = f.order.fleetID
-	data, err := json.Marshal(o)
+	return f.runner.sendOrder(ctx, name, o)
+}
+
+func (r *Runner) sendOrder(ctx context.Context, member string, o memberOrder) (result memberResult, err error) {
+	order, err := json.Marshal(o)
 	if err != nil {
-		return nil, err
+		return result, err
 	}
-	return f.runner.Members.SendDrill(ctx, name, data)
+	reply, err := r.Members.SendDrill(ctx, member, order)
+	if err == nil && len(reply) > 0 { // release 1.5.0 has an empty reply to a stop
+		err = json.Unmarshal(reply, &result)
+	}
+	return result, err
 }
 
 func (r *Report) asMember(name string) Member {

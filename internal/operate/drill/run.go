@@ -39,7 +39,7 @@ type Order struct {
 	// Fleet runs the drill on all members.
 	Fleet bool
 
-	// These are set for a member's part in such a drill, and endedEarly only on the member that has started it.
+	// These are set for a member's part in such a drill.
 	fleetID    uint64
 	startedOn  string
 	endedEarly func(ending)
@@ -118,19 +118,6 @@ func (r *Runner) Stop(why string) (State, bool) {
 	default: // already stopping
 	}
 	return r.current.state, true
-}
-
-// endOutage ends this server's outage in a drill of the fleet, but not its wait for the recovery.
-func (r *Runner) endOutage(fleetID uint64, end ending) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	d := r.current
-	if d == nil || d.order.fleetID != fleetID {
-		return
-	}
-	if len(d.recall) == 0 { // stops are repeated, and only the first is read
-		d.recall <- end
-	}
 }
 
 // Close ends the running drill without waiting for recovery, and refuses new drills.
@@ -273,6 +260,7 @@ func (r *Runner) execute(ctx context.Context, d *drill, x *lost) {
 type ending struct {
 	why, harm string
 	early     bool
+	recalled  bool // why names the member on which the drill was ended
 }
 
 // phase samples answers until the outage or recovery phase ends.
