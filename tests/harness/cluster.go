@@ -21,8 +21,11 @@ func NewRoutedSite(t testing.TB, cluster, number int) *Site {
 		t.Fatal(err)
 	}
 	prefix := fmt.Sprintf("10.%d.%d", cluster, number)
-	return NewSite(t, prefix, fmt.Sprintf("c%dns%d", cluster, number), "uplink", "route add 10.0.0.0/8 via "+prefix+".1")
+	return NewSite(t, prefix, nameLink(cluster, number), "uplink", "route add 10.0.0.0/8 via "+prefix+".1")
 }
+
+// nameLink returns the name of the test's interface to a routed site.
+func nameLink(cluster, number int) string { return fmt.Sprintf("c%dns%d", cluster, number) }
 
 // SetLink drops the packets between two addresses at routed sites, or lets them pass again.
 func SetLink(t testing.TB, a, b string, up bool) {

@@ -32,7 +32,8 @@ type Fleet struct {
 	Clone    *Machine // the operator's machine, whose directory is the clone
 	Members  []*Machine
 
-	t testing.TB
+	t    testing.TB
+	web6 map[string]string // the IPv6 address for each of Web, after AddIPv6
 }
 
 // NewFleet runs geodns init for a signed zone, and adds LocalSettings. The test may change the clone before Start.
@@ -90,10 +91,41 @@ func (f *Fleet) UsePackagePaths() {
 	}
 }
 
-// ServeWeb runs a healthy web server at one of the Web addresses, until stop is called or the test ends.
+// AddIPv6 gives IPv6 to the nodes of www and the first two members. As in the guide, the third member has none, so it
+// cannot probe half of the addresses. Call it before ServeWeb and Start.
+func (f *Fleet) AddIPv6() {
+	f.t.Helper()
+	f.web6 = map[string]string{}
+	f.Clone.Set("probe-allow: [10.0.0.0/8, fd00::/16]")
+	for i, node := range f.Web {
+		prefix := fmt.Sprintf("fd00:%d:%d::", f.Network, i+1)
+		f.web6[node] = prefix + "1"
+		MustRun(f.t, "ip", "address", "add", prefix+"1/64", "dev", nameLink(f.Network, i+1), "nodad")
+		f.Members[i].Site.IP("address add "+prefix+"10/64 dev uplink nodad", "route add fd00::/16 via "+prefix+"1")
+		f.Clone.Append(f.ZoneFile, "www  30 AAAA "+f.web6[node])
+	}
+}
+
+// IPv6Of returns the address that AddIPv6 has given to one of the Web nodes.
+func (f *Fleet) IPv6Of(node string) string { return f.web6[node] }
+
+// ServeWeb runs a healthy web server on one of the Web nodes, until stop is called or the test ends.
 func (f *Fleet) ServeWeb(address string) (stop func()) {
 	f.t.Helper()
-	listener, err := net.Listen("tcp", address+":80")
+	stop4 := f.serveWebAt(address)
+	if f.IPv6Of(address) == "" {
+		return stop4
+	}
+	stop6 := f.serveWebAt(f.IPv6Of(address))
+	return func() {
+		stop4()
+		stop6()
+	}
+}
+
+func (f *Fleet) serveWebAt(address string) (stop func()) {
+	f.t.Helper()
+	listener, err := net.Listen("tcp", net.JoinHostPort(address, "80"))
 	f.Clone.must(err)
 	server := &http.Server{Handler: http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), ReadHeaderTimeout: Patience}
 	go func() { _ = server.Serve(listener) }()

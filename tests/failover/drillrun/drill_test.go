@@ -71,6 +71,54 @@ func TestWaysToEndADrill(t *testing.T) {
 	wantMissing(t, f.startDrill("--fleet --for 15s")(), lost, "cannot be reached")
 }
 
+func TestStopWithoutTheStartingMember(t *testing.T) {
+	suite.Extra.Only(t) // TestStopReachesAllMembers in package drill stays
+	t.Parallel()
+	for _, restarts := range []bool{false, true} {
+		t.Run(fmt.Sprint("restarts=", restarts), func(t *testing.T) {
+			f := newFleet(t)
+			f.start()
+			wait := f.startDrill("--fleet --for 1h")
+			f.AwaitAnswer("www", f.nyc)
+			f.secondary.Kill()
+			if got := wait(); got.passed || !strings.Contains(got.text, "go on with the drill; run geodns drill stop") {
+				t.Errorf("the drill printed\n%s\nwant a failure, and advice on how to stop the other members", got.text)
+			}
+			stopper := f.Members[2]
+			if restarts {
+				stopper = f.secondary
+				stopper.Start()
+			}
+			stopper.MustRun("drill", "stop")
+			f.awaitBothSites()
+		})
+	}
+}
+
+func TestDrillPassesWithPrimaryWithoutIPv6(t *testing.T) {
+	suite.Timings.Only(t)
+	f := newFleet(t)
+	f.Clone.Replace(f.ZoneFile, "failback=manual; check=web", "failback=manual; check=slow")
+	f.Clone.Append(f.ZoneFile, `slow._check TXT "v=check2; type=tcp; port=80; every=6s; timeout=6s"`)
+	// The primary has no probe of its own that could prove this standby.
+	f.Clone.Append(f.ZoneFile, "six AAAA "+f.IPv6Of(f.lon), "six AAAA "+f.IPv6Of(f.nyc),
+		`six._steer TXT "v=steer2; policy=failover; order=lon,nyc; failback=manual; check=slow"`)
+	f.start()
+	if ns3 := f.Members[2]; f.AwaitProtected() != ns3 {
+		ns3.MustRun("promote")
+		f.AwaitProtected()
+	}
+	got := f.startDrill("--fleet --for 50s")()
+	if !got.passed {
+		t.Fatalf("the drill printed\n%s\nwant a pass", got.text)
+	}
+	for _, m := range got.Names {
+		if m.Gone != nil {
+			t.Logf("%s %s left after %.0f of %.0f ms", m.Name, m.Type, *m.Gone, m.Promise)
+		}
+	}
+}
+
 func wantMissing(t *testing.T, got outcome, member *harness.Machine, why string) {
 	t.Helper()
 	isNamed := slices.ContainsFunc(got.Members, func(m drill.Member) bool { return m.Name == member.Name && strings.Contains(m.Error, why) })
@@ -115,7 +163,7 @@ func TestHealthyFleetPasses(t *testing.T) {
 				sightings = append(sightings, asked)
 			}
 		})
-		got := f.startDrill("--fleet --for 18s")()
+		got := f.startDrill("--fleet --for 25s")()
 		stop()
 		sightings = slices.DeleteFunc(sightings, got.Until.Before)
 		www := slices.IndexFunc(got.Names, func(m drill.Measured) bool { return m.Name == "www.example.org." })

@@ -26,8 +26,8 @@ func TestMain(m *testing.M) {
 	os.Exit(harness.Main(m, &target))
 }
 
-const records = `lon._site TXT "v=site1; net=%[1]s/32"
-nyc._site TXT "v=site1; net=%[2]s/32"
+const records = `lon._site TXT "v=site1; net=%[1]s/32; net=%[3]s/128"
+nyc._site TXT "v=site1; net=%[2]s/32; net=%[4]s/128"
 mx1 A %[1]s
 mx2 A %[2]s
 @ MX 10 mx1
@@ -39,6 +39,8 @@ queue._steer TXT "v=steer2; type=MX; check=mail"
 mail._check TXT "v=check2; type=smtp; every=2s; timeout=2s"
 box A %[1]s
 box A %[2]s
+box AAAA %[3]s
+box AAAA %[4]s
 box._steer TXT "v=steer2; policy=failover; order=lon,nyc; failback=manual; check=web"`
 
 type fleet struct {
@@ -51,13 +53,14 @@ type fleet struct {
 
 func newFleet(t *testing.T) *fleet {
 	f := &fleet{Fleet: harness.NewFleet(t, target, "example.org"), t: t}
+	f.AddIPv6()
 	f.lon = f.Web[0]
 	f.nyc = f.Web[1]
 	f.ServeWeb(f.lon)
 	f.stopNYC = f.ServeWeb(f.nyc)
 	f.serveMail(f.lon)
 	f.serveMail(f.nyc)
-	f.Clone.Append(f.ZoneFile, fmt.Sprintf(records, f.lon, f.nyc))
+	f.Clone.Append(f.ZoneFile, fmt.Sprintf(records, f.lon, f.nyc, f.IPv6Of(f.lon), f.IPv6Of(f.nyc)))
 	return f
 }
 

@@ -16,6 +16,8 @@ import (
 
 const (
 	domains = 60
+	// targetsPerDomain counts the apex and www, at both addresses of both nodes.
+	targetsPerDomain = 8
 	// promised is the time within which a fault of a delegation must be reported.
 	promised = 15 * time.Minute
 	// restartTime is how long a deploy stops an application, and how long it pauses before the next node.
@@ -40,6 +42,7 @@ func startCompany(t *testing.T, zones string) *company {
 	c := &company{t: t, Fleet: harness.NewFleet(t, target, "example.org")}
 	c.pager = startAlertmanager(t, c.Address(3, 1))
 	serveHTTP(t, c.pager.Addr+":8065", c.takeMessage)
+	c.AddIPv6()
 	c.declareSites()
 	c.registerDomains()
 	resolver := c.registry.StartResolver(c.Address(9, 3), 5*time.Second)
@@ -49,9 +52,9 @@ func startCompany(t *testing.T, zones string) *company {
 		c.nodes = append(c.nodes, node)
 		c.startNginx(node)
 	}
-	c.Clone.Set("dnssec: {resolver: "+resolver.Addr+":53}", "probe-allow: [10.0.0.0/8]", zones)
+	c.Clone.Set("dnssec: {resolver: "+resolver.Addr+":53}", zones)
 	c.Start()
-	c.awaitStatus("has probed all names", func(s control.Status) bool { return s.Nodes.Counts.Up >= 2*domains*len(c.nodes) })
+	c.awaitStatus("has probed all names", func(s control.Status) bool { return s.Nodes.Counts.Up >= domains*targetsPerDomain })
 	addReceivers(t, c.Fleet, c.pager) // only now, because a slow first transfer of all zones is an outage
 	c.Push()
 	c.Pull()
@@ -62,8 +65,8 @@ func startCompany(t *testing.T, zones string) *company {
 func (c *company) declareSites() {
 	c.Clone.Replace(c.ZoneFile, "policy=all", "policy=nearest")
 	c.Clone.Append(c.ZoneFile, "@ 30 ALIAS www",
-		`lon._site TXT "v=site1; at=51.51,-0.13; net=`+c.Address(1, 0)+`/24"`,
-		`nyc._site TXT "v=site1; at=40.71,-74.01; net=`+c.Address(2, 0)+`/24"`)
+		`lon._site TXT "v=site1; at=51.51,-0.13; net=`+c.Address(1, 0)+`/24; net=`+c.IPv6Of(c.Web[0])+`/128"`,
+		`nyc._site TXT "v=site1; at=40.71,-74.01; net=`+c.Address(2, 0)+`/24; net=`+c.IPv6Of(c.Web[1])+`/128"`)
 }
 
 func (c *company) registerDomains() {
@@ -87,11 +90,11 @@ func (c *company) registerDomains() {
 // startNginx starts a proxy that files control. During a deploy, it passes requests to a closed port.
 func (c *company) startNginx(node *harness.Machine) {
 	node.Write("nginx.conf", fmt.Sprintf(`daemon off; master_process off; pid nginx.pid; events {}
-http { access_log off; server { listen %[1]s:80; location / {
+http { access_log off; server { listen %[1]s:80; listen [%[3]s]:80; location / {
 	if (-f %[2]s/deploying) { proxy_pass http://%[1]s:81; break; }
 	if (-f %[2]s/broken-$host) { return 500; }
 	return 200 "ok";
-} } }`, node.Addr, node.Dir))
+} } }`, node.Addr, node.Dir, c.IPv6Of(node.Addr)))
 	node.LaunchProgram("nginx", "-p", node.Dir, "-e", "error.log", "-c", "nginx.conf")
 	harness.Await(c.t, "nginx has started", func() bool { return fetchBody("http://"+node.Addr) != nil })
 }
@@ -136,7 +139,7 @@ func (c *company) awaitStatus(what string, ok func(control.Status) bool) {
 // awaitRecovery waits until only the two names of the broken application are down.
 func (c *company) awaitRecovery() {
 	c.t.Helper()
-	c.awaitStatus("sees the nodes up", func(s control.Status) bool { return s.Nodes.Counts.Down == 2*len(c.nodes) })
+	c.awaitStatus("sees the nodes up", func(s control.Status) bool { return s.Nodes.Counts.Down == targetsPerDomain })
 }
 
 func (c *company) breakApplication() {

@@ -33,6 +33,7 @@ func followGuide(t *testing.T) (f *harness.Fleet, a *alertmanager, stopNodes []f
 	suite.Outages.Only(t) // TestAlertmanager stays
 	t.Parallel()
 	f = harness.NewFleet(t, target, "example.org")
+	f.AddIPv6()
 	a = startAlertmanager(t, f.Address(3, 1))
 	serveHTTP(t, a.Addr+":8065", func([]byte) {})
 	for _, address := range f.Web {

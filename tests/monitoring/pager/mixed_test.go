@@ -15,6 +15,7 @@ func TestMixedFleetNotifiesOnce(t *testing.T) {
 	suite.Extra.Case(t, suite.Previous(t) != "") // TestClaimsOnTheWire in package notification stays
 	t.Parallel()
 	f := harness.NewFleet(t, target, "example.org")
+	f.AddIPv6()
 	var events harness.Output
 	chat := f.Address(3, 1) + ":8065"
 	serveHTTP(t, chat, func(body []byte) {
