@@ -167,8 +167,6 @@ func (j *Journal) forgetVoteLag(agreed entry) bool {
 	return false
 }
 
-func last[T any](list []T, n int) []T { return list[max(0, len(list)-n):] }
-
 // ZoneChanged notes that a new version of a zone is being served.
 func (j *Journal) ZoneChanged(apex []byte) {
 	j.mu.Lock()

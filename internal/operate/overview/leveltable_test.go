@@ -90,7 +90,7 @@ func TestManualPredictsLevels(t *testing.T) {
 
 func TestFindersAndWordsSetNoLevel(t *testing.T) {
 	setsLevel := regexp.MustCompile(`\bLevel(:|(, \S+)? = ).*`)
-	for _, pattern := range []string{"find_*.go", "simple_*.go", "words*.go", "incidents.go", "causes.go"} {
+	for _, pattern := range []string{"find_*.go", "simple_*.go", "words*.go", "incidents.go", "hidden.go", "causes*.go"} {
 		files, err := filepath.Glob(pattern)
 		if len(files) == 0 {
 			t.Fatalf("no file matches %s (%v)", pattern, err)

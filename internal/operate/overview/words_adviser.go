@@ -1,0 +1,201 @@
+package overview
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"geodns/internal/base/lists"
+	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
+	"geodns/internal/control"
+	"geodns/internal/dns/zonefile"
+	"geodns/internal/steer/decision"
+)
+
+// adviser knows on which server a command belongs, and what to check before it.
+type adviser struct {
+	*Input
+	fleet *fleetView
+}
+
+// outsideWarning returns sentences and a space if no third site can tell whether the other one is lost, or else "".
+func (ad *adviser) outsideWarning() string {
+	silent := ad.fleet.unheardHalf()
+	if len(silent) == 0 {
+		return ""
+	}
+	check := checkOutsideFirst(silent[0].Name, control.Advice{})
+	return check.Short + " " + check.Long + " "
+}
+
+// checkOtherHalf applies checkOutsideFirst if the other of two sites is silent.
+func (ad *adviser) checkOtherHalf(fix control.Advice) control.Advice {
+	if silent := ad.fleet.unheardHalf(); len(silent) > 0 {
+		return checkOutsideFirst(silent[0].Name, fix)
+	}
+	return fix
+}
+
+// checkBeforeSwitch is like checkOtherHalf, but also covers a secondary without a fleet.
+func (ad *adviser) checkBeforeSwitch(n *name, fix control.Advice) control.Advice {
+	if len(allServers(ad.Status)) < 2 && n.inputs.Link == decision.Lost {
+		return checkOutsideFirst("the primary", fix)
+	}
+	return ad.checkOtherHalf(fix)
+}
+
+// addSteps completes advice to edit a file with the steps that apply the edit.
+func (ad *adviser) addSteps(w problem.Workflow, fix control.Advice) control.Advice {
+	text, command := w.Steps()
+	fix.Long = strings.TrimSpace(fix.Long + " " + text)
+	cli := ad.CLI
+	if w == problem.Pulled {
+		cli.Socket = "" // geodns pull has no such flag
+	}
+	fix.Commands = append(fix.Commands, cli.Command(command))
+	return fix
+}
+
+// switchedAlike returns the names whose command runs at the same place as that of the first.
+func (ad *adviser) switchedAlike(names []*name) []*name {
+	_, at := ad.failbackAt(names[0])
+	return where(names, func(n *name) bool {
+		_, other := ad.failbackAt(n)
+		return other == at
+	})
+}
+
+// failbackAt returns how and where to run geodns failback for a name.
+func (ad *adviser) failbackAt(n *name) (cli control.CLI, sentence string) {
+	switch {
+	case !n.rule.Shared():
+		return ad.onEach(), "Run this here, and the same on each other name server:"
+	case !n.inputs.Copy:
+		return ad.here(), "Run this here, on the primary:"
+	case n.inputs.Link == decision.Lost && ad.Status.Role != nil && len(ad.Status.Role.Servers) == 2:
+		return ad.onEach(), "Run this here, on " + ad.Status.Role.Self + ":"
+	case n.inputs.Link == decision.Lost:
+		return ad.onEach(), "The primary is unreachable. Run this here, and the same on each other secondary:"
+	}
+	return control.OnPrimary(), "Run this" + ad.onPrimary(n.zone) + ":"
+}
+
+// onEach returns the command line for a command that acts on each server where it is run, and never follows the primary.
+func (ad *adviser) onEach() control.CLI {
+	cli := ad.CLI
+	cli.Local = ad.Status.Role.LocalFlags() != nil
+	return cli
+}
+
+// here is like onEach, for this server only.
+func (ad *adviser) here() control.CLI {
+	if r := ad.Status.Role; r != nil && r.Primary == r.Self {
+		return ad.CLI
+	}
+	return ad.onEach()
+}
+
+// cliFor returns the command line for the server that owns a drain, and words that say which it is.
+func (ad *adviser) cliFor(d *control.Drain) (cli control.CLI, on string) {
+	if !d.Primary {
+		return ad.here(), ""
+	}
+	if trouble := ad.fleet.primaryTrouble(d.Zone); trouble != "" && ad.Status.Role != nil {
+		return control.OnPrimary(), " on the primary once there is one (" + trouble + ")"
+	} else if trouble != "" {
+		return control.OnPrimary(), " on the primary once it is back (" + trouble + ")"
+	}
+	return control.OnPrimary(), ad.onPrimary(d.Zone)
+}
+
+// cliToDrain is like cliFor, for a new drain. Without fleet.servers, that can do without the primary.
+func (ad *adviser) cliToDrain(x *site) (cli control.CLI, on string) {
+	if r := ad.Status.Role; !x.Secondary && r != nil {
+		return ad.here(), " here, on " + r.Self
+	} else if !x.Secondary {
+		return ad.here(), ""
+	}
+	if ad.fleet.needsPromotion(x) {
+		_, cli = ad.nextPrimary()
+		return cli, ""
+	}
+	zones := slices.Sorted(maps.Keys(x.zones))
+	if trouble := ad.fleet.primaryTrouble(zones...); trouble != "" {
+		return ad.onEach(), " here and on each other name server, because " + trouble
+	}
+	return control.OnPrimary(), ad.onPrimary(zones...)
+}
+
+// drainCommand returns a command line that drains a site, but nothing else with the same label, and
+// where to run it.
+func (ad *adviser) drainCommand(x *site) (line, on string) {
+	cli, on := ad.cliToDrain(x)
+	in := func(zone string) string {
+		return command(cli, "drain", x.Label, zone, "--for", "6h", "--reason", "repair")
+	}
+	return cmp.Or(strings.Join(lists.Map(x.Zones, in), "; "), in("")), on
+}
+
+// nextPrimary returns the server that should replace a lost primary, and the command line for it.
+func (ad *adviser) nextPrimary() (name string, cli control.CLI) {
+	r := ad.Status.Role
+	if name = successor(r, func(x control.RoleServer) bool { return x.Name != r.Primary }); name != "" && name != r.Self {
+		return name, control.OnPrimary()
+	}
+	return r.Self, ad.CLI
+}
+
+// onPrimary returns the words that send the operator to the primary of a zone, by name if that is known.
+func (ad *adviser) onPrimary(zones ...string) string {
+	if len(zones) == 0 || ad.PrimaryOf == nil {
+		return " on the primary"
+	}
+	return " on the primary" + plain.Aside(ad.PrimaryOf([]byte(zonefile.Apex(zones[0]))))
+}
+
+func (ad *adviser) adviseOnSigning(zone string) control.Advice {
+	return todo("Find the cause.", "This shows it, with the remedy:", ad.here().CommandOn("dnssec status", zone))
+}
+
+// command returns a command about a site or node, limited to a zone unless that is empty.
+func command(cli control.CLI, verb, label, zone string, more ...string) string {
+	if zone != "" {
+		more = append([]string{"--zone", short(zone)}, more...)
+	}
+	return cli.CommandOn(verb, label, more...)
+}
+
+// commandOn returns a command about an existing drain.
+func commandOn(cli control.CLI, verb string, d *control.Drain, zone string, more ...string) string {
+	if d.Owner != "" {
+		return command(cli, verb, d.Name, "", append([]string{"--name", short(d.Owner)}, more...)...)
+	}
+	return command(cli, verb, d.Name, zone, more...)
+}
+
+// redirect adds to a sentence that asks for an edit where the edit belongs.
+func redirect(w problem.Workflow, edit string) string {
+	return w.Redirect(strings.TrimSuffix(edit, ".")) + "."
+}
+
+// checkOutsideFirst puts the check of a silent server's site before a promotion or a switch.
+func checkOutsideFirst(server string, fix control.Advice) control.Advice {
+	why := "This server cannot tell a lost site from a cut link. If " + server +
+		" still answers queries, repair the link, or users can end up at both sites."
+	fix.Long = sentences(why, fix.Long)
+	if fix.Short != "" {
+		fix.Short = "Then " + strings.ToLower(fix.Short[:1]) + fix.Short[1:]
+	}
+	fix.Short = sentences("First check the site of "+server+" from outside.", fix.Short)
+	return fix
+}
+
+// cutOffWarning returns a sentence and a space if this server may be the one that is cut off, or else "".
+func cutOffWarning(s *survey) string {
+	if _, alone := cutOff(s.Status); alone {
+		return "This server hears no other, so first check that it is not the one that is cut off. "
+	}
+	return ""
+}
