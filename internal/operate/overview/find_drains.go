@@ -1,6 +1,7 @@
 package overview
 
 import (
+	"slices"
 	"strings"
 
 	"geodns/internal/control"
@@ -33,20 +34,19 @@ func findDrains(s *survey) (list []finding) {
 
 // drainState is how far a drain has come.
 type drainState struct {
-	nodes     []*node
-	switchOff control.Advice
-	proof     drainProof
+	nodes    []*node
+	exposure *exposure
+	obstacle obstacle
 	// failure is set if drained nodes have failed and users may notice, unless the nodes are returning.
 	failure   *impact
 	returning bool
 }
 
 func examineDrain(s *survey, f *finding, d *control.Drain) {
-	nodes, sites := s.drains.drained(d)
-	state := drainState{nodes: nodes, switchOff: control.Advice{Question: control.SwitchOffQuestion}}
-	state.switchOff.Short, state.switchOff.Long, state.proof = canSwitchOff(s, d, nodes, sites)
+	state := judgeSwitchOff(s, d)
+	nodes := state.nodes
 	// Once the nodes can be switched off, their failure cannot reach any user.
-	if failed := where(nodes, (*node).failing); len(failed) > 0 && state.proof != proven {
+	if failed := where(nodes, (*node).failing); len(failed) > 0 && state.obstacle != noObstacle {
 		m := s.impact(failed)
 		exposed := m.expires.After(s.Now) || m.isOngoing() || m.byOthers()
 		drainHarms := keepsHosts(nodes) || usedBy(nodes, (*name).needsIPv4)
@@ -68,4 +68,82 @@ func examineDrain(s *survey, f *finding, d *control.Drain) {
 		}
 	}
 	f.describe = func(x *control.Incident) { describeDrain(s, x, d, &state) }
+}
+
+// obstacle is the first reason not to switch off drained nodes.
+type obstacle int
+
+const (
+	noObstacle obstacle = iota
+
+	// These are conditions, which only the operator can check.
+	siteMayHaveMore
+	machineMayHaveMore
+	hostsStay
+
+	// From here on, the drain has not done all that it can, or that is unknown.
+	onlyForOneName
+	stillSteered
+	neededInOutage
+	onlyOnThisServer
+	answeredElsewhere
+	usedByNoName
+	primaryLacksKeys
+	awaitsSecondary
+	onlyPrimaryKnows
+	othersInDoubt
+	stillCached
+	notOnRecord
+	usedUnsteered
+)
+
+func (o obstacle) forbidsSwitchOff() bool { return o >= onlyForOneName }
+
+// judgeSwitchOff finds out whether clients can still be sent to drained nodes.
+func judgeSwitchOff(s *survey, d *control.Drain) drainState {
+	nodes, sites := s.drains.drained(d)
+	e := s.tracer.exposure(withDrainedAddress(d, nodes), sites...)
+	inFleet := s.poll.askFleet(&e, &e.spareExpires, drainKey(d, nodes),
+		"has not confirmed the drain. It may not have it yet, or serve other zones")
+	return drainState{nodes: nodes, exposure: &e, obstacle: findObstacle(s, d, &e, inFleet)}
+}
+
+func findObstacle(s *survey, d *control.Drain, e *exposure, inFleet bool) obstacle {
+	nodes, sites := s.drains.drained(d)
+	names := namesUsing(nodes, sites...)
+	switch {
+	case d.Owner != "":
+		return onlyForOneName
+	case len(e.steered) > 0:
+		return stillSteered
+	case len(namesOf(nodes, (*node).deadNames)) > 0:
+		return neededInOutage
+	case d.Isolated || (!d.Primary && slices.ContainsFunc(names, func(n *name) bool { return n.inputs.Copy })):
+		return onlyOnThisServer
+	case e.byOthers():
+		return answeredElsewhere
+	case len(names) == 0:
+		return usedByNoName
+	case s.Status.Role.PrimaryLacksKeys():
+		return primaryLacksKeys
+	case e.doubts.worst().rank == secondaryLate:
+		return awaitsSecondary
+	case d.Primary && !inFleet:
+		return onlyPrimaryKnows
+	case e.doubts.worst().rank != noDoubt:
+		return othersInDoubt
+	case e.spareExpires.After(s.Now):
+		return stillCached
+	case s.tracer.unrecorded(d):
+		return notOnRecord
+	case len(e.plain) > 0:
+		return usedUnsteered
+	case s.drains.missedAddresses(d).addrs != nil && len(sites) > 0 && !s.nodeLabels[d.Name]:
+		return siteMayHaveMore
+	case s.drains.missedAddresses(d).addrs != nil:
+		return machineMayHaveMore
+	case keepsHosts(nodes), len(e.withOtherMX) > 0:
+		return hostsStay
+	}
+	return noObstacle
 }

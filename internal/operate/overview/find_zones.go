@@ -12,8 +12,8 @@ import (
 	"geodns/internal/control"
 )
 
-// fromProblems reports the kinds that have their headline in the table.
-func fromProblems(s *survey) (list []finding) {
+// findTableProblems reports the kinds that have their headline in the table.
+func findTableProblems(s *survey) (list []finding) {
 	for _, name := range slices.Sorted(maps.Keys(s.kinds)) {
 		k := s.kinds[name]
 		if k.headline == "" {
@@ -62,8 +62,8 @@ func subjectOf(p problem.Problem) string {
 	return short(cmp.Or(p.Node, p.File, p.Zone))
 }
 
-// etcdDown reports that this server cannot use etcd, or one of its servers.
-func etcdDown(s *survey) []finding {
+// findEtcdFaults reports that this server cannot use etcd, or one of its servers.
+func findEtcdFaults(s *survey) []finding {
 	problems := s.problems.listed(problem.EtcdUnusable)
 	if r := s.Status.Role; r != nil && r.Takeover != nil && !r.Takeover.Etcd {
 		return problemIncident(kindEtcd, "etcd does not answer.", "No. But no server can take over if the primary fails.", problems)

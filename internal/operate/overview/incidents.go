@@ -41,21 +41,22 @@ func findIncidents(s *survey) (list []finding, limit int) {
 	broken := findBrokenNames(s)
 	unreachable := findUnreachableZones(s)
 	list = slices.Concat(
-		withoutFacts(isolation(s)), findFailingNameServers(s), withoutFacts(writers(s)),
+		withoutFacts(findIsolation(s)), findFailingNameServers(s), withoutFacts(findWriterFaults(s)),
 		findCheckEdits(s, problem.CheckTrialExpired), findDeadNames(s, awaitsCommand), findEmptyNames(s),
 		findDeadNames(s, noNode), findDeadNames(s, stuck), findDeadNames(s, lostFamily), findDeadNames(s, stranded),
-		withoutFacts(overload(s), unavailableZones(s)), findBogusZones(s), findSigningFaults(s),
+		withoutFacts(findOverload(s), findUnavailableZones(s)), findBogusZones(s), findSigningFaults(s),
 		findLostSites(s), findBusyNodes(s), broken,
-		withoutFacts(noPrimary(s)), findUnsteered(s), withoutFacts(secondaries(s)), findUnrefreshed(s), findSplits(s),
-		withoutFacts(spills(s), degraded(s), unchecked(s.names), unprobed(s), drill(s)),
-		findDrains(s), withoutFacts(localDrains(s)), findFailedNodes(s), findFlakyNodes(s),
-		withoutFacts(disputes(s), misaddressed(s), fleetProblems(s), stoppedServers(s), failbacks(s), removedNames(s), warnings(s)),
-		findAliasFaults(s), withoutFacts(cutOffServer(s)), etcdDown(s), fromProblems(s),
-		withoutFacts(lostKeyFiles(s)), unreachable, withoutFacts(waitingKeys(s)),
+		withoutFacts(findMissingPrimary(s)), findUnsteered(s), withoutFacts(findSecondaryFaults(s)), findUnrefreshed(s), findSplits(s),
+		withoutFacts(findSpills(s), findDegradation(s), findUnchecked(s.names), findUnprobed(s), findDrill(s)),
+		findDrains(s), withoutFacts(findLocalDrains(s)), findFailedNodes(s), findFlakyNodes(s),
+		withoutFacts(findDisputes(s), findMisaddressed(s), findFleetProblems(s), findStoppedServers(s)),
+		withoutFacts(findFailbacks(s), findRemovedNames(s), findWarnings(s)),
+		findAliasFaults(s), withoutFacts(findCutOff(s)), findEtcdFaults(s), findTableProblems(s),
+		withoutFacts(findLostKeyFiles(s)), unreachable, withoutFacts(findWaitingKeys(s)),
 		findCheckEdits(s, problem.CheckOnTrial), // last of its level, because it affects no user yet
 	)
 	if len(list) == 0 {
-		list = []finding{{Incident: healthy(s)}}
+		list = []finding{{Incident: describeHealthy(s)}}
 	}
 	return list, maxIncidents + len(unreachable) + len(broken) // the faults of customers must not displace the rest
 }

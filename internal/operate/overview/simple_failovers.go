@@ -15,8 +15,8 @@ const (
 	overruledFor = 10 * time.Minute
 )
 
-// failbacks reports the automatic moves that have outlasted their cause.
-func failbacks(s *survey) []control.Incident {
+// findFailbacks reports the automatic moves that have outlasted their cause.
+func findFailbacks(s *survey) []control.Incident {
 	waiting := where(s.names, mayReturn)
 	overruled := where(s.names, s.moves.wasOverruled)
 	displaced := where(s.names, s.moves.lostItsChoice)

@@ -13,8 +13,8 @@ import (
 	"geodns/internal/control"
 )
 
-// fleetProblems reports the other name servers that have a problem, with one incident per kind.
-func fleetProblems(s *survey) (list []control.Incident) {
+// findFleetProblems reports the other name servers that have a problem, with one incident per kind.
+func findFleetProblems(s *survey) (list []control.Incident) {
 	f := fleetOf(s.Status)
 	for _, p := range control.FleetProblems() {
 		servers := where(f.Servers, func(x control.FleetServer) bool { return slices.Contains(x.Problems, p) && !s.fleet.wasStopped(x.Name) })
@@ -127,8 +127,8 @@ func hasOtherKey(s *survey) bool {
 	})
 }
 
-// misaddressed reports the servers that run at another address than fleet.servers gives them.
-func misaddressed(s *survey) (list []control.Incident) {
+// findMisaddressed reports the servers that run at another address than fleet.servers gives them.
+func findMisaddressed(s *survey) (list []control.Incident) {
 	for _, address := range fleetOf(s.Status).Unreached {
 		x := s.fleet.heardElsewhere(address)
 		if x == nil {
@@ -147,8 +147,8 @@ func misaddressed(s *survey) (list []control.Incident) {
 	return list
 }
 
-// disputes reports the nodes that some name servers find up and others down.
-func disputes(s *survey) []control.Incident {
+// findDisputes reports the nodes that some name servers find up and others down.
+func findDisputes(s *survey) []control.Incident {
 	f := fleetOf(s.Status)
 	// Servers need different numbers of good probes if they have seen different failures.
 	votes := where(f.Disputes, func(v control.Vote) bool { return !s.recovery.onlyAwaited(v) })
@@ -189,8 +189,8 @@ func disputes(s *survey) []control.Incident {
 	return []control.Incident{x}
 }
 
-// cutOffServer reports that this server may be cut off. A fleet that is still being set up is not.
-func cutOffServer(s *survey) []control.Incident {
+// findCutOff reports that this server may be cut off. A fleet that is still being set up is not.
+func findCutOff(s *survey) []control.Incident {
 	r := s.Status.Role
 	if _, alone := cutOff(s.Status); !alone || (r != nil && r.Term == 0) {
 		return nil
@@ -232,8 +232,8 @@ func cutOffServer(s *survey) []control.Incident {
 
 const drainMovesMore = "a drain also moves names without a health check, and manual failovers, which do not move back."
 
-// stoppedServers reports the quiet stops as one incident, because a consequence may need them all as its cause.
-func stoppedServers(s *survey) []control.Incident {
+// findStoppedServers reports the quiet stops as one incident, because a consequence may need them all as its cause.
+func findStoppedServers(s *survey) []control.Incident {
 	stops := s.fleet.quietStops()
 	if len(stops) == 0 {
 		return nil
@@ -253,13 +253,13 @@ func stoppedServers(s *survey) []control.Incident {
 	return []control.Incident{x}
 }
 
-// hasOwnIncident reports whether noPrimary describes a problem.
+// hasOwnIncident reports whether findMissingPrimary describes a problem.
 func hasOwnIncident(p problem.Problem) bool {
 	return slices.Contains([]problem.Code{problem.NoPrimary, problem.PrimarySilent, problem.PrimaryWaiting}, p.Code)
 }
 
-// noPrimary reports why no server accepts changes.
-func noPrimary(s *survey) []control.Incident {
+// findMissingPrimary reports why no server accepts changes.
+func findMissingPrimary(s *survey) []control.Incident {
 	problems, r := where(s.Status.Problems, hasOwnIncident), s.Status.Role
 	if len(problems) == 0 || r == nil {
 		return nil
@@ -293,16 +293,16 @@ func noPrimary(s *survey) []control.Incident {
 	return []control.Incident{x}
 }
 
-func secondaries(s *survey) (list []control.Incident) {
+func findSecondaryFaults(s *survey) (list []control.Incident) {
 	for _, p := range s.Peers.Peers {
-		if text, since := s.fleet.peerProblem(&p); text != "" {
+		if fault, since := s.fleet.judgePeer(&p); fault != noPeerFault {
 			next := todo("Read that server's log.", "Check its network, its TSIG key and transfer.allow here. For details:",
 				s.CLI.Command("status", "--peers"))
 			if p.Name != "" { // fleet.servers gives it its key and its permission
 				next.Long = cutOffWarning(s) +
 					"Check that it runs, its network, and that it has the same geodns.yaml and fleet key. For details:"
 			}
-			if p.Differs > 0 && p.Silent.IsZero() {
+			if fault == peerDiffers {
 				next = todo("Transfer the zones again.", "This shows which, and how:", s.CLI.Command("status", "--peers"))
 			}
 			if p.Ahead > 0 && p.Silent.IsZero() {
@@ -316,7 +316,7 @@ func secondaries(s *survey) (list []control.Incident) {
 			}
 			list = append(list, control.Incident{
 				Kind: kindSecondary, Subjects: []string{s.fleet.peerName(&p)}, Since: since,
-				Headline: "The secondary " + p.Label() + " " + text + ".", Detail: p.Error,
+				Headline: "The secondary " + p.Label() + " " + describePeer(&p, fault) + ".", Detail: p.Error,
 				Advice: []control.Advice{
 					users("Some may be.", "Resolvers that ask it may get other answers than here, or none."),
 					done("It keeps checking.", "A primary can announce changes, but cannot force a transfer."),
@@ -328,7 +328,7 @@ func secondaries(s *survey) (list []control.Incident) {
 	return list
 }
 
-func localDrains(s *survey) (list []control.Incident) {
+func findLocalDrains(s *survey) (list []control.Incident) {
 	servers := LocalDrains(s.Status.Role, s.Reports)
 	for _, name := range slices.Sorted(maps.Keys(servers)) {
 		on := join(servers[name])
@@ -345,8 +345,8 @@ func localDrains(s *survey) (list []control.Incident) {
 	return list
 }
 
-// waitingKeys reports the zones whose keys cannot advance, because that needs an answer from each entry of fleet.servers.
-func waitingKeys(s *survey) []control.Incident {
+// findWaitingKeys reports the zones whose keys cannot advance, because that needs an answer from each entry of fleet.servers.
+func findWaitingKeys(s *survey) []control.Incident {
 	peers := where(s.Peers.Peers, func(p control.Peer) bool { return p.Name != "" && !p.Silent.IsZero() })
 	silent := lists.Map(peers, func(p control.Peer) string { return p.Name })
 	if silent == nil || s.Status.DNSSEC == nil {

@@ -12,7 +12,7 @@ import (
 	"geodns/internal/control"
 )
 
-func isolation(s *survey) []control.Incident {
+func findIsolation(s *survey) []control.Incident {
 	if !isIsolated(s.Status) {
 		return nil
 	}
@@ -34,7 +34,7 @@ func isolation(s *survey) []control.Incident {
 	return []control.Incident{x}
 }
 
-func overload(s *survey) []control.Incident {
+func findOverload(s *survey) []control.Incident {
 	x := s.Meter.recent()
 	switch many := max(100, x.queries/100); {
 	case x.dropped > many:
@@ -57,7 +57,7 @@ func overload(s *survey) []control.Incident {
 	return nil
 }
 
-func unavailableZones(s *survey) []control.Incident {
+func findUnavailableZones(s *survey) []control.Incident {
 	if len(s.unavailable) == 0 {
 		return nil
 	}
@@ -116,11 +116,11 @@ func fileFault(z *control.Zone) string {
 	return "has errors"
 }
 
-// degraded reports the reasons for which /readyz fails.
-func degraded(s *survey) (list []control.Incident) {
+// findDegradation reports the reasons for which /readyz fails.
+func findDegradation(s *survey) (list []control.Incident) {
 	reasons := where(s.Status.Problems, func(p problem.Problem) bool { return p.Unready && p.Code != problem.Isolated })
 	if r := s.Status.Role; r != nil && r.Term == 0 {
-		reasons = where(reasons, func(p problem.Problem) bool { return p.Zone != s.Catalog }) // noPrimary explains it
+		reasons = where(reasons, func(p problem.Problem) bool { return p.Zone != s.Catalog }) // findMissingPrimary explains it
 	}
 	broken := where(s.Status.Broken, func(z control.Zone) bool { return z.State == control.StateKept && len(z.Findings) > 0 })
 	for _, z := range broken {
@@ -156,7 +156,7 @@ func degraded(s *survey) (list []control.Incident) {
 	return list
 }
 
-func warnings(s *survey) []control.Incident {
+func findWarnings(s *survey) []control.Incident {
 	_, texts := problem.Lines(where(s.Status.Problems, func(p problem.Problem) bool {
 		return p.Code != problem.Unsteered && !hasOwnIncident(p)
 	}))
@@ -178,8 +178,8 @@ func messages(kind, headline string, texts []string) []control.Incident {
 	return []control.Incident{x}
 }
 
-// lostKeyFiles reports the keys that the running server can still save.
-func lostKeyFiles(s *survey) []control.Incident {
+// findLostKeyFiles reports the keys that the running server can still save.
+func findLostKeyFiles(s *survey) []control.Incident {
 	names := cmp.Or(s.Status.DNSSEC, &control.SigningSummary{}).KeysOnlyInMemory
 	if len(names) == 0 {
 		return nil

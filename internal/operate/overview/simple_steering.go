@@ -12,7 +12,7 @@ import (
 	"geodns/internal/dns/wire"
 )
 
-func healthy(s *survey) control.Incident {
+func describeHealthy(s *survey) control.Incident {
 	x := control.Incident{Kind: kindNone, Headline: "All sites are up.", Detail: "Nothing to do."}
 	count := map[control.Health]int{}
 	for _, n := range s.nodes {
@@ -44,9 +44,9 @@ func healthy(s *survey) control.Incident {
 	return x
 }
 
-// unprobed reports a forgotten probe-allow: checks that don't run at all, or run for only some of a
+// findUnprobed reports a forgotten probe-allow: checks that don't run at all, or run for only some of a
 // name's nodes.
-func unprobed(s *survey) []control.Incident {
+func findUnprobed(s *survey) []control.Incident {
 	anyProbed := slices.ContainsFunc(s.nodes, func(n *node) bool { return n.probed })
 	var nodes, others []*node // others belong only to names without a probed node, and make no incident by themselves
 	for _, n := range where(s.nodes, func(n *node) bool { return n.refused }) {
@@ -73,8 +73,8 @@ func unprobed(s *survey) []control.Incident {
 	}}
 }
 
-// unchecked reports probes that fail on this machine, so that their nodes' health is not known.
-func unchecked(all []*name) []control.Incident {
+// findUnchecked reports probes that fail on this machine, so that their nodes' health is not known.
+func findUnchecked(all []*name) []control.Incident {
 	names := where(all, func(n *name) bool { return len(n.unchecked) > 0 })
 	if len(names) == 0 {
 		return nil
@@ -89,7 +89,7 @@ func unchecked(all []*name) []control.Incident {
 	}}
 }
 
-func writers(s *survey) (list []control.Incident) {
+func findWriterFaults(s *survey) (list []control.Incident) {
 	for _, f := range s.Status.Nodes.Sides {
 		if !f.Alarmed() {
 			continue
@@ -118,7 +118,7 @@ func writers(s *survey) (list []control.Incident) {
 	return list
 }
 
-func spills(s *survey) (list []control.Incident) {
+func findSpills(s *survey) (list []control.Incident) {
 	for _, l := range s.Status.Nodes.Loads {
 		if l.Spill > 0 {
 			tag := "capacity="
@@ -144,7 +144,7 @@ func spills(s *survey) (list []control.Incident) {
 	return list
 }
 
-func drill(s *survey) []control.Incident {
+func findDrill(s *survey) []control.Incident {
 	d := s.Status.Drill
 	if d == nil {
 		return nil
@@ -168,8 +168,8 @@ func drill(s *survey) []control.Incident {
 	}}
 }
 
-// removedNames reports the names that were removed together with their policies while they were in demand.
-func removedNames(s *survey) []control.Incident {
+// findRemovedNames reports the names that were removed together with their policies while they were in demand.
+func findRemovedNames(s *survey) []control.Incident {
 	empty := map[string]bool{}
 	for _, n := range s.Empty {
 		empty[n.Name] = true

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 	"geodns/internal/control"
 	"geodns/internal/dns/zonefile"
 )
@@ -139,27 +138,33 @@ func (fv *fleetView) needsPromotion(x *site) bool {
 	return false
 }
 
-// peerProblem describes what is wrong with a secondary, or returns "".
-func (fv *fleetView) peerProblem(p *control.Peer) (text string, since time.Time) {
-	what := plain.Count(p.Behind+p.Ahead, "zone")
-	if p.Behind+p.Ahead == 1 && len(p.List) > 0 {
-		what = short(p.List[0].Zone)
-	}
+// peerFault is the worst thing that is wrong with a secondary.
+type peerFault int
+
+const (
+	noPeerFault peerFault = iota
+	peerSilent
+	peerDiffers
+	peerAhead
+	peerLags
+	peerUnchecked
+)
+
+// judgePeer returns the fault of a secondary, and its start if that is known.
+func (fv *fleetView) judgePeer(p *control.Peer) (fault peerFault, since time.Time) {
 	switch lag := time.Duration(p.LagSeconds * float64(time.Second)); {
 	case !p.Silent.IsZero():
-		return "is not responding", p.Silent
+		return peerSilent, p.Silent
 	case p.Differs > 0:
-		return "has different records under the same serial", time.Time{}
-	case p.Ahead > 0 && p.Behind > 0:
-		return "has a newer version of " + plain.Count(p.Ahead, "zone"), time.Time{}
+		return peerDiffers, time.Time{}
 	case p.Ahead > 0:
-		return "has a newer version of " + what, time.Time{}
+		return peerAhead, time.Time{}
 	case lag > usualLag:
-		return "is out of date for " + what, fv.Now.Add(-lag)
+		return peerLags, fv.Now.Add(-lag)
 	case p.Error != "" && p.Behind == 0:
-		return "cannot be checked", time.Time{}
+		return peerUnchecked, time.Time{}
 	}
-	return "", time.Time{}
+	return noPeerFault, time.Time{}
 }
 
 func (fv *fleetView) peerName(p *control.Peer) string {

@@ -100,8 +100,8 @@ func (tr *tracer) exposure(nodes []*node, sites ...*site) (e exposure) {
 	for _, p := range tr.Peers.Peers {
 		concerned := !p.Silent.IsZero() || p.ListAll > len(p.List) ||
 			slices.ContainsFunc(p.List, func(z control.PeerZone) bool { return zones[z.Zone] })
-		if text, _ := tr.fleet.peerProblem(&p); text != "" && concerned {
-			e.doubts.add(secondaryLate, tr.fleet.theSecondary(p.Address)+" "+text+".")
+		if fault, _ := tr.fleet.judgePeer(&p); fault != noPeerFault && concerned {
+			e.doubts.add(secondaryLate, tr.fleet.theSecondary(p.Address)+" "+describePeer(&p, fault)+".")
 		}
 	}
 	if e.doubts.worst().rank != secondaryLate {

@@ -13,16 +13,17 @@ import (
 func nameServers(s *survey) control.NameServers {
 	n, waiting := control.NameServers{Level: control.LevelOK}, ""
 	for _, p := range first(s.Peers.Peers, maxEvents) {
-		text, _ := s.fleet.peerProblem(&p)
+		fault, _ := s.fleet.judgePeer(&p)
+		text := describePeer(&p, fault)
 		switch {
-		case text != "":
+		case fault != noPeerFault:
 			n.Level = control.LevelWarning
 		case p.InSync < p.Zones:
 			waiting, text = "Waiting for secondaries.", fmt.Sprintf("has confirmed %d of %s", p.InSync, plain.Count(p.Zones, "zone"))
 		case p.SerialOnly > 0:
 			text = "is in sync (only serials compared)"
 		}
-		n.Details = append(n.Details, p.Label()+" "+cmp.Or(text, "is in sync"))
+		n.Details = append(n.Details, p.Label()+" "+text)
 	}
 	var unmonitored []string
 	copies := s.Copies()

@@ -115,7 +115,7 @@ func zoneState(s *survey, z *control.Zone) (control.Level, string) {
 		default:
 			continue
 		}
-		if text, _ := s.fleet.peerProblem(&p); text != "" {
+		if fault, _ := s.fleet.judgePeer(&p); fault != noPeerFault {
 			level = control.LevelWarning
 		}
 	}

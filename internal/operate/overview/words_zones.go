@@ -138,3 +138,19 @@ func describeUnrefreshed(s *survey, x *control.Incident, next *control.TransferS
 
 // onDate ends a headline with a deadline, because messages show no more of a consequence.
 func onDate(t time.Time) string { return " on " + t.UTC().Format("2 Jan 2006 at 15:04") + " UTC." }
+
+// describePeer completes a sentence about a secondary.
+func describePeer(p *control.Peer, fault peerFault) string {
+	zones := plain.Count(cmp.Or(p.Ahead, p.Behind), "zone")
+	if p.Behind+p.Ahead == 1 && len(p.List) > 0 {
+		zones = short(p.List[0].Zone)
+	}
+	return [...]string{
+		noPeerFault:   "is in sync",
+		peerSilent:    "is not responding",
+		peerDiffers:   "has different records under the same serial",
+		peerAhead:     "has a newer version of " + zones,
+		peerLags:      "is out of date for " + zones,
+		peerUnchecked: "cannot be checked",
+	}[fault]
+}
