@@ -2,11 +2,11 @@ package overview
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"strings"
 	"time"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/internal/control"
@@ -90,7 +90,7 @@ func covers(s *survey, cause, effect *finding) bool {
 	if cause.Kind == kindNameDown && (effect.Kind == kindRisky || effect.Kind == kindZoneDiffers) {
 		return emptiedBy(s, &cause.Incident, s.kinds[effect.Kind].explains)
 	}
-	parts, failed := s.kinds[effect.Kind].parts(s, effect.Subjects), s.kinds[cause.Kind].parts(s, cause.Subjects)
+	parts, failed := s.kinds[effect.Kind].parts(s, effect.Subjects), setOf(s.kinds[cause.Kind].parts(s, cause.Subjects))
 	hit := func(p part) bool { return failed[p] }
 	switch cause.Kind {
 	case kindIsolated, kindEtcd, kindNameServers:
@@ -112,12 +112,12 @@ func covers(s *survey, cause, effect *finding) bool {
 			return p.node != nil && slices.ContainsFunc(cause.Subjects, func(x string) bool { return sites[x] == p.node.site.Label })
 		}
 	case kindNameDown: // no one site explains it, so it stands for all that share its nodes
-		return slices.ContainsFunc(slices.Collect(maps.Keys(parts)), hit)
+		return slices.ContainsFunc(parts, hit)
 	}
 	if effect.Kind == kindNameDown && len(parts) == 0 {
 		return false // its nodes are drained
 	}
-	return len(where(slices.Collect(maps.Keys(parts)), hit)) == len(parts)
+	return len(where(parts, hit)) == len(parts)
 }
 
 // part is a name server or a node.
@@ -127,7 +127,7 @@ type part struct {
 }
 
 // parts returns the name servers and nodes that sorted subjects stand for.
-func (k kind) parts(s *survey, subjects []string) map[part]bool {
+func (k kind) parts(s *survey, subjects []string) []part {
 	has := func(name string) bool { _, found := slices.BinarySearch(subjects, name); return found }
 	var servers []string
 	var nodes []*node
@@ -150,14 +150,10 @@ func (k kind) parts(s *survey, subjects []string) map[part]bool {
 			}
 		}
 	}
-	parts := map[part]bool{}
-	for _, name := range servers {
-		parts[part{server: name}] = true
-	}
-	for _, n := range nodes {
-		parts[part{node: n}] = true
-	}
-	return parts
+	return slices.Concat(
+		lists.Map(servers, func(name string) part { return part{server: name} }),
+		lists.Map(nodes, func(n *node) part { return part{node: n} }),
+	)
 }
 
 // emptiedBy reports whether cause is about empty names, and accounts for all problems with the codes. Each must be

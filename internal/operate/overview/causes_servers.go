@@ -14,11 +14,9 @@ import (
 )
 
 // members returns the names of the entries of fleet.servers that match.
-func members(s *survey, match func(control.RoleServer) bool) (names []string) {
-	for _, x := range where(cmp.Or(s.Status.Role, &control.Role{}).Servers, match) {
-		names = append(names, x.Name)
-	}
-	return names
+func members(s *survey, match func(control.RoleServer) bool) []string {
+	servers := where(cmp.Or(s.Status.Role, &control.Role{}).Servers, match)
+	return lists.Map(servers, func(x control.RoleServer) string { return x.Name })
 }
 
 func otherServers(s *survey) []string {

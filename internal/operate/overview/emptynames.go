@@ -2,6 +2,7 @@ package overview
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"geodns/internal/base/lists"
@@ -33,9 +34,7 @@ func (x *suspects) add(s *world.Served) {
 	if p == nil {
 		return
 	}
-	for g := range cached.GapsOf(s) {
-		x.gaps = append(x.gaps, g)
-	}
+	x.gaps = slices.AppendSeq(x.gaps, maps.Keys(cached.GapsOf(s)))
 	gapAt := func(owner []byte) cached.Gap {
 		return cached.Gap{Zone: wire.NameString(s.Apex()), Name: wire.NameString(slices.Concat(owner, s.Apex())), Type: wire.TypeA}
 	}

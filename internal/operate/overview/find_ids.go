@@ -30,7 +30,7 @@ func (ai *alertIDs) idOfPool(zone string) string {
 }
 
 func zonesOf(names []*name) []string {
-	return slices.Compact(slices.Sorted(slices.Values(lists.Map(names, func(n *name) string { return n.zone }))))
+	return sortedSet(lists.Map(names, func(n *name) string { return n.zone }))
 }
 
 // identifyLosses returns the ID of the incident for each name that has lost nodes of its own.
@@ -69,10 +69,7 @@ func (ai *alertIDs) hiddenByLoss(id string, names []*name) []string {
 
 // breakTogether reports whether broken names hit most zones of their nodes, as when a shared database fails.
 func breakTogether(names []*name) bool {
-	nodes := map[*node]bool{}
-	for _, x := range gather(names, func(n *name) []*node { return n.nodes }) {
-		nodes[x] = true
-	}
+	nodes := setOf(gather(names, func(n *name) []*node { return n.nodes }))
 	var hosted []*name
 	for x := range nodes {
 		hosted = append(hosted, where(x.names, func(n *name) bool { return n.probed })...)

@@ -88,7 +88,6 @@ func tidyHidden(list []finding) {
 	}
 	for i := range list {
 		x := &list[i]
-		slices.Sort(x.Hides)
-		x.Hides = slices.DeleteFunc(slices.Compact(x.Hides), isShown)
+		x.Hides = slices.DeleteFunc(sortedSet(x.Hides), isShown)
 	}
 }

@@ -109,7 +109,7 @@ func (k kind) complete(s *survey, x *control.Incident) {
 		x.Subjects = []string{s.Server}
 	}
 	x.ID = cmp.Or(x.ID, x.Kind)
-	x.Subjects = slices.Compact(slices.Sorted(slices.Values(x.Subjects)))
+	x.Subjects = sortedSet(x.Subjects)
 	// Nodes and names come and go during one incident.
 	if k.about != ofNodes && k.about != ofNames {
 		x.ID = idOf(x.Kind, x.Subjects...)

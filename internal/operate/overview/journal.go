@@ -152,12 +152,7 @@ func (j *Journal) forgetVoteLag(agreed entry) bool {
 		}
 		// A verdict is logged just before the overruling that it causes.
 		since := overruled.at.Add(-time.Second)
-		ownChanges := 0
-		for _, e := range j.entries["node-health-changed"] {
-			if e.at.After(since) && sameTarget(e) {
-				ownChanges++
-			}
-		}
+		ownChanges := len(where(j.entries["node-health-changed"], func(e entry) bool { return e.at.After(since) && sameTarget(e) }))
 		if ownChanges != 1 || agreed.at.Sub(overruled.at) > maxVoteLag {
 			return false
 		}
@@ -258,6 +253,6 @@ func describe(s *survey, e entry) control.Event {
 
 // failsWithoutBeingDown reports whether the verdict "down" would contradict the node's standing.
 func (n *node) failsWithoutBeingDown() bool {
-	servesBrokenName := slices.ContainsFunc(n.names, func(of *name) bool { return of.State == control.NameBroken })
+	servesBrokenName := slices.ContainsFunc(n.names, (*name).isBroken)
 	return n.Standing == control.StandingBusy || n.Standing == control.StandingFlaky || (servesBrokenName && !n.down())
 }

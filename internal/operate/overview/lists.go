@@ -60,3 +60,14 @@ func groupBy[T any](list []T, keyOf func(T) string) [][]T {
 }
 
 func last[T any](list []T, n int) []T { return list[max(0, len(list)-n):] }
+
+func setOf[T comparable](list []T) map[T]bool {
+	set := map[T]bool{}
+	for _, x := range list {
+		set[x] = true
+	}
+	return set
+}
+
+// sortedSet returns a sorted copy without duplicates.
+func sortedSet(list []string) []string { return slices.Compact(slices.Sorted(slices.Values(list))) }

@@ -50,8 +50,7 @@ func OtherFamilyOf(w *world.World, d health.Drain, alongside health.Drains) (o O
 			}
 		}
 	}
-	slices.Sort(o.names)
-	o.names = slices.Compact(o.names)
+	o.names = sortedSet(o.names)
 	slices.SortFunc(o.addrs, netip.Addr.Compare)
 	o.addrs = slices.Compact(o.addrs)
 	return o

@@ -144,8 +144,7 @@ func outageKey(nodes []*node) string { return reportKey("down", nodes) }
 
 func reportKey(event string, nodes []*node) string {
 	addresses := gather(nodes, func(n *node) []string { return n.Addresses })
-	slices.Sort(addresses)
 	h := fnv.New64a()
-	fmt.Fprint(h, event, " ", slices.Compact(addresses))
+	fmt.Fprint(h, event, " ", sortedSet(addresses))
 	return fmt.Sprintf("%016x", h.Sum64())
 }

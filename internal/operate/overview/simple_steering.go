@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"geodns/internal/base/due"
+	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
@@ -170,10 +171,7 @@ func findDrill(s *survey) []control.Incident {
 
 // findRemovedNames reports the names that were removed together with their policies while they were in demand.
 func findRemovedNames(s *survey) []control.Incident {
-	empty := map[string]bool{}
-	for _, n := range s.Empty {
-		empty[n.Name] = true
-	}
+	empty := setOf(lists.Map(s.Empty, func(n EmptyName) string { return n.Name }))
 	var names []string
 	var last time.Time
 	for n, at := range s.Meter.demand.wanted(s.Now) {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/control"
 )
 
@@ -64,9 +65,7 @@ func (s *survey) without(off []absentee) *survey {
 	rest.Status = new(*s.Status)
 	rest.Status.Fleet = &f
 
-	for _, a := range off {
-		rest.poll.assumedOff = append(rest.poll.assumedOff, a.at)
-	}
+	rest.poll.assumedOff = lists.Map(off, func(a absentee) netip.AddrPort { return a.at })
 	rest.Peers.Peers = slices.Clone(s.Peers.Peers)
 	for i, p := range s.Peers.Peers {
 		if at, _ := netip.ParseAddrPort(p.Address); !p.Silent.IsZero() && isOff(p.Name, p.Address) {

@@ -46,9 +46,7 @@ func (bd *builder) build() {
 	slices.SortFunc(bd.sites, func(a, b *site) int {
 		return cmp.Or(a.rank()-b.rank(), trueFirst(a.ID != "", b.ID != ""), cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID))
 	})
-	for _, x := range bd.sites {
-		bd.nodes = append(bd.nodes, x.nodes...)
-	}
+	bd.nodes = gather(bd.sites, func(x *site) []*node { return x.nodes })
 	slices.SortFunc(bd.names, func(a, b *name) int {
 		if a.Level != b.Level {
 			return control.WorstFirst(a.Level, b.Level)

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/control"
 	"geodns/internal/health"
 )
@@ -172,17 +173,9 @@ func (c *coverages) update(s *survey, drains []control.Drain) map[drainTarget]*c
 }
 
 func coverageOf(nodes []*node) *coverage {
-	c := &coverage{addrs: map[netip.Addr]bool{}, hosts: map[string]bool{}, names: map[string]bool{}}
-	for _, n := range nodes {
-		for _, a := range slices.Concat(n.addrs, n.hostAddrs) {
-			c.addrs[a] = true
-		}
-		if n.host != "" {
-			c.hosts[n.host] = true
-		}
-		for _, of := range n.names {
-			c.names[of.Name] = true
-		}
+	return &coverage{
+		addrs: setOf(gather(nodes, func(n *node) []netip.Addr { return slices.Concat(n.addrs, n.hostAddrs) })),
+		hosts: hostsAmong(nodes),
+		names: setOf(lists.Strings(namesUsing(nodes))),
 	}
-	return c
 }

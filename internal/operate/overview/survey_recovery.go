@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"geodns/internal/base/due"
 	"geodns/internal/control"
 	"geodns/internal/health"
 	"geodns/internal/steer"
@@ -35,10 +34,7 @@ func (rc *recovery) broken() []*node {
 
 // brokenBesides is like broken, but leaves out the failed nodes of names.
 func (rc *recovery) brokenBesides(names []*name) []*node {
-	failed := map[*node]bool{}
-	for _, n := range failedNodesOf(names) {
-		failed[n] = true
-	}
+	failed := setOf(failedNodesOf(names))
 	return where(rc.broken(), func(n *node) bool { return !failed[n] })
 }
 
@@ -48,10 +44,7 @@ func (rc *recovery) awaitedHere() map[string]bool {
 		return rc.awaited
 	}
 	rc.awaited = map[string]bool{}
-	ofBroken := map[*control.Target]bool{} // they say nothing about their nodes
-	for _, t := range failuresOf(where(rc.names, (*name).isBroken)) {
-		ofBroken[t] = true
-	}
+	ofBroken := setOf(failuresOf(where(rc.names, (*name).isBroken))) // they say nothing about their nodes
 	heldDown := where(slices.Collect(maps.Values(rc.targets)), func(t *control.Target) bool {
 		return cmp.Or(t.Own, t.Verdict) == "down" && !t.FromPeers
 	})
@@ -142,11 +135,7 @@ func (rc *recovery) onlyWaits(n *name) bool {
 
 // keepsFailing reports whether no node of a dead name has been up for longer than a recovery takes.
 func (rc *recovery) keepsFailing(n *name) bool {
-	var lastUp time.Time
-	for _, t := range n.failures {
-		lastUp = due.Later(lastUp, t.Since)
-	}
-	return rc.Now.Sub(lastUp) > longestRecovery
+	return !slices.ContainsFunc(n.failures, func(t *control.Target) bool { return rc.Now.Sub(t.Since) <= longestRecovery })
 }
 
 func (rc *recovery) allOnlyWait(names []*name) bool { return allAre(names, rc.onlyWaits) }

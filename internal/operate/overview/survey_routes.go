@@ -50,9 +50,7 @@ func (bd *builder) route(n *name) {
 		n.Routes = []control.Route{bd.routeAt(n, nil)}
 		return
 	}
-	for _, r := range regions() {
-		n.Routes = append(n.Routes, bd.routeAt(n, r.client))
-	}
+	n.Routes = lists.Map(regions(), func(r region) control.Route { return bd.routeAt(n, r.client) })
 }
 
 func (bd *builder) sitesOf(uses []steer.Member) (sites []*site) {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -228,4 +229,11 @@ func namesUsing(nodes []*node, sites ...*site) []*name {
 // usedBy reports whether a matching name uses any of the nodes.
 func usedBy(nodes []*node, match func(*name) bool) bool {
 	return slices.ContainsFunc(nodes, func(n *node) bool { return slices.ContainsFunc(n.names, match) })
+}
+
+// hostsAmong returns the names of the nodes that are hosts.
+func hostsAmong(nodes []*node) map[string]bool {
+	hosts := setOf(lists.Map(nodes, func(n *node) string { return n.host }))
+	delete(hosts, "")
+	return hosts
 }

@@ -54,25 +54,11 @@ type exposure struct {
 
 // exposure examines nodes, and all else that belongs to the sites.
 func (tr *tracer) exposure(nodes []*node, sites ...*site) (e exposure) {
-	addrs := map[netip.Addr]bool{}
-	listed := map[netip.Addr]bool{}
-	hosts := map[string]bool{}
-	zones := map[string]bool{}
+	addrs := setOf(gather(nodes, func(n *node) []netip.Addr { return n.addrs }))
+	listed := setOf(gather(nodes, func(n *node) []netip.Addr { return n.listed }))
+	hosts := hostsAmong(nodes)
 	names := namesUsing(nodes, sites...)
-	for _, n := range nodes {
-		for _, a := range n.addrs {
-			addrs[a] = true
-		}
-		for _, a := range n.listed {
-			listed[a] = true
-		}
-		if n.host != "" {
-			hosts[n.host] = true
-		}
-	}
-	for _, n := range names {
-		zones[n.zone] = true
-	}
+	zones := setOf(zonesOf(names))
 	leadsThere := func(o cached.Key) bool {
 		here := func(x *site) bool {
 			// Where several sites share a label, the zone tells them apart.

@@ -42,7 +42,7 @@ func describeLoss(s *survey, x *control.Incident, why loss, names []*name, faile
 		x.Runbook = "runbooks/failback.md#the-active-step-is-down"
 		did, fix = adviseOnStuck(s, names)
 	case why == lostFamily && n.Records.Drained == 0:
-		step := n.inputs.ActiveStep(n.rule).Step
+		step := n.activeStep()
 		affected = users("Yes, some.", "Clients that have only "+n.family()+" cannot reach "+n.Name+".")
 		did = done("It keeps "+n.Name+" at "+step+".", "No other choice is better, and all clients must use one choice.")
 		fix = todo("Repair "+n.family()+" at "+step+".", "")

@@ -142,8 +142,7 @@ func forNames(nodes []*node) string {
 	var shared []string
 	alike := true
 	for i, n := range nodes {
-		failed := distinct(n.failedFor)
-		slices.Sort(failed)
+		failed := sortedSet(lists.Strings(n.failedFor))
 		servesAnother := slices.ContainsFunc(n.serving, func(of *name) bool { return of.probed && !slices.Contains(failed, of.Name) })
 		if !servesAnother {
 			return ""
