@@ -49,9 +49,10 @@ func link(s *survey, list []finding) {
 		}
 		// A lost site's nodes may stay down for hours, while a new primary can move its names. A switch by hand
 		// needs no primary, and no promotion replaces it.
-		open := r.Next == nil || (x.Kind == kindPrimary && r.Kind == kindSiteDown && r.Runbook != switchRunbook)
+		open := r.Next == nil || (x.Kind == kindPrimary && r.Kind == kindSiteDown && !r.awaitsSwitch)
 		if s.kinds[x.Kind].urgent && open && !comesFirst(r) {
 			r.Next, r.Runbook = x.Answer(control.TodoQuestion), x.Runbook
+			r.awaitsSwitch = x.awaitsSwitch
 		}
 	}
 	for i := range list {

@@ -26,6 +26,7 @@ func findDeadNames(s *survey, why loss) []finding {
 		f.Hides = s.ids.hiddenByLoss(f.ID, group)
 		failed := failedNodesOf(first(group, maxNames))
 		f.Since = lastFailure(failed)
+		f.awaitsSwitch = why == awaitsCommand
 		if allAre(group, staysOnWorkingNodes) {
 			f.effect = keptOnDrained
 		}

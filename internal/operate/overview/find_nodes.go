@@ -21,9 +21,28 @@ func findLostSites(s *survey) []finding {
 			f.effect = sentToLostSite
 		}
 		s.recovery.noteWaiting(&f, m.dead)
+		oldAnswersFail := !f.nodesReturn && findTies(s, m.nodes) == nil && !mayBeBeyondCut(s, m.nodes)
+		if oldAnswersFail && m.endsWithCaches(s.Now) {
+			f.Until = m.expires
+		}
+		noteExpiry(s, &m, at.Name)
 		f.describe = func(x *control.Incident) { describeLostSite(s, x, at, &m) }
 		return f
 	})
+}
+
+// findTies returns the votes on failed nodes that others find up, if no majority decides.
+func findTies(s *survey, failed []*node) []control.Vote {
+	return where(fleetOf(s.Status).Disputes, func(v control.Vote) bool {
+		isTied := !v.Decided && v.Verdict == "down" && !s.recovery.onlyAwaited(v)
+		return isTied && slices.ContainsFunc(failed, func(n *node) bool { return slices.Contains(n.Addresses, short(v.Address)) })
+	})
+}
+
+// mayBeBeyondCut reports whether nodes may only seem down, because this server is cut off from their site.
+func mayBeBeyondCut(s *survey, failed []*node) bool {
+	home, alone := cutOff(s.Status)
+	return alone && slices.ContainsFunc(failed, func(n *node) bool { return n.site.Label != home })
 }
 
 // findFailedNodes reports failed nodes at sites that are still up.
@@ -43,8 +62,9 @@ func findFailedNodes(s *survey) []finding {
 	case m.isOngoing(), m.byOthers():
 		f.effect = sentToFailedNodes
 	case leaveTheirSite, othersAreDrained, othersAreBusy:
-		f.effect = shortOfNodes
+		f.effect = shortOfNodes // fewer nodes are left, and a drain must not hide that
 	}
+	noteExpiry(s, &m, join(nodes))
 	f.describe = func(x *control.Incident) { describeFailedNodes(s, x, &m) }
 	return []finding{f}
 }

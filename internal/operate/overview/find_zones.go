@@ -120,7 +120,7 @@ func findAliasFaults(s *survey) []finding {
 		case control.AliasFailing:
 			f := newFinding(kindAliasFailing, t.Since, short(t.Target))
 			if len(t.Addresses) == 0 {
-				f.effect = missAliasTarget
+				f.effect = missAliasTarget // this skips the patience, because names may get SERVFAIL
 			}
 			f.describe = func(x *control.Incident) { describeFailingAlias(x, t) }
 			failing = append(failing, f)

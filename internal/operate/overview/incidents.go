@@ -15,6 +15,8 @@ import (
 type finding struct {
 	control.Incident
 	facts
+	// awaitsSwitch is set if the next step is to switch a name with failover=manual.
+	awaitsSwitch bool
 	// describe adds the words. It is nil if the incident came with them: see withoutFacts.
 	describe func(*control.Incident)
 }

@@ -9,11 +9,8 @@ import (
 	"geodns/internal/steer/decision"
 )
 
-const (
-	switchRunbook = "runbooks/failback.md#switching-by-hand"
-	// overruledFor is how long the status reports that a failure or an edit has undone an operator's choice.
-	overruledFor = 10 * time.Minute
-)
+// overruledFor is how long the status reports that a failure or an edit has undone an operator's choice.
+const overruledFor = 10 * time.Minute
 
 // findFailbacks reports the automatic moves that have outlasted their cause.
 func findFailbacks(s *survey) []control.Incident {

@@ -1,6 +1,10 @@
 package overview
 
-import "geodns/internal/operate/cached"
+import (
+	"time"
+
+	"geodns/internal/operate/cached"
+)
 
 // impact is the effect on users of nodes that are down.
 type impact struct {
@@ -31,6 +35,9 @@ func (m *impact) isOver() bool {
 	goesOn := m.isOngoing() || m.byOthers() || m.lacksHosts() || m.outlastsCaches()
 	return isKnown && !goesOn
 }
+
+// endsWithCaches reports whether errors go on, but only until old answers expire.
+func (m *impact) endsWithCaches(now time.Time) bool { return m.isOver() && m.expires.After(now) }
 
 // impactOnAll is like impact, but needs to know the answers of every name server in the survey.
 func (tr *tracer) impactOnAll(nodes []*node, sites ...*site) impact {

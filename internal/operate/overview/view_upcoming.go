@@ -63,3 +63,12 @@ func prolongs(other, d *control.Drain) bool {
 	endsLater := other.Until.IsZero() || other.Until.After(d.Until)
 	return hasBegun && endsLater
 }
+
+// noteExpiry notes when the old answers with a subject expire, if that is known.
+func noteExpiry(s *survey, m *impact, subject string) {
+	if m.endsWithCaches(s.Now) {
+		s.expiries = append(s.expiries, control.Event{
+			At: m.expires, When: s.clock.timeOfDay(s.clock.roundUp(m.expires)), Subject: "Old answers", Text: "with " + subject + " expire",
+		})
+	}
+}

@@ -33,7 +33,7 @@ func describeLoss(s *survey, x *control.Incident, why loss, names []*name, faile
 	fix := todo("Bring back a node.", nodesNeeded(names))
 	switch {
 	case why == awaitsCommand:
-		x.Runbook = switchRunbook
+		x.Runbook = "runbooks/failback.md#switching-by-hand"
 		did, fix = adviseOnSwitch(s, names)
 		if allAre(names, staysOnWorkingNodes) {
 			affected = usersOfDrainedChoice()

@@ -25,7 +25,6 @@ func describeLostSite(s *survey, x *control.Incident, at *site, m *impact) {
 	claim := at.Name + " is down."
 	x.Headline = claim + dampingNote(nodes) + expiryNote(nodes)
 	x.Detail = describeFailures(nodes)
-	expect(s, m, at.Name)
 	did := done("Took it out of the answers.", "")
 	if len(at.movedTo) > 0 {
 		did = done("Moved its traffic to "+join(at.movedTo)+".", loads(at.movedTo))
@@ -46,7 +45,7 @@ func describeLostSite(s *survey, x *control.Incident, at *site, m *impact) {
 			"Do not drain it if the other sites lack the capacity.")
 	}
 	dead := m.dead
-	switch cached := m.expires.After(s.Now); {
+	switch {
 	case slices.ContainsFunc(dead, needsCommand):
 		did, fix = adviseOnSwitch(s, where(dead, needsCommand))
 	case allAre(dead, func(n *name) bool { return n.inputs.ActiveStep(n.rule).Unproven }):
@@ -70,10 +69,9 @@ func describeLostSite(s *survey, x *control.Incident, at *site, m *impact) {
 		fix = todo("Repair the site.", "Or remove its addresses from the zone: a secondary that does not steer ignores drains.")
 	case m.lacksHosts():
 		x.Headline += " " + describeLack(m)
-	case cached && m.isOver():
-		x.Until = m.expires
+	case m.endsWithCaches(s.Now):
 		x.Headline += " Some users may get errors until " + s.clock.deadline(m.expires) + "."
-	case cached:
+	case m.expires.After(s.Now):
 		x.Headline += " Some users may get errors."
 	case len(at.movedTo) > 0 && m.isOver():
 		x.Headline += " Users are served from " + join(at.movedTo) + "."
@@ -95,7 +93,6 @@ func describeFailedNodes(s *survey, x *control.Incident, m *impact) {
 	x.Headline += forNames(nodes) + "."
 	claim := x.Headline
 	x.Headline += dampingNote(nodes) + expiryNote(nodes)
-	expect(s, m, join(nodes))
 	did := done("Stopped sending users there.", "The remaining nodes take the traffic.")
 	fix := todo("Repair "+join(nodes)+".", "A node is live again once it passes its health check.")
 	if i := slices.IndexFunc(nodes, func(n *node) bool { return len(n.site.movedTo) > 0 }); i >= 0 {
@@ -177,15 +174,6 @@ func loads(sites []*site) string {
 	return strings.Join(text, " ")
 }
 
-// expect notes when the old answers with a subject expire, if that is known.
-func expect(s *survey, m *impact, subject string) {
-	if m.isOver() && m.expires.After(s.Now) {
-		s.expiries = append(s.expiries, control.Event{
-			At: m.expires, When: s.clock.timeOfDay(s.clock.roundUp(m.expires)), Subject: "Old answers", Text: "with " + subject + " expire",
-		})
-	}
-}
-
 func describeBusyNodes(s *survey, x *control.Incident, names []*name, struggle bool) {
 	x.Headline = "The nodes of " + join(names) + " seem too busy."
 	x.Detail = "Most of them failed their probes, but still gave right replies, late or now and then."
@@ -257,9 +245,8 @@ func qualify(s *survey, x *control.Incident, b briefing, claim string, failed []
 		return
 	}
 	x.Advice = b.list()
-	isTied := func(v control.Vote) bool { return !v.Decided && v.Verdict == "down" && !s.recovery.onlyAwaited(v) }
 	inDoubt := func(why string, fix control.Advice) {
-		x.Headline, x.Until = claim+" "+why, time.Time{}
+		x.Headline = claim + " " + why
 		if !isIsolated(s.Status) { // otherwise addWords adds it
 			x.Headline = fromHere + x.Headline
 		}
@@ -267,19 +254,15 @@ func qualify(s *survey, x *control.Incident, b briefing, claim string, failed []
 		b.Todo = fix
 		x.Advice = b.list()
 	}
-	for _, v := range where(fleetOf(s.Status).Disputes, isTied) {
-		if !slices.ContainsFunc(failed, func(n *node) bool { return slices.Contains(n.Addresses, short(v.Address)) }) {
-			continue
-		}
+	if ties := findTies(s, failed); ties != nil {
+		v := ties[0]
 		fix := todo("Test it from a third place before you drain it.", s.nodeName(v.Address)+" is "+v.String()+".")
 		if s.downOnlyAtHome(v) {
 			fix = adviseOnNAT(s, v)
 			x.Runbook = natRecipe
 		}
 		inDoubt("Other name servers disagree.", fix)
-		return
-	}
-	if home, alone := cutOff(s.Status); alone && slices.ContainsFunc(failed, func(n *node) bool { return n.site.Label != home }) {
+	} else if mayBeBeyondCut(s, failed) {
 		inDoubt("This server hears no other site.", todo("Run geodns status at another site before you drain anything.",
 			"If those name servers hear each other, this site is cut off."))
 	}
@@ -297,7 +280,6 @@ func adviseOnNAT(s *survey, v control.Vote) control.Advice {
 
 // describeRecovery rewords an incident about nodes that are returning. claim is the headline's first sentence.
 func describeRecovery(x *control.Incident, b briefing, claim string, nodes []*node) {
-	x.Until = time.Time{} // old answers lead to working nodes
 	if allAre(nodes, func(n *node) bool { return n.Standing == control.StandingReturning }) {
 		claim = clause(nodes, "is", "are") + " returning."
 		if x.Kind == kindSiteDown {
