@@ -27,11 +27,12 @@ groups:
           runbook: incidents.md#all-kinds
       - alert: GeodnsGone
         # Not while the others report that it was stopped on purpose, or that the drain of its site explains its silence.
+        # Sites that share the label lon are called lon.ZONE in geodns_site_state.
         expr: >-
           up{job="geodns"} == 0
           unless on (job, instance) (last_over_time(geodns_fleet_own_name[1h]) and on (job, peer) geodns_fleet_peer_stopped)
-          unless on (job, instance) (last_over_time(geodns_fleet_own_site[1d])
-            and on (job, site) geodns_site_state{state="drained"} == 1
+          unless on (job, instance) (label_replace(last_over_time(geodns_fleet_own_site[1d]), "label", "$1", "site", "(.*)")
+            and on (job, label) label_replace(geodns_site_state{state="drained"} == 1, "label", "$1", "site", "([^.]+).*")
             and on (job) geodns_incidents{kind="fleet-silent", cause="drain"})
         for: 2m
         labels: {severity: page}
@@ -45,6 +46,23 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} has stopped reading some of its sockets; restart it'
           runbook: runbooks/README.md#a-socket-is-not-read
+      - alert: GeodnsServfail
+        # Only if no incident explains it. The window is shorter than the wait, so the burst of a restart does not page.
+        expr: >-
+          sum by (job) (rate(geodns_responses_total{rcode="SERVFAIL"}[2m]) > 1
+            unless on (job, instance) geodns_incidents{kind=~"zone-down|name-down|writer|unsteered|alias-gone|alias-failing|drill"})
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: '{{ $value | humanize }} queries per second get SERVFAIL, and no incident explains it'
+          runbook: runbooks/README.md#queries-get-servfail
+      - alert: GeodnsTablesMissing
+        expr: sum by (job) (rate(geodns_dnssec_tables_missing_total[2m]) > 0)
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: 'Answers are unsteered or fail, because their signatures are missing or have expired'
+          runbook: runbooks/expiring-signatures.md#steered-answers-have-no-signature
       - alert: GeodnsUnmonitored
         expr: absent(up{job="geodns"}) or (up{job="geodns"} == 1 unless on (job, instance) geodns_incidents)
         for: 5m

@@ -39,6 +39,14 @@ func TestShortRules(t *testing.T) {
 	trial(&b, series{up: "1x6", incidentSeries("site-down", "warning", "site-down"): "1x6"}, 6, []string{"GeodnsWarning"})
 	trial(&b, series{up: "1x6", incidentSeries("fleet-silent", "warning", "drain"): "1x6"}, 6, nil)
 	trial(&b, series{"geodns_listeners_running" + one: "1x2", "geodns_listeners_started" + one: "2x2"}, 2, []string{"GeodnsDeaf"})
+	const servfail = `geodns_responses_total{job="geodns", instance="one", rcode="SERVFAIL"}`
+	trial(&b, series{up: "1x7", healthy: "1x7", servfail: "0+600x7"}, 7, []string{"GeodnsServfail"})
+	trial(&b, series{up: "1x7", healthy: "1x7", servfail: "0 0 6000 12000x4"}, 7, nil) // a restart
+	trial(&b, series{up: "1x7", healthy: "1x7", "geodns_dnssec_tables_missing_total" + one: "0+60x7"}, 7, []string{"GeodnsTablesMissing"})
+	// A member is off during the drain of a site that shares its label.
+	const home = `geodns_fleet_own_site{job="geodns", instance="one", site="lon"}`
+	const drained = `geodns_site_state{job="geodns", site="lon.example", state="drained"}`
+	trial(&b, series{up: "1 0x4", home: "1 stale", drained: "1x4", incidentSeries("fleet-silent", "warning", "drain"): "1x4"}, 4, nil)
 	// Nodes keep crashing, and then recover.
 	crashes := series{up: "1x9", dead: "1 stale 1 stale 1 stale", healthy: "_ 1 stale 1 stale 1x4"}
 	trial(&b, crashes, 3, []string{page})
