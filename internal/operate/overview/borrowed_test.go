@@ -137,3 +137,64 @@ func TestAdviceNamesTheRateLimit(t *testing.T) {
 		}
 	}
 }
+
+// Regression: the exemption replaced the drain that would end the outage at once.
+func TestRateLimitKeepsUrgentCommands(t *testing.T) {
+	const urgent = "Repair or drain the site."
+	tried := false
+	adviceOnSite := func(sc scene) *control.Advice {
+		for _, x := range sc.overview(t).Incidents {
+			if fix := x.Answer(control.TodoQuestion); x.Kind == kindSiteDown && fix != nil {
+				return fix
+			}
+		}
+		return &control.Advice{}
+	}
+	for _, sc := range scenes(t) {
+		want := adviceOnSite(sc)
+		if want.Short != urgent {
+			continue
+		}
+		tried = true
+		got := adviceOnSite(editFurther(sc, func(in *Input) {
+			probe := in.Target
+			in.Target = func(slot uint32) control.Target {
+				x := probe(slot)
+				x.HTTPStatus = http.StatusTooManyRequests
+				return x
+			}
+		}))
+		if !slices.Equal(got.Commands, want.Commands) || !strings.Contains(got.Short, "Exempt the name servers") {
+			t.Errorf("%s: got %q with %q, want an exemption with %q", sc.name, got.Short, got.Commands, want.Commands)
+		}
+	}
+	if !tried {
+		t.Errorf("no scene advises %q, want at least one", urgent)
+	}
+}
+
+// Regression: a report counted as a good probe for 30 seconds after the nodes had failed again.
+func TestOverdueReportIsNoGoodProbe(t *testing.T) {
+	blind := borrowing(t, twoApps("pppp", true), func(string) bool { return true })
+	for age, want := range map[time.Duration]control.Level{time.Second: control.LevelWarning, 20 * time.Second: control.LevelCritical} {
+		sc := editFurther(blind, func(in *Input) {
+			for _, reports := range in.Reports {
+				reports["prober"] = DrainReport{NextMillis: 1000, At: in.Now.Add(-age)}
+			}
+		})
+		if got := sc.overview(t).Incidents[0].Level; got != want {
+			t.Errorf("with reports that are %s old, the level is %s, want %s", age, got, want)
+		}
+	}
+}
+
+func editFurther(sc scene, edit func(*Input)) scene {
+	before := sc.edit
+	sc.edit = func(in *Input) {
+		if before != nil {
+			before(in)
+		}
+		edit(in)
+	}
+	return sc
+}

@@ -3,6 +3,7 @@ package overview
 import (
 	"bytes"
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 
@@ -251,7 +252,8 @@ func (bd *builder) target(slot uint32) *control.Target {
 	if bd.targets[slot] == nil {
 		t := bd.Target(slot)
 		if t.FromPeers { // the peers' probes stand in for ours, like their verdict
-			t.OK = len(bd.Reports[returnKey(t.Address)]) > 0
+			reports := slices.Collect(maps.Values(bd.Reports[returnKey(t.Address)]))
+			t.OK = slices.ContainsFunc(reports, func(r DrainReport) bool { return !r.overdue(bd.Now) })
 		}
 		bd.targets[slot] = &t
 	}

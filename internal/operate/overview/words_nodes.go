@@ -79,7 +79,7 @@ func describeLostSite(s *survey, x *control.Incident, at *site, m *impact) {
 	if slices.Contains(fix.Commands, drain) && s.fleet.needsPromotion(at) {
 		promoteFirst(s, &fix)
 	}
-	b := briefing{Users: describeImpact(s, m), Done: did, Todo: adviseOnResponding(fix, nodes)}
+	b := briefing{Users: describeImpact(s, m), Done: did, Todo: adviseOnResponding(fix, m)}
 	qualify(s, x, b, claim, nodes)
 }
 
@@ -108,7 +108,7 @@ func describeFailedNodes(s *survey, x *control.Incident, m *impact) {
 		x.Headline += " Other nodes serve the users."
 	}
 	x.Headline = sentences(x.Headline, describeLack(m))
-	b := briefing{Users: describeImpact(s, m), Done: did, Todo: adviseOnResponding(fix, nodes)}
+	b := briefing{Users: describeImpact(s, m), Done: did, Todo: adviseOnResponding(fix, m)}
 	qualify(s, x, b, claim, nodes)
 }
 
@@ -343,7 +343,8 @@ func waitFor(targets []*control.Target) control.Advice {
 }
 
 // adviseOnResponding corrects the remedy for nodes that are down although all of them respond.
-func adviseOnResponding(fix control.Advice, nodes []*node) control.Advice {
+func adviseOnResponding(fix control.Advice, m *impact) control.Advice {
+	nodes := m.nodes
 	if missing := missingProbes(nodes); missing > 0 {
 		return todo("Wait.", "After repeated failures, the recovery needs "+plain.Count(missing, "more good probe")+".")
 	}
@@ -352,7 +353,12 @@ func adviseOnResponding(fix control.Advice, nodes []*node) control.Advice {
 	}
 	isLimited := func(n *node) bool { return allAre(probedHere(n.failures), isRateLimited) }
 	if allAre(nodes, isLimited) && !usedBy(nodes, needsCommand) {
-		return adviseOnRateLimit()
+		exempt := adviseOnRateLimit()
+		if commandMovesUsers := m.isOngoing() && len(fix.Commands) > 0; !commandMovesUsers {
+			return exempt
+		}
+		fix.Short = sentences(fix.Short, exempt.Short)
+		fix.Long = sentences(exempt.Long, fix.Long)
 	}
 	// A command, such as a failback, may help users sooner than a new certificate.
 	if allAre(nodes, (*node).onlyExpired) && len(fix.Commands) == 0 {
