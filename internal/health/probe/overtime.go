@@ -18,6 +18,7 @@ const (
 
 // flight is a probe that a Schedule has started. Only the probe's goroutine uses it.
 type flight struct {
+	limited  bool // the node still replies 429 to the task's rota
 	schedule *Schedule
 	task     *Task
 	began    time.Time

@@ -36,7 +36,9 @@ type pace struct {
 	turns    []string           // zones or lanes with waiting tasks, in round-robin order
 	gate     due.Item           // timer that releases the next waiting task
 
-	reservation reservation // only for a rota
+	// These are only for a rota.
+	reservation reservation
+	refusedAt   time.Time // the last 429
 }
 
 // paceKey is what a pace limits. It is zero for the whole server.

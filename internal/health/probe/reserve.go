@@ -1,6 +1,9 @@
 package probe
 
-import "time"
+import (
+	"net/http"
+	"time"
+)
 
 // The names on a node share its rate limit. If each in turn spent the admitted request on its redirect, no probe would
 // reach a page for many seconds, and the node would seem to turn everybody away. So a task that is refused after a
@@ -11,7 +14,21 @@ const (
 	resumeAfter = time.Second
 	// reservedFor limits how long a slow page delays the other names.
 	reservedFor = 3 * time.Second
+	// limitedFor is how long after its last 429 a rota counts as rate-limited.
+	limitedFor = 5 * time.Second
 )
+
+// noteRefusal records a 429 for the task's rota. Schedule.mu must be held.
+func (t *Task) noteRefusal(r *Result) {
+	if t.Rota != "" && r.Status == http.StatusTooManyRequests {
+		t.paces[0].refusedAt = time.Now()
+	}
+}
+
+// isLimited reports whether the task's rota still gets 429s. Schedule.mu must be held.
+func (t *Task) isLimited(now time.Time) bool {
+	return t.Rota != "" && now.Sub(t.paces[0].refusedAt) < limitedFor
+}
 
 // reservation keeps a rota's next probe for one task. Schedule.mu guards it.
 type reservation struct {
@@ -46,10 +63,14 @@ func (s *Schedule) updateReservation(t *Task, now time.Time) {
 
 // awaitReservation puts off a due task if its rota's reservation requires that, and reports whether it does.
 func (s *Schedule) awaitReservation(t *Task, now time.Time) bool {
-	if t.Rota == "" {
+	rota := t.paces[0]
+	if t.YieldsTo != "" {
+		rota = s.paces[paceKey{rota: t.YieldsTo}]
+	}
+	if rota == nil {
 		return false
 	}
-	switch r := &t.paces[0].reservation; {
+	switch r := &rota.reservation; {
 	case r.task == t && now.Before(r.from):
 		s.queue.Set(&t.next, r.from)
 	case r.task != t && now.Before(r.until):

@@ -2,6 +2,7 @@ package probe
 
 import (
 	"context"
+	"net/http"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -44,5 +45,53 @@ func TestRotaReachesPagesUnderRateLimit(t *testing.T) {
 				t.Errorf("with %d names, a refusal came %v after the last page, want refusals, and all within 3s", names, longest)
 			}
 		})
+	}
+}
+
+// probeAfterRefusal runs a rota whose first probe gets 429 after a redirect, and adds another task just after that probe.
+func probeAfterRefusal(t *testing.T, other *Task, observe func(f *flight, elapsed time.Duration)) {
+	synctest.Test(t, func(t *testing.T) {
+		s := NewSchedule(100)
+		start := time.Now()
+		refused := &Task{Every: time.Hour, Timeout: time.Second, Rota: "node", Report: func(Result, time.Time) {}}
+		refused.Probe = func(context.Context) Result {
+			if time.Since(start) > 0 {
+				return Result{OK: true}
+			}
+			refused.interrupted.Store(true)
+			return Result{Status: http.StatusTooManyRequests}
+		}
+		other.Every = time.Second
+		other.Timeout = time.Second
+		other.Report = refused.Report
+		other.Probe = func(ctx context.Context) Result {
+			observe(flightOf(ctx), time.Since(start))
+			return Result{OK: true}
+		}
+		s.Add(refused)
+		time.AfterFunc(time.Millisecond, func() { s.Add(other) })
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		s.Run(ctx)
+	})
+}
+
+func TestTaskOutsideRotaYieldsToReservation(t *testing.T) {
+	first := time.Hour
+	probeAfterRefusal(t, &Task{YieldsTo: "node"}, func(_ *flight, elapsed time.Duration) { first = min(first, elapsed) })
+	if first != resumeAfter {
+		t.Errorf("the task first ran after %v, want it to follow the resumed probe after %v", first, resumeAfter)
+	}
+}
+
+func TestRotaForgetsRateLimit(t *testing.T) {
+	var last time.Duration
+	probeAfterRefusal(t, &Task{Rota: "node"}, func(f *flight, elapsed time.Duration) {
+		if f.limited {
+			last = elapsed
+		}
+	})
+	if last < 4*time.Second || last > 5*time.Second {
+		t.Errorf("the rota counted as limited until %v after one 429, want 4s to 5s", last)
 	}
 }

@@ -18,6 +18,7 @@ type limitedSite struct {
 	task   Task
 	tokens atomic.Int32
 	broken atomic.Bool // the first page fails
+	calm   bool        // the rota gets no more 429s
 }
 
 func serveLimited(t *testing.T, path string) *limitedSite {
@@ -46,7 +47,7 @@ func (s *limitedSite) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // expect sends a probe for each status in want. The node admits so many requests of each.
 func (s *limitedSite) expect(admitted int32, want string) {
 	s.t.Helper()
-	ctx := context.WithValue(s.t.Context(), flightKey{}, &flight{task: &s.task, untimed: s.t.Context()})
+	ctx := context.WithValue(s.t.Context(), flightKey{}, &flight{task: &s.task, untimed: s.t.Context(), limited: !s.calm})
 	var statuses []string
 	for range strings.FieldsSeq(want) {
 		s.tokens.Store(admitted)
@@ -63,10 +64,10 @@ func (s *limitedSite) expect(admitted int32, want string) {
 
 func TestProbeResumesAfterRateLimit(t *testing.T) {
 	for path, want := range map[string]string{
-		"/":        "429 200 200",
-		"/twice":   "429 429 200 200",
-		"/session": "429 200 200",
-		"/shop":    "429 200 200",
+		"/":        "429 200",
+		"/twice":   "429 429 200",
+		"/session": "429 200",
+		"/shop":    "429 200",
 		"/loop":    "429 429 429 429 429 302",
 	} {
 		for _, skips := range []bool{true, false} {
@@ -78,8 +79,29 @@ func TestProbeResumesAfterRateLimit(t *testing.T) {
 	}
 }
 
+func TestOneRefusalDoesNotHideFirstPage(t *testing.T) {
+	for name, c := range map[string]struct {
+		skips, calm bool
+		want        string
+	}{
+		"check skips no redirects": {want: "500"},
+		"limit has ended":          {skips: true, calm: true, want: "500"},
+		"limit lasts":              {skips: true, want: "200 200"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := serveLimited(t, "/")
+			s.task.SkipsRedirects.Store(c.skips)
+			s.calm = c.calm
+			s.expect(1, "429 200")
+			s.broken.Store(true)
+			s.expect(1, c.want)
+		})
+	}
+}
+
 func TestResumedProbesReturnToFirstPage(t *testing.T) {
 	s := serveLimited(t, "/")
+	s.task.SkipsRedirects.Store(true)
 	s.expect(1, "429 200")
 	due := s.task.shortcut.Load().until
 	s.broken.Store(true)
@@ -94,7 +116,7 @@ func TestResumedProbesReturnToFirstPage(t *testing.T) {
 
 func TestProbeOfAnotherNameDoesNotResume(t *testing.T) {
 	s := serveLimited(t, "/")
-	s.expect(1, "429 200")
+	s.expect(1, "429")
 	s.broken.Store(true)
 	s.target.Check.Host = "shop.example"
 	s.expect(1, "500")

@@ -36,6 +36,8 @@ type Task struct {
 	// interval. They must have the same Every. The turns go to each Lane in rotation.
 	Rota string
 	Lane atomic.Uint32
+	// YieldsTo is for a task outside a rota. It names the rota whose reservations the task waits for: see reserve.go.
+	YieldsTo string
 	// SkipsRedirects lets an HTTP probe start where the previous one was redirected to: see shortcut.go.
 	SkipsRedirects atomic.Bool
 	shortcut       atomic.Pointer[shortcut]
@@ -224,7 +226,8 @@ func (s *Schedule) start(ctx context.Context) time.Duration {
 		s.count(t, 1)
 		removable, cancel := context.WithCancel(ctx)
 		t.cancel = cancel
-		s.probing.Go(func() { s.probe(&flight{schedule: s, task: t, began: now, untimed: removable, running: ctx}) })
+		f := &flight{schedule: s, task: t, began: now, untimed: removable, running: ctx, limited: t.isLimited(now)}
+		s.probing.Go(func() { s.probe(f) })
 	}
 }
 
@@ -258,6 +261,7 @@ func (s *Schedule) finish(ctx context.Context, t *Task, r *Result, began time.Ti
 	gone := ctx.Err() != nil // the task was removed, or the schedule has stopped
 	t.cancel()
 	t.cancel = nil
+	t.noteRefusal(r)
 	s.updateReservation(t, time.Now())
 	s.mu.Unlock()
 	if gone {

@@ -13,18 +13,20 @@ import (
 // the last request for its own host name, so a fault of that name, or of its certificate, still shows in every probe.
 //
 // A rate limit is the exception. It may admit only one request at a time, and if each probe spent that on a redirect,
-// none would reach the page. So after a 429, probes resume at the refused request, whichever redirects led there.
+// none would reach the page. So after a 429, the next probe resumes at the refused request, whichever redirects led there.
+// Once that request has passed, only a task that skips redirects goes on resuming, and only while the limit lasts.
 
 // shortcutLasts is how long a fault can stay hidden that only a skipped request would show.
 const shortcutLasts = time.Minute
 
-// shortcut is where a task's first redirects have led. Only its cookies change.
+// shortcut is where a task's first redirects have led. Only its cookies and passed change.
 type shortcut struct {
 	fromHost         string // one task may visit several names
 	to               *steertxt.Check
 	hops             int
 	withholdsSecrets bool
 	until            time.Time
+	passed           bool // its request has succeeded
 
 	// These are set only after a 429. earlier has the certificates of other hosts, and is nil if none is skipped.
 	resumes bool
@@ -66,7 +68,7 @@ func (r *attempt) requestPage() (string, error) {
 	if f == nil {
 		return r.followRedirects()
 	}
-	if known := f.task.shortcut.Swap(nil); r.mayTake(known, f.task) {
+	if known := f.task.shortcut.Swap(nil); r.mayTake(known, f) {
 		if err := r.takeShortcut(known); err != nil {
 			return "", err
 		}
@@ -74,18 +76,27 @@ func (r *attempt) requestPage() (string, error) {
 	}
 	skipped := r.hops
 	reason, err := r.followRedirects()
-	if err == nil {
+	if err == nil && r.shortcut != nil {
+		r.shortcut.passed = true
 		f.task.shortcut.Store(r.shortcut)
-	} else if r.wasRedirected && r.res.Status == http.StatusTooManyRequests {
+	} else if err != nil && r.wasRedirected && r.res.Status == http.StatusTooManyRequests {
 		f.task.shortcut.Store(r.newResumption())
 		f.task.interrupted.Store(r.hops > skipped)
 	}
 	return reason, err
 }
 
-func (r *attempt) mayTake(s *shortcut, task *Task) bool {
+func (r *attempt) mayTake(s *shortcut, f *flight) bool {
 	applies := s != nil && s.fromHost == r.t.Check.Host && time.Now().Before(s.until)
-	return applies && (s.resumes || task.SkipsRedirects.Load())
+	switch skips := f.task.SkipsRedirects.Load(); {
+	case !applies:
+		return false
+	case !s.resumes:
+		return skips
+	case s.passed:
+		return skips && f.limited
+	}
+	return true
 }
 
 // takeShortcut prepares the attempt for the request that a shortcut leads to. New visitors still need the first port,
