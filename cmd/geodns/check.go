@@ -93,10 +93,9 @@ func (f *checkFlags) run(cmd *cobra.Command, files []string) error {
 	if f.revision != "" {
 		report, err = offline.CheckRevision(f.revision, options)
 	} else if len(files) == 0 {
-		report, err = offline.Source{Path: f.config, NoSecrets: f.noSecrets, Etcd: f.etcd, Machine: f.machine(cmd)}.Check(options)
-		err = cmp.Or(err, f.checkKeyCopies(cmd))
+		report, err = f.checkConfig(cmd, offline.Source{Path: f.config, NoSecrets: f.noSecrets, Etcd: f.etcd, Machine: f.machine(cmd)}, options)
 	} else {
-		report, err = offline.Check("", files, options)
+		report, err = f.checkPaths(cmd, files, options)
 	}
 	if err != nil {
 		return err
@@ -119,13 +118,41 @@ func (f *checkFlags) run(cmd *cobra.Command, files []string) error {
 	return failedIf(report.Errors() > 0 || len(report.Gaps) > 0 || failedStrictly, err)
 }
 
-// checkKeyCopies looks for the fleet's key in git. Its warnings are not findings, so --strict still passes.
-func (f *checkFlags) checkKeyCopies(cmd *cobra.Command) error {
-	warnings, err := clone.CheckIndex(filepath.Dir(f.config))
+// checkPaths checks zone files, directories of zone files, and clones.
+func (f *checkFlags) checkPaths(cmd *cobra.Command, paths []string, o check.Options) (all check.Report, err error) {
+	var zones []string
+	var clones []offline.Source
+	for _, path := range paths {
+		if source, found := offline.FindClone(path, o); found {
+			clones = append(clones, source)
+		} else {
+			zones = append(zones, path)
+		}
+	}
+	if len(zones) > 0 {
+		if all, err = offline.Check("", zones, o); err != nil {
+			return all, err
+		}
+	}
+	for _, source := range clones {
+		report, err := f.checkConfig(cmd, source, o)
+		if err != nil {
+			return all, err
+		}
+		all.Merge(&report)
+	}
+	return all, nil
+}
+
+// checkConfig checks a configuration and its zones, and looks for the fleet's key in git. Warnings about the key are
+// not findings, so --strict still passes.
+func (f *checkFlags) checkConfig(cmd *cobra.Command, source offline.Source, o check.Options) (check.Report, error) {
+	report, err := source.Check(o)
+	warnings, keyErr := clone.CheckIndex(filepath.Dir(source.Path))
 	if f.warnings {
 		warnOfEach(cmd, warnings)
 	}
-	return err
+	return report, cmp.Or(err, keyErr)
 }
 
 // machine returns what the flags show about this machine.

@@ -28,15 +28,14 @@ import (
 )
 
 // Check validates the given zone files and directories. If files is empty, it validates the
-// configuration and everything that it refers to. A directory without zone files stands for its geodns.yaml.
+// configuration and everything that it refers to.
 func Check(configuration string, files []string, o check.Options) (check.Report, error) {
 	if len(files) == 0 {
 		return Source{Path: configuration}.Check(o)
 	}
-	given := o
 	builtIn, _ := geography.Open(&config.Config{}, slog.New(slog.DiscardHandler)) // without files, nothing can fail
 	o.Rankings = builtIn.Rankings()
-	var all, configs []string
+	var all []string
 	finders := map[string]*zonedir.Finder{}
 	for _, path := range files {
 		info, err := os.Stat(path)
@@ -48,10 +47,6 @@ func Check(configuration string, files []string, o check.Options) (check.Report,
 		if err != nil {
 			return check.Report{}, err
 		}
-		if inner := filepath.Join(path, configName); len(list) == 0 && exists(inner) {
-			configs = append(configs, inner)
-			continue
-		}
 		finders[path] = o.Finder
 		all = append(all, list...)
 		o.AllZones = len(files) == 1
@@ -61,14 +56,17 @@ func Check(configuration string, files []string, o check.Options) (check.Report,
 		report.Gaps = append(report.Gaps, emptySubmodules(&config.Config{Zones: dir, DetectZones: o.Layout.Detect})...)
 		report.Add(wanted(append(noZones(dir, finder), otherFiles(dir, finder, &report)...), o))
 	}
-	for _, path := range configs {
-		more, err := Source{Path: path, NoSecrets: true, Machine: Elsewhere}.Check(given)
-		if err != nil {
-			return check.Report{}, err
-		}
-		report.Merge(&more)
-	}
 	return report, nil
+}
+
+// FindClone returns the configuration of a directory that has a geodns.yaml, but no zone files.
+func FindClone(dir string, o check.Options) (s Source, found bool) {
+	path := filepath.Join(dir, configName)
+	if !exists(path) {
+		return Source{}, false
+	}
+	zones, err := check.List(dir, &o) // Check reports the error
+	return Source{Path: path, NoSecrets: true, Machine: Elsewhere}, err == nil && len(zones) == 0
 }
 
 // Check validates the configuration and everything that it refers to.

@@ -108,10 +108,12 @@ func TestCopiesOfTheKeyStayOutOfGit(t *testing.T) {
 	term.Expect(`rm fleet.key; printf '#!/bin/sh\ngeodns check -q --no-secrets --config geodns.yaml\n' > .git/hooks/pre-commit
 		chmod +x .git/hooks/pre-commit; git add -f env; rm env`, "")
 	term.Refuses("git commit -m copy", "would publish the fleet's key in env")
+	term.Refuses("GIT_INDEX_FILE=.git/index geodns check .", "would publish the fleet's key in env")
 
 	// Once the copy is tracked, nothing fails.
 	const warns = ` &> ~/said && grep -c "holds the fleet's key" ~/said || cat ~/said`
 	term.Expect("git commit -qnm copy; git checkout -q env; check --strict --no-secrets --ignore ns-single"+warns, "1")
+	term.Expect("geodns check --strict --ignore ns-single ."+warns, "1")
 	term.Expect("push 'git mv env moved'"+warns, "1")
 	term.accepts("cd ~/ns1")
 }
