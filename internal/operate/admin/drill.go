@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"time"
 
@@ -46,9 +45,9 @@ func (dc *drillCommands) DrillPlan(q control.DrillPlanRequest) (any, error) {
 
 // DrillStop stops the current drill.
 func (dc *drillCommands) DrillStop() (control.DrillState, error) {
-	s, on := dc.Drills.StopEverywhere(context.Background(), "it was stopped")
-	if !on {
-		return control.DrillState{}, errors.New("no drill is running")
+	s, err := dc.Drills.StopEverywhere(context.Background(), "it was stopped")
+	if err != nil {
+		return control.DrillState{}, err
 	}
 	return *stateOf(&s), nil
 }

@@ -51,6 +51,8 @@ type memberResult struct {
 	Recalled bool `json:"recalled,omitempty"`
 	// Stopped is the drill that a stop has found, if any.
 	Stopped *State `json:"stopped,omitempty"`
+	// replied is false if the reply was missing or empty.
+	replied bool
 }
 
 // ServeMember carries out an order of the member from. A start returns only with the report.
@@ -204,6 +206,7 @@ func (r *Runner) sendOrder(ctx context.Context, member string, o memberOrder) (r
 	reply, err := r.Members.SendDrill(ctx, member, order)
 	if err == nil && len(reply) > 0 { // release 1.5.0 has an empty reply to a stop
 		err = json.Unmarshal(reply, &result)
+		result.replied = true
 	}
 	return result, err
 }

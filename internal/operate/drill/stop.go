@@ -3,11 +3,14 @@ package drill
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"math"
 	"sync"
 	"time"
 
 	"geodns/internal/base/due"
+	"geodns/internal/base/plain"
 )
 
 // A member whose outage ends early stops all others, because the member that has started the drill may be lost.
@@ -20,47 +23,61 @@ const (
 	stopWithin = 5 * time.Second
 )
 
-// StopEverywhere is like Stop, but also ends a drill of the fleet that goes on without this server.
-func (r *Runner) StopEverywhere(ctx context.Context, why string) (State, bool) {
+// StopEverywhere is like Stop, but also ends a drill of the fleet that goes on without this server. It fails if it
+// finds no drill.
+func (r *Runner) StopEverywhere(ctx context.Context, why string) (State, error) {
 	own, on := r.Stop(why)
 	if on && !own.Over {
-		return own, true // the drill passes its end on
+		return own, nil // the drill passes its end on
 	}
-	if theirs := r.stopOthers(ctx, anyFleetDrill, ending{why: why}); theirs != nil {
-		return *theirs, true
+	switch theirs, unconfirmed := r.stopOthers(ctx, anyFleetDrill, ending{why: why}); {
+	case theirs != nil:
+		return *theirs, nil
+	case on:
+		return own, nil
+	case len(unconfirmed) > 0:
+		return State{}, fmt.Errorf("no drill is running on this server, but a drill may still run on %s (no reply, or release 1.5.0 or older); "+
+			"run geodns drill stop there", plain.List(unconfirmed, len(unconfirmed)))
 	}
-	return own, on
+	return State{}, errors.New("no drill is running")
 }
 
 // stopOthers ends a drill on the other members, and returns its state, or nil if none has reported it.
-func (r *Runner) stopOthers(ctx context.Context, fleetID uint64, end ending) *State {
+// unconfirmed lists the members that may still run the drill.
+func (r *Runner) stopOthers(ctx context.Context, fleetID uint64, end ending) (stopped *State, unconfirmed []string) {
 	if r.Members == nil {
-		return nil
+		return nil, nil
 	}
 	self, others, err := r.Members.ListMembers()
 	if err != nil {
-		return nil // they take no commands
+		return nil, nil // they take no commands
 	}
 	ctx, cancel := context.WithTimeout(ctx, stopWithin)
 	defer cancel()
 	order := memberOrder{ID: fleetID, Stop: end.asRecall(self).why, Harm: end.harm}
-	states := make([]*State, len(others))
+	results := make([]memberResult, len(others))
 	var sending sync.WaitGroup
 	for i, name := range others {
-		sending.Go(func() { states[i] = r.deliverStop(ctx, name, order) })
+		sending.Go(func() { results[i] = r.deliverStop(ctx, name, order) })
 	}
 	sending.Wait()
-	return cmp.Or(states...)
+	for i, result := range results {
+		stopped = cmp.Or(stopped, result.Stopped)
+		if !result.replied {
+			unconfirmed = append(unconfirmed, others[i])
+		}
+	}
+	return stopped, unconfirmed
 }
 
 // deliverStop repeats a stop until the member replies, or ctx is done.
-func (r *Runner) deliverStop(ctx context.Context, member string, stop memberOrder) *State {
+func (r *Runner) deliverStop(ctx context.Context, member string, stop memberOrder) memberResult {
 	for again := true; again; again = due.Sleep(ctx, stopEvery) {
 		if result, err := r.sendOrder(ctx, member, stop); err == nil {
-			return result.Stopped
+			return result
 		}
 	}
-	return nil
+	return memberResult{}
 }
 
 // endOutage ends this server's outage in a drill of the fleet, but not its wait for the recovery. It returns the

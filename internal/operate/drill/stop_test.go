@@ -59,8 +59,8 @@ slow._steer TXT "v=steer2; check=smtp"
 			}()
 			time.Sleep(2 * time.Second)
 			cut.Store(&c.cutAtStop)
-			if _, found := fleet["ns2"].runner.StopEverywhere(t.Context(), "it was stopped"); found == c.local {
-				t.Errorf("%s: the stop found a drill: %t, want %t", name, found, !c.local)
+			if _, err := fleet["ns2"].runner.StopEverywhere(t.Context(), "it was stopped"); (err != nil) != c.local {
+				t.Errorf("%s: the stop returned %v, want an error: %t", name, err, c.local)
 			}
 			time.Sleep(5 * time.Second)
 			for member, th := range fleet {
