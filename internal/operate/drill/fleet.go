@@ -63,7 +63,8 @@ func (r *Runner) ServeMember(ctx context.Context, from string, order []byte) ([]
 	}
 	if m.Stop != "" {
 		end := ending{why: plain.Text(m.Stop), harm: plain.Text(m.Harm), early: true, recalled: true}
-		return json.Marshal(memberResult{Stopped: r.endOutage(m.ID, end)})
+		planned := r.cancelPlanning(end.why, func(o *Order) bool { return o.isPartOf(m.ID) })
+		return json.Marshal(memberResult{Stopped: cmp.Or(r.endOutage(m.ID, end), planned)})
 	}
 	var result memberResult
 	o := Order{Site: Site{m.Site, m.Zone}, For: m.For, How: m.How, Force: m.Force, fleetID: m.ID, startedOn: from}

@@ -78,6 +78,8 @@ type Runner struct {
 	mu      sync.Mutex
 	current *drill // the running drill, or nil
 	closed  string // reason for refusing new drills; empty until Close
+	// planning has the drills that have not begun, each with the reason to cancel it, or "".
+	planning map[*Order]string
 }
 
 type drill struct {
@@ -93,7 +95,9 @@ type drill struct {
 }
 
 // NewRunner returns a Runner that simulates outages through l.
-func NewRunner(l *Loss, s Server) *Runner { return &Runner{loss: l, server: s} }
+func NewRunner(l *Loss, s Server) *Runner {
+	return &Runner{loss: l, server: s, planning: map[*Order]string{}}
+}
 
 // Now returns the state of the running drill, or false if none is running.
 func (r *Runner) Now() (State, bool) {
@@ -150,6 +154,7 @@ func (r *Runner) runHere(ctx context.Context, o Order, emit func(Event) error) e
 	if err := o.check(); err != nil {
 		return err
 	}
+	defer r.notePlanning(&o)()
 	plan, err := r.Plan(o.Site, nil, o.Weighting, nil)
 	if err != nil {
 		return err
@@ -171,17 +176,21 @@ func (r *Runner) runHere(ctx context.Context, o Order, emit func(Event) error) e
 	if d.waiting, err = r.forecastWaiting(o.Site, plan); err != nil {
 		return err
 	}
-	if err := r.begin(d, lost, o.For); err != nil {
+	if err := r.begin(d, lost, &o); err != nil {
 		return err
 	}
 	return r.follow(ctx, d, lost, emit)
 }
 
-// begin starts the outage unless a drill is already running.
-func (r *Runner) begin(d *drill, x *lost, lasts time.Duration) error {
+// begin starts the outage unless a drill is already running, or a stop has cancelled o.
+func (r *Runner) begin(d *drill, x *lost, o *Order) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	cancelled := r.planning[o]
+	delete(r.planning, o)
 	switch {
+	case cancelled != "":
+		return errors.New("the drill was cancelled before it began: " + cancelled)
 	case r.closed != "":
 		return errors.New("cannot start a drill: " + r.closed)
 	case r.current != nil:
@@ -192,7 +201,7 @@ func (r *Runner) begin(d *drill, x *lost, lasts time.Duration) error {
 		d.sample(r.server.World(), time.Now(), 0, before)
 	}
 	d.state.Since = time.Now()
-	d.state.Until = d.state.Since.Add(lasts)
+	d.state.Until = d.state.Since.Add(o.For)
 	if !r.loss.begin(x) {
 		return errors.New("a drill is already running")
 	}

@@ -23,9 +23,10 @@ const (
 	stopWithin = 5 * time.Second
 )
 
-// StopEverywhere is like Stop, but also ends a drill of the fleet that goes on without this server. It fails if it
-// finds no drill.
+// StopEverywhere is like Stop, but also cancels drills that are being planned, and ends a drill of the fleet that goes
+// on without this server. It fails if it finds no drill.
 func (r *Runner) StopEverywhere(ctx context.Context, why string) (State, error) {
+	planned := r.cancelPlanning(why, func(*Order) bool { return true })
 	own, on := r.Stop(why)
 	if on && !own.Over {
 		return own, nil // the drill passes its end on
@@ -33,6 +34,8 @@ func (r *Runner) StopEverywhere(ctx context.Context, why string) (State, error) 
 	switch theirs, unconfirmed := r.stopOthers(ctx, anyFleetDrill, ending{why: why}); {
 	case theirs != nil:
 		return *theirs, nil
+	case planned != nil:
+		return *planned, nil
 	case on:
 		return own, nil
 	case len(unconfirmed) > 0:
@@ -40,6 +43,32 @@ func (r *Runner) StopEverywhere(ctx context.Context, why string) (State, error) 
 			"run geodns drill stop there", plain.List(unconfirmed, len(unconfirmed)))
 	}
 	return State{}, errors.New("no drill is running")
+}
+
+// notePlanning lets a stop cancel a drill during its plan, which takes seconds with many zones.
+func (r *Runner) notePlanning(o *Order) (forget func()) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.planning[o] = ""
+	return func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		delete(r.planning, o)
+	}
+}
+
+// cancelPlanning keeps the matching drills from beginning, and returns the state of one, or nil. Call it before ending
+// the running drill, or a drill could begin between the two steps.
+func (r *Runner) cancelPlanning(why string, matches func(*Order) bool) (found *State) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for o := range r.planning {
+		if matches(o) {
+			r.planning[o] = why
+			found = &State{Site: o.Site.Name, Zone: o.Site.Zone, How: o.How}
+		}
+	}
+	return found
 }
 
 // stopOthers ends a drill on the other members, and returns its state, or nil if none has reported it.

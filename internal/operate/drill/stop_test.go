@@ -5,10 +5,13 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"geodns/internal/steer/world"
 )
 
 // mesh is one member's view of a fleet. No order reaches or leaves the member in cut.
@@ -71,6 +74,39 @@ slow._steer TXT "v=steer2; check=smtp"
 			const want = "on ns2, it was stopped"
 			if got := reportOf(t, <-done).End; c.goesOn == "" && got != want {
 				t.Errorf("%s: the report's reason is %q, want %q", name, got, want)
+			}
+		})
+	}
+}
+
+func TestStopCancelsDrillThatIsBeingPlanned(t *testing.T) {
+	for _, c := range []struct {
+		stopper          string
+		fleet, cancelled bool
+	}{{"ns1", false, true}, {"ns1", true, true}, {"ns2", true, true}, {"ns2", false, false}} {
+		synctest.Test(t, func(t *testing.T) {
+			fleet := map[string]*theatre{"ns1": open(t, stageZone), "ns2": open(t, stageZone)}
+			var cut atomic.Pointer[string]
+			cut.Store(new(""))
+			for self, th := range fleet {
+				th.runner.Members = mesh{self, fleet, &cut}
+			}
+			starter := fleet["ns1"]
+			stop := sync.OnceFunc(func() {
+				if s, err := fleet[c.stopper].runner.StopEverywhere(t.Context(), "it was stopped"); (s.Site == "lon") != c.cancelled {
+					t.Errorf("%+v: the stop returned %+v and %v", c, s, err)
+				}
+			})
+			starter.runner.server.World = func() *world.World { // the plan is the first to ask
+				stop()
+				return starter.world()
+			}
+			order := Order{For: time.Second, Fleet: c.fleet}
+			if events, err := starter.play(t.Context(), order); (err != nil && len(events) == 0) != c.cancelled {
+				t.Errorf("%+v: the drill returned %d events and %v", c, len(events), err)
+			}
+			if _, err := starter.play(t.Context(), order); err != nil {
+				t.Errorf("%+v: the next drill failed with %v, want it to run", c, err)
 			}
 		})
 	}
