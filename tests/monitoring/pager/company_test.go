@@ -12,6 +12,7 @@ import (
 	"geodns/tests/harness"
 	"geodns/tests/harness/dnstree"
 	"geodns/tests/harness/needs"
+	"geodns/tests/harness/thirdparty"
 )
 
 const (
@@ -89,13 +90,12 @@ func (c *company) registerDomains() {
 
 // startNginx starts a proxy that files control. During a deploy, it passes requests to a closed port.
 func (c *company) startNginx(node *harness.Machine) {
-	node.Write("nginx.conf", fmt.Sprintf(`daemon off; master_process off; pid nginx.pid; events {}
-http { access_log off; server { listen %[1]s:80; listen [%[3]s]:80; location / {
+	node.LaunchServer(thirdparty.Nginx{Dir: node.Dir, HTTP: fmt.Sprintf(`
+server { listen %[1]s:80; listen [%[3]s]:80; location / {
 	if (-f %[2]s/deploying) { proxy_pass http://%[1]s:81; break; }
 	if (-f %[2]s/broken-$host) { return 500; }
 	return 200 "ok";
-} } }`, node.Addr, node.Dir, c.IPv6Of(node.Addr)))
-	node.LaunchProgram("nginx", "-p", node.Dir, "-e", "error.log", "-c", "nginx.conf")
+} }`, node.Addr, node.Dir, c.IPv6Of(node.Addr))})
 	harness.Await(c.t, "nginx has started", func() bool { return fetchBody("http://"+node.Addr) != nil })
 }
 
