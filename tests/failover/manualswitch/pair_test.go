@@ -136,6 +136,7 @@ func (p *pair) start() *pair {
 	p.lon.AwaitStart()
 	p.promote(p.lon)
 	p.oracle.awaitFirstAnswer()
+	p.lon.MustRun("status", "--wait-safe=90s") // a pair's first key can arrive after the zone
 	return p
 }
 

@@ -48,6 +48,7 @@ func startPair(t *testing.T, tag string) *pair {
 		p.awaitOutput(m, "status", "2 up, 0 down")
 	}
 	f.AwaitAnswer("box", f.Web[0])
+	p.ns1.MustRun("status", "--wait-safe=90s") // a pair's first key can arrive after the zone
 	return p
 }
 
