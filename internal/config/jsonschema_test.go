@@ -84,8 +84,8 @@ func validator(t *testing.T) func(text string) error {
 
 func TestSchemaAcceptsExamples(t *testing.T) {
 	validate := validator(t)
-	// These keys are from Ansible, Prometheus, cert-manager, CI, Compose and Kustomize.
-	foreign := regexp.MustCompile(`(?m)^(- hosts|scrape_configs|rule_files|groups|solvers|jobs|steps|services|patches):`)
+	// These keys are from Ansible, Prometheus, Alertmanager, cert-manager, CI, Compose and Kustomize.
+	foreign := regexp.MustCompile(`(?m)^(- hosts|scrape_configs|rule_files|groups|- matchers|solvers|jobs|steps|services|patches):`)
 	shortHash := regexp.MustCompile(`(sha256: "?[0-9a-f]{6})\.\.`)
 	blocks := regexp.MustCompile("(?ms)^ *```yaml\n(.*?)^ *```|^  geodns.yaml: \\|\n(.*?)^---")
 	for _, pattern := range []string{
