@@ -50,7 +50,7 @@ groups:
         # Only if no incident explains it. The window is shorter than the wait, so the burst of a restart does not page.
         expr: >-
           sum by (job) (rate(geodns_responses_total{rcode="SERVFAIL"}[2m]) > 1
-            unless on (job, instance) geodns_incidents{kind=~"zone-down|name-down|writer|unsteered|alias-gone|alias-failing|drill"})
+            unless on (job, instance) geodns_incidents{kind=~"zone-down|name-down|writer|unsteered|alias-gone|drill"})
         for: 5m
         labels: {severity: page}
         annotations:
