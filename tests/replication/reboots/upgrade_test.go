@@ -24,22 +24,18 @@ const (
 func TestUpgradeInTurn(t *testing.T) {
 	t.Parallel()
 	previous := suite.Previous(t)
-	ways := map[string]func(*company, *harness.Machine){
-		"upgrade": (*company).upgrade,
-		"restart": func(_ *company, m *harness.Machine) { m.Restart() },
-	}
 	for _, l := range []layout{pair, guideFleet} {
-		for name, replace := range ways {
-			t.Run(string(l)+"-"+name, func(t *testing.T) {
+		for _, way := range []string{"upgrade", "restart"} {
+			t.Run(string(l)+"-"+way, func(t *testing.T) {
 				suite.Extra.Case(t, previous != "") // TestOneReboot stays
 				t.Parallel()
-				startCompany(t, l, previous).upgradeInTurn(previous, replace)
+				startCompany(t, l, previous).upgradeInTurn(previous, way == "restart")
 			})
 		}
 	}
 }
 
-func (c *company) upgradeInTurn(previous string, replace func(*company, *harness.Machine)) {
+func (c *company) upgradeInTurn(previous string, restarts bool) {
 	serveSecure(c)
 	c.addPrivateZone()
 	c.watchPrivateZone()
@@ -53,11 +49,15 @@ func (c *company) upgradeInTurn(previous string, replace func(*company, *harness
 	before := c.readSigning()
 	install := func(m *harness.Machine, binary string) {
 		c.awaitSafe()
-		primary := c.AwaitPrimary()
+		handsOver := restarts && c.layout == guideFleet && m == c.AwaitPrimary()
 		m.InstallBinary(binary)
-		replace(c, m)
+		if restarts {
+			m.Restart()
+		} else {
+			c.upgrade(m)
+		}
 		c.awaitSafe()
-		if c.AwaitPrimary() != primary {
+		if handsOver {
 			// Release 1.5 hands over the keys without their state, so its successor repeats a wait.
 			c.passTimeUntil(before.State)
 		}
