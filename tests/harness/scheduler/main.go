@@ -1,6 +1,6 @@
 //go:build linux
 
-// Command conformance runs the long tests within a budget of time. make conformance starts it at the top of the tree.
+// Command scheduler runs the long tests within a budget of time. make conformance starts it at the top of the tree.
 //
 // It finds the tests in the source (find.go), builds them (build.go), and divides the time among the parts
 // (parts.go, schedule.go). Each case, and each round of a random test, is a process of its own (run.go).
