@@ -177,7 +177,7 @@ func (l *Loop) end(ctx context.Context) error {
 		if reloaded != nil {
 			<-reloaded
 		}
-		done <- l.Shutdown(ctx)
+		done <- l.explainTimeout(l.Shutdown(ctx))
 	}()
 	if interrupted {
 		return errSecondSignal
@@ -196,13 +196,21 @@ func (l *Loop) end(ctx context.Context) error {
 	}
 }
 
+// explainTimeout adds words to the bare error of a part that has run out of time.
+func (l *Loop) explainTimeout(err error) error {
+	if errors.Is(err, context.DeadlineExceeded) {
+		return fmt.Errorf("shutdown timed out after %v: dropped open connections: %w", l.Grace, err)
+	}
+	return err
+}
+
 // late waits briefly for a timed-out shutdown to return, then gives up.
 func (l *Loop) late(done <-chan error) error {
 	select {
 	case err := <-done:
 		return err
 	case <-time.After(l.Grace / 5):
-		return fmt.Errorf("shutdown timed out after %v: dropped open connections", l.Grace)
+		return l.explainTimeout(context.DeadlineExceeded)
 	}
 }
 

@@ -147,8 +147,8 @@ func TestSignalsShutdownHasGrace(t *testing.T) {
 		h.run(t)
 		began := time.Now()
 		h.send(syscall.SIGTERM)
-		if err := <-h.result; !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("error %v, want %v", err, context.DeadlineExceeded)
+		if err := <-h.result; !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "shutdown timed out") {
+			t.Errorf("error %v, want one that explains %v", err, context.DeadlineExceeded)
 		}
 		if d := time.Since(began); d != Grace {
 			t.Errorf("ended after %v, want %v", d, Grace)
