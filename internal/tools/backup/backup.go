@@ -94,6 +94,8 @@ func newArchive(configFile string) (*archive, error) {
 
 // fill writes the whole archive.
 func (a *archive) fill(ctx context.Context, w io.Writer, server *control.Client) error {
+	resumePulls := pausePulls(ctx, a.config.Zones)
+	defer resumePulls()
 	a.Writer = tar.NewWriter(w)
 	// The store comes first: newer files and keys then look like a change just before a crash.
 	if a.config.Store != "" {

@@ -15,6 +15,7 @@ import (
 
 	"geodns/internal/base/osfile"
 	"geodns/internal/base/plain"
+	"geodns/internal/change/gitdir"
 )
 
 // failure is a step that git could not take, with its usual remedy.
@@ -105,7 +106,7 @@ func (r repository) inspect() (found findings) {
 		case owner != os.Geteuid() && os.Geteuid() != 0:
 			found.foreign = full
 		case e.IsDir():
-		case strings.HasSuffix(name, ".lock") && name != lockFile:
+		case strings.HasSuffix(name, ".lock") && name != gitdir.LockFile:
 			found.leftovers = append(found.leftovers, full)
 		case (name == "ORIG_HEAD" || strings.HasPrefix(name, "refs/remotes/")) && isBlank(full):
 			found.leftovers = append(found.leftovers, full)

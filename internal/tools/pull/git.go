@@ -11,12 +11,10 @@ import (
 	"syscall"
 	"time"
 
-	"geodns/internal/base/due"
 	"geodns/internal/base/fleetkey"
 	"geodns/internal/base/osfile"
+	"geodns/internal/change/gitdir"
 )
-
-const lockFile = "geodns-pull.lock"
 
 // repository is a work tree and its git directory.
 type repository struct {
@@ -43,19 +41,17 @@ func (r repository) lock(ctx context.Context, timeout time.Duration) (*os.File, 
 				path, uid)
 		}
 	}
-	f, err := os.OpenFile(filepath.Join(r.dir, lockFile), os.O_CREATE|os.O_RDWR, 0o600)
+	f, err := os.OpenFile(filepath.Join(r.dir, gitdir.LockFile), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
 		return nil, fmt.Errorf("%w; the checkout must be writable (ReadWritePaths= in geodns-pull.service, or a mount without :ro)", err)
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout, timeoutError(timeout))
 	defer cancel()
-	for inTime := true; inTime; inTime = due.Sleep(ctx, 50*time.Millisecond) {
-		if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); !errors.Is(err, syscall.EWOULDBLOCK) {
-			return f, err
-		}
+	if err := gitdir.AwaitLock(ctx, f, false); !errors.Is(err, syscall.EWOULDBLOCK) {
+		return f, err
 	}
 	_ = f.Close()
-	return nil, fmt.Errorf("waiting for another geodns pull %w; if that one hangs, end it: lslocks shows which process holds %s",
+	return nil, fmt.Errorf("waiting for a backup or another geodns pull %w; if that one hangs, end it: lslocks shows which process holds %s",
 		context.Cause(ctx), f.Name())
 }
 
