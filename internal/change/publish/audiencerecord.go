@@ -23,6 +23,8 @@ const (
 	maxCarried = 3000
 )
 
+func isTooLongToCarry(list *world.Access) bool { return list != nil && len(list.Networks) > maxCarried }
+
 // audience is the query-allow under which a version's records were loaded.
 type audience struct {
 	list *world.Access // nil for everyone

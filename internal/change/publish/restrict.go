@@ -16,7 +16,7 @@ import (
 // carriesAudience reports whether the audience can be one of the version's records. Otherwise each server stores its own.
 func (d *draft) carriesAudience() bool {
 	switch a := d.rules.Access; {
-	case !canCarryStamp(d.zone), a != nil && (a.Catalog || len(a.Networks) > maxCarried):
+	case !canCarryStamp(d.zone), isTooLongToCarry(a), a != nil && a.Catalog:
 		return false
 	case d.rules.Term != 0, d.source.Modified:
 		return true

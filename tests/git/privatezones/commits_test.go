@@ -140,5 +140,8 @@ func (f *fleet) formatList(a audience) string {
 			list = append(list, f.addressOf(client))
 		}
 	}
+	for len(list) < f.listLength {
+		list = append(list, fmt.Sprintf(`"2001:db8:%x::/64"`, len(list)))
+	}
 	return ", query-allow: [" + strings.Join(list, ", ") + "]"
 }

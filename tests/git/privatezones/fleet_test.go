@@ -30,6 +30,9 @@ type fleet struct {
 	offline map[*harness.Machine]bool
 	leases  []string // the records that updates have added to the zone dynamic
 	acts    []string
+
+	// listLength is the number of networks to which each query-allow is filled up.
+	listLength int
 }
 
 func newFleet(t *testing.T, size int) *fleet {

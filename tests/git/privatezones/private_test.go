@@ -79,6 +79,22 @@ func TestDangerousOrders(t *testing.T) {
 	}
 }
 
+// A version carries at most 3,000 networks. With more, the manual asks that the secondaries get the list first.
+func TestLongLists(t *testing.T) {
+	suite.Extra.Only(t)
+	for length, first := range map[int]string{3000: "primary", 3001: "second"} {
+		t.Run(fmt.Sprint(length), func(t *testing.T) {
+			t.Parallel()
+			f := newFleet(t, 2)
+			f.listLength = length
+			f.start()
+			f.play("add signed; add dynamic; pull " + first + "; settle-unforced")
+			f.play("update; narrow dynamic; pull second; settle-unforced; widen dynamic; settle-unforced; open dynamic; settle-unforced")
+			f.play("remove signed; pull second; pull primary; restart primary; restart second; settle")
+		})
+	}
+}
+
 // Release 1.5.0 keeps a zone private only by its own settings, so the secondaries pull a closing commit first.
 func TestPrivateZonesBesidePreviousRelease(t *testing.T) {
 	previous := suite.Previous(t)
