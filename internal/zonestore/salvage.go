@@ -226,6 +226,7 @@ func (s *Store) salvage(w *salvageIndex) (whole, lost int, err error) {
 		if h == nil {
 			h = &head{}
 		}
+		found := *h
 		if !w.holds(&h.contents[Seed]) {
 			h.contents[Seed] = stored{}
 		}
@@ -238,7 +239,7 @@ func (s *Store) salvage(w *salvageIndex) (whole, lost int, err error) {
 			if err = s.salvageRecords(w, []byte(apex), h); err != nil {
 				return whole, lost, err
 			}
-			v := Version{Serial: w.highestSerial(apex, h), At: time.Now(), Origin: h.tail.Origin, Note: "the store was corrupt"}
+			v := Version{Serial: w.highestSerial(apex, h), At: time.Now(), Origin: w.lostOrigin(&found), Note: "the store was corrupt"}
 			h.resetHistory(v, Hash{}, s.newGeneration())
 			h.lost = true
 		}
@@ -247,6 +248,23 @@ func (s *Store) salvage(w *salvageIndex) (whole, lost int, err error) {
 		}
 	}
 	return whole, lost, nil
+}
+
+// lostOrigin returns the origin of the version that stands for a lost history. FromUpdate means that the zone had
+// updates that its file lacked. Nothing else shows that if the Seed is lost too.
+func (w *salvageIndex) lostOrigin(h *head) Origin {
+	switch {
+	case !h.has(Seed) && h.tail.Origin == FromUpdate:
+		return FromFile // the file has caught up
+	case !h.has(Seed), h.tail.Origin == FromTransfer:
+		return h.tail.Origin
+	}
+	for n := h.first; n < h.next; n++ {
+		if c := w.change(h, n); c != nil && c.Origin == FromUpdate {
+			return FromUpdate
+		}
+	}
+	return h.tail.Origin
 }
 
 // skipGap makes the journal of h begin after the last change that is lost. Changes that precede a gap are unusable.

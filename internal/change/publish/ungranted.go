@@ -46,6 +46,14 @@ func (st *Storage) HasUngrantedUpdates(z *zone.Zone) bool {
 	return found.differs
 }
 
+// ShowsUpdates reports whether a stored zone may have updates. Unlike HasUngrantedUpdates, it needs no records, so it
+// also works for a damaged zone.
+func ShowsUpdates(z *zonestore.ZoneInfo) bool {
+	b := baselineOf(z.Seed)
+	mergesFile := b.stored && b.rewound == 0 // a rollback also leaves a baseline
+	return mergesFile || z.Newest.Origin == zonestore.FromUpdate
+}
+
 // lastComparison returns what HasUngrantedUpdates has last found. It does not read the store.
 func (st *Storage) lastComparison(apex []byte) (found updatesFound, ok bool) {
 	value, _ := st.ungranted.Load(string(apex))

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"geodns/internal/change/publish"
 	"geodns/internal/dns/wire"
 	"geodns/internal/steer"
 	"geodns/internal/zonestore"
@@ -15,7 +16,8 @@ import (
 // SERVFAIL instead of stale data. For a dynamic zone, only the store has that version, because
 // updates are not written to the file.
 func (st *Store) Unavailable(apex []byte) error {
-	if st.Settings.Zones().Zone(apex).Updates == nil {
+	intact := st.Err == nil && st.Lost(apex) == nil
+	if intact || !st.mayHaveUpdates(apex) {
 		return nil
 	}
 	if st.Err != nil {
@@ -35,7 +37,7 @@ func (st *Store) AnyLost() bool {
 // lostRemedy puts better remedies before a restore, which would replace the members' whole copies.
 func (st *Store) lostRemedy(apex []byte, restore string) string {
 	switch {
-	case st.Settings.Zones().Zone(apex).Granted == nil:
+	case st.Settings.Zones().Zone(apex).Granted == nil && !st.mayHaveUpdates(apex):
 		return "wait: this server takes it from another one, or from its file, once it accepts changes as the primary"
 	case len(st.Settings.Config().Fleet.Servers) < 2:
 		return restore
@@ -50,7 +52,7 @@ func (st *Store) Recovered(apex []byte) { st.zones.Edit(apex, func(z *zoneState)
 // CheckLost detects lost dynamic updates before a zone is first served. Serving the file alone
 // would overwrite the secondaries' copies, which may be the only ones left.
 func (st *Store) CheckLost(apex []byte) {
-	if !st.StoresUpdates(apex) || st.Publisher.Serving(apex) != nil {
+	if st.Publisher.Serving(apex) != nil || !st.StoresUpdates(apex) {
 		return
 	}
 	if _, err := st.DB.LoadZone(apex); errors.Is(err, zonestore.ErrCorrupt) {
@@ -61,16 +63,15 @@ func (st *Store) CheckLost(apex []byte) {
 // noteLost handles a zone whose stored data is corrupt.
 func (st *Store) noteLost(apex []byte, err error) {
 	name := wire.NameString(apex)
-	rules := st.Settings.Zones()
 	switch {
-	case rules.Zone(apex).Updates != nil:
+	case st.mayHaveUpdates(apex):
 		if st.zones.Edit(apex, func(z *zoneState) { z.lost = err }).lost != nil {
 			return
 		}
 		st.Log.Error("dynamic updates lost to store corruption: the zone returns SERVFAIL until it is restored",
 			"event", "updates-lost", "zone", name, "error", err,
 			"remedy", st.lostRemedy(apex, "run geodns zone restore --dry-run "+name+" to see what can be recovered"))
-	case rules.Secondary(apex):
+	case st.Settings.Secondary(apex):
 		st.Log.Error("secondary zone lost to store corruption: it will be transferred again",
 			"event", "copy-lost", "zone", name, "error", err)
 		if err := st.DB.Forget(apex); err != nil {
@@ -89,9 +90,20 @@ func (st *Store) noteLost(apex []byte, err error) {
 	st.CountError()
 }
 
-// StoresUpdates reports whether a zone accepts dynamic updates and has a store for them.
-func (st *Store) StoresUpdates(apex []byte) bool {
-	return st.DB != nil && st.Settings.Zones().Zone(apex).Updates != nil
+// StoresUpdates reports whether a local zone may have dynamic updates, and has a store for them.
+func (st *Store) StoresUpdates(apex []byte) bool { return st.DB != nil && st.mayHaveUpdates(apex) }
+
+// mayHaveUpdates reports whether a local zone accepts updates, or keeps some from before its last grant was revoked.
+func (st *Store) mayHaveUpdates(apex []byte) bool {
+	rules := st.Settings.Zones()
+	if rules.Zone(apex).Updates != nil {
+		return true
+	}
+	if st.DB == nil || rules.Secondary(apex) {
+		return false
+	}
+	info, err := st.DB.Zone(apex)
+	return err == nil && publish.ShowsUpdates(&info)
 }
 
 // LacksUpdates reports whether a secondary's serial may stand for updates that the stored zone does not have.
