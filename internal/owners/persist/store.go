@@ -60,7 +60,8 @@ type Store struct {
 	Interim map[string]uint32
 
 	found      fs.FileInfo            // of the file before Open, or nil
-	encodeSent func() json.RawMessage // see KeepSent
+	encodeSent func() json.RawMessage // see KeepSent; nil after Close
+	savingSent sync.Mutex             // guards encodeSent and its file
 
 	errors atomic.Uint64 // failed store operations
 	// healthUnstored is set while the last write of node health and steering state has failed.

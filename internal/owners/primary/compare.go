@@ -19,12 +19,22 @@ import (
 // compareTimeout limits the transfer of a secondary's copy.
 const compareTimeout = 5 * time.Second
 
-// compareCopy transfers a secondary's copy, and compares it with z. Many secondaries refuse that.
+// compareCopy transfers a secondary's copy, and compares it with z or, if it is behind, with our version of its
+// serial. Many secondaries refuse that.
 func (pr *Primary) compareCopy(z *zone.Zone, peer netip.AddrPort, serial uint32) contents {
 	peers := pr.outsidePeers(z.Apex())
 	i := slices.IndexFunc(peers, func(p notify.Peer) bool { return p.Addr == peer })
 	if i < 0 {
 		return uncompared
+	}
+	if wire.NewerSerial(z.Serial(), serial) {
+		undo, err := pr.store.ChangesBackTo(z, serial)
+		if err == nil {
+			z, err = z.Apply(undo)
+		}
+		if err != nil {
+			return uncompared
+		}
 	}
 	got, err := fetch.Fetch(context.Background(), pr.Settings.Server(peer, peers[i].Key), z.Apex(), nil, fetch.Options{
 		Keys: pr.Settings.Keys(), MaxOctets: pr.Settings.Config().Limits.TransferZone, Timeout: compareTimeout,

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 
+	"geodns/internal/base/due"
 	"geodns/internal/dns/lineage"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -15,19 +16,44 @@ import (
 type ledger struct {
 	mu    sync.Mutex
 	zones map[string]*zoneLedger
+	// late holds the secondaries that have left a query unanswered, or that an earlier run never heard.
+	late map[netip.AddrPort]bool
+	// missedChanged signals that encodeMissed may have another result.
+	missedChanged due.Signal
+}
+
+func newLedger() *ledger {
+	return &ledger{zones: map[string]*zoneLedger{}, late: map[netip.AddrPort]bool{}, missedChanged: due.NewSignal()}
 }
 
 // edit calls f with a zone's entry. f must not block.
 func (l *ledger) edit(apex []byte, f func(*zoneLedger)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.zones == nil {
-		l.zones = map[string]*zoneLedger{}
-	}
 	if l.zones[string(apex)] == nil {
 		l.zones[string(apex)] = &zoneLedger{}
 	}
-	f(l.zones[string(apex)])
+	x := l.zones[string(apex)]
+	before := x.countUnjudged()
+	f(x)
+	if x.countUnjudged() != before {
+		l.missedChanged.Wake()
+	}
+}
+
+func (l *ledger) noteLate(peer netip.AddrPort) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.late[peer] {
+		l.late[peer] = true
+		l.missedChanged.Wake()
+	}
+}
+
+func (l *ledger) isLate(peer netip.AddrPort) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.late[peer]
 }
 
 // copies returns what the secondaries have shown of a zone.
@@ -36,19 +62,29 @@ func (l *ledger) copies(apex []byte) (list []seenCopy) {
 	return list
 }
 
-// abandoned returns the deliveries that are Abandoned, by apex.
-func (l *ledger) abandoned() map[string][]delivery {
+// selectEntries returns the wanted entries of one list of each zone, by apex.
+func selectEntries[T any](l *ledger, list func(*zoneLedger) []T, wanted func(T) bool) map[string][]T {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	all := map[string][]delivery{}
+	all := map[string][]T{}
 	for apex, x := range l.zones {
-		for _, d := range x.sent {
-			if d.Abandoned {
-				all[apex] = append(all[apex], d)
+		for _, entry := range list(x) {
+			if wanted(entry) {
+				all[apex] = append(all[apex], entry)
 			}
 		}
 	}
 	return all
+}
+
+// abandoned returns the deliveries that are Abandoned, by apex.
+func (l *ledger) abandoned() map[string][]delivery {
+	return selectEntries(l, func(x *zoneLedger) []delivery { return x.sent }, func(d delivery) bool { return d.Abandoned })
+}
+
+// unproven returns the unproven copies, by apex.
+func (l *ledger) unproven() map[string][]seenCopy {
+	return selectEntries(l, func(x *zoneLedger) []seenCopy { return x.seen }, func(c seenCopy) bool { return c.unproven })
 }
 
 type zoneLedger struct {
@@ -193,6 +229,15 @@ func (c *seenCopy) needsJudging() bool {
 	return unheard || c.unproven
 }
 
+func (x *zoneLedger) countUnjudged() (n int) {
+	for i := range x.seen {
+		if x.seen[i].needsJudging() {
+			n++
+		}
+	}
+	return n
+}
+
 // isMadeHere reports whether a serial, if it is ours, was given out by this process.
 func (b beginning) isMadeHere(serial uint32) bool {
 	return b.known && (!b.base.ok || wire.NewerSerial(serial, b.base.n))
@@ -226,14 +271,16 @@ func (x *zoneLedger) findOrigin(c *seenCopy, serial uint32) origin {
 	delivered := slices.ContainsFunc(x.sent, func(d delivery) bool {
 		return d.To == c.peer.Addr() && d.Serials.contains(serial)
 	})
-	madeHere := x.isMadeHere(serial) || (c.missed != nil && wire.NewerSerial(serial, c.missed.Base))
+	sinceMissedRun := c.missed != nil && wire.NewerSerial(serial, c.missed.Base)
+	sinceZoneWasNew := c.awaited && !c.wasEmpty
+	madeHere := x.isMadeHere(serial) || sinceMissedRun || sinceZoneWasNew
 	relayed := x.relayed.contains(serial)
 	switch {
 	case delivered, relayed && c.wasEmpty:
 		return explained
 	case madeHere && !relayed:
 		return foreign
-	case madeHere, c.awaited && !c.wasEmpty:
+	case madeHere:
 		return doubtful
 	}
 	return explained

@@ -52,6 +52,7 @@ type copyFacts struct {
 	followed bool
 	member   bool // it is in fleet.servers
 	fromNS   bool // only the zone's data name it
+	late     bool // see ledger.late
 	// challenged is true if another member may have been promoted without this server's knowledge.
 	challenged bool
 
@@ -79,7 +80,7 @@ func decidePassing(f copyFacts) verdict {
 		return f.decideAhead()
 	case f.lead == 0:
 		return f.decideEqual()
-	case f.dynamic && f.isSuspect():
+	case f.dynamic && (f.isSuspect() || f.contents == conflicting):
 		return warnPassed
 	}
 	return ignoreCopy
@@ -131,13 +132,18 @@ func (f copyFacts) decideEqual() verdict {
 func (f copyFacts) needsContents() bool {
 	v := decidePassing(f)
 	if f.catalog {
-		return v == passNow || (v == passByEdit && f.copiedStore && !f.followed)
+		restoredBehind := v == passByEdit && f.copiedStore && !f.followed
+		return v == passNow || restoredBehind
 	}
 	if v == warnUnproven {
 		return true
 	}
+	acceptedInDoubt := v == ignoreCopy && f.origin == doubtful
 	rebuilt := f.newStore && !f.inherited
-	return v == ignoreCopy && f.lead == 0 && f.origin == doubtful && (f.isSuspect() || rebuilt)
+	mayShareSerial := f.lead == 0 && (f.isSuspect() || rebuilt)
+	// Restored snapshots of all members leave no other trace.
+	mayHideUpdates := f.dynamic && f.late
+	return acceptedInDoubt && (mayShareSerial || mayHideUpdates)
 }
 
 // isSuspect reports whether the copy may be from a part of this server's history that its store has lost.

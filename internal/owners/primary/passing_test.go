@@ -39,6 +39,7 @@ func TestDecidePassing(t *testing.T) {
 		{"fetched from another secondary", copyFacts{origin: doubtful, alone: true, dynamic: true, contents: compatible}, ignoreCopy},
 		{"a provider's address was added", copyFacts{origin: doubtful, alone: true, moved: true, dynamic: true}, ignoreCopy},
 		{"fetched from another member", copyFacts{origin: doubtful, dynamic: true}, ignoreCopy},
+		{"snapshots of all members", copyFacts{lead: -1, origin: doubtful, dynamic: true, contents: conflicting}, warnPassed},
 		{"restored, dynamic", copyFacts{lead: 5, dynamic: true}, askOperator},
 		{"a follower has jumped", copyFacts{lead: 5, dynamic: true, followed: true}, passByEdit},
 

@@ -57,7 +57,7 @@ type Primary struct {
 	// recovered keeps a restart from recovering the same drains again, which would undo the commands given since.
 	recovered serialMarks
 
-	ledger       ledger
+	ledger       *ledger
 	failedLooks  failedLooks
 	atStart      *settings.Zones
 	notedSerials func() map[string]uint32 // see persist.Store.Serials
@@ -108,7 +108,8 @@ func New(parts *owners.Parts, store *persist.Store) *Primary {
 	}
 	pr.atStart = pr.Settings.Zones()
 	pr.notedSerials = sync.OnceValue(store.Serials)
-	pr.ledger.restore(store.KeepSent(pr.encodeLedger))
+	pr.ledger = newLedger()
+	pr.restoreLedger(store.KeepSent(pr.encodeLedger))
 	pr.briefer = newBriefer(pr)
 	pr.notifier = notify.New(notify.Options{Settings: pr.Settings, Log: pr.Log})
 	pr.watcher = converge.New(converge.Options{
@@ -146,6 +147,7 @@ func (pr *Primary) Start(ctx context.Context, work *sync.WaitGroup, reloading sy
 		pr.announceAll(func(*zone.Zone) bool { return true })
 		close(done)
 		work.Go(func() { pr.followNameServers(ctx) })
+		work.Go(func() { pr.saveMissed(ctx) })
 		pr.watcher.Run(ctx)
 	})
 	work.Go(func() {

@@ -45,11 +45,14 @@ func (pr *Primary) Numbered(z *zone.Zone) {
 }
 
 func (pr *Primary) findBeginning(apex []byte) beginning {
-	b := beginning{known: true}
 	if z := pr.Publisher.Serving(apex); z != nil {
-		b.base = optionalSerial{z.Serial(), true}
-		return b
+		return beginning{known: true, base: optionalSerial{z.Serial(), true}}
 	}
+	return pr.storedBeginning(apex)
+}
+
+func (pr *Primary) storedBeginning(apex []byte) beginning {
+	b := beginning{known: true}
 	if pr.store.DB == nil {
 		b.base.n, b.base.ok = pr.notedSerials()[string(apex)]
 		b.newZone = !b.base.ok
@@ -116,6 +119,8 @@ func (pr *Primary) recordAnswer(apex []byte, peer netip.AddrPort, source sightin
 			c.wasEmpty = true
 			c.unpolled = false
 		})
+	case !pr.isMember(peer):
+		pr.ledger.noteLate(peer)
 	}
 }
 
@@ -199,7 +204,7 @@ func (pr *Primary) gatherFacts(z *zone.Zone, c seenCopy) copyFacts {
 	addedPeer := !pr.atStart.Any.Notifies(c.peer) && !copied // a backup can predate the peer's entry
 	f := copyFacts{
 		lead: int32(c.serial.n - z.Serial()), origin: c.origin, followed: c.followed,
-		member: pr.isMember(c.peer), fromNS: pr.Settings.GuardFor(c.peer) != nil,
+		member: pr.isMember(c.peer), fromNS: pr.Settings.GuardFor(c.peer) != nil, late: pr.ledger.isLate(c.peer),
 
 		dynamic: pr.store.StoresUpdates(apex), fixedSerial: pr.hasFixedSerial(z), catalog: pr.isCatalog(apex),
 		changed: b.isMadeHere(z.Serial()), newZone: b.newZone || c.awaited, inherited: b.inherited,

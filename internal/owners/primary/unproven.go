@@ -10,24 +10,9 @@ import (
 
 // This file carries out the verdict warnUnproven.
 
-// listUnproven returns the unproven copies, by apex.
-func (l *ledger) listUnproven() map[string][]seenCopy {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	all := map[string][]seenCopy{}
-	for apex, x := range l.zones {
-		for _, c := range x.seen {
-			if c.unproven {
-				all[apex] = append(all[apex], c)
-			}
-		}
-	}
-	return all
-}
-
 // unprovenWarnings gives the operator a chance to save such a copy before the next version replaces it.
 func (pr *Primary) unprovenWarnings() (list []problem.Problem) {
-	for key, copies := range pr.ledger.listUnproven() {
+	for key, copies := range pr.ledger.unproven() {
 		apex := []byte(key)
 		name := wire.NameString(apex)
 		for _, c := range copies {

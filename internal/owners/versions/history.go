@@ -184,27 +184,9 @@ func errSerialNotStored(apex []byte, serial uint32) error {
 
 // undoChanges returns the changes that revert z to an older serial.
 func (vs *Commands) undoChanges(apex []byte, z *zone.Zone, serial uint32) (*zone.Changeset, error) {
-	if z.Serial() == serial {
-		return &zone.Changeset{}, nil
-	}
-	if vs.Store.DB == nil {
-		return nil, persist.ErrNone
-	}
-	vs.Publisher.Storage.WaitStored(apex)
-	var net zone.Net
-	err := vs.Store.DB.Journal(apex, serial, func(c *zonestore.Change) error {
-		net.Add(&zone.Changeset{Del: c.Del, Add: c.Add})
-		if c.Serial == z.Serial() {
-			return errStopScan // ignore versions newer than z
-		}
-		return nil
-	})
-	switch {
-	case errors.Is(err, errStopScan):
-		return net.Undo(), nil
-	case err == nil || errors.Is(err, zonestore.ErrNotFound):
-		// If err is nil, the journal ends before z because z could not be stored.
+	changes, err := vs.Store.ChangesBackTo(z, serial)
+	if errors.Is(err, zonestore.ErrNotFound) {
 		return nil, errSerialNotStored(apex, serial)
 	}
-	return nil, err
+	return changes, err
 }

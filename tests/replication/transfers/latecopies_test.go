@@ -1,15 +1,22 @@
 package transfers
 
 import (
+	"fmt"
+	"slices"
+	"strings"
 	"syscall"
 	"testing"
 
 	"geodns/internal/base/problem"
+	"geodns/tests/harness"
 	"geodns/tests/harness/suite"
 )
 
 // restoreSnapshot leaves no trace in the times of the store's file.
 const restoreSnapshot = "rm -r store; cp -r backup store"
+
+// askWithoutKey ends a script. The secondaries then refuse the primary's transfers.
+const askWithoutKey = `; sed -i '/notify:/s/, key: [^}]*//g' geodns.yaml`
 
 // restoreUnheard restores the primary while the secondaries, which have the only copies of an update, are away.
 // Another update then takes the same serial.
@@ -18,19 +25,37 @@ func restoreUnheard(t *testing.T, script string, meanwhile func(*history)) *hist
 	h.whileStopped(backUp)
 	h.update()
 	h.awaitCopies(dynamicZone)
-	for _, s := range h.secondaries {
-		s.Signal(syscall.SIGSTOP)
-	}
+	h.signalSecondaries(syscall.SIGSTOP)
 	h.whileStopped(script)
 	h.update()
 	meanwhile(h)
-	for _, s := range h.secondaries {
-		s.Signal(syscall.SIGCONT)
-	}
+	h.signalSecondaries(syscall.SIGCONT)
 	return h
 }
 
 func (h *history) restart() { h.whileStopped(":") }
+
+func (h *history) signalSecondaries(signal syscall.Signal) {
+	for _, s := range h.secondaries {
+		s.Signal(signal)
+	}
+}
+
+// crashUnheard kills and starts the primary, once that has noted in the background which secondaries are away.
+func (h *history) crashUnheard() {
+	until(h.t, "the absence is saved", func() bool { return strings.Contains(h.main.Read("store/geodns.db.sent"), "missed") })
+	h.main.Kill()
+	h.main.boot()
+}
+
+func (h *history) expectNoProblem(zone string) {
+	h.t.Helper()
+	for _, p := range h.status().Problems {
+		if p.Zone == zone && slices.Contains([]problem.Code{problem.ZoneDiverged, problem.SecondaryDiffers, problem.SecondaryReplaced}, p.Code) {
+			h.t.Errorf("got the problem %v, want none about the copies of %s", p, zone)
+		}
+	}
+}
 
 func (h *history) transferElsewhere() {
 	if _, err := axfr(h.main.at(), dynamicZone); err != nil {
@@ -38,11 +63,21 @@ func (h *history) transferElsewhere() {
 	}
 }
 
-// Regression: a restart, or a transfer to anyone else, made the foreign copy of an absent secondary look like ours.
+// Regression: a restart, a crash or a transfer to anyone else, made the foreign copy of an absent secondary look like ours.
 func TestSecondaryReturnsLate(t *testing.T) {
 	t.Parallel()
 	t.Run("restart", func(t *testing.T) {
 		restoreUnheard(t, restore, (*history).restart).awaitProblem(problem.ZoneDiverged, dynamicZone)
+	})
+	t.Run("crash", func(t *testing.T) {
+		restoreUnheard(t, restoreSnapshot, (*history).crashUnheard).awaitProblem(problem.ZoneDiverged, dynamicZone)
+	})
+	t.Run("lost store", func(t *testing.T) {
+		h := restoreUnheard(t, "rm -r store", func(h *history) {
+			h.update()
+			h.restart()
+		})
+		h.awaitProblem(problem.SecondaryReplaced, dynamicZone)
 	})
 	t.Run("transfer", func(t *testing.T) {
 		restoreUnheard(t, restore, (*history).transferElsewhere).awaitProblem(problem.ZoneDiverged, dynamicZone)
@@ -55,7 +90,6 @@ func TestSecondaryReturnsLate(t *testing.T) {
 
 // Regression: the next update replaced such a copy without a warning.
 func TestLateSecondaryRefusesTransfer(t *testing.T) {
-	const askWithoutKey = `; sed -i '/notify:/s/, key: [^}]*//g' geodns.yaml`
 	h := restoreUnheard(t, restoreSnapshot+askWithoutKey, (*history).transferElsewhere)
 	h.awaitProblem(problem.SecondaryDiffers, dynamicZone)
 	h.restart()
@@ -64,4 +98,92 @@ func TestLateSecondaryRefusesTransfer(t *testing.T) {
 		t.Fatal("the update was refused, want it accepted, because the copies may be ours")
 	}
 	h.awaitProblem(problem.SecondaryReplaced, dynamicZone)
+}
+
+func TestUnprovenCopyIsAccepted(t *testing.T) {
+	h := restoreUnheard(t, restoreSnapshot+askWithoutKey, (*history).transferElsewhere)
+	until(t, "all copies are reported", func() bool {
+		return strings.Count(fmt.Sprint(h.status().Problems), "could not transfer the copy") == len(h.secondaries)
+	}, h.main.log)
+	h.main.control("zone", "reload", dynamicZone, "--force")
+	h.expectNoProblem(dynamicZone)
+	if !h.update() {
+		t.Fatal("the update was refused, want it accepted")
+	}
+	h.expectNoProblem(dynamicZone)
+}
+
+func TestCrashAloneCastsNoDoubt(t *testing.T) {
+	h := restoreUnheard(t, ":", (*history).crashUnheard)
+	h.awaitCopies(dynamicZone)
+	h.expectNoProblem(dynamicZone)
+}
+
+// Regression: a backup's updates were taken for the file's once their grant was revoked, so an edit passed the only copy.
+func TestRestoreAfterRevoking(t *testing.T) {
+	h := newHistory(t)
+	h.update()
+	h.whileStopped(backUp)
+	h.update()
+	h.awaitCopies(dynamicZone)
+	h.whileStopped(restore + "; sed -i '/^zone:/s/, dynamic.*/}/' geodns.yaml")
+	if text := h.awaitProblem(problem.ZoneDiverged, dynamicZone); !strings.Contains(text, "are refused") {
+		t.Errorf("got %q, want edits to be refused", text)
+	}
+}
+
+// addMember makes the primary one of a pair, and returns the other member.
+func (h *history) addMember() *server {
+	const host = 5
+	n, port := h.main.n, harness.FreePort(h.t).Port()
+	h.main.Stop()
+	h.main.Append("geodns.yaml", "fleet:", "  key-file: fleet.key", "  servers:")
+	for _, i := range []int{h.main.host, host} {
+		h.main.Append("geodns.yaml", fmt.Sprintf(`    - {name: ns%d, site: s%[1]d, address: %q, fleet: "%s:%d"}`, i, n.at(i), n.addr(i), port))
+	}
+	h.main.MustShell(fmt.Sprintf("umask 077; echo %s > fleet.key; cp -r fleet.key world.mmdb zones %s", secret, n.home(host)))
+	h.main.MustShell(fmt.Sprintf(`sed -E '/^(listen|http):/s/\.1:/.%d:/' geodns.yaml > %s/geodns.yaml`, host, n.home(host)))
+	h.main.command = append(h.main.command, "--name", "ns1")
+	h.main.boot()
+	member := n.serve(harness.Geodns, host, target.Binary, "serve", "--config", n.home(host)+"/geodns.yaml", "--name", fmt.Sprint("ns", host))
+	until(h.t, "it is promoted", func() bool { _, err := h.main.RunWithConfig("promote"); return err == nil }, h.main.log)
+	return member
+}
+
+// Regression: the copy was taken for one that the secondary had fetched from the other member.
+func TestSnapshotsOfAllMembers(t *testing.T) {
+	t.Parallel()
+	t.Run("equal serial", func(t *testing.T) {
+		suite.Extra.Only(t) // the other case stays
+		restorePairUnheard(t, 1).awaitProblem(problem.ZoneDiverged, dynamicZone)
+	})
+	t.Run("passed serial", func(t *testing.T) { restorePairUnheard(t, 2).awaitProblem(problem.SecondaryReplaced, dynamicZone) })
+}
+
+// restorePairUnheard is like restoreUnheard for both members of a pair, which then accept some updates.
+func restorePairUnheard(t *testing.T, updates int) *history {
+	h := newHistory(t)
+	member := h.addMember()
+	updateBoth := func() {
+		until(t, "an update is accepted", h.update, h.main.log)
+		inSync := func() bool { return serialOf(member.at(), dynamicZone) == serialOf(h.main.at(), dynamicZone) }
+		until(t, "the member has it", inSync, member.log)
+	}
+	whileBothStopped := func(script string) {
+		member.Stop()
+		member.MustShell(script)
+		h.whileStopped(script)
+		member.boot()
+	}
+	updateBoth()
+	whileBothStopped(backUp)
+	updateBoth()
+	h.awaitCopies(dynamicZone)
+	h.signalSecondaries(syscall.SIGSTOP)
+	whileBothStopped(restoreSnapshot)
+	for range updates {
+		updateBoth()
+	}
+	h.signalSecondaries(syscall.SIGCONT)
+	return h
 }
