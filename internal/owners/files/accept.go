@@ -35,7 +35,9 @@ func (ld *Loader) acceptZones(list []*zonedir.Result) {
 	rules := ld.Settings.Zones()
 	var own []*zonedir.Result
 	accepted := map[*zonedir.Result]bool{} // held files that geodns zone reload accepts
+	defer ld.accepting.Clear()
 	for _, r := range list {
+		ld.accepting.Store(wire.NameString(r.Apex), nil)
 		was := ld.zones.Get(r.Apex).held
 		if ld.reapplying && was == heldDiffers {
 			accepted[r] = true

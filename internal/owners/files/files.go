@@ -40,6 +40,8 @@ type Loader struct {
 	zones     owners.Notes[zoneState]
 	// unread is set while every scan since this server was promoted has failed.
 	unread atomic.Bool
+	// accepting holds the names of the zones whose files are being validated. Dir lists a new file only afterwards.
+	accepting sync.Map
 	// retry holds the names of the files whose with= zone has changed, and retrying signals additions.
 	retry    sync.Map
 	retrying due.Signal

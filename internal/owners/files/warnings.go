@@ -1,7 +1,9 @@
 package files
 
 import (
+	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -252,9 +254,17 @@ func (ld *Loader) knownApexes(yield func([]byte) bool) {
 }
 
 // LacksFile reports whether the named zone has lost its file, or has had none on this server.
+// It checks the disk, because a commit's configuration is applied before its files are scanned.
 func (ld *Loader) LacksFile(zone string) bool {
+	if _, found := ld.accepting.Load(zone); found {
+		return false
+	}
 	s := ld.Dir.StateOf(zone)
-	return s.File == "" || s.Missing
+	if s.File == "" || s.Missing {
+		return true
+	}
+	_, err := os.Lstat(s.File)
+	return errors.Is(err, os.ErrNotExist)
 }
 
 func lacksSOA(z control.Zone) bool {

@@ -268,7 +268,7 @@ func (g *gate) supplement(ev *evidence, s *state) {
 func (k *KeyKeeper) holdBackDS(e *entry) {
 	s := e.state
 	watched := e.seen.parent.known // the DS did not vanish unobserved
-	if !watched && k.setting(s.Zone).On && e.gate.seen.mayHaveLeft(&s) {
+	if !watched && k.effectiveSetting(s.Zone).On && e.gate.seen.mayHaveLeft(&s) {
 		e.unsaved = k.commit(e, s.startOver(time.Now()))
 	}
 }

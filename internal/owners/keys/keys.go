@@ -125,7 +125,7 @@ func (k *KeyKeeper) resume(s state) {
 
 func apexOf(name string) []byte { return []byte(zonefile.Apex(name)) }
 
-// setting returns a zone's "dnssec" setting. It is off for a secondary zone.
+// setting returns a zone's configured "dnssec" setting. It is off for a secondary zone.
 func (k *KeyKeeper) setting(name string) config.Signing {
 	if k.Settings.Secondary(apexOf(name)) {
 		return config.Signing{}
@@ -148,7 +148,7 @@ func (k *KeyKeeper) For(apex []byte, last *zone.Zone) (*dnssec.Keys, error) {
 
 // keysOf is like For, with the lock held.
 func (k *KeyKeeper) keysOf(e *entry, last *zone.Zone) (*dnssec.Keys, error) {
-	err := k.prepare(e, k.Settings.Config().SigningOf(e.state.Zone), last)
+	err := k.prepare(e, k.effectiveSetting(e.state.Zone), last)
 	// A zone is starting if its keys have just changed, or it has had no round of checks yet.
 	starting := err == nil && e.state.active() && (e.value == nil || e.seen.now.IsZero())
 	if (starting || errors.Is(err, publish.ErrPending)) && !dnssec.Managed(last) {

@@ -53,12 +53,11 @@ func (k *KeyKeeper) check(ctx context.Context, e *entry, why occasion) {
 	s := e.state
 	refused := e.refusal != nil
 	gated := refused && !e.gate.open
-	keepsLeaving := k.hasInheritedLeaving(&s)
+	on := k.effectiveSetting(s.Zone).On && !k.hasInheritedLeaving(&s)
 	k.mu.Unlock()
 	apex := apexOf(s.Zone)
 	local := !k.Settings.Secondary(apex) // read once, because the role may be changing
-	on := local && k.Settings.Config().SigningOf(s.Zone).On
-	o := observation{wanted: on && !keepsLeaving}
+	o := observation{wanted: local && on}
 	if s.Phase == control.KeysMoveDS {
 		// This phase comes before the zone is signed here, so it also advances for a secondary or a refused zone.
 		local, gated = true, false
@@ -255,7 +254,8 @@ func (k *KeyKeeper) Reconfigure() {
 	k.files.readStates(k.resume)
 	for served := range k.World.Load().Zones.Each {
 		name := wire.NameString(served.Apex())
-		if !k.zones.byName[name].follows(k.setting(name).On) {
+		on := !k.Settings.Secondary(served.Apex()) && k.effectiveSetting(name).On
+		if !k.zones.byName[name].follows(on) {
 			changed = append(changed, name)
 		}
 	}
