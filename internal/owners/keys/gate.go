@@ -78,7 +78,8 @@ func (k *KeyKeeper) pass(e *entry, setting config.Signing, last *zone.Zone) erro
 		// Another signer made the last version, so signing can only continue with its keys.
 		k.resetGate(e)
 		next, pairs, err := k.files.candidate(e.state, before, time.Now())
-		if err == nil && !setting.On && requestsRemoval(before) {
+		mayBeOff := !setting.On || (dnssec.Managed(before) && k.doubtsConfiguration())
+		if err == nil && mayBeOff && requestsRemoval(before) {
 			next = next.enter(control.KeysLeaving, time.Now(), nil) // the former primary had begun to turn DNSSEC off
 		}
 		if err == nil {

@@ -196,17 +196,24 @@ func (k *KeyKeeper) spareOnly(e *entry) *state {
 // hasInheritedLeaving reports whether a former primary has begun to turn DNSSEC off, perhaps after a commit that this
 // server has not pulled yet. Its own "dnssec: on" must not cancel that. The caller holds the lock.
 func (k *KeyKeeper) hasInheritedLeaving(s *state) bool {
-	term := k.Settings.Role().Term
-	begunEarlier := s.Edition.Term != 0 && s.Edition.Term < term
-	return s.Phase == control.KeysLeaving && begunEarlier && k.trustedTerm != term
+	if s.Phase != control.KeysLeaving || s.Edition.Term == 0 {
+		return false
+	}
+	begunEarlier := s.Edition.Term < k.Settings.Role().Term
+	// A state that the gate has rebuilt has this term. It marks no key as offered, because the zone's CDS named none.
+	rebuilt := !s.offersDS()
+	return (begunEarlier || rebuilt) && k.doubtsConfiguration()
 }
+
+// doubtsConfiguration reports whether this member's configuration may be older than a former primary's. The caller holds the lock.
+func (k *KeyKeeper) doubtsConfiguration() bool { return k.trustedTerm != k.Settings.Role().Term }
 
 // warnOfDoubtedSetting returns a problem if hasInheritedLeaving overrides a zone's setting.
 func (k *KeyKeeper) warnOfDoubtedSetting(name string) []problem.Problem {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	e := k.zones.byName[name]
-	if e == nil || !k.hasInheritedLeaving(&e.state) || !k.setting(name).On {
+	if e == nil || !k.hasInheritedLeaving(&e.state) || k.Settings.Secondary(apexOf(name)) || !k.effectiveSetting(name).On {
 		return nil
 	}
 	return []problem.Problem{{

@@ -3,9 +3,12 @@
 package reboots
 
 import (
+	"errors"
+	"fmt"
 	"os"
 	"testing"
 
+	"github.com/miekg/dns"
 	"golang.org/x/sys/unix"
 
 	"geodns/tests/harness"
@@ -95,5 +98,45 @@ func TestOutdatedSuccessorKeepsLeaving(t *testing.T) {
 	// The commit is withdrawn, so the successor's pull finds nothing new.
 	c.Clone.MustShell("git push -qf origin HEAD~:main")
 	c.runTimer(c.Members[1])
+	c.passTimeUntil("secure")
+}
+
+// Regression: the same happened if the successor had the zone's last version, but not the state of its keys.
+// The primary may crash before it sends that state, and release 1.5 never sends it.
+func TestSuccessorWithoutStateKeepsLeaving(t *testing.T) {
+	t.Parallel()
+	c := startCompany(t, promotedPair, suite.Previous(t))
+	former, successor := c.Members[0], c.Members[1]
+	serveSecure(c)
+	c.setSigning("off")
+	c.Push()
+	c.runTimer(former)
+	c.run("dnssec", "off", domain)
+	requestsRemoval := func() error {
+		if got := lookUp(successor, dns.TypeCDS); len(got) != 1 || got[0].(*dns.CDS).Algorithm != 0 {
+			return fmt.Errorf("the successor has the CDS records %v, want the request to remove the DS", got)
+		}
+		return nil
+	}
+	c.await(requestsRemoval)
+	former.Kill()
+	successor.Stop()
+	successor.MustShell("rm -f state/keys/K" + domain + ".+*.json")
+	successor.InstallBinary(target.Binary)
+	successor.Start()
+	for _, act := range []func(){
+		func() { c.promote(successor, "--force") },
+		func() { former.Start() },
+		successor.Restart,
+		func() { c.runTimer(successor) },
+	} {
+		act()
+		if err := errors.Join(c.readSigning().checkState("leaving"), requestsRemoval()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	c.judge()
+	c.setSigning("on")
+	c.apply()
 	c.passTimeUntil("secure")
 }
