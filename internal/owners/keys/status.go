@@ -238,6 +238,10 @@ func (k *KeyKeeper) status(e *entry, full bool) control.Signing {
 		out.Problems = append(out.Problems, s.standbyProblems(z)...)
 	}
 	addProgress(&out, &s, &o, now)
+	if s.Phase == control.KeysStandby && k.awaitsFile(apex) {
+		out.WaitsFor = "the zone to be added"
+		out.Todo = `to sign with these keys, add the zone's file, with "dnssec: on" in geodns.yaml`
+	}
 
 	signer := k.Publisher.Signer.Status(apex)
 	if k.World.Load().Zones.Get(apex) == nil {
@@ -265,6 +269,11 @@ func (k *KeyKeeper) status(e *entry, full bool) control.Signing {
 	return out
 }
 
+// awaitsFile reports whether a zone is unknown here, and a file on this server could add it.
+func (k *KeyKeeper) awaitsFile(apex []byte) bool {
+	return k.World.Load().Zones.Get(apex) == nil && !k.Settings.Secondary(apex) && k.Settings.Role().Phase.Writes()
+}
+
 // isRemoved reports whether a zone has left this server, and its keys only wait for it to return. A zone that gets
 // SERVFAIL has not left, and the keys of a zone that moves here may come before it.
 func (k *KeyKeeper) isRemoved(s *state) bool {
@@ -274,7 +283,7 @@ func (k *KeyKeeper) isRemoved(s *state) bool {
 // addProblems adds what is wrong with a zone that is signed here.
 func (k *KeyKeeper) addProblems(out *control.Signing, s *state, o *observation, setting config.Signing, now time.Time) {
 	faults := k.faults.of(s.Zone, k.World.Load(), k.Settings.Config())
-	fileless := k.LacksFile != nil && k.LacksFile(s.Zone)
+	fileless := k.lacksFile(s.Zone)
 	list, bogus := s.problems(o, faults, setting, fileless, now)
 	out.Problems = append(out.Problems, list...)
 	out.Bogus = bogus || (s.HasDS && len(faults) > 0 && o.atProvider != yes)

@@ -143,6 +143,15 @@ func TestPrimaryGetsMissedImport(t *testing.T) {
 	})
 }
 
+// Regression: the primary was told to do nothing until it became the primary.
+func TestImportAsksForZoneFile(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, n *internet) {
+		files := must(generate("new.example.", 13, nil)).files()
+		contains(t, must(n.secure().Import(control.ImportRequest{Files: files})).Todo, "add the zone's file")
+	})
+}
+
 func TestKeyMadeWithoutResolverPagesNobody(t *testing.T) {
 	suite.Slow(t)
 	t.Parallel()
