@@ -91,9 +91,17 @@ func (st *Store) noteLost(apex []byte, err error) {
 }
 
 // StoresUpdates reports whether a local zone may have dynamic updates, and has a store for them.
-func (st *Store) StoresUpdates(apex []byte) bool { return st.DB != nil && st.mayHaveUpdates(apex) }
+func (st *Store) StoresUpdates(apex []byte) bool {
+	rules := st.Settings.Zones()
+	ungranted := rules.Zone(apex).Updates == nil && !rules.Secondary(apex)
+	if z := st.Publisher.Serving(apex); z != nil && ungranted {
+		return st.Publisher.Storage.HasUngrantedUpdates(z)
+	}
+	return st.DB != nil && st.mayHaveUpdates(apex)
+}
 
 // mayHaveUpdates reports whether a local zone accepts updates, or keeps some from before its last grant was revoked.
+// It judges without the records, which may be lost.
 func (st *Store) mayHaveUpdates(apex []byte) bool {
 	rules := st.Settings.Zones()
 	if rules.Zone(apex).Updates != nil {

@@ -62,9 +62,12 @@ func (pr *Primary) encodeZones(part func(keptZone) keptZone) json.RawMessage {
 
 func (pr *Primary) keepZone(apex []byte, x *zoneLedger) keptZone {
 	kept := keptZone{Sent: x.sent, Missed: map[netip.AddrPort]*missedRun{}}
+	if pr.Settings.Secondary(apex) {
+		return kept
+	}
 	for _, p := range pr.outsidePeers(apex) {
 		switch c := x.copyAt(p.Addr); {
-		case !c.needsJudging(), pr.Settings.Secondary(apex):
+		case !c.needsJudging():
 		case x.newZone, c.awaited:
 			kept.Awaited = append(kept.Awaited, p.Addr)
 			kept.Relayed = x.relayed

@@ -80,6 +80,8 @@ func decidePassing(f copyFacts) verdict {
 		return f.decideAhead()
 	case f.lead == 0:
 		return f.decideEqual()
+	case f.contents == compatible:
+		return ignoreCopy // it is one of our older versions
 	case f.dynamic && (f.isSuspect() || f.contents == conflicting):
 		return warnPassed
 	}
@@ -135,7 +137,7 @@ func (f copyFacts) needsContents() bool {
 		restoredBehind := v == passByEdit && f.copiedStore && !f.followed
 		return v == passNow || restoredBehind
 	}
-	if v == warnUnproven {
+	if v == warnUnproven || (v == warnPassed && f.origin == doubtful) {
 		return true
 	}
 	acceptedInDoubt := v == ignoreCopy && f.origin == doubtful

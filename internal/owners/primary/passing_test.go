@@ -35,6 +35,7 @@ func TestDecidePassing(t *testing.T) {
 		{"restored, other records", copyFacts{origin: doubtful, copiedStore: true, contents: conflicting}, askOperator},
 		{"restored, seen too late", copyFacts{lead: -1, origin: doubtful, copiedStore: true, dynamic: true}, warnPassed},
 		{"a snapshot, seen too late", copyFacts{lead: -1, origin: doubtful, alone: true, dynamic: true}, warnPassed},
+		{"behind after a downgrade", copyFacts{lead: -1, origin: doubtful, alone: true, dynamic: true, contents: compatible}, ignoreCopy},
 		{"a snapshot, and no transfer", copyFacts{origin: doubtful, alone: true, dynamic: true}, warnUnproven},
 		{"fetched from another secondary", copyFacts{origin: doubtful, alone: true, dynamic: true, contents: compatible}, ignoreCopy},
 		{"a provider's address was added", copyFacts{origin: doubtful, alone: true, moved: true, dynamic: true}, ignoreCopy},

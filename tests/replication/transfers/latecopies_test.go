@@ -119,10 +119,29 @@ func TestCrashAloneCastsNoDoubt(t *testing.T) {
 	h.expectNoProblem(dynamicZone)
 }
 
+// Release 1.5.0 leaves the file of sent versions as it is, so after a downgrade, that file names secondaries that have long returned.
+func TestOutdatedAbsenceCastsNoDoubt(t *testing.T) {
+	suite.Extra.Only(t) // TestDecidePassing stays
+	h := restoreUnheard(t, ":", func(h *history) { h.whileStopped("cp store/geodns.db.sent outdated") })
+	h.awaitCopies(dynamicZone)
+	h.signalSecondaries(syscall.SIGSTOP)
+	h.update()
+	h.whileStopped("cp outdated store/geodns.db.sent")
+	h.signalSecondaries(syscall.SIGCONT)
+	h.awaitCopies(dynamicZone)
+	h.expectNoProblem(dynamicZone)
+}
+
 // Regression: a backup's updates were taken for the file's once their grant was revoked, so an edit passed the only copy.
 func TestRestoreAfterRevoking(t *testing.T) {
 	h := newHistory(t)
 	h.update()
+	// After a rollback, only the records show that the zone has updates.
+	before := serialOf(h.main.at(), dynamicZone)
+	hosts := h.hosts[dynamicZone]
+	h.edit(dynamicZone, before+1)
+	h.main.control("zone", "rollback", dynamicZone, fmt.Sprint(before))
+	h.hosts[dynamicZone] = hosts
 	h.whileStopped(backUp)
 	h.update()
 	h.awaitCopies(dynamicZone)
