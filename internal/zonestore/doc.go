@@ -29,7 +29,7 @@
 //
 // # Layouts
 //
-// The version is MAJOR.MINOR, currently 1.11. A release opens any file whose major version it
+// The version is MAJOR.MINOR, currently 1.12. A release opens any file whose major version it
 // knows. These rules make it always possible to downgrade by one release:
 //
 //   - Additions that can be ignored raise the minor version: a new bucket, a new key, or fields at
@@ -59,5 +59,7 @@
 //     and its hash in their source hash. Another record there can hold the serial of a strict zone's file.
 //     The state entry of a diverged zone can begin with "moved ". Package persist keeps a file of sent versions beside the store.
 //     State entries note which drained names a file has renamed or retired. Package keys numbers its states, and keeps spare ones.
+//   - 1.12 changed no encoding. The file of sent versions has inode 0 if it only lists the secondaries that were missed.
+//     The origin of a version that stands for a lost history says whether the zone had updates.
 //   - The meta bucket, its layout key and that key's checksum format never change.
 package zonestore
