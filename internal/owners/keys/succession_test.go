@@ -143,7 +143,7 @@ func TestPrimaryGetsMissedImport(t *testing.T) {
 	})
 }
 
-// Regression: the primary was told to do nothing until it became the primary.
+// Regression: on the primary, the advice was to wait until that server became the primary.
 func TestImportAsksForZoneFile(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(t *testing.T, n *internet) {

@@ -16,7 +16,7 @@ import (
 type ledger struct {
 	mu    sync.Mutex
 	zones map[string]*zoneLedger
-	// late holds the secondaries that have left a query unanswered, or that an earlier run never heard.
+	// late holds the secondaries that have left a query unanswered, or that the saved ledger lists as missed.
 	late map[netip.AddrPort]bool
 	// missedChanged signals that encodeMissed may have another result.
 	missedChanged due.Signal
