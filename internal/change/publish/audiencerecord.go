@@ -17,13 +17,54 @@ import (
 // it out of exports and updates. Its RDATA is an octet of flags, and then each network as by netip, after its length.
 const typeAudience wire.Type = 65304
 
+// RDATA that fills its record goes on in a record of the next of these types, because an RRset is limited to 64 KiB too.
+// They hold more networks than a configuration can list.
 const (
-	flagPinned = 1
-	// maxCarried is the number of networks that surely fit into one message of a transfer.
-	maxCarried = 3000
+	typeSecondPiece wire.Type = 65400
+	typeLastPiece   wire.Type = 65533
 )
 
-func isTooLongToCarry(list *world.Access) bool { return list != nil && len(list.Networks) > maxCarried }
+const (
+	flagPinned = 1
+	// maxPiece has room for the flags and 3,000 IPv6 networks, and surely fits into one message of a transfer.
+	maxPiece = 1 + 3000*18
+)
+
+func nextPiece(t wire.Type) wire.Type { return max(t+1, typeSecondPiece) }
+
+// joinPieces returns an encoded audience. read returns the RDATA of one of its records, or nil.
+func joinPieces(read func(wire.Type) []byte) (data []byte) {
+	for t := typeAudience; t <= typeLastPiece; t = nextPiece(t) {
+		piece := read(t)
+		data = append(data, piece...)
+		if len(piece) < maxPiece {
+			break
+		}
+	}
+	return data
+}
+
+// readAudience returns the encoded audience that z carries, or nil.
+func readAudience(z *zone.Zone) []byte {
+	return joinPieces(func(t wire.Type) []byte { return besideStamp(z, t) })
+}
+
+// setAudience returns the changes after which z carries a.
+func setAudience(z *zone.Zone, a audience) *zone.Changeset {
+	all := &zone.Changeset{}
+	rest := a.encode()
+	for t := typeAudience; t <= typeLastPiece; t = nextPiece(t) {
+		if len(rest) == 0 && besideStamp(z, t) == nil {
+			break
+		}
+		size := min(len(rest), maxPiece)
+		c := setBesideStamp(z, t, rest[:size])
+		all.Del = append(all.Del, c.Del...)
+		all.Add = append(all.Add, c.Add...)
+		rest = rest[size:]
+	}
+	return all
+}
 
 // audience is the query-allow under which a version's records were loaded.
 type audience struct {
@@ -64,14 +105,14 @@ func decodeAudience(data []byte) audience {
 }
 
 // audienceOf returns what z carries. z may be nil.
-func audienceOf(z *zone.Zone) audience { return decodeAudience(besideStamp(z, typeAudience)) }
+func audienceOf(z *zone.Zone) audience { return decodeAudience(readAudience(z)) }
 
 // CarriedList returns the query-allow that a version carries, or nil.
 func CarriedList(z *zone.Zone) *world.Access { return audienceOf(z).list }
 
 // hashAudience returns 0 for a version that carries no list.
 func hashAudience(z *zone.Zone) uint64 {
-	if data := besideStamp(z, typeAudience); data != nil {
+	if data := readAudience(z); data != nil {
 		return xxhash.Sum64(data)
 	}
 	return 0
@@ -95,7 +136,7 @@ func setBesideStamp(z *zone.Zone, t wire.Type, data []byte) *zone.Changeset {
 	}
 	owner := lineage.Owner(z.Apex())
 	c := &zone.Changeset{Del: z.Set(owner, t).AppendTo(nil, owner)}
-	if data != nil {
+	if len(data) > 0 {
 		c.Add = []wire.RR{{Owner: owner, Type: t, Data: data}}
 	}
 	return c
@@ -104,10 +145,7 @@ func setBesideStamp(z *zone.Zone, t wire.Type, data []byte) *zone.Changeset {
 // restoreAudience returns the changes that keep the records of an earlier version as private as they were. undo leads there.
 func restoreAudience(cur *zone.Zone, undo *zone.Changeset) *zone.Changeset {
 	now := audienceOf(cur)
-	then := now
-	if findAudience(cur, undo.Del) != nil || findAudience(cur, undo.Add) != nil {
-		then = decodeAudience(findAudience(cur, undo.Add))
-	}
+	then := decodeAudience(joinPieces(func(t wire.Type) []byte { return besideStampAfter(cur, undo, t) }))
 	next := now
 	switch {
 	case now.pinned: // this rollback replaces an earlier one
@@ -115,12 +153,21 @@ func restoreAudience(cur *zone.Zone, undo *zone.Changeset) *zone.Changeset {
 	case !then.list.Covers(now.list):
 		next = audience{list: then.list.Within(now.list), pinned: true}
 	}
-	return setBesideStamp(cur, typeAudience, next.encode())
+	return setAudience(cur, next)
 }
 
-func findAudience(z *zone.Zone, list []wire.RR) []byte {
+// besideStampAfter returns what besideStamp would return after some changes.
+func besideStampAfter(z *zone.Zone, c *zone.Changeset, t wire.Type) []byte {
+	added := findBesideStamp(z, c.Add, t)
+	if added != nil || findBesideStamp(z, c.Del, t) != nil {
+		return added
+	}
+	return besideStamp(z, t)
+}
+
+func findBesideStamp(z *zone.Zone, list []wire.RR, t wire.Type) []byte {
 	for _, rr := range list {
-		if rr.Type == typeAudience && lineage.IsOwner(z.Apex(), rr.Owner) {
+		if rr.Type == t && lineage.IsOwner(z.Apex(), rr.Owner) {
 			return rr.Data
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"testing"
 
+	"geodns/internal/dns/zone"
 	"geodns/internal/steer/world"
 )
 
@@ -36,4 +37,53 @@ func FuzzAudience(f *testing.F) {
 			}
 		}
 	})
+}
+
+// numberedNetworks returns a list of IPv6 networks, or everyone for a count of 0.
+func numberedNetworks(count int) *world.Access {
+	if count == 0 {
+		return nil
+	}
+	list := &world.Access{Private: true}
+	for i := range count {
+		address := netip.AddrFrom16([16]byte{0xfd, byte(i >> 16), byte(i >> 8), byte(i)})
+		list.Networks = append(list.Networks, netip.PrefixFrom(address, 48))
+	}
+	return list
+}
+
+func mustApply(t *testing.T, z *zone.Zone, c *zone.Changeset) *zone.Zone {
+	t.Helper()
+	next, err := z.Apply(c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return next
+}
+
+func expectCarried(t *testing.T, z *zone.Zone, count int) {
+	t.Helper()
+	if got := CarriedList(z); !got.Equal(numberedNetworks(count)) {
+		t.Fatalf("the zone carries another list, of %d octets, want the first %d networks", len(readAudience(z)), count)
+	}
+}
+
+func TestListsOfAnyLengthAreCarried(t *testing.T) {
+	const mostInConfiguration = (1 << 20) / len("1::,")
+	public := zoneOf(t, "a.example.", "")
+	z := public
+	for _, count := range []int{1, 3000, 3001, mostInConfiguration, 6001, 3000, 7000, 0} {
+		z = mustApply(t, z, setAudience(z, audience{list: numberedNetworks(count)}))
+		expectCarried(t, z, count)
+	}
+	if left := zone.Diff(public, z); !left.Empty() {
+		t.Errorf("%d records are left in the opened zone, want none", len(left.Add))
+	}
+}
+
+func TestRollbackRestoresTheEndOfALongList(t *testing.T) {
+	z := zoneOf(t, "a.example.", "")
+	narrow := mustApply(t, z, setAudience(z, audience{list: numberedNetworks(3001)}))
+	wide := mustApply(t, narrow, setAudience(narrow, audience{list: numberedNetworks(6001)}))
+	expectCarried(t, mustApply(t, wide, restoreAudience(wide, zone.Diff(wide, narrow))), 3001)
 }

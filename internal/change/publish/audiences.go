@@ -90,16 +90,6 @@ func (au *Audiences) TrustConfiguration() {
 	au.st.SaveNotes()
 }
 
-// statesAudience reports whether a member can read a copy's audience from the copy, where no list means everyone.
-// Otherwise the primary could not add the list, and the member remembers its own.
-func statesAudience(z *zone.Zone, configured *world.Access, m zonestore.Privacy) bool {
-	remembered := decodeAudience([]byte(m.List)).list
-	if isTooLongToCarry(configured) || isTooLongToCarry(remembered) {
-		return CarriedList(z) != nil
-	}
-	return canCarryStamp(z)
-}
-
 // noteVersion remembers the audience of a version that is about to be served, unless the version carries it.
 func (au *Audiences) noteVersion(d *draft) {
 	if d.zone == nil {
@@ -118,7 +108,7 @@ func (au *Audiences) noteVersion(d *draft) {
 		case d.origin == fromFile:
 			own = d.audience.list
 			m.Inherited = m.Inherited && !own.Covers(rules.Access)
-		case transferred && rules.FromMembers && statesAudience(d.zone, rules.Access, *m):
+		case transferred && rules.FromMembers && canCarryStamp(d.zone):
 			own = nil // the primary has decided
 			m.Inherited = carried
 		case transferred, d.edited, d.mode == alreadyStored:
@@ -136,14 +126,14 @@ func (au *Audiences) noteVersion(d *draft) {
 // accessTo returns who may query a zone. before is the entry that s replaces, or nil.
 func (au *Audiences) accessTo(s, before *world.Served) *world.Access {
 	rules := au.o.Rules.ZoneSettings(s.Apex())
-	switch m := au.Memory(s.Apex()); {
+	switch {
 	case rules.Leaving && before != nil: // its settings have gone before it
 		return rules.Access.Within(before.Access)
 	case s.Zone == nil, rules.Access != nil && rules.Access.Catalog:
 		return rules.Access
 	case rules.Copy && !rules.FromMembers: // its primary may be a hidden one, which admits nobody
 		return rules.Access
-	case rules.Copy && statesAudience(s.Zone, rules.Access, m) && !m.Foreign:
+	case rules.Copy && canCarryStamp(s.Zone) && !au.Memory(s.Apex()).Foreign:
 		return rules.Access.Within(CarriedList(s.Zone))
 	}
 	return rules.Access.Within(au.of(s.Zone).list)
@@ -162,7 +152,7 @@ func (au *Audiences) noteServed(s *world.Served) {
 		m.Closed = !s.Access.IsPublic()
 		switch {
 		case rules.Copy && rules.FromMembers:
-			if statesAudience(s.Zone, rules.Access, *m) && !m.Foreign {
+			if canCarryStamp(s.Zone) && !m.Foreign {
 				m.List = ""
 			}
 			m.Inherited = m.Closed
@@ -185,7 +175,7 @@ func (p *Publisher) FollowCheckout(copies []MatchedCopy) {
 	for _, c := range copies {
 		apex := c.Zone.Apex()
 		list := string(audience{list: c.Access}.encode())
-		if m := p.Audiences.Memory(apex); statesAudience(c.Zone, c.Access, m) || m.List == list {
+		if canCarryStamp(c.Zone) || p.Audiences.Memory(apex).List == list {
 			continue
 		}
 		unlock := p.locks.lock(apex)

@@ -16,7 +16,7 @@ import (
 // carriesAudience reports whether the audience can be one of the version's records. Otherwise each server stores its own.
 func (d *draft) carriesAudience() bool {
 	switch a := d.rules.Access; {
-	case !canCarryStamp(d.zone), isTooLongToCarry(a), a != nil && a.Catalog:
+	case !canCarryStamp(d.zone), a != nil && a.Catalog:
 		return false
 	case d.rules.Term != 0, d.source.Modified:
 		return true
@@ -43,11 +43,11 @@ func (p *Publisher) restrictFile(d *draft) error {
 	case p.Audiences.IsInherited(d.apex):
 		d.audience.list = was.list.Within(d.audience.list)
 	}
-	var data []byte
+	var carried audience
 	if d.carriesAudience() {
-		data = d.audience.encode()
+		carried = d.audience
 	}
-	return d.apply(setBesideStamp(d.zone, typeAudience, data))
+	return d.apply(setAudience(d.zone, carried))
 }
 
 // restrictEdit narrows the audience of an update, a rollback or a restored zone to the query-allow in force, which is newer
@@ -64,7 +64,7 @@ func (p *Publisher) restrictEdit(d *draft) error {
 	}
 	a := p.Audiences.of(d.zone)
 	a.list = a.list.Within(d.rules.Access)
-	return d.applyUnsteered(setBesideStamp(d.zone, typeAudience, a.encode()))
+	return d.applyUnsteered(setAudience(d.zone, a))
 }
 
 // typeFileSerial is the record that holds the serial of a strict zone's file, while a new audience keeps the served serial

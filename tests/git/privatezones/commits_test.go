@@ -143,5 +143,6 @@ func (f *fleet) formatList(a audience) string {
 	for len(list) < f.listLength {
 		list = append(list, fmt.Sprintf(`"2001:db8:%x::/64"`, len(list)))
 	}
+	slices.Reverse(list) // so that a list that loses its end refuses the clients
 	return ", query-allow: [" + strings.Join(list, ", ") + "]"
 }

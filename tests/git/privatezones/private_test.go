@@ -79,16 +79,16 @@ func TestDangerousOrders(t *testing.T) {
 	}
 }
 
-// A version carries at most 3,000 networks. With more, the manual asks that the secondaries get the list first.
+// Regression: a list that needed more than one record was not carried, so the zone was public until the secondary had pulled.
 func TestLongLists(t *testing.T) {
 	suite.Extra.Only(t)
-	for length, first := range map[int]string{3000: "primary", 3001: "second"} {
+	for _, length := range []int{3000, 7000} {
 		t.Run(fmt.Sprint(length), func(t *testing.T) {
 			t.Parallel()
 			f := newFleet(t, 2)
 			f.listLength = length
 			f.start()
-			f.play("add signed; add dynamic; pull " + first + "; settle-unforced")
+			f.play("add signed; add dynamic; pull primary; settle-unforced")
 			f.play("update; narrow dynamic; pull second; settle-unforced; widen dynamic; settle-unforced; open dynamic; settle-unforced")
 			f.play("remove signed; pull second; pull primary; restart primary; restart second; settle")
 		})
