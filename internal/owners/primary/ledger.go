@@ -280,7 +280,7 @@ func (x *zoneLedger) findOrigin(c *seenCopy, serial uint32) origin {
 		return explained
 	case madeHere && !relayed:
 		return foreign
-	case madeHere:
+	case madeHere, x.inherited: // only the former primary knew what it had sent
 		return doubtful
 	}
 	return explained

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"maps"
 	"net/netip"
+	"slices"
 	"time"
 
 	"geodns/internal/base/due"
@@ -12,7 +13,7 @@ import (
 	"geodns/internal/dns/zonefile"
 )
 
-// keptZone is the part of a zone's ledger that outlasts a clean stop. Only Missed also outlasts a crash.
+// keptZone is the part of a zone's ledger that outlasts a clean stop. Only Awaited and Missed also outlast a crash.
 type keptZone struct {
 	Sent []delivery `json:"sent,omitempty"`
 	// Awaited lists the secondaries that have not answered since the zone was added.
@@ -39,7 +40,8 @@ func (pr *Primary) encodeMissed() json.RawMessage {
 	}
 	return pr.encodeZones(func(kept keptZone) keptZone {
 		maps.DeleteFunc(kept.Missed, func(peer netip.AddrPort, _ *missedRun) bool { return !pr.ledger.late[peer] })
-		return keptZone{Missed: kept.Missed}
+		awaited := slices.DeleteFunc(kept.Awaited, func(peer netip.AddrPort) bool { return !pr.ledger.late[peer] })
+		return keptZone{Awaited: awaited, Missed: kept.Missed}
 	})
 }
 
@@ -114,9 +116,10 @@ func (pr *Primary) restoreLedger(text json.RawMessage, complete bool) {
 	for name, kept := range all {
 		apex := []byte(zonefile.Apex(name))
 		if !complete {
-			kept = keptZone{Missed: kept.Missed, Relayed: pr.serialsSince(apex, kept.Missed)}
+			kept.Sent = nil
+			kept.Relayed = kept.guessRelayed(pr.storedBeginning(apex).base)
 		}
-		for peer := range kept.Missed {
+		for _, peer := range slices.AppendSeq(slices.Clone(kept.Awaited), maps.Keys(kept.Missed)) {
 			pr.ledger.noteLate(peer)
 		}
 		pr.ledger.edit(apex, func(x *zoneLedger) {
@@ -132,10 +135,17 @@ func (pr *Primary) restoreLedger(text json.RawMessage, complete bool) {
 	}
 }
 
-// serialsSince returns the serials that the missed runs have given out. A crash hides which of them were relayed.
-func (pr *Primary) serialsSince(apex []byte, missed map[netip.AddrPort]*missedRun) (r serialRange) {
-	for _, run := range missed {
-		if last := pr.storedBeginning(apex).base; run != nil && last.ok && wire.NewerSerial(last.n, run.Base) {
+// guessRelayed returns the serials, up to the last stored one, that were given out while a secondary was away. A crash
+// hides which of them were relayed.
+func (kept keptZone) guessRelayed(last optionalSerial) (r serialRange) {
+	if !last.ok {
+		return r
+	}
+	if len(kept.Awaited) > 0 {
+		r = r.extendedTo(last.n) // the zone's first serial is unknown
+	}
+	for _, run := range kept.Missed {
+		if run != nil && wire.NewerSerial(last.n, run.Base) {
 			r = r.extendedTo(run.Base + 1).extendedTo(last.n)
 		}
 	}

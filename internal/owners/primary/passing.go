@@ -140,6 +140,9 @@ func (f copyFacts) needsContents() bool {
 	if v == warnUnproven || (v == warnPassed && f.origin == doubtful) {
 		return true
 	}
+	if v == passNow {
+		return f.origin == doubtful && f.mayHoldOtherUpdates()
+	}
 	acceptedInDoubt := v == ignoreCopy && f.origin == doubtful
 	rebuilt := f.newStore && !f.inherited
 	mayShareSerial := f.lead == 0 && (f.isSuspect() || rebuilt)
@@ -151,12 +154,18 @@ func (f copyFacts) needsContents() bool {
 // isSuspect reports whether the copy may be from a part of this server's history that its store has lost.
 func (f copyFacts) isSuspect() bool {
 	if f.inherited {
-		return false
+		return f.copiedStore && f.origin == foreign // the former primary may have been restored too
 	}
 	if f.origin == doubtful {
 		return f.copiedStore || (f.alone && !f.moved)
 	}
 	return f.origin == foreign
+}
+
+// mayHoldOtherUpdates reports whether passing the copy deserves a warning.
+func (f copyFacts) mayHoldOtherUpdates() bool {
+	unprovenAfterAbsence := f.late && f.contents != compatible
+	return f.dynamic && (f.origin == foreign || unprovenAfterAbsence)
 }
 
 // mayHaveLostUpdates reports whether a foreign copy may be the only one of updates that this server has acknowledged.

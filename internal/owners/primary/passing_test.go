@@ -55,6 +55,8 @@ func TestDecidePassing(t *testing.T) {
 
 		{"takeover, fetched from another member", copyFacts{origin: doubtful, inherited: true}, ignoreCopy},
 		{"takeover, the lost primary's version", copyFacts{lead: -far, origin: foreign, dynamic: true, inherited: true}, ignoreCopy},
+		{"takeover after a restore", copyFacts{lead: -far, origin: foreign, dynamic: true, inherited: true, copiedStore: true}, warnPassed},
+		{"the same, a serial that we had", copyFacts{lead: -far, origin: doubtful, dynamic: true, inherited: true, copiedStore: true}, ignoreCopy},
 		{"takeover, a provider's serial", copyFacts{lead: far, dynamic: true, inherited: true}, passByEdit},
 		{"a member, equal", copyFacts{origin: foreign, member: true, newZone: true}, ignoreCopy},
 		{"a member is ahead", copyFacts{lead: 5, member: true, newStore: true, dynamic: true}, passByEdit},

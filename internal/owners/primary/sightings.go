@@ -175,7 +175,7 @@ func (pr *Primary) applyVerdict(z *zone.Zone, s sighting, f copyFacts, v verdict
 		if !pr.raiseSerial(apex, s.peer, s.serial) {
 			return false
 		}
-		if f.dynamic && f.origin == foreign {
+		if f.mayHoldOtherUpdates() {
 			pr.Overtook(apex, s.serial, s.serial+1)
 		}
 	case askOperator:
@@ -201,14 +201,15 @@ func (pr *Primary) gatherFacts(z *zone.Zone, c seenCopy) copyFacts {
 	pr.ledger.edit(apex, func(x *zoneLedger) { b = x.beginning })
 	marked := pr.movedIn.serial(apex)
 	copied := pr.store.Copied() || (c.missed != nil && c.missed.Restored)
-	addedPeer := !pr.atStart.Any.Notifies(c.peer) && !copied // a backup can predate the peer's entry
+	newPeer := c.awaited || !pr.atStart.Any.Notifies(c.peer)
+	addedPeer := newPeer && !copied // a backup can predate the peer's entry, or its first answer
 	f := copyFacts{
 		lead: int32(c.serial.n - z.Serial()), origin: c.origin, followed: c.followed,
 		member: pr.isMember(c.peer), fromNS: pr.Settings.GuardFor(c.peer) != nil, late: pr.ledger.isLate(c.peer),
 
 		dynamic: pr.store.StoresUpdates(apex), fixedSerial: pr.hasFixedSerial(z), catalog: pr.isCatalog(apex),
 		changed: b.isMadeHere(z.Serial()), newZone: b.newZone || c.awaited, inherited: b.inherited,
-		moved: b.moved || c.awaited || addedPeer || (marked.ok && !wire.NewerSerial(c.serial.n, marked.n)),
+		moved: b.moved || addedPeer || (marked.ok && !wire.NewerSerial(c.serial.n, marked.n)),
 
 		newStore: pr.store.New, copiedStore: copied, alone: len(pr.Settings.Config().Fleet.Servers) <= 1,
 	}

@@ -147,8 +147,10 @@ func (h *history) awaitCopies(zones ...string) {
 	}
 }
 
-func (h *history) status() (s control.Status) {
-	out, _ := h.main.RunWithConfig("status", "-o", "json") // a problem makes it fail
+func (h *history) status() control.Status { return readStatus[control.Status](h) }
+
+func readStatus[T control.Status | control.Peers](h *history, flags ...string) (s T) {
+	out, _ := h.main.RunWithConfig(append([]string{"status", "-o", "json"}, flags...)...) // a problem makes it fail
 	if err := json.NewDecoder(strings.NewReader(out)).Decode(&s); err != nil {
 		h.t.Fatalf("the status is %q: %v", out, err)
 	}

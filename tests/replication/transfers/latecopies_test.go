@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"geodns/internal/base/problem"
+	"geodns/internal/control"
 	"geodns/tests/harness"
 	"geodns/tests/harness/suite"
 )
@@ -43,7 +44,7 @@ func (h *history) signalSecondaries(signal syscall.Signal) {
 
 // crashUnheard kills and starts the primary, once that has noted in the background which secondaries are away.
 func (h *history) crashUnheard() {
-	until(h.t, "the absence is saved", func() bool { return strings.Contains(h.main.Read("store/geodns.db.sent"), "missed") })
+	until(h.t, "the absence is saved", func() bool { return strings.Contains(h.main.Read("store/geodns.db.sent"), dynamicZone) })
 	h.main.Kill()
 	h.main.boot()
 }
@@ -78,6 +79,21 @@ func TestSecondaryReturnsLate(t *testing.T) {
 			h.restart()
 		})
 		h.awaitProblem(problem.SecondaryReplaced, dynamicZone)
+	})
+	t.Run("lost store and crash", func(t *testing.T) {
+		restoreUnheard(t, "rm -r store", (*history).crashUnheard).awaitProblem(problem.ZoneDiverged, dynamicZone)
+	})
+	t.Run("the same, and no transfer", func(t *testing.T) {
+		suite.Extra.Only(t) // the other cases of a lost store stay
+		restoreUnheard(t, "rm -r store"+askWithoutKey, (*history).crashUnheard).awaitProblem(problem.SecondaryReplaced, dynamicZone)
+	})
+	t.Run("lost store, transfer and restart", func(t *testing.T) {
+		suite.Extra.Only(t) // the other cases of a lost store stay
+		h := restoreUnheard(t, "rm -r store", func(h *history) {
+			h.transferElsewhere()
+			h.restart()
+		})
+		h.awaitProblem(problem.ZoneDiverged, dynamicZone)
 	})
 	t.Run("transfer", func(t *testing.T) {
 		restoreUnheard(t, restore, (*history).transferElsewhere).awaitProblem(problem.ZoneDiverged, dynamicZone)
@@ -179,30 +195,96 @@ func TestSnapshotsOfAllMembers(t *testing.T) {
 	t.Run("passed serial", func(t *testing.T) { restorePairUnheard(t, 2).awaitProblem(problem.SecondaryReplaced, dynamicZone) })
 }
 
+// Regression: a new primary took every older serial for one that its predecessor had sent.
+func TestPrimaryChangesAfterRestore(t *testing.T) {
+	t.Parallel()
+	t.Run("takeover", func(t *testing.T) {
+		p := newRestoredPair(t, restore)
+		p.main.Kill()
+		p.promoteMember("--force")
+		p.signalSecondaries(syscall.SIGCONT)
+		p.awaitProblem(problem.SecondaryReplaced, dynamicZone)
+	})
+	t.Run("handover", func(t *testing.T) {
+		suite.Extra.Only(t) // the other case stays
+		p := newRestoredPair(t, restoreSnapshot)
+		p.updateBoth()
+		p.handOver()
+		p.signalSecondaries(syscall.SIGCONT)
+		p.awaitProblem(problem.SecondaryReplaced, dynamicZone)
+	})
+	t.Run("no restore", func(t *testing.T) {
+		suite.Extra.Only(t) // TestDecidePassing stays
+		p := newRestoredPair(t, ":")
+		p.updateBoth()
+		p.handOver()
+		p.signalSecondaries(syscall.SIGCONT)
+		p.awaitSecondaries("have shown their serials", func(peer control.Peer) bool { return peer.Silent.IsZero() && peer.Unknown == 0 })
+		p.expectNoProblem(dynamicZone)
+	})
+}
+
 // restorePairUnheard is like restoreUnheard for both members of a pair, which then accept some updates.
 func restorePairUnheard(t *testing.T, updates int) *history {
-	h := newHistory(t)
-	member := h.addMember()
-	updateBoth := func() {
-		until(t, "an update is accepted", h.update, h.main.log)
-		inSync := func() bool { return serialOf(member.at(), dynamicZone) == serialOf(h.main.at(), dynamicZone) }
-		until(t, "the member has it", inSync, member.log)
-	}
-	whileBothStopped := func(script string) {
-		member.Stop()
-		member.MustShell(script)
-		h.whileStopped(script)
-		member.boot()
-	}
-	updateBoth()
-	whileBothStopped(backUp)
-	updateBoth()
-	h.awaitCopies(dynamicZone)
-	h.signalSecondaries(syscall.SIGSTOP)
-	whileBothStopped(restoreSnapshot)
+	p := newRestoredPair(t, restoreSnapshot)
 	for range updates {
-		updateBoth()
+		p.updateBoth()
 	}
-	h.signalSecondaries(syscall.SIGCONT)
-	return h
+	p.signalSecondaries(syscall.SIGCONT)
+	return p.history
+}
+
+// pair is a history whose primary has another member.
+type pair struct {
+	*history
+	member *server
+}
+
+// newRestoredPair runs a script on both members while the secondaries are away. The backups lack the last update.
+func newRestoredPair(t *testing.T, script string) *pair {
+	p := &pair{history: newHistory(t)}
+	p.member = p.addMember()
+	p.updateBoth()
+	p.whileBothStopped(backUp)
+	p.updateBoth()
+	p.awaitCopies(dynamicZone)
+	p.signalSecondaries(syscall.SIGSTOP)
+	p.whileBothStopped(script)
+	return p
+}
+
+func (p *pair) updateBoth() {
+	until(p.t, "an update is accepted", p.update, p.main.log)
+	inSync := func() bool { return serialOf(p.member.at(), dynamicZone) == serialOf(p.main.at(), dynamicZone) }
+	until(p.t, "the member has it", inSync, p.member.log)
+}
+
+func (p *pair) whileBothStopped(script string) {
+	p.member.Stop()
+	p.member.MustShell(script)
+	p.whileStopped(script)
+	p.member.boot()
+}
+
+// handOver changes the primary as for a reboot.
+func (p *pair) handOver() {
+	p.promoteMember()
+	p.member.Stop()
+}
+
+// promoteMember swaps the roles, and waits until the new primary has missed the secondaries.
+func (p *pair) promoteMember(flags ...string) {
+	command := append([]string{"promote"}, flags...)
+	until(p.t, "it is promoted", func() bool { _, err := p.member.RunWithConfig(command...); return err == nil }, p.member.log)
+	p.main, p.member = p.member, p.main
+	p.awaitSecondaries("are missed", func(peer control.Peer) bool { return !peer.Silent.IsZero() })
+}
+
+// awaitSecondaries waits until the primary's status shows all outside secondaries in some state.
+func (h *history) awaitSecondaries(state string, reached func(control.Peer) bool) {
+	until(h.t, "the secondaries "+state, func() bool {
+		all := readStatus[control.Peers](h, "--peers")
+		peers := slices.DeleteFunc(all.Peers, func(peer control.Peer) bool { return peer.Name != "" || !reached(peer) })
+		return len(peers) == len(h.secondaries)
+	}, h.main.log)
 }
