@@ -29,7 +29,7 @@
 //
 // # Layouts
 //
-// The version is MAJOR.MINOR, currently 1.12. A release opens any file whose major version it
+// The version is MAJOR.MINOR, currently 1.13. A release opens any file whose major version it
 // knows. These rules make it always possible to downgrade by one release:
 //
 //   - Additions that can be ignored raise the minor version: a new bucket, a new key, or fields at
@@ -61,5 +61,7 @@
 //     State entries note which drained names a file has renamed or retired. Package keys numbers its states, and keeps spare ones.
 //   - 1.12 changed no encoding. The file of sent versions has inode 0 if it only lists the secondaries that were missed.
 //     The origin of a version that stands for a lost history says whether the zone had updates.
+//   - 1.13 lets a long query-allow go on in further records at the stamp's name. An incomplete file of sent versions also
+//     lists the secondaries that a new zone still awaits.
 //   - The meta bucket, its layout key and that key's checksum format never change.
 package zonestore
