@@ -62,6 +62,6 @@
 //   - 1.12 changed no encoding. The file of sent versions has inode 0 if it only lists the secondaries that were missed.
 //     The origin of a version that stands for a lost history says whether the zone had updates.
 //   - 1.13 lets a long query-allow go on in further records at the stamp's name. An incomplete file of sent versions also
-//     lists the secondaries that a new zone still awaits.
+//     lists the secondaries that a new zone still awaits. Any such file says whether the store may have lost that zone.
 //   - The meta bucket, its layout key and that key's checksum format never change.
 package zonestore

@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"time"
 
 	"geodns/internal/base/due"
 	"geodns/internal/dns/lineage"
@@ -16,14 +17,14 @@ import (
 type ledger struct {
 	mu    sync.Mutex
 	zones map[string]*zoneLedger
-	// late holds the secondaries that have left a query unanswered, or that the saved ledger lists as missed.
-	late map[netip.AddrPort]bool
+	// late holds when each secondary last left a query unanswered, or was listed as away by the saved ledger.
+	late map[netip.AddrPort]time.Time
 	// missedChanged signals that encodeMissed may have another result.
 	missedChanged due.Signal
 }
 
 func newLedger() *ledger {
-	return &ledger{zones: map[string]*zoneLedger{}, late: map[netip.AddrPort]bool{}, missedChanged: due.NewSignal()}
+	return &ledger{zones: map[string]*zoneLedger{}, late: map[netip.AddrPort]time.Time{}, missedChanged: due.NewSignal()}
 }
 
 // edit calls f with a zone's entry. f must not block.
@@ -44,16 +45,16 @@ func (l *ledger) edit(apex []byte, f func(*zoneLedger)) {
 func (l *ledger) noteLate(peer netip.AddrPort) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !l.late[peer] {
-		l.late[peer] = true
+	if l.late[peer].IsZero() {
 		l.missedChanged.Wake()
 	}
+	l.late[peer] = time.Now()
 }
 
-func (l *ledger) isLate(peer netip.AddrPort) bool {
+func (l *ledger) isLateSince(peer netip.AddrPort, since time.Time) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.late[peer]
+	return l.late[peer].After(since)
 }
 
 // copies returns what the secondaries have shown of a zone.
@@ -103,6 +104,8 @@ type beginning struct {
 	base optionalSerial
 	// See copyFacts.
 	newZone, moved, inherited bool
+	// takenOver is when an inherited zone got its first version here. Earlier absences concerned the former primary.
+	takenOver time.Time
 }
 
 // seenCopy is what a listed secondary has last shown.
@@ -123,7 +126,9 @@ type seenCopy struct {
 	wasEmpty bool
 	// awaited is true if the zone was new in an earlier run, which never heard this secondary.
 	awaited bool
-	missed  *missedRun // or nil
+	// predatesStore is true if it is awaited, and the zone may have been new only because the store had lost it.
+	predatesStore bool
+	missed        *missedRun // or nil
 }
 
 // missedRun is the first of the earlier runs that never heard a secondary.

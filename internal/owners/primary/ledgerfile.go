@@ -13,11 +13,13 @@ import (
 	"geodns/internal/dns/zonefile"
 )
 
-// keptZone is the part of a zone's ledger that outlasts a clean stop. Only Awaited and Missed also outlast a crash.
+// keptZone is the part of a zone's ledger that outlasts a clean stop. All but Sent and Relayed also outlasts a crash.
 type keptZone struct {
 	Sent []delivery `json:"sent,omitempty"`
 	// Awaited lists the secondaries that have not answered since the zone was added.
 	Awaited []netip.AddrPort `json:"awaited,omitempty"`
+	// Lost is seenCopy.predatesStore for those secondaries.
+	Lost bool `json:"lost,omitempty"`
 	// Missed has the other secondaries whose copies need judging. Relayed is set with either list.
 	Missed  map[netip.AddrPort]*missedRun `json:"missed,omitempty"`
 	Relayed serialRange                   `json:"relayed,omitzero"`
@@ -39,9 +41,9 @@ func (pr *Primary) encodeMissed() json.RawMessage {
 		return nil
 	}
 	return pr.encodeZones(func(kept keptZone) keptZone {
-		maps.DeleteFunc(kept.Missed, func(peer netip.AddrPort, _ *missedRun) bool { return !pr.ledger.late[peer] })
-		awaited := slices.DeleteFunc(kept.Awaited, func(peer netip.AddrPort) bool { return !pr.ledger.late[peer] })
-		return keptZone{Awaited: awaited, Missed: kept.Missed}
+		maps.DeleteFunc(kept.Missed, func(peer netip.AddrPort, _ *missedRun) bool { return pr.ledger.late[peer].IsZero() })
+		awaited := slices.DeleteFunc(kept.Awaited, func(peer netip.AddrPort) bool { return pr.ledger.late[peer].IsZero() })
+		return keptZone{Awaited: awaited, Lost: kept.Lost, Missed: kept.Missed}
 	})
 }
 
@@ -71,6 +73,8 @@ func (pr *Primary) keepZone(apex []byte, x *zoneLedger) keptZone {
 		switch c := x.copyAt(p.Addr); {
 		case !c.needsJudging():
 		case x.newZone, c.awaited:
+			missingFromBackup := x.newZone && !x.moved
+			kept.Lost = kept.Lost || c.predatesStore || pr.store.New || missingFromBackup
 			kept.Awaited = append(kept.Awaited, p.Addr)
 			kept.Relayed = x.relayed
 		case x.base.ok && !x.inherited:
@@ -129,7 +133,9 @@ func (pr *Primary) restoreLedger(text json.RawMessage, complete bool) {
 				x.copyAt(peer).missed = run
 			}
 			for _, peer := range kept.Awaited {
-				x.copyAt(peer).awaited = true
+				c := x.copyAt(peer)
+				c.awaited = true
+				c.predatesStore = kept.Lost
 			}
 		})
 	}

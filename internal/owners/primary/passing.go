@@ -137,11 +137,9 @@ func (f copyFacts) needsContents() bool {
 		restoredBehind := v == passByEdit && f.copiedStore && !f.followed
 		return v == passNow || restoredBehind
 	}
-	if v == warnUnproven || (v == warnPassed && f.origin == doubtful) {
+	mayBeOurs := f.origin == doubtful || f.late // a crash hides what has reached a late secondary through others
+	if v == warnUnproven || (v == warnPassed && mayBeOurs) {
 		return true
-	}
-	if v == passNow {
-		return f.origin == doubtful && f.mayHoldOtherUpdates()
 	}
 	acceptedInDoubt := v == ignoreCopy && f.origin == doubtful
 	rebuilt := f.newStore && !f.inherited
@@ -157,15 +155,10 @@ func (f copyFacts) isSuspect() bool {
 		return f.copiedStore && f.origin == foreign // the former primary may have been restored too
 	}
 	if f.origin == doubtful {
-		return f.copiedStore || (f.alone && !f.moved)
+		awayWhileStoreWasLost := f.late && f.newStore
+		return f.copiedStore || (f.alone && (!f.moved || awayWhileStoreWasLost))
 	}
 	return f.origin == foreign
-}
-
-// mayHoldOtherUpdates reports whether passing the copy deserves a warning.
-func (f copyFacts) mayHoldOtherUpdates() bool {
-	unprovenAfterAbsence := f.late && f.contents != compatible
-	return f.dynamic && (f.origin == foreign || unprovenAfterAbsence)
 }
 
 // mayHaveLostUpdates reports whether a foreign copy may be the only one of updates that this server has acknowledged.

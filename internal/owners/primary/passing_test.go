@@ -28,6 +28,8 @@ func TestDecidePassing(t *testing.T) {
 		{"lost store, dynamic", copyFacts{lead: 5, newStore: true, moved: true, dynamic: true}, askOperator},
 		{"lost store, dynamic, equal", copyFacts{origin: foreign, newStore: true, newZone: true, dynamic: true}, askOperator},
 		{"lost store, dynamic, newer file", copyFacts{lead: -5, origin: foreign, newStore: true, dynamic: true}, warnPassed},
+		{"lost store, seen late", copyFacts{lead: -1, origin: doubtful, newStore: true, moved: true, dynamic: true, alone: true, late: true}, warnPassed},
+		{"first run, a provider", copyFacts{lead: -1, origin: doubtful, newStore: true, moved: true, dynamic: true, alone: true}, ignoreCopy},
 		{"new fleet, a member is unheard", copyFacts{lead: far, newStore: true, challenged: true}, passNow},
 
 		{"restored or replaced", copyFacts{lead: 5}, passByEdit},

@@ -3,6 +3,7 @@ package primary
 import (
 	"net/netip"
 	"slices"
+	"time"
 
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/lineage"
@@ -40,6 +41,9 @@ func (pr *Primary) Numbered(z *zone.Zone) {
 		}
 		if !x.known {
 			x.beginning = b
+		}
+		if x.inherited && x.takenOver.IsZero() {
+			x.takenOver = time.Now()
 		}
 	})
 }
@@ -175,7 +179,7 @@ func (pr *Primary) applyVerdict(z *zone.Zone, s sighting, f copyFacts, v verdict
 		if !pr.raiseSerial(apex, s.peer, s.serial) {
 			return false
 		}
-		if f.mayHoldOtherUpdates() {
+		if f.dynamic && f.origin == foreign {
 			pr.Overtook(apex, s.serial, s.serial+1)
 		}
 	case askOperator:
@@ -205,13 +209,16 @@ func (pr *Primary) gatherFacts(z *zone.Zone, c seenCopy) copyFacts {
 	addedPeer := newPeer && !copied // a backup can predate the peer's entry, or its first answer
 	f := copyFacts{
 		lead: int32(c.serial.n - z.Serial()), origin: c.origin, followed: c.followed,
-		member: pr.isMember(c.peer), fromNS: pr.Settings.GuardFor(c.peer) != nil, late: pr.ledger.isLate(c.peer),
+		member: pr.isMember(c.peer), fromNS: pr.Settings.GuardFor(c.peer) != nil, late: pr.ledger.isLateSince(c.peer, b.takenOver),
 
 		dynamic: pr.store.StoresUpdates(apex), fixedSerial: pr.hasFixedSerial(z), catalog: pr.isCatalog(apex),
 		changed: b.isMadeHere(z.Serial()), newZone: b.newZone || c.awaited, inherited: b.inherited,
 		moved: b.moved || addedPeer || (marked.ok && !wire.NewerSerial(c.serial.n, marked.n)),
 
 		newStore: pr.store.New, copiedStore: copied, alone: len(pr.Settings.Config().Fleet.Servers) <= 1,
+	}
+	if f.dynamic && c.predatesStore {
+		f.newStore = true // a restart must not end the protection of its updates
 	}
 	f.challenged = isTakeoverLead(f.lead) && pr.isChallenged(z)
 	if pr.store.DB == nil && f.fixedSerial {

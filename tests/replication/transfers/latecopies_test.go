@@ -1,6 +1,7 @@
 package transfers
 
 import (
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -44,7 +45,17 @@ func (h *history) signalSecondaries(signal syscall.Signal) {
 
 // crashUnheard kills and starts the primary, once that has noted in the background which secondaries are away.
 func (h *history) crashUnheard() {
-	until(h.t, "the absence is saved", func() bool { return strings.Contains(h.main.Read("store/geodns.db.sent"), dynamicZone) })
+	until(h.t, "the absence is saved", func() bool {
+		var saved struct {
+			Zones map[string]struct {
+				Awaited []string
+				Missed  map[string]struct{}
+			}
+		}
+		_ = json.Unmarshal([]byte(h.main.Read("store/geodns.db.sent")), &saved) // the file may not exist yet
+		zone := saved.Zones[dynamicZone]
+		return len(zone.Awaited)+len(zone.Missed) == len(h.secondaries)
+	})
 	h.main.Kill()
 	h.main.boot()
 }
@@ -80,27 +91,56 @@ func TestSecondaryReturnsLate(t *testing.T) {
 		})
 		h.awaitProblem(problem.SecondaryReplaced, dynamicZone)
 	})
-	t.Run("lost store and crash", func(t *testing.T) {
-		restoreUnheard(t, "rm -r store", (*history).crashUnheard).awaitProblem(problem.ZoneDiverged, dynamicZone)
-	})
-	t.Run("the same, and no transfer", func(t *testing.T) {
-		suite.Extra.Only(t) // the other cases of a lost store stay
-		restoreUnheard(t, "rm -r store"+askWithoutKey, (*history).crashUnheard).awaitProblem(problem.SecondaryReplaced, dynamicZone)
-	})
-	t.Run("lost store, transfer and restart", func(t *testing.T) {
-		suite.Extra.Only(t) // the other cases of a lost store stay
-		h := restoreUnheard(t, "rm -r store", func(h *history) {
-			h.transferElsewhere()
-			h.restart()
-		})
-		h.awaitProblem(problem.ZoneDiverged, dynamicZone)
-	})
 	t.Run("transfer", func(t *testing.T) {
 		restoreUnheard(t, restore, (*history).transferElsewhere).awaitProblem(problem.ZoneDiverged, dynamicZone)
 	})
 	t.Run("snapshot", func(t *testing.T) {
 		suite.Extra.Only(t) // TestLateSecondaryRefusesTransfer stays
 		restoreUnheard(t, restoreSnapshot, (*history).transferElsewhere).awaitProblem(problem.ZoneDiverged, dynamicZone)
+	})
+}
+
+// Regression: after a restart or a crash, a lost store looked like a move, so the only copy of an update was replaced.
+func TestLostStoreIsRemembered(t *testing.T) {
+	t.Parallel()
+	const lose = "rm -r store"
+	type acts = []func(*history)
+	crash, restart := (*history).crashUnheard, (*history).restart
+	update := func(h *history) { h.update() }
+	for name, c := range map[string]struct {
+		script string
+		acts   acts
+		want   problem.Code
+	}{
+		"crash":                  {lose, acts{crash}, problem.ZoneDiverged},
+		"two restarts":           {lose, acts{restart, restart}, problem.ZoneDiverged},
+		"transfer and restart":   {lose, acts{(*history).transferElsewhere, restart}, problem.ZoneDiverged},
+		"refused comparison":     {lose + askWithoutKey, acts{crash}, problem.SecondaryDiffers},
+		"the same, after update": {lose + askWithoutKey, acts{crash, update}, problem.SecondaryReplaced},
+	} {
+		t.Run(name, func(t *testing.T) {
+			suite.Extra.Case(t, name == "crash")
+			h := restoreUnheard(t, c.script, func(h *history) {
+				for _, act := range c.acts {
+					act(h)
+				}
+			})
+			h.awaitProblem(c.want, dynamicZone)
+		})
+	}
+}
+
+// Regression: a secondary that asked for a transfer before it was polled lost its copy without a warning.
+func TestAwaitedSecondaryAsksFirst(t *testing.T) {
+	suite.Extra.Only(t) // TestLostStoreIsRemembered stays
+	restoreUnheard(t, "rm -r store", func(h *history) {
+		theirs := serialOf(h.main.at(), dynamicZone)
+		h.update()
+		h.restart()
+		// This is the request of BIND, which is still stopped.
+		h.main.MustShell(fmt.Sprintf("dig -b %s -y hmac-sha256:%s:%s @%s -p %d %s IXFR=%d",
+			h.main.n.addr(bindHost), keyName, secret, h.main.addr(), h.main.n.port, dynamicZone, theirs))
+		h.awaitProblem(problem.SecondaryReplaced, dynamicZone)
 	})
 }
 
