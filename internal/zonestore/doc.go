@@ -63,5 +63,6 @@
 //     The origin of a version that stands for a lost history says whether the zone had updates.
 //   - 1.13 lets a long query-allow go on in further records at the stamp's name. An incomplete file of sent versions also
 //     lists the secondaries that a new zone still awaits. Any such file says whether the store may have lost that zone.
+//     State entries note which versions were replaced on secondaries.
 //   - The meta bucket, its layout key and that key's checksum format never change.
 package zonestore

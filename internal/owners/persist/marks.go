@@ -21,6 +21,8 @@ const (
 	Diverged MarkKind = "diverged"
 	// Recovered holds the serial of the copy that a zone's drains were recovered from.
 	Recovered MarkKind = "recovered"
+	// Replaced holds the serial of a secondary's copy, and the serial that has overwritten it.
+	Replaced MarkKind = "replaced"
 	// Unlisted marks a file whose zone was not served at the promotion.
 	Unlisted MarkKind = "unlisted"
 	// Ineffective holds the warning about a file's truncated or misnamed steering records.
@@ -56,8 +58,12 @@ func markLayouts() map[MarkKind]markLayout {
 			loss: "cannot store the serials of all diverged zones: resolve the conflicts before the next restart",
 		},
 		Recovered: {
-			subject: "peers", name: "drains", max: 1000, event: "recovery-store-failed",
+			subject: "peers", name: "drains", max: 980, event: "recovery-store-failed",
 			loss: "cannot store for all zones that their drains were recovered: a restart may recover cancelled drains again",
+		},
+		Replaced: {
+			subject: "peers", name: "versions", max: 20, event: "replaced-versions-store-failed",
+			loss: "cannot store all warnings about replaced versions: geodns status may omit some after a restart",
 		},
 		Unlisted: {
 			subject: "file", max: 1000, event: "held-files-store-failed",

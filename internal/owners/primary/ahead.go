@@ -62,64 +62,6 @@ func (pr *Primary) raiseSerial(apex []byte, peer netip.AddrPort, serial uint32) 
 	return err == nil
 }
 
-// replacedShown is how long geodns status warns that a secondary's version was overwritten.
-const replacedShown = 24 * time.Hour
-
-func replacedRemedy(zone string, theirs uint32) string {
-	cli := control.OnPrimary()
-	return `if another server is the primary now, see "When the old primary returns" in docs/unlisted.md; ` +
-		"otherwise, look for missing records with " + digCommand(netip.AddrPort{}, zone) + " if a secondary still has that serial, " +
-		"or with " + cli.CommandOn("zone export", zone, "--serial", fmt.Sprint(theirs)) + " on a geodns secondary, " +
-		"reapply the lost changes here, and end this warning with " + cli.CommandOn("zone reload", zone, "--force")
-}
-
-// replacement records that a local change replaced a secondary's newer version of a zone.
-type replacement struct {
-	theirs, ours uint32
-	at           time.Time
-}
-
-// Overtook warns that a local change replaced a secondary's newer version. The change is allowed,
-// because a former primary coming back online is indistinguishable from the current primary
-// restored from a backup, which must be able to publish.
-func (pr *Primary) Overtook(apex []byte, theirs, ours uint32) {
-	if pr.Settings.Secondary(apex) {
-		return // this server has lost its role meanwhile, so its version reaches no secondary
-	}
-	before := pr.zones.Edit(apex, func(z *zoneState) {
-		if z.reported != (optionalSerial{theirs, true}) {
-			*z = zoneState{replacement{theirs, ours, time.Now()}, optionalSerial{theirs, true}}
-		}
-	})
-	if before.reported == (optionalSerial{theirs, true}) {
-		return
-	}
-	pr.Log.Warn("local change overwrote a secondary's newer zone version: the changes in that version are lost on all secondaries",
-		"event", "secondary-version-replaced",
-		"zone", wire.NameString(apex), "had", theirs, "serial", ours, "remedy", replacedRemedy(wire.NameString(apex), theirs))
-}
-
-// AcceptZone ends the warnings from Overtook and about unproven copies, since only the operator knows whether
-// anything is still missing.
-func (pr *Primary) AcceptZone(apex []byte) {
-	pr.zones.Edit(apex, func(z *zoneState) { z.replaced = replacement{} })
-	pr.ledger.edit(apex, func(x *zoneLedger) {
-		for i := range x.seen {
-			x.seen[i].unproven = false
-		}
-	})
-}
-
-// forgetReplacements ends the warning from Overtook for the zones that another primary now decides. Otherwise the
-// warning would return with this server's next term.
-func (pr *Primary) forgetReplacements() {
-	for key := range pr.zones.Where(func(z zoneState) bool { return !z.replaced.at.IsZero() }) {
-		if apex := []byte(key); pr.Settings.Secondary(apex) {
-			pr.AcceptZone(apex)
-		}
-	}
-}
-
 // copiesAhead returns the copies that an edit would have to pass. It returns none if one of them must never be passed.
 func (pr *Primary) copiesAhead(z *zone.Zone) (list []converge.Lead) {
 	leads := pr.watcher.Leads(z.Apex())
@@ -271,15 +213,5 @@ func (pr *Primary) aheadWarnings(now time.Time) (list []problem.Problem) {
 	if anyAhead {
 		list = append(list, pr.ceilingWarnings()...)
 	}
-	for key, z := range pr.zones.Where(func(z zoneState) bool { return now.Sub(z.replaced.at) < replacedShown }) {
-		apex, r := []byte(key), z.replaced
-		if pr.HasZone(apex) && !pr.Settings.Secondary(apex) {
-			name := wire.NameString(apex)
-			text := fmt.Sprintf("serial %d of %s replaced serial %d on a secondary, discarding any changes that only that copy had", r.ours, name, r.theirs)
-			list = append(list, problem.Problem{
-				Code: problem.SecondaryReplaced, Zone: name, Text: text, Remedy: replacedRemedy(name, r.theirs),
-			})
-		}
-	}
-	return list
+	return append(list, pr.replacedWarnings(now)...)
 }

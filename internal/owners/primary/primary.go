@@ -56,6 +56,7 @@ type Primary struct {
 	movedIn serialMarks
 	// recovered keeps a restart from recovering the same drains again, which would undo the commands given since.
 	recovered serialMarks
+	replaced  *persist.Marks // see Overtook
 
 	ledger       *ledger
 	failedLooks  failedLooks
@@ -78,7 +79,6 @@ type Primary struct {
 
 // zoneState is what is known of a local zone's versions on its secondaries.
 type zoneState struct {
-	replaced replacement
 	// reported is the last serial that Overtook has warned about. Several secondaries may have it.
 	reported optionalSerial
 }
@@ -103,6 +103,7 @@ func New(parts *owners.Parts, store *persist.Store) *Primary {
 	pr.diverged = serialMarks{Marks: store.Marks(persist.Diverged)}
 	pr.movedIn = serialMarks{Marks: store.Marks(persist.Diverged), prefix: "moved "}
 	pr.recovered = serialMarks{Marks: store.Marks(persist.Recovered)}
+	pr.replaced = store.Marks(persist.Replaced)
 	for _, apex := range slices.Concat(pr.diverged.apexes(), pr.recovered.apexes()) {
 		pr.clearPassedMarks(apex) // release 1.1 kept them all
 	}

@@ -156,6 +156,19 @@ func TestLateSecondaryRefusesTransfer(t *testing.T) {
 	h.awaitProblem(problem.SecondaryReplaced, dynamicZone)
 }
 
+// Regression: a restart ended the warning, and nothing else showed the loss.
+func TestReplacementOutlastsRestart(t *testing.T) {
+	h := restoreUnheard(t, restore, func(h *history) { h.update() })
+	h.awaitProblem(problem.SecondaryReplaced, dynamicZone)
+	h.updates = h.updates[1:] // the first one is lost
+	h.awaitCopies(dynamicZone)
+	h.restart()
+	h.awaitProblem(problem.SecondaryReplaced, dynamicZone)
+	h.main.control("zone", "reload", dynamicZone, "--force")
+	h.restart()
+	h.expectNoProblem(dynamicZone)
+}
+
 func TestUnprovenCopyIsAccepted(t *testing.T) {
 	h := restoreUnheard(t, restoreSnapshot+askWithoutKey, (*history).transferElsewhere)
 	until(t, "all copies are reported", func() bool {

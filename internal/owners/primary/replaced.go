@@ -1,0 +1,80 @@
+package primary
+
+import (
+	"fmt"
+	"net/netip"
+	"time"
+
+	"geodns/internal/base/problem"
+	"geodns/internal/control"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zonefile"
+	"geodns/internal/owners/persist"
+)
+
+// This file warns that a secondary's version was overwritten. The warning is stored, because no secondary may still show its cause.
+
+// replacedShown is how long geodns status warns that a secondary's version was overwritten.
+const replacedShown = 24 * time.Hour
+
+func replacedRemedy(zone string, theirs uint32) string {
+	cli := control.OnPrimary()
+	return `if another server is the primary now, see "When the old primary returns" in docs/unlisted.md; ` +
+		"otherwise, look for missing records with " + digCommand(netip.AddrPort{}, zone) + " if a secondary still has that serial, " +
+		"or with " + cli.CommandOn("zone export", zone, "--serial", fmt.Sprint(theirs)) + " on a geodns secondary that has kept its store, " +
+		"reapply the lost changes here, and end this warning with " + cli.CommandOn("zone reload", zone, "--force")
+}
+
+// Overtook warns that a local change replaced a secondary's newer version. The change is allowed,
+// because a former primary coming back online is indistinguishable from the current primary
+// restored from a backup, which must be able to publish.
+func (pr *Primary) Overtook(apex []byte, theirs, ours uint32) {
+	if pr.Settings.Secondary(apex) {
+		return // this server has lost its role meanwhile, so its version reaches no secondary
+	}
+	serial := optionalSerial{theirs, true}
+	if before := pr.zones.Edit(apex, func(z *zoneState) { z.reported = serial }); before.reported == serial {
+		return
+	}
+	name := wire.NameString(apex)
+	pr.replaced.Set(name, persist.Mark{Value: fmt.Sprint(theirs, ours), Until: time.Now().Add(replacedShown)})
+	pr.Log.Warn("local change overwrote a secondary's newer zone version: the changes in that version are lost on all secondaries",
+		"event", "secondary-version-replaced",
+		"zone", name, "had", theirs, "serial", ours, "remedy", replacedRemedy(name, theirs))
+}
+
+// AcceptZone ends the warnings from Overtook and about unproven copies, since only the operator knows whether
+// anything is still missing.
+func (pr *Primary) AcceptZone(apex []byte) {
+	pr.replaced.Clear(wire.NameString(apex))
+	pr.ledger.edit(apex, func(x *zoneLedger) {
+		for i := range x.seen {
+			x.seen[i].unproven = false
+		}
+	})
+}
+
+// forgetReplacements ends the warning from Overtook for the zones that another primary now decides. Otherwise the
+// warning would return with this server's next term.
+func (pr *Primary) forgetReplacements() {
+	for name := range pr.replaced.All() {
+		if apex := []byte(zonefile.Apex(name)); pr.Settings.Secondary(apex) {
+			pr.AcceptZone(apex)
+		}
+	}
+}
+
+func (pr *Primary) replacedWarnings(now time.Time) (list []problem.Problem) {
+	for name, mark := range pr.replaced.All() {
+		var theirs, ours uint32
+		if _, err := fmt.Sscan(mark.Value, &theirs, &ours); err != nil || now.After(mark.Until) {
+			continue
+		}
+		if apex := []byte(zonefile.Apex(name)); !pr.HasZone(apex) || pr.Settings.Secondary(apex) {
+			continue
+		}
+		text := fmt.Sprintf("serial %d of %s replaced serial %d on a secondary, discarding any changes that only that copy had", ours, name, theirs)
+		list = append(list, problem.Problem{Code: problem.SecondaryReplaced, Zone: name, Text: text, Remedy: replacedRemedy(name, theirs)})
+	}
+	return list
+}
