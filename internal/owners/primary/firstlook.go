@@ -34,7 +34,7 @@ func (pr *Primary) BeforeTransfer(z *zone.Zone, to netip.Addr, key string, has *
 	atAddress := slices.DeleteFunc(slices.Clone(peers), func(p notify.Peer) bool { return member || p.Addr.Addr() != to })
 	var madeHere, firstRelay bool
 	pr.ledger.edit(apex, func(x *zoneLedger) {
-		madeHere = x.isMadeHere(z.Serial()) || slices.ContainsFunc(x.seen, func(c seenCopy) bool { return c.missed != nil || c.awaited })
+		madeHere = x.isMadeHere(z.Serial()) || slices.ContainsFunc(x.seen, seenCopy.wasAwayEarlier)
 		firstRelay = x.newZone && x.relayed.Count == 0
 	})
 	if madeHere && (!member || firstRelay) {

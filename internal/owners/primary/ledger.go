@@ -228,6 +228,9 @@ func (x *zoneLedger) copyAt(peer netip.AddrPort) *seenCopy {
 	return &x.seen[i]
 }
 
+// wasAwayEarlier reports whether an earlier run made versions without hearing the secondary.
+func (c seenCopy) wasAwayEarlier() bool { return c.missed != nil || c.awaited }
+
 // needsJudging reports whether the next run must still find out where the copy came from.
 func (c *seenCopy) needsJudging() bool {
 	unheard := !c.serial.ok && !c.wasEmpty

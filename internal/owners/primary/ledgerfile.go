@@ -13,7 +13,7 @@ import (
 	"geodns/internal/dns/zonefile"
 )
 
-// keptZone is the part of a zone's ledger that outlasts a clean stop. All but Sent and Relayed also outlasts a crash.
+// keptZone is the part of a zone's ledger that outlasts a clean stop. A crash loses only Sent and Relayed.
 type keptZone struct {
 	Sent []delivery `json:"sent,omitempty"`
 	// Awaited lists the secondaries that have not answered since the zone was added.
