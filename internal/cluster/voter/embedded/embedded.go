@@ -18,6 +18,7 @@ import (
 
 	"go.etcd.io/etcd/client/pkg/v3/transport"
 	"go.etcd.io/etcd/server/v3/embed"
+	"go.etcd.io/etcd/server/v3/etcdserver"
 	"go.etcd.io/etcd/server/v3/storage/wal"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
@@ -62,7 +63,7 @@ func Run(input io.Reader, beats, stderr io.Writer) error {
 	select {
 	case err := <-e.Err():
 		return err
-	case <-e.Server.StopNotify():
+	case <-watchStop(e.Server):
 		return errors.New("etcd has stopped, or was removed from its cluster")
 	case <-closed:
 	}
@@ -74,6 +75,13 @@ func Run(input io.Reader, beats, stderr io.Writer) error {
 	case <-time.After(voter.StopWithin):
 	}
 	return nil
+}
+
+// watchStop returns a channel that is closed when etcd begins to stop, as a removed member does. etcd would then close its
+// database while it still serves clients, and panic on their next read.
+func watchStop(server *etcdserver.EtcdServer) <-chan struct{} {
+	server.GoAttach(func() { select {} }) // etcd waits for this before it closes the database
+	return server.StoppingNotify()
 }
 
 func configure(s *voter.Spec, stderr io.Writer) (*embed.Config, error) {
