@@ -197,11 +197,11 @@ func (x *Member) Step() int {
 	if x.index < 0 {
 		return -1
 	}
-	var has func(step) bool
-	has = func(s step) bool {
-		return (s.site != NoSite && s.site == x.SiteID) || s.record[x.family] == x.index || slices.ContainsFunc(s.parts, has)
-	}
-	return slices.IndexFunc(x.rule.steps, has)
+	return slices.IndexFunc(x.rule.steps, x.isIn)
+}
+
+func (x *Member) isIn(s step) bool {
+	return (s.site != NoSite && s.site == x.SiteID) || s.record[x.family] == x.index || slices.ContainsFunc(s.parts, x.isIn)
 }
 
 // Stray reports whether the record is never returned, because it is in no step of a failover.
