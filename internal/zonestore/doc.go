@@ -29,7 +29,7 @@
 //
 // # Layouts
 //
-// The version is MAJOR.MINOR, currently 1.13. A release opens any file whose major version it
+// The version is MAJOR.MINOR, currently 1.14. A release opens any file whose major version it
 // knows. These rules make it always possible to downgrade by one release:
 //
 //   - Additions that can be ignored raise the minor version: a new bucket, a new key, or fields at
@@ -64,5 +64,6 @@
 //   - 1.13 lets a long query-allow go on in further records at the stamp's name. An incomplete file of sent versions also
 //     lists the secondaries that a new zone still awaits. Any such file says whether the store may have lost that zone.
 //     State entries note which versions were replaced on secondaries.
+//   - 1.14 lets such an entry have the same serial twice, if the replaced one is unknown.
 //   - The meta bucket, its layout key and that key's checksum format never change.
 package zonestore

@@ -21,7 +21,7 @@ const (
 	Diverged MarkKind = "diverged"
 	// Recovered holds the serial of the copy that a zone's drains were recovered from.
 	Recovered MarkKind = "recovered"
-	// Replaced holds the serial of a secondary's copy, and the serial that has overwritten it.
+	// Replaced holds the serial of a secondary's copy, and the serial that has overwritten it. They are equal if the first is unknown.
 	Replaced MarkKind = "replaced"
 	// Unlisted marks a file whose zone was not served at the promotion.
 	Unlisted MarkKind = "unlisted"

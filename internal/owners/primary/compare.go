@@ -13,7 +13,6 @@ import (
 	"geodns/internal/dns/zone"
 	"geodns/internal/steer"
 	"geodns/internal/transfer/fetch"
-	"geodns/internal/transfer/notify"
 )
 
 // compareTimeout limits the transfer of a secondary's copy.
@@ -22,9 +21,8 @@ const compareTimeout = 5 * time.Second
 // compareCopy transfers a secondary's copy, and compares it with z or, if it is behind, with our version of its
 // serial. Many secondaries refuse that.
 func (pr *Primary) compareCopy(z *zone.Zone, peer netip.AddrPort, serial uint32) contents {
-	peers := pr.outsidePeers(z.Apex())
-	i := slices.IndexFunc(peers, func(p notify.Peer) bool { return p.Addr == peer })
-	if i < 0 {
+	listed, ok := pr.findOutsidePeer(z.Apex(), peer)
+	if !ok {
 		return uncompared
 	}
 	if wire.NewerSerial(z.Serial(), serial) {
@@ -36,7 +34,7 @@ func (pr *Primary) compareCopy(z *zone.Zone, peer netip.AddrPort, serial uint32)
 			return uncompared
 		}
 	}
-	got, err := fetch.Fetch(context.Background(), pr.Settings.Server(peer, peers[i].Key), z.Apex(), nil, fetch.Options{
+	got, err := fetch.Fetch(context.Background(), pr.Settings.Server(peer, listed.Key), z.Apex(), nil, fetch.Options{
 		Keys: pr.Settings.Keys(), MaxOctets: pr.Settings.Config().Limits.TransferZone, Timeout: compareTimeout,
 	})
 	if err != nil {

@@ -11,7 +11,6 @@ import (
 	"geodns/internal/dns/lineage"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
-	"geodns/internal/transfer/fetch"
 	"geodns/internal/transfer/notify"
 )
 
@@ -32,12 +31,12 @@ func (pr *Primary) BeforeTransfer(z *zone.Zone, to netip.Addr, key string, has *
 	member := pr.Settings.IsMemberKey(key)
 	peers := pr.outsidePeers(apex)
 	atAddress := slices.DeleteFunc(slices.Clone(peers), func(p notify.Peer) bool { return member || p.Addr.Addr() != to })
-	var madeHere, firstRelay bool
+	var mayReplace, firstRelay bool
 	pr.ledger.edit(apex, func(x *zoneLedger) {
-		madeHere = x.isMadeHere(z.Serial()) || slices.ContainsFunc(x.seen, seenCopy.wasAwayEarlier)
+		mayReplace = x.isMadeHere(z.Serial()) || slices.ContainsFunc(x.seen, seenCopy.wasAwayEarlier)
 		firstRelay = x.newZone && x.relayed.Count == 0
 	})
-	if madeHere && (!member || firstRelay) {
+	if mayReplace && (!member || firstRelay) {
 		if has != nil && len(atAddress) == 1 && len(pr.unheard(apex, atAddress)) > 0 {
 			pr.judgeSighting(apex, sighting{peer: atAddress[0].Addr, serial: *has, source: byFirstLook})
 		}
@@ -86,6 +85,15 @@ func (pr *Primary) outsidePeers(apex []byte) (peers []notify.Peer) {
 	return peers
 }
 
+func (pr *Primary) findOutsidePeer(apex []byte, addr netip.AddrPort) (notify.Peer, bool) {
+	for _, p := range pr.outsidePeers(apex) {
+		if p.Addr == addr {
+			return p, true
+		}
+	}
+	return notify.Peer{}, false
+}
+
 func (pr *Primary) unheard(apex []byte, peers []notify.Peer) (list []notify.Peer) {
 	pr.ledger.edit(apex, func(x *zoneLedger) {
 		for _, p := range peers {
@@ -110,7 +118,7 @@ func (pr *Primary) askUnheard(apex []byte, peers []notify.Peer, client netip.Add
 			ctx, cancel := context.WithTimeout(context.Background(), lookTimeout)
 			defer cancel()
 			seen, err := pr.askSecondary(ctx, p, apex)
-			if err != nil && fetch.CauseOf(err) != fetch.Denied {
+			if !hasAnswered(err) {
 				pr.failedLooks.add(look)
 			}
 			pr.recordAnswer(apex, p.Addr, byFirstLook, seen, err)

@@ -1,6 +1,7 @@
 package primary
 
 import (
+	"maps"
 	"net/netip"
 	"slices"
 	"sync"
@@ -57,6 +58,28 @@ func (l *ledger) isLateSince(peer netip.AddrPort, since time.Time) bool {
 	return l.late[peer].After(since)
 }
 
+func (l *ledger) listLate() []netip.AddrPort {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.SortedFunc(maps.Keys(l.late), netip.AddrPort.Compare)
+}
+
+// selectUnheard returns the wanted zones of which a secondary has shown nothing. wanted must not block.
+func (l *ledger) selectUnheard(peer netip.AddrPort, wanted func(beginning, seenCopy) bool) (apexes [][]byte) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for apex, x := range l.zones {
+		c := seenCopy{peer: peer}
+		if i := x.findCopy(peer); i >= 0 {
+			c = x.seen[i]
+		}
+		if c.isUnheard() && wanted(x.beginning, c) {
+			apexes = append(apexes, []byte(apex))
+		}
+	}
+	return apexes
+}
+
 // copies returns what the secondaries have shown of a zone.
 func (l *ledger) copies(apex []byte) (list []seenCopy) {
 	l.edit(apex, func(x *zoneLedger) { list = slices.Clone(x.seen) })
@@ -104,8 +127,16 @@ type beginning struct {
 	base optionalSerial
 	// See copyFacts.
 	newZone, moved, inherited bool
-	// takenOver is when an inherited zone got its first version here. Earlier absences concerned the former primary.
-	takenOver time.Time
+	// acquired is when a new or inherited zone got its first version here.
+	acquired time.Time
+}
+
+// takenOver returns the time before which absences concerned a former primary, or zero.
+func (b beginning) takenOver() time.Time {
+	if b.inherited {
+		return b.acquired
+	}
+	return time.Time{}
 }
 
 // seenCopy is what a listed secondary has last shown.
@@ -218,9 +249,13 @@ func (x *zoneLedger) recordCopy(z *zone.Zone, inherited bool) {
 	*x = zoneLedger{beginning: beginning{known: true, base: optionalSerial{z.Serial(), true}, inherited: inherited}, sent: sent}
 }
 
+func (x *zoneLedger) findCopy(peer netip.AddrPort) int {
+	return slices.IndexFunc(x.seen, func(c seenCopy) bool { return c.peer == peer })
+}
+
 // copyAt returns a secondary's entry, and adds it if necessary.
 func (x *zoneLedger) copyAt(peer netip.AddrPort) *seenCopy {
-	i := slices.IndexFunc(x.seen, func(c seenCopy) bool { return c.peer == peer })
+	i := x.findCopy(peer)
 	if i < 0 {
 		i = len(x.seen)
 		x.seen = append(x.seen, seenCopy{peer: peer})
@@ -232,10 +267,9 @@ func (x *zoneLedger) copyAt(peer netip.AddrPort) *seenCopy {
 func (c seenCopy) wasAwayEarlier() bool { return c.missed != nil || c.awaited }
 
 // needsJudging reports whether the next run must still find out where the copy came from.
-func (c *seenCopy) needsJudging() bool {
-	unheard := !c.serial.ok && !c.wasEmpty
-	return unheard || c.unproven
-}
+func (c *seenCopy) needsJudging() bool { return c.isUnheard() || c.unproven }
+
+func (c seenCopy) isUnheard() bool { return !c.serial.ok && !c.wasEmpty }
 
 func (x *zoneLedger) countUnjudged() (n int) {
 	for i := range x.seen {

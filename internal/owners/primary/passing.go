@@ -41,6 +41,8 @@ const (
 	// warnUnproven reports that the copy may have updates, which the next version would replace. It refuses no
 	// change, because the copy may as well be ours.
 	warnUnproven
+	// warnUnchecked reports that another member may have replaced a copy with updates before this server saw it.
+	warnUnchecked
 )
 
 // copyFacts is what is known about one zone on one secondary.
@@ -53,6 +55,8 @@ type copyFacts struct {
 	member   bool // it is in fleet.servers
 	fromNS   bool // only the zone's data name it
 	late     bool // see ledger.late
+	// missedRebuild is true if it was away while this member began on a new or restored store. See strangers.
+	missedRebuild bool
 	// challenged is true if another member may have been promoted without this server's knowledge.
 	challenged bool
 
@@ -73,6 +77,14 @@ type copyFacts struct {
 
 // decidePassing returns what to do about a secondary's copy.
 func decidePassing(f copyFacts) verdict {
+	v := f.decideBySerial()
+	if v == ignoreCopy && f.missedRebuild && f.dynamic && f.origin != explained {
+		return warnUnchecked // even equal records prove nothing, because it may just have fetched them
+	}
+	return v
+}
+
+func (f copyFacts) decideBySerial() verdict {
 	switch {
 	case f.fromNS, f.member && (f.lead <= 0 || f.catalog):
 		return ignoreCopy // members compare their histories; see package role
@@ -132,7 +144,7 @@ func (f copyFacts) decideEqual() verdict {
 // needsContents reports whether the records could change the verdict. After a restart or a takeover, a
 // secondary that answers at once never needs them.
 func (f copyFacts) needsContents() bool {
-	v := decidePassing(f)
+	v := f.decideBySerial()
 	if f.catalog {
 		restoredBehind := v == passByEdit && f.copiedStore && !f.followed
 		return v == passNow || restoredBehind

@@ -4,7 +4,7 @@ import "testing"
 
 func TestDecidePassing(t *testing.T) {
 	const far = 100_000
-	names := []string{"ignoreCopy", "passNow", "passByEdit", "askOperator", "neverPass", "warnPassed", "warnUnproven"}
+	names := []string{"ignoreCopy", "passNow", "passByEdit", "askOperator", "neverPass", "warnPassed", "warnUnproven", "warnUnchecked"}
 	for _, c := range []struct {
 		name  string
 		facts copyFacts
@@ -43,6 +43,10 @@ func TestDecidePassing(t *testing.T) {
 		{"a provider's address was added", copyFacts{origin: doubtful, alone: true, moved: true, dynamic: true}, ignoreCopy},
 		{"fetched from another member", copyFacts{origin: doubtful, dynamic: true}, ignoreCopy},
 		{"snapshots of all members", copyFacts{lead: -1, origin: doubtful, dynamic: true, contents: conflicting}, warnPassed},
+		{"rebuilt fleet, fetched from a member", copyFacts{origin: doubtful, dynamic: true, missedRebuild: true, contents: compatible}, warnUnchecked},
+		{"rebuilt fleet, takeover", copyFacts{lead: -far, origin: doubtful, dynamic: true, missedRebuild: true, inherited: true}, warnUnchecked},
+		{"rebuilt fleet, sent from here", copyFacts{dynamic: true, missedRebuild: true}, ignoreCopy},
+		{"rebuilt fleet, no updates", copyFacts{origin: doubtful, missedRebuild: true}, ignoreCopy},
 		{"restored, dynamic", copyFacts{lead: 5, dynamic: true}, askOperator},
 		{"a follower has jumped", copyFacts{lead: 5, dynamic: true, followed: true}, passByEdit},
 

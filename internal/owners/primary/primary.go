@@ -59,6 +59,7 @@ type Primary struct {
 	replaced  *persist.Marks // see Overtook
 
 	ledger       *ledger
+	strangers    *strangers
 	failedLooks  failedLooks
 	atStart      *settings.Zones
 	notedSerials func() map[string]uint32 // see persist.Store.Serials
@@ -109,6 +110,7 @@ func New(parts *owners.Parts, store *persist.Store) *Primary {
 	}
 	pr.atStart = pr.Settings.Zones()
 	pr.notedSerials = sync.OnceValue(store.Serials)
+	pr.strangers = pr.listStrangers()
 	pr.ledger = newLedger()
 	pr.restoreLedger(store.KeepSent(pr.encodeLedger))
 	pr.briefer = newBriefer(pr)
@@ -149,6 +151,7 @@ func (pr *Primary) Start(ctx context.Context, work *sync.WaitGroup, reloading sy
 		close(done)
 		work.Go(func() { pr.followNameServers(ctx) })
 		work.Go(func() { pr.saveMissed(ctx) })
+		work.Go(func() { pr.meetStrangers(ctx) })
 		pr.watcher.Run(ctx)
 	})
 	work.Go(func() {
@@ -223,7 +226,7 @@ func (pr *Primary) Watched(apex []byte) []converge.Peer {
 // Poll implements converge.Peers.
 func (pr *Primary) Poll(ctx context.Context, p converge.Peer, apex []byte) (fetch.SOAResult, error) {
 	seen, err := pr.askSecondary(ctx, p, apex)
-	if err == nil || fetch.CauseOf(err) == fetch.Denied {
+	if hasAnswered(err) {
 		pr.failedLooks.forgetPeer(p.Addr)
 	}
 	pr.recordAnswer(apex, p.Addr, byPoll, seen, err)

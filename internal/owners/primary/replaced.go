@@ -25,6 +25,25 @@ func replacedRemedy(zone string, theirs uint32) string {
 		"reapply the lost changes here, and end this warning with " + cli.CommandOn("zone reload", zone, "--force")
 }
 
+func uncheckedRemedy(zone string) string {
+	return "if all members were restored or rebuilt, reapply the missing updates from a backup of that secondary or from their senders; " +
+		"then, or otherwise, end this warning with " + control.OnPrimary().CommandOn("zone reload", zone, "--force")
+}
+
+// reportUnchecked carries out the verdict warnUnchecked. The replaced serial is unknown, so the mark has the shown one twice.
+func (pr *Primary) reportUnchecked(apex []byte, peer netip.AddrPort, shown uint32) {
+	name := wire.NameString(apex)
+	if earlier, _ := pr.replaced.Get(name); time.Now().After(earlier.Until) { // a warning that names the lost serial is worth more
+		pr.markReplaced(name, shown, shown)
+	}
+	pr.Log.Warn("a secondary was away since the store was created or restored, and its copy may be replaced unchecked",
+		"event", "secondary-copy-unchecked", "zone", name, "peer", peer, "serial", shown, "remedy", uncheckedRemedy(name))
+}
+
+func (pr *Primary) markReplaced(zone string, theirs, ours uint32) {
+	pr.replaced.Set(zone, persist.Mark{Value: fmt.Sprint(theirs, ours), Until: time.Now().Add(replacedShown)})
+}
+
 // Overtook warns that a local change replaced a secondary's newer version. The change is allowed,
 // because a former primary coming back online is indistinguishable from the current primary
 // restored from a backup, which must be able to publish.
@@ -37,7 +56,7 @@ func (pr *Primary) Overtook(apex []byte, theirs, ours uint32) {
 		return
 	}
 	name := wire.NameString(apex)
-	pr.replaced.Set(name, persist.Mark{Value: fmt.Sprint(theirs, ours), Until: time.Now().Add(replacedShown)})
+	pr.markReplaced(name, theirs, ours)
 	pr.Log.Warn("local change overwrote a secondary's newer zone version: the changes in that version are lost on all secondaries",
 		"event", "secondary-version-replaced",
 		"zone", name, "had", theirs, "serial", ours, "remedy", replacedRemedy(name, theirs))
@@ -74,7 +93,13 @@ func (pr *Primary) replacedWarnings(now time.Time) (list []problem.Problem) {
 			continue
 		}
 		text := fmt.Sprintf("serial %d of %s replaced serial %d on a secondary, discarding any changes that only that copy had", ours, name, theirs)
-		list = append(list, problem.Problem{Code: problem.SecondaryReplaced, Zone: name, Text: text, Remedy: replacedRemedy(name, theirs)})
+		remedy := replacedRemedy(name, theirs)
+		if theirs == ours {
+			text = fmt.Sprintf("a secondary may have lost the only copy of updates of %s: it was away when this server's store "+
+				"was created or restored, and returned with serial %d, which it may have from another member", name, theirs)
+			remedy = uncheckedRemedy(name)
+		}
+		list = append(list, problem.Problem{Code: problem.SecondaryReplaced, Zone: name, Text: text, Remedy: remedy})
 	}
 	return list
 }

@@ -42,8 +42,8 @@ func (pr *Primary) Numbered(z *zone.Zone) {
 		if !x.known {
 			x.beginning = b
 		}
-		if x.inherited && x.takenOver.IsZero() {
-			x.takenOver = time.Now()
+		if (x.newZone || x.inherited) && x.acquired.IsZero() {
+			x.acquired = time.Now()
 		}
 	})
 }
@@ -111,8 +111,12 @@ func (pr *Primary) recordVersion(z *zone.Zone) (wasBehind bool) {
 	return len(ahead) > 0 || theirs.ok
 }
 
+// hasAnswered takes the error of an SOA query. A secondary without a copy refuses that query.
+func hasAnswered(err error) bool { return err == nil || fetch.CauseOf(err) == fetch.Denied }
+
 // recordAnswer handles the result of an SOA query to a secondary.
 func (pr *Primary) recordAnswer(apex []byte, peer netip.AddrPort, source sightingSource, seen fetch.SOAResult, err error) {
+	pr.strangers.noteResult(peer, err)
 	switch {
 	case pr.Settings.GuardFor(peer) != nil:
 	case err == nil:
@@ -186,6 +190,8 @@ func (pr *Primary) applyVerdict(z *zone.Zone, s sighting, f copyFacts, v verdict
 		pr.diverge(apex, s.peer, s.serial)
 	case warnPassed:
 		pr.Overtook(apex, s.serial, z.Serial())
+	case warnUnchecked:
+		pr.reportUnchecked(apex, s.peer, s.serial)
 	case passByEdit, neverPass:
 		if f.member {
 			break
@@ -209,13 +215,14 @@ func (pr *Primary) gatherFacts(z *zone.Zone, c seenCopy) copyFacts {
 	addedPeer := newPeer && !copied // a backup can predate the peer's entry, or its first answer
 	f := copyFacts{
 		lead: int32(c.serial.n - z.Serial()), origin: c.origin, followed: c.followed,
-		member: pr.isMember(c.peer), fromNS: pr.Settings.GuardFor(c.peer) != nil, late: pr.ledger.isLateSince(c.peer, b.takenOver),
+		member: pr.isMember(c.peer), fromNS: pr.Settings.GuardFor(c.peer) != nil, late: pr.ledger.isLateSince(c.peer, b.takenOver()),
+		missedRebuild: pr.hasMissedRebuild(b, c),
 
 		dynamic: pr.store.StoresUpdates(apex), fixedSerial: pr.hasFixedSerial(z), catalog: pr.isCatalog(apex),
 		changed: b.isMadeHere(z.Serial()), newZone: b.newZone || c.awaited, inherited: b.inherited,
 		moved: b.moved || addedPeer || (marked.ok && !wire.NewerSerial(c.serial.n, marked.n)),
 
-		newStore: pr.store.New, copiedStore: copied, alone: len(pr.Settings.Config().Fleet.Servers) <= 1,
+		newStore: pr.store.New, copiedStore: copied, alone: pr.isAlone(),
 	}
 	if f.dynamic && c.predatesStore {
 		f.newStore = true // a restart must not end the protection of its updates
@@ -226,6 +233,8 @@ func (pr *Primary) gatherFacts(z *zone.Zone, c seenCopy) copyFacts {
 	}
 	return f
 }
+
+func (pr *Primary) isAlone() bool { return len(pr.Settings.Config().Fleet.Servers) <= 1 }
 
 func (pr *Primary) hasFixedSerial(z *zone.Zone) bool {
 	return !pr.isCatalog(z.Apex()) && (pr.Settings.Zones().Zone(z.Apex()).Strict || dnssec.Presigned(z))

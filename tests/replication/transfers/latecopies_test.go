@@ -272,7 +272,7 @@ func TestPrimaryChangesAfterRestore(t *testing.T) {
 		p.updateBoth()
 		p.handOver()
 		p.signalSecondaries(syscall.SIGCONT)
-		p.awaitSecondaries("have shown their serials", func(peer control.Peer) bool { return peer.Silent.IsZero() && peer.Unknown == 0 })
+		p.awaitSerials()
 		p.expectNoProblem(dynamicZone)
 	})
 }
@@ -291,6 +291,8 @@ func restorePairUnheard(t *testing.T, updates int) *history {
 type pair struct {
 	*history
 	member *server
+	// theirs is the serial of dynamicZone with which the secondaries went away.
+	theirs uint32
 }
 
 // newRestoredPair runs a script on both members while the secondaries are away. The backups lack the last update.
@@ -301,6 +303,7 @@ func newRestoredPair(t *testing.T, script string) *pair {
 	p.whileBothStopped(backUp)
 	p.updateBoth()
 	p.awaitCopies(dynamicZone)
+	p.theirs = serialOf(p.main.at(), dynamicZone)
 	p.signalSecondaries(syscall.SIGSTOP)
 	p.whileBothStopped(script)
 	return p
@@ -340,4 +343,8 @@ func (h *history) awaitSecondaries(state string, reached func(control.Peer) bool
 		peers := slices.DeleteFunc(all.Peers, func(peer control.Peer) bool { return peer.Name != "" || !reached(peer) })
 		return len(peers) == len(h.secondaries)
 	}, h.main.log)
+}
+
+func (h *history) awaitSerials() {
+	h.awaitSecondaries("have shown their serials", func(peer control.Peer) bool { return peer.Silent.IsZero() && peer.Unknown == 0 })
 }
