@@ -64,6 +64,7 @@
 //   - 1.13 lets a long query-allow go on in further records at the stamp's name. An incomplete file of sent versions also
 //     lists the secondaries that a new zone still awaits. Any such file says whether the store may have lost that zone.
 //     State entries note which versions were replaced on secondaries.
-//   - 1.14 lets such an entry have the same serial twice, if the replaced one is unknown.
+//   - 1.14 lets such an entry have the same serial twice, if the replaced one is unknown. Another entry lists the secondaries
+//     that have not answered since the store was created or restored.
 //   - The meta bucket, its layout key and that key's checksum format never change.
 package zonestore

@@ -227,12 +227,12 @@ var (
 			"policy has `failover=manual` or "+
 			"[`lead=self`](fleet.md#failover-across-name-servers). Each tag lets the secondaries move clients to "+
 			"another site while the primary is down. Without the key, the primary does not adopt the move when it returns.")
-	SecondaryAhead    = OfPrimary.present("secondary-ahead", "A secondary has a higher serial than this server.")
-	SecondaryDiffers  = OfPrimary.present("secondary-differs", "A secondary has the same serial as this server, but has or may have different records. "+
+	SecondaryAhead   = OfPrimary.present("secondary-ahead", "A secondary has a higher serial than this server.")
+	SecondaryDiffers = OfPrimary.present("secondary-differs", "A secondary has the same serial as this server, but has or may have different records. "+
 		"Or it has not answered since a member's store was created or restored, and may have the only copy of updates.")
 	SecondaryReplaced = OfPrimary.remembered("secondary-version-replaced",
 		"A secondary had, or may have had, newer changes to a zone than this primary. This primary's version has overwritten those changes.",
-		"You run `geodns zone reload --force`, the zone is removed or becomes a secondary zone, or a day passes.")
+		"You run `geodns zone reload --force`, the zone is removed, another server becomes its primary, or a day passes.")
 	ZoneDiverged = OfPrimary.remembered("zone-diverged",
 		"A secondary has a version of a zone that this primary does not know. For example, the primary's store was "+
 			"lost, or was restored from a backup. The secondary may have the only copy of some records. See [how to repair the "+

@@ -23,6 +23,9 @@ const (
 	Recovered MarkKind = "recovered"
 	// Replaced holds the serial of a secondary's copy, and the serial that has overwritten it. They are equal if the first is unknown.
 	Replaced MarkKind = "replaced"
+	// Strangers holds, for AllZones, the secondaries that have not answered since the store was created or restored. It is a
+	// JSON object, which says for each address whether a query has failed.
+	Strangers MarkKind = "strangers"
 	// Unlisted marks a file whose zone was not served at the promotion.
 	Unlisted MarkKind = "unlisted"
 	// Ineffective holds the warning about a file's truncated or misnamed steering records.
@@ -58,12 +61,16 @@ func markLayouts() map[MarkKind]markLayout {
 			loss: "cannot store the serials of all diverged zones: resolve the conflicts before the next restart",
 		},
 		Recovered: {
-			subject: "peers", name: "drains", max: 980, event: "recovery-store-failed",
+			subject: "peers", name: "drains", max: 979, event: "recovery-store-failed",
 			loss: "cannot store for all zones that their drains were recovered: a restart may recover cancelled drains again",
 		},
 		Replaced: {
 			subject: "peers", name: "versions", max: 20, event: "replaced-versions-store-failed",
 			loss: "cannot store all warnings about replaced versions: geodns status may omit some after a restart",
+		},
+		Strangers: {
+			subject: "peers", name: "transfer.notify", max: 1, event: "unheard-secondaries-store-failed",
+			loss: "cannot store which secondaries have not answered yet: geodns status may omit warnings about their copies after a restart",
 		},
 		Unlisted: {
 			subject: "file", max: 1000, event: "held-files-store-failed",

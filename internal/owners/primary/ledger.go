@@ -1,7 +1,6 @@
 package primary
 
 import (
-	"maps"
 	"net/netip"
 	"slices"
 	"sync"
@@ -58,28 +57,6 @@ func (l *ledger) isLateSince(peer netip.AddrPort, since time.Time) bool {
 	return l.late[peer].After(since)
 }
 
-func (l *ledger) listLate() []netip.AddrPort {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return slices.SortedFunc(maps.Keys(l.late), netip.AddrPort.Compare)
-}
-
-// selectUnheard returns the wanted zones of which a secondary has shown nothing. wanted must not block.
-func (l *ledger) selectUnheard(peer netip.AddrPort, wanted func(beginning, seenCopy) bool) (apexes [][]byte) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for apex, x := range l.zones {
-		c := seenCopy{peer: peer}
-		if i := x.findCopy(peer); i >= 0 {
-			c = x.seen[i]
-		}
-		if c.isUnheard() && wanted(x.beginning, c) {
-			apexes = append(apexes, []byte(apex))
-		}
-	}
-	return apexes
-}
-
 // copies returns what the secondaries have shown of a zone.
 func (l *ledger) copies(apex []byte) (list []seenCopy) {
 	l.edit(apex, func(x *zoneLedger) { list = slices.Clone(x.seen) })
@@ -127,16 +104,10 @@ type beginning struct {
 	base optionalSerial
 	// See copyFacts.
 	newZone, moved, inherited bool
-	// acquired is when a new or inherited zone got its first version here.
-	acquired time.Time
-}
-
-// takenOver returns the time before which absences concerned a former primary, or zero.
-func (b beginning) takenOver() time.Time {
-	if b.inherited {
-		return b.acquired
-	}
-	return time.Time{}
+	// added is when a new zone got its first version.
+	added time.Time
+	// takenOver is when an inherited zone got its first version here. Earlier absences concerned the former primary.
+	takenOver time.Time
 }
 
 // seenCopy is what a listed secondary has last shown.
@@ -249,13 +220,9 @@ func (x *zoneLedger) recordCopy(z *zone.Zone, inherited bool) {
 	*x = zoneLedger{beginning: beginning{known: true, base: optionalSerial{z.Serial(), true}, inherited: inherited}, sent: sent}
 }
 
-func (x *zoneLedger) findCopy(peer netip.AddrPort) int {
-	return slices.IndexFunc(x.seen, func(c seenCopy) bool { return c.peer == peer })
-}
-
 // copyAt returns a secondary's entry, and adds it if necessary.
 func (x *zoneLedger) copyAt(peer netip.AddrPort) *seenCopy {
-	i := x.findCopy(peer)
+	i := slices.IndexFunc(x.seen, func(c seenCopy) bool { return c.peer == peer })
 	if i < 0 {
 		i = len(x.seen)
 		x.seen = append(x.seen, seenCopy{peer: peer})
@@ -269,7 +236,7 @@ func (c seenCopy) wasAwayEarlier() bool { return c.missed != nil || c.awaited }
 // needsJudging reports whether the next run must still find out where the copy came from.
 func (c *seenCopy) needsJudging() bool { return c.isUnheard() || c.unproven }
 
-func (c seenCopy) isUnheard() bool { return !c.serial.ok && !c.wasEmpty }
+func (c *seenCopy) isUnheard() bool { return !c.serial.ok && !c.wasEmpty }
 
 func (x *zoneLedger) countUnjudged() (n int) {
 	for i := range x.seen {
@@ -285,20 +252,27 @@ func (b beginning) isMadeHere(serial uint32) bool {
 	return b.known && (!b.base.ok || wire.NewerSerial(serial, b.base.n))
 }
 
-// recordSerial notes a secondary's serial while this server has the serial ours.
-func (x *zoneLedger) recordSerial(s sighting, ours uint32) seenCopy {
+// recordSerial notes a secondary's serial while this server has the serial ours. from is zero unless the zone has updates.
+func (x *zoneLedger) recordSerial(s sighting, ours uint32, from stranger) seenCopy {
 	c := x.copyAt(s.peer)
 	if c.serial == (optionalSerial{s.serial, true}) && !s.sameRecords {
 		return *c
 	}
 	c.ahead = wire.NewerSerial(s.serial, ours)
+	missedRebuild := from.hasMissedRebuild(x.beginning)
 	switch {
 	case c.ahead:
 		c.origin = foreign
-	case s.sameRecords, c.serial.ok:
+	case s.sameRecords && !missedRebuild, c.serial.ok:
 		c.origin = explained // a secondary that has moved to one of our serials has followed
+	case s.sameRecords:
+		c.origin = min(doubtful, x.findOrigin(c, s.serial))
 	default:
 		c.origin = x.findOrigin(c, s.serial)
+	}
+	// Only the run that began on the rebuilt store looks at each copy before it sends a version.
+	if missedRebuild && (from.earlier || x.inherited) && c.isUnheard() {
+		c.origin = max(c.origin, doubtful)
 	}
 	c.serial = optionalSerial{s.serial, true}
 	c.followed = c.followed || !c.ahead

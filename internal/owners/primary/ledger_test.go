@@ -19,3 +19,13 @@ func TestVersionSentToAnotherAddress(t *testing.T) {
 		t.Errorf("got the problems %v, want none", got)
 	}
 }
+
+// A secondary that runs geodns shows a digest. After a rebuild, a matching one may only mean that its copy was just replaced.
+func TestDigestAfterRebuild(t *testing.T) {
+	for from, want := range map[stranger]origin{{}: explained, {wasAway: true}: doubtful} {
+		x := zoneLedger{beginning: beginning{known: true, newZone: true}}
+		if got := x.recordSerial(sighting{serial: 5, sameRecords: true}, 5, from).origin; got != want {
+			t.Errorf("from %+v: got origin %d, want %d", from, got, want)
+		}
+	}
+}

@@ -177,6 +177,7 @@ func (pr *Primary) RunNotifier(ctx context.Context) { pr.notifier.Run(ctx) }
 // Reconfigure follows a change of the settings.
 func (pr *Primary) Reconfigure() {
 	pr.forgetReplacements()
+	pr.leaveStrangersToPrimary()
 	pr.followAll()
 	pr.reloadPeers()
 	pr.Publisher.State.Refresh()

@@ -26,8 +26,9 @@ func replacedRemedy(zone string, theirs uint32) string {
 }
 
 func uncheckedRemedy(zone string) string {
-	return "if all members were restored or rebuilt, reapply the missing updates from a backup of that secondary or from their senders; " +
-		"then, or otherwise, end this warning with " + control.OnPrimary().CommandOn("zone reload", zone, "--force")
+	return "if all members were restored or rebuilt, export the zone on that secondary now, in case it still has those updates, " +
+		"and reapply them from there, from a backup or from their senders; " +
+		"if nothing is missing, end this warning with " + control.OnPrimary().CommandOn("zone reload", zone, "--force")
 }
 
 // reportUnchecked carries out the verdict warnUnchecked. The replaced serial is unknown, so the mark has the shown one twice.

@@ -38,12 +38,13 @@ func (pr *Primary) Numbered(z *zone.Zone) {
 	pr.ledger.edit(z.Apex(), func(x *zoneLedger) {
 		if b.newZone {
 			*x = zoneLedger{}
+			b.added = time.Now()
 		}
 		if !x.known {
 			x.beginning = b
 		}
-		if (x.newZone || x.inherited) && x.acquired.IsZero() {
-			x.acquired = time.Now()
+		if x.inherited && x.takenOver.IsZero() {
+			x.takenOver = time.Now()
 		}
 	})
 }
@@ -138,13 +139,19 @@ func (pr *Primary) judgeSighting(apex []byte, s sighting) {
 	if z == nil || pr.Settings.Secondary(apex) || pr.Paused.Load() {
 		return // during an upgrade, a transfer can outlast the store
 	}
+	from := pr.strangers.find(s.peer)
+	if !from.wasAway || !pr.store.StoresUpdates(apex) {
+		from = stranger{}
+	}
 	var c seenCopy
-	pr.ledger.edit(apex, func(x *zoneLedger) { c = x.recordSerial(s, z.Serial()) })
+	pr.ledger.edit(apex, func(x *zoneLedger) { c = x.recordSerial(s, z.Serial(), from) })
 	if c.origin == explained {
 		return
 	}
 	f := pr.gatherFacts(z, c)
-	if c.pending && f.needsContents() {
+	if s.sameRecords && f.lead <= 0 {
+		f.contents = compatible
+	} else if c.pending && f.needsContents() {
 		f.contents = pr.compareCopy(z, s.peer, s.serial)
 	}
 	v := decidePassing(f)
@@ -215,8 +222,8 @@ func (pr *Primary) gatherFacts(z *zone.Zone, c seenCopy) copyFacts {
 	addedPeer := newPeer && !copied // a backup can predate the peer's entry, or its first answer
 	f := copyFacts{
 		lead: int32(c.serial.n - z.Serial()), origin: c.origin, followed: c.followed,
-		member: pr.isMember(c.peer), fromNS: pr.Settings.GuardFor(c.peer) != nil, late: pr.ledger.isLateSince(c.peer, b.takenOver()),
-		missedRebuild: pr.hasMissedRebuild(b, c),
+		member: pr.isMember(c.peer), fromNS: pr.Settings.GuardFor(c.peer) != nil, late: pr.ledger.isLateSince(c.peer, b.takenOver),
+		missedRebuild: pr.strangers.find(c.peer).hasMissedRebuild(b),
 
 		dynamic: pr.store.StoresUpdates(apex), fixedSerial: pr.hasFixedSerial(z), catalog: pr.isCatalog(apex),
 		changed: b.isMadeHere(z.Serial()), newZone: b.newZone || c.awaited, inherited: b.inherited,

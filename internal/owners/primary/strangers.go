@@ -1,8 +1,11 @@
 package primary
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"sync"
@@ -12,6 +15,7 @@ import (
 	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/internal/dns/wire"
+	"geodns/internal/owners/persist"
 	"geodns/internal/transfer/fetch"
 )
 
@@ -20,6 +24,8 @@ import (
 
 // strangers holds the outside secondaries that were listed when this member started on a new or restored store.
 type strangers struct {
+	stored *persist.Marks
+
 	mu    sync.Mutex
 	peers map[netip.AddrPort]*stranger
 }
@@ -27,19 +33,40 @@ type strangers struct {
 type stranger struct {
 	wasAway bool      // it left a query unanswered before its first answer
 	met     time.Time // of that answer, or zero
+	earlier bool      // it is from an earlier run
 }
 
 func (pr *Primary) listStrangers() *strangers {
-	s := &strangers{peers: map[netip.AddrPort]*stranger{}}
-	if pr.isAlone() || !(pr.store.New || pr.store.Copied()) {
-		return s
-	}
+	s := &strangers{stored: pr.store.Marks(persist.Strangers), peers: map[netip.AddrPort]*stranger{}}
+	var unmet map[netip.AddrPort]bool
+	mark, _ := s.stored.Get(persist.AllZones)
+	_ = json.Unmarshal([]byte(mark.Value), &unmet) // there is usually no mark
+	rebuilt := pr.store.New || pr.store.Copied()
 	for _, p := range pr.atStart.Any.Notify {
-		if !pr.Settings.IsMemberKey(p.Key) {
-			s.peers[p.Addr] = &stranger{}
+		wasAway, earlier := unmet[p.Addr]
+		if (rebuilt || earlier) && !pr.isAlone() && !pr.Settings.IsMemberKey(p.Key) {
+			s.peers[p.Addr] = &stranger{wasAway: wasAway, earlier: earlier}
 		}
 	}
+	s.saveUnmet()
 	return s
+}
+
+// saveUnmet requires the lock.
+func (s *strangers) saveUnmet() {
+	const maxStored = 16 // more addresses might not fit into a state entry
+	unmet := map[netip.AddrPort]bool{}
+	for _, peer := range slices.SortedFunc(maps.Keys(s.peers), netip.AddrPort.Compare) {
+		if p := s.peers[peer]; p.met.IsZero() && len(unmet) < maxStored {
+			unmet[peer] = p.wasAway
+		}
+	}
+	if len(unmet) == 0 {
+		s.stored.Clear(persist.AllZones)
+		return
+	}
+	text, _ := json.Marshal(unmet) // this type cannot fail
+	s.stored.Set(persist.AllZones, persist.Mark{Value: string(text)})
 }
 
 // noteResult takes the error of an SOA query.
@@ -48,18 +75,31 @@ func (s *strangers) noteResult(peer netip.AddrPort, err error) {
 	defer s.mu.Unlock()
 	switch p := s.peers[peer]; {
 	case p == nil, !p.met.IsZero():
+		return
 	case hasAnswered(err), fetch.CauseOf(err) == fetch.Signature: // some servers refuse an unknown zone without a signature
 		p.met = time.Now()
 	default:
 		p.wasAway = true
 	}
+	s.saveUnmet()
 }
 
-func (s *strangers) wasAwayAt(peer netip.AddrPort, at time.Time) bool {
+func (s *strangers) forgetMet() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	p := s.peers[peer]
-	return p != nil && p.wasAway && (p.met.IsZero() || p.met.After(at))
+	maps.DeleteFunc(s.peers, func(_ netip.AddrPort, p *stranger) bool { return !p.met.IsZero() })
+}
+
+// find returns the zero value for any other secondary.
+func (s *strangers) find(peer netip.AddrPort) stranger {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return *cmp.Or(s.peers[peer], &stranger{})
+}
+
+// hasMissedRebuild returns copyFacts.missedRebuild for a zone. Its absence does not concern zones that were added later.
+func (p stranger) hasMissedRebuild(b beginning) bool {
+	return p.wasAway && (p.met.IsZero() || p.met.After(b.added))
 }
 
 func (s *strangers) listUnmet() (list []netip.AddrPort) {
@@ -70,6 +110,7 @@ func (s *strangers) listUnmet() (list []netip.AddrPort) {
 			list = append(list, peer)
 		}
 	}
+	slices.SortFunc(list, netip.AddrPort.Compare)
 	return list
 }
 
@@ -98,49 +139,53 @@ func (pr *Primary) askStranger(ctx context.Context, peer netip.AddrPort) {
 	if !pr.Settings.Zones().Any.Notifies(peer) {
 		return
 	}
+	if pr.strangers.find(peer).wasAway && (pr.Members == nil || !pr.Members.AllFollow()) {
+		return // there may be no primary to judge its copies
+	}
 	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
 	defer cancel()
 	for z := range pr.World.Load().Zones.Each {
 		if p, ok := pr.findOutsidePeer(z.Apex(), peer); ok {
 			_, err := pr.askSecondary(ctx, p, z.Apex())
 			pr.strangers.noteResult(peer, err)
+			pr.leaveStrangersToPrimary()
 			return
 		}
 	}
 }
 
-// hasMissedRebuild returns copyFacts.missedRebuild.
-func (pr *Primary) hasMissedRebuild(b beginning, c seenCopy) bool {
-	inEarlierRun := c.predatesStore || (c.missed != nil && c.missed.Restored)
-	return !pr.isAlone() && (inEarlierRun || pr.strangers.wasAwayAt(c.peer, b.acquired))
+// leaveStrangersToPrimary makes a follower forget those that have answered. The primary judges their copies, and a later
+// takeover must not do so again.
+func (pr *Primary) leaveStrangersToPrimary() {
+	if !pr.Settings.Config().Fleet.Leads {
+		pr.strangers.forgetMet()
+	}
 }
 
 // uncheckedWarnings gives the operator a chance to save such copies before their secondary returns.
 func (pr *Primary) uncheckedWarnings() (list []problem.Problem) {
-	for _, peer := range pr.ledger.listLate() {
-		names := pr.listUncheckedZones(peer)
-		if len(names) == 0 {
+	for _, peer := range pr.strangers.listUnmet() {
+		names := pr.listZonesWithUpdates(peer)
+		if len(names) == 0 || !pr.strangers.find(peer).wasAway {
 			continue
 		}
 		list = append(list, problem.Problem{
 			Code: problem.SecondaryDiffers, Zone: names[0],
 			Text: fmt.Sprintf("%s has not answered since this server's store was created or restored, and may have the only copy "+
-				"of updates of %s", peer, plain.List(names, 3)),
+				"of updates of %s", peer, plain.List(names, 10)),
 			Remedy: "if all members were restored or rebuilt, start that secondary where it cannot reach them, and save each zone " +
-				"that has updates with " + digCommand(peer, names[0]) + "; then, or otherwise, let it reach the members",
+				"that has updates with " + digCommand(peer, names[0]) + "; in any case, then let it reach the members, " +
+				"or remove it from transfer.notify if it is retired",
 		})
 	}
 	return list
 }
 
-// listUncheckedZones returns the zones with updates for which a secondary has missed a rebuild, and is still unheard.
-func (pr *Primary) listUncheckedZones(peer netip.AddrPort) (names []string) {
-	if pr.isAlone() || !pr.Settings.Zones().Any.Notifies(peer) {
-		return nil
-	}
-	for _, apex := range pr.ledger.selectUnheard(peer, pr.hasMissedRebuild) {
-		_, listed := pr.findOutsidePeer(apex, peer)
-		if listed && pr.HasZone(apex) && !pr.Settings.Secondary(apex) && pr.store.StoresUpdates(apex) {
+// listZonesWithUpdates returns those that this primary announces to a secondary.
+func (pr *Primary) listZonesWithUpdates(peer netip.AddrPort) (names []string) {
+	for z := range pr.World.Load().Zones.Each {
+		apex := z.Apex()
+		if !pr.Settings.Secondary(apex) && pr.Settings.Zones().Zone(apex).Notifies(peer) && pr.store.StoresUpdates(apex) {
 			names = append(names, wire.NameString(apex))
 		}
 	}

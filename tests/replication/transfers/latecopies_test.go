@@ -295,11 +295,23 @@ type pair struct {
 	theirs uint32
 }
 
-// newRestoredPair runs a script on both members while the secondaries are away. The backups lack the last update.
-func newRestoredPair(t *testing.T, script string) *pair {
+func newPair(t *testing.T) *pair {
 	p := &pair{history: newHistory(t)}
 	p.member = p.addMember()
 	p.updateBoth()
+	p.awaitMeetings(1)
+	return p
+}
+
+// awaitMeetings waits until the other member has heard all secondaries with each of its n stores.
+func (p *pair) awaitMeetings(n int) {
+	met := func() bool { return strings.Count(p.member.log(), `"event":"secondaries-met"`) >= n }
+	until(p.t, "the member has met the secondaries", met, p.member.log)
+}
+
+// newRestoredPair runs a script on both members while the secondaries are away. The backups lack the last update.
+func newRestoredPair(t *testing.T, script string) *pair {
+	p := newPair(t)
 	p.whileBothStopped(backUp)
 	p.updateBoth()
 	p.awaitCopies(dynamicZone)
@@ -330,10 +342,14 @@ func (p *pair) handOver() {
 
 // promoteMember swaps the roles, and waits until the new primary has missed the secondaries.
 func (p *pair) promoteMember(flags ...string) {
+	p.swapRoles(flags...)
+	p.awaitSecondaries("are missed", func(peer control.Peer) bool { return !peer.Silent.IsZero() })
+}
+
+func (p *pair) swapRoles(flags ...string) {
 	command := append([]string{"promote"}, flags...)
 	until(p.t, "it is promoted", func() bool { _, err := p.member.RunWithConfig(command...); return err == nil }, p.member.log)
 	p.main, p.member = p.member, p.main
-	p.awaitSecondaries("are missed", func(peer control.Peer) bool { return !peer.Silent.IsZero() })
 }
 
 // awaitSecondaries waits until the primary's status shows all outside secondaries in some state.

@@ -27,6 +27,10 @@ func (p *pair) returnThroughMember() {
 	p.updateBoth()
 	p.main.Signal(syscall.SIGSTOP)
 	defer p.main.Signal(syscall.SIGCONT)
+	p.fetchFromMember()
+}
+
+func (p *pair) fetchFromMember() {
 	p.signalSecondaries(syscall.SIGCONT)
 	for _, s := range p.secondaries {
 		// This stands for the secondary's refresh timer.
@@ -55,8 +59,29 @@ func TestRebuiltFleetReportsUncheckedCopies(t *testing.T) {
 		p.returnThroughMember()
 		p.awaitProblem(problem.SecondaryReplaced, dynamicZone)
 	})
+	t.Run("another primary, which restarts", func(t *testing.T) {
+		suite.Extra.Only(t) // the first case stays
+		p := newRebuiltPair(t, "")
+		p.promoteMember()
+		p.restart()
+		p.awaitProblem(problem.SecondaryDiffers, dynamicZone)
+		p.returnThroughMember()
+		p.awaitProblem(problem.SecondaryReplaced, dynamicZone)
+	})
+	t.Run("takeover after the return", func(t *testing.T) {
+		suite.Extra.Only(t) // the first case stays
+		p := newRebuiltPair(t, "")
+		p.promoteMember()
+		p.updateBoth()
+		p.main.Stop()
+		p.member.Stop() // so that it no longer counts the primary as heard
+		p.member.boot()
+		p.fetchFromMember()
+		p.swapRoles("--force")
+		p.awaitProblem(problem.SecondaryReplaced, dynamicZone)
+	})
 	t.Run("refused comparison", func(t *testing.T) {
-		suite.Extra.Only(t) // the other case stays
+		suite.Extra.Only(t) // the first case stays
 		p := newRebuiltPair(t, askWithoutKey)
 		p.restart()
 		p.signalSecondaries(syscall.SIGCONT)
@@ -67,10 +92,7 @@ func TestRebuiltFleetReportsUncheckedCopies(t *testing.T) {
 // A new pair's stores look like rebuilt ones. Its first drill must not look like a loss.
 func TestDrillOfNewPairCastsNoDoubt(t *testing.T) {
 	suite.Extra.Only(t) // TestDecidePassing stays
-	p := &pair{history: newHistory(t)}
-	p.member = p.addMember()
-	p.updateBoth()
-	until(t, "the member has met the secondaries", func() bool { return strings.Contains(p.member.log(), "secondaries-met") }, p.member.log)
+	p := newPair(t)
 	p.signalSecondaries(syscall.SIGSTOP)
 	p.updateBoth()
 	p.promoteMember()
@@ -78,4 +100,22 @@ func TestDrillOfNewPairCastsNoDoubt(t *testing.T) {
 	p.returnThroughMember()
 	p.awaitSerials()
 	p.expectNoProblem(dynamicZone)
+}
+
+// Regression: each later primary warned again, also about zones that had lost nothing.
+func TestReturnIsJudgedOnce(t *testing.T) {
+	suite.Extra.Only(t) // TestRebuiltFleetReportsUncheckedCopies stays
+	p := newRebuiltPair(t, "")
+	p.signalSecondaries(syscall.SIGCONT)
+	p.awaitProblem(problem.SecondaryReplaced, dynamicZone)
+	p.awaitSerials()
+	p.awaitMeetings(2)
+	p.updates = p.updates[2:] // those from before the rebuild are lost
+	p.awaitCopies(dynamicZone)
+	for range 2 {
+		p.swapRoles()
+		p.updateBoth()
+		p.awaitSerials()
+		p.expectNoProblem(dynamicZone)
+	}
 }
