@@ -115,6 +115,8 @@ type Members interface {
 	Unchallenged(after time.Time) bool
 	// AllFollow reports whether all of them are heard, and have this server's term.
 	AllFollow() bool
+	// HearsPrimary reports whether this server is the primary or hears it.
+	HearsPrimary() bool
 	// BeginUpdate is role.Auto.BeginUpdate. It requires fleet.etcd.
 	BeginUpdate(zone string) (acknowledge func() error)
 }

@@ -252,7 +252,7 @@ func (b beginning) isMadeHere(serial uint32) bool {
 	return b.known && (!b.base.ok || wire.NewerSerial(serial, b.base.n))
 }
 
-// recordSerial notes a secondary's serial while this server has the serial ours. from is zero unless the zone has updates.
+// recordSerial notes a secondary's serial while this server has the serial ours. from is the result of findStranger.
 func (x *zoneLedger) recordSerial(s sighting, ours uint32, from stranger) seenCopy {
 	c := x.copyAt(s.peer)
 	if c.serial == (optionalSerial{s.serial, true}) && !s.sameRecords {

@@ -123,9 +123,10 @@ func (pr *Primary) recordAnswer(apex []byte, peer netip.AddrPort, source sightin
 	case err == nil:
 		pr.judgeSighting(apex, sighting{peer, seen.Serial, source, seen.Match == fetch.Same})
 	case fetch.CauseOf(err) == fetch.Denied:
+		from := pr.findStranger(apex, peer)
 		pr.ledger.edit(apex, func(x *zoneLedger) {
 			c := x.copyAt(peer)
-			c.wasEmpty = true
+			c.wasEmpty = c.wasEmpty || !from.mayHideCopy(x.beginning, err)
 			c.unpolled = false
 		})
 	case !pr.isMember(peer):
@@ -139,10 +140,7 @@ func (pr *Primary) judgeSighting(apex []byte, s sighting) {
 	if z == nil || pr.Settings.Secondary(apex) || pr.Paused.Load() {
 		return // during an upgrade, a transfer can outlast the store
 	}
-	from := pr.strangers.find(s.peer)
-	if !from.wasAway || !pr.store.StoresUpdates(apex) {
-		from = stranger{}
-	}
+	from := pr.findStranger(apex, s.peer)
 	var c seenCopy
 	pr.ledger.edit(apex, func(x *zoneLedger) { c = x.recordSerial(s, z.Serial(), from) })
 	if c.origin == explained {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -14,6 +15,7 @@ import (
 	"geodns/internal/base/due"
 	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
+	"geodns/internal/dns/tsig"
 	"geodns/internal/dns/wire"
 	"geodns/internal/owners/persist"
 	"geodns/internal/transfer/fetch"
@@ -76,7 +78,7 @@ func (s *strangers) noteResult(peer netip.AddrPort, err error) {
 	switch p := s.peers[peer]; {
 	case p == nil, !p.met.IsZero():
 		return
-	case hasAnswered(err), fetch.CauseOf(err) == fetch.Signature: // some servers refuse an unknown zone without a signature
+	case hasAnswered(err), errors.Is(err, tsig.Malformed): // some servers refuse an unknown zone without a signature
 		p.met = time.Now()
 	default:
 		p.wasAway = true
@@ -102,6 +104,12 @@ func (p stranger) hasMissedRebuild(b beginning) bool {
 	return p.wasAway && (p.met.IsZero() || p.met.After(b.added))
 }
 
+// mayHideCopy reports whether a refusal leaves open that it has returned with a copy, which has expired or is still loading.
+func (p stranger) mayHideCopy(b beginning, err error) bool {
+	e, ok := errors.AsType[*fetch.Error](err)
+	return ok && e.Rcode == wire.RcodeServFail && p.hasMissedRebuild(b)
+}
+
 func (s *strangers) listUnmet() (list []netip.AddrPort) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -114,10 +122,18 @@ func (s *strangers) listUnmet() (list []netip.AddrPort) {
 	return list
 }
 
+// findStranger returns the zero value unless a secondary's absence puts updates of a zone at risk.
+func (pr *Primary) findStranger(apex []byte, peer netip.AddrPort) stranger {
+	if p := pr.strangers.find(peer); p.wasAway && pr.store.StoresUpdates(apex) {
+		return p
+	}
+	return stranger{}
+}
+
 // meetStrangers asks each stranger until it has answered. Only the primary polls, so without this, a new fleet's
 // first takeover would look like a rebuild.
 func (pr *Primary) meetStrangers(ctx context.Context) {
-	const maxPause = 30 * time.Second
+	const maxPause = 10 * time.Second
 	unmet := pr.strangers.listUnmet()
 	if len(unmet) == 0 {
 		return
@@ -134,13 +150,13 @@ func (pr *Primary) meetStrangers(ctx context.Context) {
 	pr.Log.Info("all outside secondaries have answered since the store was created or restored", "event", "secondaries-met")
 }
 
-// askStranger asks for any one of the secondary's zones.
+// askStranger makes a follower ask for any one of the secondary's zones.
 func (pr *Primary) askStranger(ctx context.Context, peer netip.AddrPort) {
-	if !pr.Settings.Zones().Any.Notifies(peer) {
+	if pr.Settings.Config().Fleet.Leads || !pr.Settings.Zones().Any.Notifies(peer) {
 		return
 	}
-	if pr.strangers.find(peer).wasAway && (pr.Members == nil || !pr.Members.AllFollow()) {
-		return // there may be no primary to judge its copies
+	if pr.strangers.find(peer).wasAway && (pr.Members == nil || !pr.Members.HearsPrimary()) {
+		return // there is no primary to judge its copies
 	}
 	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
 	defer cancel()
@@ -165,8 +181,11 @@ func (pr *Primary) leaveStrangersToPrimary() {
 // uncheckedWarnings gives the operator a chance to save such copies before their secondary returns.
 func (pr *Primary) uncheckedWarnings() (list []problem.Problem) {
 	for _, peer := range pr.strangers.listUnmet() {
+		if !pr.strangers.find(peer).wasAway {
+			continue
+		}
 		names := pr.listZonesWithUpdates(peer)
-		if len(names) == 0 || !pr.strangers.find(peer).wasAway {
+		if len(names) == 0 {
 			continue
 		}
 		list = append(list, problem.Problem{

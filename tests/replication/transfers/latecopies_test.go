@@ -234,7 +234,7 @@ func (h *history) addMember() *server {
 	h.main.command = append(h.main.command, "--name", "ns1")
 	h.main.boot()
 	member := n.serve(harness.Geodns, host, target.Binary, "serve", "--config", n.home(host)+"/geodns.yaml", "--name", fmt.Sprint("ns", host))
-	until(h.t, "it is promoted", func() bool { _, err := h.main.RunWithConfig("promote"); return err == nil }, h.main.log)
+	h.promote()
 	return member
 }
 
@@ -347,9 +347,13 @@ func (p *pair) promoteMember(flags ...string) {
 }
 
 func (p *pair) swapRoles(flags ...string) {
-	command := append([]string{"promote"}, flags...)
-	until(p.t, "it is promoted", func() bool { _, err := p.member.RunWithConfig(command...); return err == nil }, p.member.log)
 	p.main, p.member = p.member, p.main
+	p.promote(flags...)
+}
+
+func (h *history) promote(flags ...string) {
+	command := append([]string{"promote"}, flags...)
+	until(h.t, "it is promoted", func() bool { _, err := h.main.RunWithConfig(command...); return err == nil }, h.main.log)
 }
 
 // awaitSecondaries waits until the primary's status shows all outside secondaries in some state.

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"geodns/internal/base/problem"
+	"geodns/internal/control"
 	"geodns/tests/harness/suite"
 )
 
@@ -15,7 +16,7 @@ import (
 // newRebuiltPair deletes both stores, and lets new updates pass the secondaries' serial.
 func newRebuiltPair(t *testing.T, more string) *pair {
 	p := newRestoredPair(t, "rm -r store"+more)
-	until(t, "it is promoted", func() bool { _, err := p.main.RunWithConfig("promote"); return err == nil }, p.main.log)
+	p.promote()
 	for serialOf(p.main.at(), dynamicZone) <= p.theirs {
 		p.updateBoth()
 	}
@@ -118,4 +119,14 @@ func TestReturnIsJudgedOnce(t *testing.T) {
 		p.awaitSerials()
 		p.expectNoProblem(dynamicZone)
 	}
+}
+
+// Regression: a secondary counted as checked although it had rejected the rebuilt fleet's new key.
+func TestRebuiltFleetWithAnotherKey(t *testing.T) {
+	suite.Extra.Only(t) // TestRebuiltFleetAsksToSaveCopies stays
+	p := newRestoredPair(t, "rm -r store; sed -i 's/"+keyName+"/new.key./g' geodns.yaml")
+	p.signalSecondaries(syscall.SIGCONT)
+	p.promote()
+	p.awaitSecondaries("have rejected the key", func(peer control.Peer) bool { return strings.Contains(fmt.Sprint(peer), "BADKEY") })
+	p.awaitProblem(problem.SecondaryDiffers, dynamicZone)
 }
