@@ -254,7 +254,8 @@ func (zs *zoneSet) addresses(c *checker) {
 		case p.typ == wire.TypePTR:
 			zs.forward(c, r)
 		case !inReverse(c.z.apex):
-			if a, ok := netip.AddrFromSlice(c.z.data(r)); ok && !seen[a] && !zs.mailChecked[a] {
+			a, ok := netip.AddrFromSlice(c.z.data(r))
+			if ok && !seen[a] && !zs.mailChecked[a] && zs.suitsPTR(c.z.owner(p.owner), a) {
 				seen[a] = true
 				zs.backward(c, r, a)
 			}

@@ -130,7 +130,7 @@ func TestRules(t *testing.T) {
 		})
 	}
 	for _, r := range Rules() {
-		if !met[r.ID+" "+r.ID] {
+		if !met[r.ID+" "+r.ID] && r.ID != ruleForwardPTR { // see TestForwardPTRsGetOneNote
 			t.Errorf("no case in testdata is named after the rule %s and breaks it", r.ID)
 		}
 	}

@@ -52,6 +52,12 @@ func (zs *zoneSet) confirm(c *checker, r recID, a netip.Addr, name []byte) {
 	}
 	zs.mailChecked[a] = true
 	what := "mail from " + text(name) + " will often be rejected: its address " + a.String()
+	host := text(name)
+	add := "add one: " + text(reverse) + " PTR " + host
+	if !zs.suitsPTR(name, a) {
+		host = unsteeredName
+		add = "add one at " + text(reverse) + ", and point it to " + host
+	}
 	var first []byte
 	confirmed := false
 	if k.found() {
@@ -60,7 +66,7 @@ func (zs *zoneSet) confirm(c *checker, r recID, a netip.Addr, name []byte) {
 			if looksDynamic(target, a) {
 				other.at("mail-dynamic", p, "the PTR for the mail server "+text(name)+" points to "+text(target)+
 					", which embeds the address and looks like a dynamic hostname; many servers reject mail from such hosts",
-					"point the PTR to "+text(name))
+					"point the PTR to "+host)
 			}
 			if first == nil {
 				first = target
@@ -70,11 +76,11 @@ func (zs *zoneSet) confirm(c *checker, r recID, a netip.Addr, name []byte) {
 	}
 	switch {
 	case first == nil:
-		c.at("mail-reverse", r, what+" has no PTR in "+other.z.file, "add one: "+text(reverse)+" PTR "+text(name))
+		c.at("mail-reverse", r, what+" has no PTR in "+other.z.file, add)
 	case !confirmed:
 		c.at("mail-reverse", r, what+" has a PTR to "+text(first)+" in "+other.z.file+
 			", but that name does not resolve back to the address",
-			"point the PTR to "+text(name)+", or add the address to the current PTR target")
+			"point the PTR to "+host+", or add the address to the current PTR target")
 	}
 }
 

@@ -27,8 +27,7 @@ func (c *checker) reverse(n *node) {
 	ptr := n.get(wire.TypePTR)
 	if !inReverse(n.owner) {
 		if ptr != nil && !hasUnderscore(n.owner) {
-			c.at("ptr-forward", ptr[0], "clients never query a PTR record at "+text(n.owner),
-				"move the record to a reverse zone under in-addr.arpa or ip6.arpa")
+			c.noteForwardPTR(ptr[0], n.owner)
 		}
 		return
 	}
@@ -110,4 +109,16 @@ func reverseOf(a netip.Addr) []byte {
 	reverse, _ := dns.ReverseAddr(a.String())
 	name, _ := zonefile.ParseName(reverse, nil)
 	return name
+}
+
+const ruleForwardPTR = "ptr-forward"
+
+// noteForwardPTR notes a zone's first such record. It is no warning, because a provider's reverse zone may have a
+// CNAME to it (RFC 2317 5.2).
+func (c *checker) noteForwardPTR(r recID, owner []byte) {
+	c.counts[ruleForwardPTR]++
+	if c.counts[ruleForwardPTR] == 1 && !slices.Contains(c.o.Ignore, ruleForwardPTR) {
+		c.addNote(c.z.pos(r), "clients find the PTR record at "+text(owner)+" only if a reverse zone has a CNAME to it",
+			"otherwise move such records to a zone under in-addr.arpa or ip6.arpa")
+	}
 }

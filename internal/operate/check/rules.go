@@ -100,7 +100,7 @@ var rules = []Rule{
 	{"answer-large", warns, "size", "a response larger than 1232 bytes, which forces a retry over TCP"},
 	{"referral-large", warns, "size", "a referral larger than 1232 bytes, including required glue (RFC 9471)"},
 
-	{"ptr-forward", warns, "reverse", "a PTR record outside in-addr.arpa and ip6.arpa"},
+	{ruleForwardPTR, warns, "reverse", "a PTR record outside in-addr.arpa and ip6.arpa (only a note, which passes --strict)"},
 	{"address-reverse", warns, "reverse", "an A or AAAA record in a reverse zone"},
 	{"reverse-name", warns, "reverse", "the owner of a PTR is not a valid reverse name"},
 	{"ptr-no-address", warns, "reverse", "a PTR whose target is in a checked zone but has no matching address record"},

@@ -24,12 +24,26 @@ func (zs *zoneSet) steeredPTR(c *checker) {
 		if !ok {
 			continue
 		}
-		ways := slices.DeleteFunc(zs.sendersOf(target), func(s sender) bool { return s.addr != a })
-		if slices.ContainsFunc(ways, func(s sender) bool { return s.steered }) {
+		if zs.steersTo(target, a) {
 			c.at("ptr-steered", r, "the PTR points to the steered name "+text(target)+", so a receiver whose answer lacks "+
-				a.String()+" rejects mail from that address", "point the PTR to a name that has only this node's addresses, and no policy")
+				a.String()+" rejects mail from that address", "point the PTR to "+unsteeredName)
 		}
 	}
+}
+
+const unsteeredName = "a name that has only this node's addresses, and no policy"
+
+// steersTo reports whether a policy decides if a name answers with an address.
+func (zs *zoneSet) steersTo(name []byte, a netip.Addr) bool {
+	if home := zs.zoneOf(name); home == nil || home.zone == nil {
+		return false
+	}
+	return slices.ContainsFunc(zs.sendersOf(name), func(s sender) bool { return s.addr == a && s.steered })
+}
+
+// suitsPTR reports whether a name may be advised as the target of an address's PTR record.
+func (zs *zoneSet) suitsPTR(name []byte, a netip.Addr) bool {
+	return !bytes.HasPrefix(name, []byte("\x01*")) && !zs.steersTo(name, a)
 }
 
 // steeredMailHosts checks what the targets of a zone's MX records can answer with.
