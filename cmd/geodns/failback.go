@@ -125,7 +125,7 @@ func nextText(x *control.Failback) string {
 		return " (forced until it recovers)"
 	case x.After.By == control.ByCutOff && x.Members == 2:
 		return " on this server. The primary is unreachable, and adopts this decision when it returns. " +
-			"If the primary still answers clients, repeat the command there"
+			"Until then, any clients that still reach the primary get its own choice"
 	case x.After.By == control.ByCutOff && x.Members > 2:
 		return " on this server; the primary is unreachable, so repeat the command on the other secondaries. " +
 			"The primary adopts this decision when it returns"

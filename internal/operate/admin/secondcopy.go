@@ -39,12 +39,20 @@ func (cc confirmedCommands) Failback(o control.FailbackRequest) (control.Failbac
 		return r, err
 	}
 	var shared, local []string
+	awaitsPrimary := false
 	for i := range r.Failovers {
-		if x := &r.Failovers[i]; x.Policy == "manual" || x.After.Role {
+		switch x := &r.Failovers[i]; {
+		case x.After.By == control.ByCutOff && x.Members > 0 && !cc.Settings.Config().Fleet.Leads:
+			awaitsPrimary = true
+		case x.Policy == "manual" || x.After.Role:
 			shared = append(shared, x.After.Zone)
-		} else {
+		default:
 			local = append(local, x.After.Zone)
 		}
+	}
+	if awaitsPrimary {
+		r.Withheld = append(r.Withheld, onlyHereText(cc.Settings, "the decision")+
+			"the primary is unreachable; keep this server running until the primary has adopted the decision")
 	}
 	if slices.ContainsFunc(local, cc.hasOtherServers) {
 		r.Withheld = append(r.Withheld, onlyHereText(cc.Settings, "the decision")+

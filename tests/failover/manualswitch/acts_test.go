@@ -100,7 +100,8 @@ func TestMasterFollowsSlave(t *testing.T) {
 				}
 				return nil
 			})
-			if out := p.switchTo(p.nyc, p.nyc); !strings.Contains(out, "adopts this decision") || strings.Contains(out, "transfer.decisions") {
+			if out := p.switchTo(p.nyc, p.nyc); !strings.Contains(out, "adopts this decision") || strings.Contains(out, "transfer.decisions") ||
+				strings.Contains(out, "repeat the command") {
 				t.Errorf("the slave prints %q, want a promise that needs no setting", out)
 			}
 			p.lon.Set("start-wait: 30s") // on a busy machine, the master must not start unheard
