@@ -40,6 +40,12 @@ type Fleet struct {
 // The package's TestMain must call Isolate.
 func NewFleet(t testing.TB, target Target, zone string) *Fleet {
 	t.Helper()
+	return NewFleetOf(t, target, zone, 3, "--dnssec")
+}
+
+// NewFleetOf is like NewFleet for one to three members, and other flags of geodns init. Start needs all three.
+func NewFleetOf(t testing.TB, target Target, zone string, members int, flags string) *Fleet {
+	t.Helper()
 	if target.Kind != Geodns {
 		t.Skip("only geodns has fleets")
 	}
@@ -49,8 +55,8 @@ func NewFleet(t testing.TB, target Target, zone string) *Fleet {
 	f.ZoneFile = "zones/" + f.Zone + ".zone"
 	f.Web = []string{f.Address(1, 1), f.Address(2, 1)}
 	f.Origin = filepath.Join(f.Clone.home, "dns.git")
-	command := fmt.Sprintf("geodns init %s %s --dnssec --git", f.Zone, strings.Join(f.Web, " "))
-	for i, site := range []string{"lon", "nyc", "fra"} {
+	command := fmt.Sprintf("geodns init %s %s %s --git", f.Zone, strings.Join(f.Web, " "), flags)
+	for i, site := range []string{"lon", "nyc", "fra"}[:members] {
 		m := f.NewMachine(i + 1)
 		f.Members = append(f.Members, m)
 		command += fmt.Sprintf(" --server %s=%s@%s", m.Name, m.Addr, site)
