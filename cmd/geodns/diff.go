@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"geodns/internal/operate/forecast"
+	"geodns/internal/operate/inspect"
 	"geodns/internal/operate/offline"
 	"geodns/internal/operate/querylog"
 	"geodns/internal/operate/review"
@@ -30,7 +31,8 @@ func newDiff() *cobra.Command {
 		Use:   "diff OLD NEW",
 		Short: "Compare two versions of the zones, and show which clients get another site",
 		Long: `Diff compares two versions of the zones offline. It shows the changed records, the clients
-that get another site, and the fallbacks that change.
+that get another site, and the fallbacks that change. If the servers will hold the change,
+as when it removes a zone, diff prints the command that confirms it.
 
 OLD and NEW are directories, configurations, or git revisions as REVISION or REVISION:PATH.
 To compare geolocation data, specify two .mmdb files, or one and "builtin", with --config.
@@ -153,6 +155,9 @@ func (f *diffFlags) compare(cmd *cobra.Command, before, after *offline.Version, 
 	printGaps(cmd.ErrOrStderr(), gaps)
 	d := review.Compare(before.Model, after.Model, by, log)
 	d.Gaps = gaps
+	if d.Holds, err = inspect.ForetellHolds(before, after); err != nil { // the differences are still right
+		notef(cmd.ErrOrStderr(), "warning: cannot tell whether the servers will hold this change: %s\n", after.Display(err.Error()))
+	}
 	if log != nil && d.Log.Steered == 0 {
 		return fmt.Errorf("%s has no query for a steered name; use a log of a server with these zones, or omit --queries", f.queries)
 	}

@@ -46,6 +46,9 @@ func (w *diffPrinter) printRecords(d *review.Diff, summary string) {
 func printDiff(out io.Writer, d *review.Diff, markdown, all bool) error {
 	w := newDiffPrinter(out, markdown, all)
 	summary := qualifySummary(d.Gaps, changeSummary(d))
+	if len(d.Holds) > 0 {
+		summary += " The servers will hold " + plain.Count(len(d.Holds), "change") + "."
+	}
 	w.printRecords(d, summary)
 	w.addresses(d.Addresses)
 	for _, n := range firstOf(d.Names, w.most) {
@@ -56,6 +59,10 @@ func printDiff(out io.Writer, d *review.Diff, markdown, all bool) error {
 		w.printf("note: %s\n\n", w.escape(note))
 	}
 	w.omitted(len(d.Notes), w.most, "notes")
+	for _, h := range firstOf(d.Holds, w.most) {
+		w.printHold(h)
+	}
+	w.omitted(len(d.Holds), w.most, "held changes")
 	if l := d.Log; l != nil {
 		w.printf("%d of %d logged queries are for steered names.\n", l.Steered, l.Questions)
 	}
@@ -63,6 +70,21 @@ func printDiff(out io.Writer, d *review.Diff, markdown, all bool) error {
 		w.printf("%s\n", summary)
 	}
 	return w.err
+}
+
+func (w *diffPrinter) printHold(h review.Hold) {
+	w.heading("held: " + cmp.Or(h.Zone, "geolocation data"))
+	advice := "To confirm the change, run this on the primary once it has the new files:"
+	if h.EachServer {
+		advice = "To confirm the change, run this on each server once it has the new files:"
+	} else if h.Rejected {
+		advice = "geodns pull rejects such a commit, so correct it. Without geodns pull, this confirms the change on the primary:"
+	}
+	if w.markdown {
+		w.printf("%s\n\n%s\n\n```sh\n%s\n```\n\n", w.escape(h.Reason), advice, h.Command)
+	} else {
+		w.printf("  %s\n  %s\n    %s\n\n", h.Reason, advice, h.Command)
+	}
 }
 
 func qualifySummary(gaps plain.Gaps, summary string) string {

@@ -23,7 +23,7 @@ func newReload() *cobra.Command {
 waits for the reload to finish and prints the result. If a zone file has errors, the last
 good version of the zone stays in service.
 
-The exit code is 1 if the configuration is invalid, a zone file is broken, or a changed
+The exit code is 1 if the configuration is invalid, a zone file is broken or held, or a changed
 configuration key needs a restart.
 
 With fleet.relay-commands, --force on a secondary first reloads the primary, which must have
@@ -111,6 +111,8 @@ func brokenText(w *printer, z *control.Zone) {
 	state := control.StateBroken
 	if z.State == control.StateUnavailable {
 		state = z.State
+	} else if z.Confirm != "" {
+		state = "held"
 	}
 	w.printf("%s: %s, %s\n", cmp.Or(z.Name, z.File), w.paint(red, state), fallbackText(z))
 }
@@ -118,6 +120,8 @@ func brokenText(w *printer, z *control.Zone) {
 // fallbackText describes what clients get while a file is broken.
 func fallbackText(z *control.Zone) string {
 	switch {
+	case z.State == control.StateKept && z.Confirm != "" && !z.Missing:
+		return fmt.Sprintf("serial %d stays in service, and later edits of this zone wait too", z.Serial)
 	case z.State == control.StateKept:
 		return fmt.Sprintf("serial %d stays in service", z.Serial)
 	case z.Name == "":
@@ -142,7 +146,24 @@ func reloadSummary(res *control.Reload) string {
 		text += fmt.Sprintf(", %d gone", res.GoneAll)
 	}
 	if res.BrokenAll > 0 {
-		text += fmt.Sprintf(", %d broken", res.BrokenAll)
+		text += ", " + countRefused(res.Broken, res.BrokenAll)
 	}
 	return fmt.Sprintf("%s, in %.3f s", text, res.Seconds)
+}
+
+// countRefused returns a text such as "0 broken, 1 held". The list may be shorter than all.
+func countRefused(list []control.Zone, all int) string {
+	held := 0
+	for i := range list {
+		if list[i].Confirm != "" {
+			held++
+		}
+	}
+	switch {
+	case held == 0:
+		return fmt.Sprintf("%d broken", all)
+	case all > len(list):
+		return fmt.Sprintf("%d broken or held", all)
+	}
+	return fmt.Sprintf("%d broken, %d held", all-held, held)
 }

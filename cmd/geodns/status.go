@@ -244,7 +244,7 @@ func serverText(w *printer, s *control.Status, now time.Time) {
 		w.printf("status page\thttp://%s/\n", s.HTTP)
 		w.printf("metrics\thttp://%s/metrics\n", s.HTTP)
 	}
-	w.printf("zones\t%d with %s, %d broken\n", s.Zones, plain.Count(s.Records, "record"), s.BrokenAll)
+	w.printf("zones\t%d with %s, %s\n", s.Zones, plain.Count(s.Records, "record"), countRefused(s.Broken, s.BrokenAll))
 	signingLine(w, s.DNSSEC, now)
 	if s.Delegations != nil {
 		w.printf("delegations\t%s\n", s.Delegations.Summary())

@@ -115,7 +115,7 @@ type Queries struct {
 // The states of a zone.
 const (
 	StateServing = "serving" // the file is valid and served
-	StateKept    = "kept"    // the file is broken; an older version is served
+	StateKept    = "kept"    // the file is broken or held; an older version is served
 	StateBroken  = "broken"  // the file is broken; queries get SERVFAIL
 	// StateUnavailable means that the newest version cannot be read from the store. Queries get
 	// SERVFAIL.
@@ -138,6 +138,8 @@ type Zone struct {
 	FindingsAll int `json:"findings-all"`
 	// Missing is set if the file is gone, and the zone's removal was refused.
 	Missing bool `json:"-"`
+	// Confirm is set if the file's change or removal is held. It is the command that accepts the change.
+	Confirm string `json:"confirm,omitempty"`
 	// Differs is a notice that a rolled-back zone no longer matches its file.
 	Differs string `json:"differs,omitempty"`
 	// Held is set while the file waits for the operator after a promotion.

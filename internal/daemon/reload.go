@@ -14,7 +14,6 @@ import (
 	"geodns/internal/daemon/placing"
 	"geodns/internal/daemon/process"
 	"geodns/internal/operate/overview"
-	"geodns/internal/owners/files"
 	"geodns/internal/owners/settings"
 )
 
@@ -182,7 +181,7 @@ func (d *instance) apply(cfg *config.Config, r *control.Reload, cause string) er
 	d.store.SetLimits(cfg)
 	d.primary.Reconfigure()
 	d.level.Set(cfg.Log.Level)
-	files.Configure(d.Dir, cfg)
+	d.Dir.Configure(cfg)
 	d.server.SetKeys(d.Settings.Keys())
 	d.server.SetLimits(cfg.Limits)
 	d.server.SetFloodPolicy(cfg.RRL, cfg.Cookies)

@@ -152,7 +152,7 @@ func (d *instance) prepare() (err error) {
 	d.Reached = new(limit.Counts)
 	d.World = world.NewCurrent()
 	d.Dir = zonedir.New(cfg.Zones)
-	files.Configure(d.Dir, cfg)
+	d.Dir.Configure(cfg)
 	d.gate = newGate()
 	d.upgrade.requests = make(chan process.Upgrade, 1)
 	d.upgrade.carried.Replays = update.NewReplays()

@@ -74,6 +74,8 @@ type Flaw struct {
 
 // Size is how much a zone or a file holds.
 type Size struct {
+	// Zone is the zone that a file belongs to, or "". Several zones can include one file.
+	Zone string
 	// Name is the same in each version. Unit is a plural, such as "records".
 	Name, Unit  string
 	Count       int
@@ -131,13 +133,14 @@ func Shrinks(had, has, limit int) bool {
 }
 
 func losses(c Change, limit int) (list []Loss) {
-	had := map[string]int{}
+	type file struct{ zone, name string }
+	had := map[file]int{}
 	for _, s := range c.Before.Sizes {
-		had[s.Name] = s.Count
+		had[file{s.Zone, s.Name}] = s.Count
 	}
 	for _, s := range c.After.Sizes {
-		if Shrinks(had[s.Name], s.Count, limit) {
-			list = append(list, Loss{Size: s, Had: had[s.Name]})
+		if before := had[file{s.Zone, s.Name}]; Shrinks(before, s.Count, limit) {
+			list = append(list, Loss{Size: s, Had: before})
 		}
 	}
 	slices.SortStableFunc(list, func(a, b Loss) int { return cmp.Compare(a.RefusedFrom, b.RefusedFrom) })

@@ -78,7 +78,7 @@ var (
 
 // Zone files, and changes to zones.
 var (
-	FileBroken  = OfZones.present("zone-file-broken", "A zone file has an error.")
+	FileBroken  = OfZones.present("zone-file-broken", "A zone file has an error, or its change or removal is [held](mistakes.md#held-changes).")
 	FileDiffers = OfZones.remembered("zone-file-differs",
 		"`geodns zone rollback` or a dynamic update has changed a zone, so the zone's file is out of date.",
 		"The file is loaded again, or the zone is removed or becomes a secondary zone.")

@@ -80,6 +80,7 @@ func (w Workflows) Redirect(p Problem) Problem {
 		remedy = &p.Text // it quotes an error that has the remedy
 	}
 	switch {
+	case p.Held:
 	case p.Code.EditsConfig() && w.Config == Pulled:
 		*remedy = w.Config.Redirect(*remedy)
 	case p.Code.EditsConfig() && p.Code.EditsZones():

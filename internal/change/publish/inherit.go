@@ -76,7 +76,7 @@ func (st *Storage) Baseline(apex []byte, digest zone.Digest) *zone.Zone {
 
 // FileRecords returns the size of the file that a former primary loaded for z.
 func (st *Storage) FileRecords(z *zone.Zone) int {
-	return dnssec.UnsignedRecords(cmp.Or(st.Baseline(z.Apex(), lineage.Of(z).Baseline()), z))
+	return CountAuthored(cmp.Or(st.Baseline(z.Apex(), lineage.Of(z).Baseline()), z))
 }
 
 // OfferBaseline stores another member's baseline: now if the served version names it, or else together with

@@ -1,32 +1,76 @@
 package publish
 
-// CountLost returns how many records a file lacks that the zone's last accepted file had. A record that another of its
-// name and type replaces is not lost.
-func (p *Publisher) CountLost(c Change) (lost int) {
+import (
+	"maps"
+	"slices"
+
+	"geodns/internal/dns/alias"
+	"geodns/internal/dns/dnssec"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
+)
+
+// FileLoss compares a zone file with an earlier one. Generated records do not count.
+type FileLoss struct {
+	// Had is the size of the earlier file, and Lost how many of its records are gone. A record that another of its
+	// name and type replaces is not lost.
+	Had, Lost int
+	// Names has the names that lose records, sorted.
+	Names []string
+}
+
+// CompareWithAccepted compares a file with the zone's last accepted one. It returns false if that cannot be read.
+func (p *Publisher) CompareWithAccepted(c Change) (loss FileLoss, known bool) {
 	defer p.locks.lock(c.Apex)()
 	d := p.draftOf(c)
 	d.kept, _ = p.Storage.storedState(d.apex)
 	z := p.replacedBy(d)
 	if z == nil {
-		return 0
+		return FileLoss{}, d.fileIsAccepted() || d.kept.removed || !d.kept.known
 	}
 	if file, err := p.Storage.loadBaseline(z); err == nil {
 		z = file
 	}
+	return CompareFiles(z, c.Zone), true
+}
+
+// CompareFiles returns what after lacks. before may also be a version that was made from a file.
+func CompareFiles(before, after *zone.Zone) FileLoss {
 	type rrset struct {
 		owner string
 		kind  uint16
 	}
-	changes := Difference(z, c.Zone)
+	changes := Difference(before, after)
 	losses := map[rrset]int{}
 	for _, rr := range changes.Del {
-		losses[rrset{string(rr.Owner), rr.Type}]++
+		losses[rrset{string(alias.NameOf(before, &rr)), rr.Type}]++
 	}
 	for _, rr := range changes.Add {
-		losses[rrset{string(rr.Owner), rr.Type}]--
+		losses[rrset{string(alias.NameOf(after, &rr)), rr.Type}]--
 	}
-	for _, n := range losses {
-		lost += max(0, n)
+	loss := FileLoss{Had: CountAuthored(before)}
+	names := map[string]bool{}
+	for set, n := range losses {
+		if n > 0 {
+			loss.Lost += n
+			names[wire.NameString([]byte(set.owner))] = true
+		}
 	}
-	return lost
+	loss.Names = slices.Sorted(maps.Keys(names))
+	return loss
+}
+
+// CountAuthored returns how many records a file needs for z, including the SOA.
+func CountAuthored(z *zone.Zone) (n int) {
+	for owner, s := range z.Each {
+		if !IsGenerated(z, owner, s.Type) {
+			n += s.Count()
+		}
+	}
+	return n
+}
+
+// IsGenerated reports whether geodns makes an RRset of z: for signing, a digest, an ALIAS or a command in force.
+func IsGenerated(z *zone.Zone, owner []byte, t wire.Type) bool {
+	return t == wire.TypeZONEMD || IsStateName(z, owner) || dnssec.Generated(z, owner, t) || alias.Generated(z, owner, t)
 }

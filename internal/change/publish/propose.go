@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"geodns/internal/base/problem"
+	"geodns/internal/control"
 	"geodns/internal/dns/lineage"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -30,7 +31,12 @@ type RiskError struct {
 
 // FileRemedy returns the remedy of a RiskError about a file.
 func FileRemedy(w problem.Workflow, apex []byte) string {
-	return w.Apply("correct the files") + ", or accept the change with geodns zone reload " + wire.NameString(apex) + " --force"
+	return w.Apply("correct the files") + ", or accept the change with " + ConfirmCommand(wire.NameString(apex))
+}
+
+// ConfirmCommand returns the command that accepts the held change of one zone.
+func ConfirmCommand(zone string) string {
+	return control.OnPrimary().CommandOn("zone reload", zone, "--force")
 }
 
 // Error implements error.
@@ -118,13 +124,17 @@ func (p *Publisher) reviewFiles(drafts []*draft, contents map[string]*zone.Zone,
 // replacedBy returns the version that a file replaces. It returns nil for a new zone, and for a file that this
 // server or a former primary has accepted already, so that neither a restart nor a promotion can refuse it.
 func (p *Publisher) replacedBy(d *draft) *zone.Zone {
-	loadedHere := d.kept.source.FileHash == d.file.FileHash
-	accepted := loadedHere || (d.cur != nil && d.kept.source.Inherited() && lineage.Of(d.cur).File == d.file.Zone.Digest())
 	switch {
-	case accepted && !d.file.Reapply, d.kept.removed && p.Serving(d.apex) == nil:
+	case d.fileIsAccepted() && !d.file.Reapply, d.kept.removed && p.Serving(d.apex) == nil:
 		return nil
 	case d.cur == nil && d.kept.whole:
 		return p.Storage.loadNewest(d.apex) // the file changed while the server was stopped
 	}
 	return d.cur
+}
+
+// fileIsAccepted reports whether this server or a former primary has loaded the draft's file last.
+func (d *draft) fileIsAccepted() bool {
+	loadedHere := d.kept.source.FileHash == d.file.FileHash
+	return loadedHere || (d.cur != nil && d.kept.source.Inherited() && lineage.Of(d.cur).File == d.file.Zone.Digest())
 }

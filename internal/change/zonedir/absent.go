@@ -15,6 +15,7 @@ func (t *reconciler) postpone(name string) {
 	if old := t.states.byFile[name]; old != nil && old.Missing {
 		st := *old
 		st.Broken = time.Time{}
+		st.Held = false
 		st.Shrunk = false
 		st.Missing = false
 		st.Findings = 0

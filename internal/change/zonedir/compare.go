@@ -2,79 +2,12 @@ package zonedir
 
 import (
 	"fmt"
-	"maps"
 	"path/filepath"
 	"slices"
 
-	"geodns/internal/base/mistake"
 	"geodns/internal/change/publish"
 	"geodns/internal/dns/wire"
 )
-
-// compare applies ShrinkLimit to a new version, and to each file that it includes. It ignores serials, which are
-// assigned when a version is published. had is the size of the previous version.
-func (s *scan) compare(f *file, r *reading, had int) {
-	included := f.included
-	estimated := !f.measured && s.EstimateIncluded != nil
-	if estimated {
-		included = s.EstimateIncluded(&r.Result)
-	}
-	f.policy = s.policy()
-	verdict := r.JudgeSize(had, included, f.policy)
-	if s.o.Force || len(verdict.Losses) == 0 {
-		return
-	}
-	loss := verdict.Losses[0]
-	text := loss.String()
-	accept := "geodns reload --force"
-	if loss.Name != r.File && estimated {
-		accept = "geodns zone reload " + wire.NameString(r.Apex) + " --force" // it also accepts a file that a new primary holds
-		text += ", probably of the included file " + loss.Name
-	} else if loss.Name != r.File {
-		text += " of the included file " + loss.Name
-	}
-	text += fmt.Sprintf(" (more than %d percent)", s.ShrinkLimit)
-	if !verdict.Refused {
-		r.Warn("shrink-limit", "the new version removes "+text, "if that is not intended, undo the edit or revert the commit")
-		return
-	}
-	r.problem("shrink-limit", "the new version would remove "+text,
-		"undo the edit or revert the commit; if it is intended, run "+accept+" or raise \"shrink-limit\" in the configuration")
-	r.Zone = nil
-	r.Shrunk = true
-}
-
-// JudgeSize compares the file with an earlier version, of which the sizes are as in zonefile.Stats.
-func (r *Result) JudgeSize(records int, included map[string]int, p mistake.Policy) mistake.Verdict {
-	var c mistake.Change
-	c.Before.Sizes = Guarded(Sizes(r.File, records, included))
-	c.After.Sizes = Sizes(r.File, r.Stats.Records, r.Stats.Included)
-	return mistake.Decide(c, p)
-}
-
-func (d *Dir) policy() mistake.Policy {
-	return mistake.Policy{Level: d.RiskyChanges, ShrinkLimit: d.ShrinkLimit}
-}
-
-const recordsUnit = "records"
-
-// Sizes returns what the shrink limit measures in a zone file. records and included come from zonefile.Stats.
-func Sizes(file string, records int, included map[string]int) []mistake.Size {
-	list := []mistake.Size{{Name: file, Unit: recordsUnit, Count: records, RefusedFrom: mistake.Always}}
-	for _, name := range slices.Sorted(maps.Keys(included)) {
-		list = append(list, mistake.Size{Name: name, Unit: recordsUnit, Count: included[name], RefusedFrom: mistake.Strict})
-	}
-	return list
-}
-
-// Guarded returns the sizes of an old version without those of small included files. Programs routinely empty
-// such a file, as after an ACME challenge.
-func Guarded(sizes []mistake.Size) []mistake.Size {
-	return slices.DeleteFunc(slices.Clone(sizes), func(s mistake.Size) bool {
-		included := s.Unit == recordsUnit && s.RefusedFrom == mistake.Strict
-		return included && s.Count < mistake.ShrinkFrom
-	})
-}
 
 // refuseRisk rejects a version that has a Risk, or that removes its file's zone against KeepZones.
 func (s *scan) refuseRisk(f *file, r *reading) {
@@ -84,11 +17,12 @@ func (s *scan) refuseRisk(f *file, r *reading) {
 	if s.KeepZones && f.loaded && string(f.apex) != string(r.Apex) && f.successor() != string(r.Apex) {
 		r.Risk = &publish.RiskError{
 			Harm:   "replaces the zone " + wire.NameString(f.apex) + " with " + wire.NameString(r.Apex),
-			Remedy: "correct the file, or accept all refused files with geodns reload --force",
+			Remedy: "correct the file, or accept the change with " + publish.ConfirmCommand(wire.NameString(f.apex)),
 		}
 	}
 	if r.Risk != nil {
 		r.Refuse("risky-change", "this change "+r.Risk.Harm, r.Risk.Remedy)
+		r.Held = true
 	}
 }
 
@@ -128,7 +62,7 @@ func (t *reconciler) limit(away []string, readings []reading) (gone []string, re
 			continue
 		}
 		f.reported = verdict{what: missing}
-		r := Result{File: filepath.Join(t.path, name), Name: name, Apex: f.apex, Kept: true, Shrunk: true, Missing: true}
+		r := Result{File: filepath.Join(t.path, name), Name: name, Apex: f.apex, Kept: true, Held: true, Shrunk: true, Missing: true}
 		r.problem("shrink-limit", "the zone file for "+wire.NameString(f.apex)+" is missing"+why, remedy)
 		t.states.note(name, &r)
 		results = append(results, r)
@@ -181,7 +115,7 @@ func (t *reconciler) defined(away []string, readings []reading) map[string]bool 
 func (t *reconciler) whyKept(f *file, user string, a absence) (why, remedy string) {
 	limited := t.ShrinkLimit > 0
 	keptBefore := f.reported.what == missing
-	confirm := "run geodns zone reload " + wire.NameString(f.apex) + " --force"
+	confirm := "run " + publish.ConfirmCommand(wire.NameString(f.apex))
 	const checkMount = "check that the zones directory is mounted and complete; "
 	switch {
 	case t.HasDS != nil && t.HasDS(f.apex):

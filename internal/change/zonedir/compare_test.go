@@ -26,9 +26,9 @@ func TestShrinkLimit(t *testing.T) {
 	}
 	st := f.dir.States()[0]
 	if !st.Shrunk || st.Broken.IsZero() || st.Serial != 2 || st.Records != 10 || st.Findings != 1 ||
-		st.First.Message != "the new version would remove 6 of 10 records (more than 50 percent)" || !strings.Contains(st.First.Remedy, "geodns reload --force") ||
+		st.First.Message != "the new version would remove 6 of 10 records (more than 50 percent)" || !strings.Contains(st.First.Remedy, "geodns zone reload a.test. --force") ||
 		!strings.Contains(st.First.Remedy, "revert the commit") {
-		t.Errorf("state of the refused file = %+v, want the loss of 6 of 10 records, and a revert or reload --force as the remedy", st)
+		t.Errorf("state of the refused file = %+v, want the loss of 6 of 10 records, and a revert or zone reload a.test. --force as the remedy", st)
 	}
 	// The file is still compared with the served version.
 	f.write("a.test.zone", text(4, 4-more))

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"slices"
 
+	"geodns/internal/base/mistake"
+	"geodns/internal/base/problem"
 	"geodns/internal/change/publish"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/steer"
@@ -99,4 +101,13 @@ func (r *Result) Refuse(rule, message, remedy string) {
 func (r *Result) Warn(rule, message, remedy string) {
 	r.Findings = append(r.Findings,
 		zonefile.Finding{Pos: r.start(), Severity: zonefile.Warning, Rule: rule, Message: message, Remedy: remedy})
+}
+
+// RiskIneffective makes the first of r.Ineffective the Risk of a file that replaces another version.
+func (r *Result) RiskIneffective(w problem.Workflow) {
+	if r.Served != nil && len(r.Ineffective) > 0 {
+		r.Risk = &publish.RiskError{
+			Harm: mistake.FailsCheck + ": " + r.Ineffective[0].Message, Summary: mistake.FailsCheck, Remedy: publish.FileRemedy(w, r.Apex),
+		}
+	}
 }

@@ -125,9 +125,10 @@ func (t *reconciler) validate(r *reading) {
 	f.nameDiffers = err != nil || !bytes.Equal(origin, r.Apex)
 	t.places.set(name, r.deps)
 	if r.Zone != nil && f.loaded && bytes.Equal(r.Apex, f.apex) && f.reported != (verdict{sum: r.sum, what: good}) {
-		t.compare(f, r, max(f.records, r.Replaces))
+		t.compare(f, r)
 	} else if r.Zone != nil && !f.loaded && len(r.Stats.Included) > 0 { // a new primary may serve the zone already
-		t.compare(f, r, 0)
+		r.Replaces = 0 // only the includes are judged
+		t.compare(f, r)
 	}
 	t.refuseRisk(f, r)
 	if r.Zone == nil && f.loaded {
@@ -206,6 +207,7 @@ func (t *reconciler) refuse(f *file, r *reading, other string) {
 		"remove one of the two files")
 	r.Zone, r.Apex = nil, nil
 	r.Shrunk, r.Kept = false, false
+	r.Held = false
 	had, ok := t.held[r.Name]
 	if _, gone := t.owners[string(had.apex)]; !ok || gone || !had.loaded {
 		return

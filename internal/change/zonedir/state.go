@@ -22,6 +22,7 @@ type State struct {
 	Loaded  time.Time // when the served version was read, or zero
 	// Broken is when the file was first refused, or zero if it is accepted.
 	Broken   time.Time
+	Held     bool             // see Result
 	Shrunk   bool             // refused by the shrink limit, which Force overrides
 	Missing  bool             // the file is missing, but its zone is kept
 	Findings int              // number of errors and warnings
@@ -115,6 +116,7 @@ func (s *states) note(name string, r *Result) {
 		s.counts.Loads++
 	} else {
 		st.Broken = now
+		st.Held = r.Held
 		st.Shrunk = r.Shrunk
 		st.Missing = r.Missing
 		if old != nil && !old.Broken.IsZero() {

@@ -20,6 +20,7 @@ import (
 	"geodns/internal/base/mistake"
 	"geodns/internal/base/osfile"
 	"geodns/internal/change/publish"
+	"geodns/internal/config"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/steer"
@@ -85,6 +86,8 @@ type Dir struct {
 	Accept func([]*Result)
 	// EstimateIncluded, if not nil, stands in for the sizes of a file's includes until this Dir has accepted a version of it.
 	EstimateIncluded func(*Result) map[string]int
+	// CompareWithAccepted, if not nil, is the Publisher's method. Without it, sizes alone decide.
+	CompareWithAccepted func(publish.Change) (publish.FileLoss, bool)
 
 	// Finder decides which files are zone files.
 	Finder *Finder
@@ -145,7 +148,16 @@ func New(path string) *Dir {
 	}
 }
 
-// Expect records a file's zone and record count (0 if unknown) from the previous run, so that the
+// Configure applies the settings for zone files.
+func (d *Dir) Configure(cfg *config.Config) {
+	d.ShrinkLimit = cfg.ShrinkLimit
+	d.MaxSize = cfg.Limits.ZoneFile
+	d.KeepZones = cfg.RefusesRisky()
+	d.RiskyChanges = cfg.RiskyChanges
+	d.SetLayout(Layout{Names: cfg.FileNames(), Detect: cfg.DetectZones})
+}
+
+// Expect records a file's zone and greatest possible size (0 if unknown) from the previous run, so that the
 // first scan can detect a deleted file or identify a broken file's zone. Call it before the first
 // scan.
 func (d *Dir) Expect(name string, apex []byte, records int) {
@@ -153,6 +165,16 @@ func (d *Dir) Expect(name string, apex []byte, records int) {
 		d.files[name] = &file{apex: apex, loaded: true, records: records}
 		d.owners[string(apex)] = name
 	}
+}
+
+// Adopt is like Expect for a file that was accepted in another directory.
+func (d *Dir) Adopt(r *Result, dir string) {
+	f := &file{apex: r.Apex, loaded: true, records: r.Stats.Records, included: map[string]int{}, measured: true}
+	for path, records := range r.Stats.Included {
+		f.included[filepath.Join(d.path, Within(dir, path))] = records
+	}
+	d.files[r.Name] = f
+	d.owners[string(r.Apex)] = r.Name
 }
 
 // Result is the outcome of scanning one zone file.
@@ -190,6 +212,8 @@ type Result struct {
 	Gone bool
 	// Kept means that the file was refused, but its zone has an older good version.
 	Kept bool
+	// Held means that the refused change only waits for publish.ConfirmCommand.
+	Held bool
 	// Shrunk means that the shrink limit refused the change; Force overrides it. Missing means that
 	// the file is missing, but its zone is kept as a precaution.
 	Shrunk   bool

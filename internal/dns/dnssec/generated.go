@@ -143,14 +143,3 @@ func Unsign(z *zone.Zone) *zone.Changeset {
 	}
 	return c
 }
-
-// UnsignedRecords returns the number of records in z that are not Generated.
-func UnsignedRecords(z *zone.Zone) int {
-	n := z.Records()
-	for owner, s := range z.Each {
-		if Generated(z, owner, s.Type) {
-			n -= s.Count()
-		}
-	}
-	return n
-}

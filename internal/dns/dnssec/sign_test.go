@@ -123,7 +123,7 @@ func TestIncrementalEqualsAfresh(t *testing.T) {
 				t.Fatal(err)
 			}
 			bare, err := z.Apply(dnssec.Unsign(z))
-			if err != nil || bare.Signed() || bare.Records() != dnssec.UnsignedRecords(z) {
+			if err != nil || bare.Signed() || bare.Records() != countUnsigned(z) {
 				t.Fatalf("Unsign leaves generated records: %v", err)
 			}
 			afresh, _, err := dnssec.Sign(context.Background(), dnssec.Request{Zone: bare, Afresh: true, Keys: r.Keys, Now: start})
@@ -318,4 +318,13 @@ func TestCheckClock(t *testing.T) {
 	if n := testing.AllocsPerRun(10, func() { dnssec.Managed(z) }); n != 0 {
 		t.Errorf("Managed allocates %v times", n)
 	}
+}
+
+func countUnsigned(z *zone.Zone) (n int) {
+	for owner, s := range z.Each {
+		if !dnssec.Generated(z, owner, s.Type) {
+			n += s.Count()
+		}
+	}
+	return n
 }

@@ -379,7 +379,7 @@ func reportOf(checks []*checker) Report {
 		r.Findings = append(r.Findings, c.found...)
 		r.Notes = append(r.Notes, c.notes...)
 		r.Version.Flaws = append(r.Version.Flaws, c.fileFlaws()...)
-		r.Version.Sizes = append(r.Version.Sizes, zonedir.Sizes(c.z.file, c.stats.Records, c.stats.Included)...)
+		r.Version.Sizes = append(r.Version.Sizes, zonedir.Sizes(text(c.z.apex), c.z.file, c.stats.Records, c.stats.Included)...)
 		r.Probes = append(r.Probes, c.steering.probes...)
 	}
 	slices.SortStableFunc(r.Findings, byPosition)

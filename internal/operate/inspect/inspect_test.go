@@ -20,7 +20,6 @@ import (
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/owners"
-	"geodns/internal/owners/files"
 	"geodns/internal/owners/geography"
 	"geodns/internal/owners/risk"
 	"geodns/internal/owners/settings"
@@ -57,7 +56,7 @@ func serveWith(t *testing.T, cfg *config.Config, keys publish.Keyring) *rig {
 	p.Publisher = publish.New(conditions.New(p.World, conditions.Options{}), publish.Options{
 		Rankings: g.Rankings(), Rules: s, Judge: r.judge, Keyring: keys,
 	})
-	files.Configure(p.Dir, cfg)
+	p.Dir.Configure(cfg)
 	p.Dir.Accept = func(list []*zonedir.Result) { zonedir.Check(p.Publisher, list) }
 	results, err := p.Dir.Scan(zonedir.ScanOptions{})
 	must(t, err)

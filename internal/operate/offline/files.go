@@ -174,9 +174,7 @@ func (s Source) read(cfg *config.Config) (f *Files, err error) {
 	p := publish.New(conditions.New(f.world, conditions.Options{Offline: true}), publish.Options{
 		Rankings: f.rankings, Rules: fileRules{cfg}, Offline: true,
 	})
-	dir := zonedir.New(cfg.Zones)
-	dir.MaxSize = cfg.Limits.ZoneFile
-	dir.SetLayout(layoutOf(cfg))
+	dir := newDir(cfg)
 	dir.Accept = func(list []*zonedir.Result) { zonedir.Check(p, list) }
 	f.Results, err = dir.Scan(zonedir.ScanOptions{All: true})
 	var changes []publish.Change
@@ -188,6 +186,18 @@ func (s Source) read(cfg *config.Config) (f *Files, err error) {
 	p.Publish(changes)
 	return f, err
 }
+
+func newDir(cfg *config.Config) *zonedir.Dir {
+	dir := zonedir.New(cfg.Zones)
+	dir.Configure(cfg)
+	return dir
+}
+
+// Config returns the configuration.
+func (f *Files) Config() *config.Config { return f.config }
+
+// Rankings returns the rankings, with their geolocation data.
+func (f *Files) Rankings() *steer.Rankings { return f.rankings }
 
 // Dir returns the zones directory.
 func (f *Files) Dir() string { return f.config.Zones }

@@ -7,8 +7,11 @@ import (
 	"slices"
 
 	"geodns/internal/base/mistake"
+	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/config"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
 	"geodns/internal/geo"
 	"geodns/internal/operate/check"
 	"geodns/internal/operate/review"
@@ -18,6 +21,8 @@ import (
 type Survey struct {
 	mistake.Version
 	Policy mistake.Policy
+	// divided has the zones whose records can move between several files, by name.
+	divided map[string]*zone.Zone
 }
 
 // TakeSurvey runs the checks. configuration is the path of cfg. The expectations are tested only if tests is true.
@@ -26,12 +31,53 @@ func TakeSurvey(configuration string, cfg *config.Config, tests bool) (Survey, e
 	report, err := c.run(cfg, check.Options{})
 	s := Survey{Version: report.Version, Policy: cfg.Mistakes()}
 	unloadable := slices.ContainsFunc(s.Flaws, func(f mistake.Flaw) bool { return f.RefusedFrom == mistake.Always })
-	if err != nil || unloadable || !tests {
+	if err != nil || unloadable {
+		return s, err
+	}
+	if s.divided, err = readDivided(cfg, s.Sizes); err != nil || !tests {
 		return s, err
 	}
 	failures, err := failuresOf(cfg, c.table)
 	s.Flaws = append(s.Flaws, failures...)
 	return s, err
+}
+
+// readDivided reads the zones that have more than one size, of which the first is that of the zone's own file.
+func readDivided(cfg *config.Config, sizes []mistake.Size) (map[string]*zone.Zone, error) {
+	dir := newDir(cfg)
+	own := map[string]string{}
+	var names []string
+	for _, s := range sizes {
+		if file, ok := own[s.Zone]; ok {
+			names = append(names, dir.Name(file))
+		} else if s.Zone != "" {
+			own[s.Zone] = s.Name
+		}
+	}
+	if names == nil {
+		return nil, nil
+	}
+	results, err := dir.Scan(zonedir.ScanOptions{Names: names})
+	zones := map[string]*zone.Zone{}
+	for i := range results {
+		if r := &results[i]; r.Zone != nil && len(r.Stats.Included) > 0 {
+			zones[wire.NameString(r.Apex)] = r.Zone
+		}
+	}
+	return zones, err
+}
+
+// recount drops the losses whose records have only moved to another file of their zone.
+func (s Survey) recount(before Survey, suspected []mistake.Loss) (losses []mistake.Loss) {
+	for _, l := range suspected {
+		if was, is := before.divided[l.Zone], s.divided[l.Zone]; was != nil && is != nil {
+			change := zonedir.Recount([]mistake.Loss{l}, publish.CompareFiles(was, is))
+			losses = append(losses, mistake.Decide(change, s.Policy).Losses...)
+		} else {
+			losses = append(losses, l)
+		}
+	}
+	return losses
 }
 
 func failuresOf(cfg *config.Config, table *geo.Table) ([]mistake.Flaw, error) {
@@ -63,10 +109,14 @@ func (s Survey) Judge(before Survey) (warnings []string, err error) {
 		return nil, errors.New(verdict.Flaws[0].Text)
 	}
 	verdict := mistake.Decide(change, s.Policy)
-	for _, loss := range verdict.Losses {
+	for _, loss := range s.recount(before, verdict.Losses) {
+		command := s.Policy.ForceHere()
+		if loss.Zone != "" {
+			command = publish.ConfirmCommand(loss.Zone)
+		}
 		remedy := "if that is not intended, revert the commit"
 		if s.Policy.Refuses(loss.RefusedFrom) {
-			remedy = "revert the commit, or accept it with geodns reload --force"
+			remedy = "revert the commit, or accept it with " + command
 		}
 		warnings = append(warnings, fmt.Sprintf("%s loses %s, which exceeds shrink-limit; %s", loss.Name, loss, remedy))
 	}

@@ -227,3 +227,11 @@ func (v *Version) Close() {
 		_ = os.RemoveAll(filepath.Dir(v.checkout.tree))
 	}
 }
+
+// Relative returns the name that a file has in every version: its path from the version's directory, if it is inside.
+func (v *Version) Relative(path string) string {
+	if rel := zonedir.Within(v.home, path); v.home != "" && filepath.IsLocal(rel) {
+		return rel
+	}
+	return path
+}

@@ -86,17 +86,28 @@ const maxFileIncidents = 3
 
 // keptZone reports a zone that is still served although its file was refused.
 func keptZone(s *survey, z *control.Zone) control.Incident {
+	headline := "The file of " + short(z.Name) + " has errors."
+	if z.Missing {
+		headline = "The file of " + short(z.Name) + " is missing."
+	} else if z.Confirm != "" {
+		headline = "A change of " + short(z.Name) + " is held."
+	}
 	b := adviseOnFile(s, z)
 	return control.Incident{
 		Kind: kindZoneFile, Subjects: []string{short(z.Name)}, Since: z.Since,
-		Headline: "The file of " + short(z.Name) + " " + fileFault(z) + ".", Advice: b.list(),
+		Headline: headline, Advice: b.list(),
 	}
 }
 
 func adviseOnFile(s *survey, z *control.Zone) briefing {
-	effect, remedy := "But the latest edit is not being served.", "Correct the file."
+	effect := "But the latest edit is not being served."
+	remedy := redirect(s.Status.Workflows.Zones, "Correct the file.")
 	if z.Missing {
-		effect, remedy = "The zone is still served.", "Restore the file, or confirm the removal."
+		effect = "The zone is still served, because its removal is held."
+		remedy = "Restore the file, or confirm the removal."
+	} else if z.Confirm != "" {
+		effect = "But this change is not served, and later edits of this zone wait too."
+		remedy = "Revert the change, or confirm it."
 	}
 	affected := "No."
 	if !z.Missing && slices.Contains(zonesOfProblems(s.problems.listed(problem.QueryAllowKept)), z.Name) {
@@ -105,13 +116,16 @@ func adviseOnFile(s *survey, z *control.Zone) briefing {
 	return briefing{
 		Users: users(affected, effect),
 		Done:  done("Kept the last good version.", fmt.Sprintf("Its serial is %d.", z.Serial)),
-		Todo:  todo(redirect(s.Status.Workflows.Zones, remedy), z.Findings[0].String()),
+		Todo:  todo(remedy, z.Findings[0].String()),
 	}
 }
 
 func fileFault(z *control.Zone) string {
 	if z.Missing {
 		return "is missing"
+	}
+	if z.Confirm != "" {
+		return "has a held change"
 	}
 	return "has errors"
 }
@@ -142,6 +156,10 @@ func findDegradation(s *survey) (list []control.Incident) {
 		b := adviseOnFile(s, &broken[0])
 		b.Done = done("Kept the last good versions.", "")
 		b.Todo.Short = "Restore or correct the files. The first problem:"
+		if !slices.ContainsFunc(broken, func(z control.Zone) bool { return z.Confirm == "" }) {
+			list[0].Headline = count + " are missing or have held changes."
+			b.Todo.Short = "Revert or confirm the changes. The first one:"
+		}
 		list[0].Advice = b.list()
 	}
 	texts, _ := problem.Lines(reasons)

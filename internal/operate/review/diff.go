@@ -36,8 +36,22 @@ type Diff struct {
 	Notes []string `json:"notes,omitempty"`
 	// MayMove lists the names with failover=manual that lose a standby choice, which may be the active one.
 	MayMove []string `json:"-"`
+	// Holds lists the changes that wait for a confirmation on the servers. The caller sets it.
+	Holds []Hold `json:"holds,omitempty"`
 	// Gaps lists the input that the comparison does not cover. The caller sets it.
 	Gaps plain.Gaps `json:"gaps,omitempty"`
+}
+
+// Hold is a change that the servers serve only after a command.
+type Hold struct {
+	// Zone is empty for a geolocation file.
+	Zone    string `json:"zone,omitempty"`
+	Reason  string `json:"reason"`
+	Command string `json:"command"`
+	// EachServer is true if every server needs the command, and not only the primary.
+	EachServer bool `json:"each-server"`
+	// Rejected is true if geodns pull does not check the commit out, so that the command helps only without it.
+	Rejected bool `json:"rejected-by-pull"`
 }
 
 // ZoneDiff lists the changed records of a zone.

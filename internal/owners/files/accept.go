@@ -77,7 +77,7 @@ func (ld *Loader) acceptZones(list []*zonedir.Result) {
 		}
 		if r := own[i]; r.Zone != nil && len(c.Dropped) > 0 {
 			if !ld.Merges(r.Apex) {
-				r.Replaces = dnssec.UnsignedRecords(c.Before)
+				r.Replaces = publish.CountAuthored(c.Before)
 				if accepted[r] {
 					continue // the operator has chosen this file over the former primary's
 				}
@@ -95,9 +95,8 @@ func (ld *Loader) acceptZones(list []*zonedir.Result) {
 // refuseIneffective applies risky-changes to the errors of geodns check that only a file's text shows. If the
 // file is accepted, noteIneffective reports them.
 func (ld *Loader) refuseIneffective(r *zonedir.Result) {
-	if ld.Settings.Config().RefusesRisky() && r.Served != nil && len(r.Ineffective) > 0 && ld.zones.Get(r.Apex).ineffective == "" {
-		remedy := publish.FileRemedy(ld.Settings.Workflows().Zones, r.Apex)
-		r.Risk = &publish.RiskError{Harm: "fails geodns check: " + r.Ineffective[0].Message, Remedy: remedy}
+	if ld.Settings.Config().RefusesRisky() && len(r.Ineffective) > 0 && ld.zones.Get(r.Apex).ineffective == "" {
+		r.RiskIneffective(ld.Settings.Workflows().Zones)
 	}
 }
 
@@ -197,6 +196,9 @@ func (ld *Loader) report(r *zonedir.Result) {
 	case r.Gone: // logged by persist.Store.ZonesRemoved
 	case r.Missing:
 		ld.Log.Error("zone file is missing: still serving the last good version", "event", "zone-file-broken", "zone", name, "file", r.File)
+	case r.Kept && r.Held:
+		ld.Log.Error("change of a zone file is held: still serving the last accepted version",
+			"event", "zone-file-broken", "zone", name, "file", r.File)
 	case r.Kept:
 		ld.Log.Error("zone file has errors: still serving the last good version", "event", "zone-file-broken", "zone", name, "file", r.File)
 	case r.Apex == nil: // the findings were logged above

@@ -11,7 +11,6 @@ import (
 	"geodns/internal/base/due"
 	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
-	"geodns/internal/config"
 	"geodns/internal/control"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
@@ -84,18 +83,11 @@ func New(
 	ld.broken.Store(&brokenFiles{list: []control.Zone{}})
 	ld.Dir.Accept, ld.Dir.Dependants = ld.acceptZones, ld.replicatedDependents
 	ld.Dir.EstimateIncluded = ld.estimateIncluded
+	ld.Dir.CompareWithAccepted = func(c publish.Change) (publish.FileLoss, bool) { return ld.Publisher.CompareWithAccepted(c) }
 	ld.Dir.ServedElsewhere = func(apex string) bool { return ld.Settings.Zones().Lists(apex) || sec.Catalogued(apex) }
 	ld.Dir.Serving = func(apex []byte) *zone.Zone { return ld.Publisher.Serving(apex) } // the Publisher is made later
 	ld.Dir.Undecided = func() bool { return sec.AwaitedCatalog() != "" }
 	return ld
-}
-
-// Configure applies the zone file settings.
-func Configure(dir *zonedir.Dir, cfg *config.Config) {
-	dir.ShrinkLimit, dir.MaxSize = cfg.ShrinkLimit, cfg.Limits.ZoneFile
-	dir.KeepZones = cfg.RefusesRisky()
-	dir.RiskyChanges = cfg.RiskyChanges
-	dir.SetLayout(zonedir.Layout{Names: cfg.FileNames(), Detect: cfg.DetectZones})
 }
 
 // Lock holds back all loading, until Unlock.
@@ -224,7 +216,8 @@ func (ld *Loader) expectZones() (copies [][]byte) {
 	return copies
 }
 
-// recordsOfFile returns the record count of a zone's last accepted file, or 0 if unknown.
+// recordsOfFile returns the greatest size that a zone's last accepted file can have had, or 0 if unknown. It reads
+// no records, so it may count generated ones.
 func (ld *Loader) recordsOfFile(z *zonestore.ZoneInfo) int {
 	switch {
 	case z.Seed != nil && z.Seed.Source == zonestore.Hash{}: // the merge baseline still matches the file (no rollback)

@@ -1,6 +1,8 @@
 package files
 
 import (
+	"math"
+
 	"geodns/internal/base/mistake"
 	"geodns/internal/change/zonedir"
 )
@@ -21,22 +23,19 @@ func (ld *Loader) NoteIncluded(r *zonedir.Result) {
 	ld.store.DB.NoteIncluded(r.Apex, sizes)
 }
 
-// estimateIncluded returns the sizes that a file's includes had in the served version, or nil if none can have shrunk.
+// estimateIncluded returns the greatest sizes that a file's includes can have had in the served version.
 func (ld *Loader) estimateIncluded(r *zonedir.Result) map[string]int {
 	if len(r.Stats.Included) == 0 || ld.store.DB == nil || !ld.Settings.Config().Mistakes().Refuses(mistake.Strict) {
 		return nil
 	}
-	lost := ld.Publisher.CountLost(r.Change())
-	if lost == 0 {
-		return nil
-	}
+	const anySize = math.MaxInt32
 	noted := ld.store.DB.Included(r.Apex)
 	sizes := map[string]int{}
 	for path, records := range r.Stats.Included {
 		if had, ok := noted[ld.Dir.Name(path)]; ok {
-			sizes[path] = min(had, records+lost)
+			sizes[path] = had
 		} else if records == 0 { // without a note, only an empty file is suspect
-			sizes[path] = lost
+			sizes[path] = anySize
 		}
 	}
 	return sizes
@@ -44,5 +43,6 @@ func (ld *Loader) estimateIncluded(r *zonedir.Result) map[string]int {
 
 // exceedsShrinkLimit reports whether a held file would be refused for its size. had is that of the former primary's file.
 func (ld *Loader) exceedsShrinkLimit(r *zonedir.Result, had int) bool {
-	return r.JudgeSize(had, ld.estimateIncluded(r), ld.Settings.Config().Mistakes()).Refused
+	verdict, _ := ld.Dir.JudgeSize(r, had, ld.estimateIncluded(r))
+	return verdict.Refused
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
@@ -28,6 +29,9 @@ func (ld *Loader) ZoneOf(s *zonedir.State) control.Zone {
 		z.Loaded = time.Time{}
 	}
 	served := ld.FillFromServed(&z)
+	if s.Held && z.Name != "" {
+		z.Confirm = publish.ConfirmCommand(z.Name)
+	}
 	for _, p := range ld.rollbackWarning(zonefile.Apex(z.Name)) {
 		z.Differs = p.String()
 	}

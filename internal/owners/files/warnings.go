@@ -59,27 +59,33 @@ func (ld *Loader) Problems(scope problem.Scope) (list []problem.Problem) {
 
 // brokenProblems describes the first broken files, and counts the others.
 func (ld *Loader) brokenProblems() (list []problem.Problem) {
-	add := func(zone, text string) {
-		list = append(list, problem.Problem{Code: problem.FileBroken, Zone: zone, Text: text, Unready: true})
-	}
 	broken := ld.Broken()
 	for _, z := range broken[:min(len(broken), plain.MaxListed)] {
 		text := "zone " + z.Name
 		if z.Name == "" {
 			text = z.File
 		}
-		text += " has been broken since " + z.Since.UTC().Format(time.RFC3339)
+		held := z.Confirm != ""
+		if since := z.Since.UTC().Format(time.RFC3339); held {
+			text = "a change of " + text + " has been held since " + since
+		} else {
+			text += " has been broken since " + since
+		}
 		// The serial can advance while the file is broken, and a zone with wrong keys is withdrawn.
 		if served := ld.Publisher.Serving([]byte(zonefile.Apex(z.Name))); served != nil && z.State == control.StateKept {
 			text += fmt.Sprintf(" (still serving serial %d)", served.Serial())
 		}
+		if held && !z.Missing {
+			text += ", and later edits of this zone wait too"
+		}
 		if len(z.Findings) > 0 {
 			text += ": " + z.Findings[0].String()
 		}
-		add(z.Name, text)
+		list = append(list, problem.Problem{Code: problem.FileBroken, Zone: z.Name, Text: text, Unready: true, Held: held})
 	}
 	if more := len(broken) - len(list); more > 0 {
-		add("", fmt.Sprintf("%d more zone files are broken", more))
+		text := fmt.Sprintf("%d more zone files are broken or held", more)
+		list = append(list, problem.Problem{Code: problem.FileBroken, Text: text, Unready: true})
 	}
 	return list
 }

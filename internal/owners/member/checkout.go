@@ -110,7 +110,7 @@ func (c *checkout) compareFiles() {
 	if c.files == nil {
 		c.files = map[string]*localFile{}
 	}
-	files.Configure(c.dir, cfg)
+	c.dir.Configure(cfg)
 	// No file is served from here, so the limits on removals would only hide what the files contain.
 	c.dir.ShrinkLimit = 0
 	c.dir.KeepZones = false

@@ -32,39 +32,66 @@ func (j *Judge) Removed(was *world.Served, file string) {
 	}
 }
 
-// ReviewConfig is like Review for a configuration that is about to be reloaded.
-func (j *Judge) ReviewConfig(cfg *config.Config) (reloaded func(), err error) {
+// Closing is a zone whose clients a new configuration turns away.
+type Closing struct {
+	Zone, Text string
+	// Held is true if the configuration waits for a confirmation because of this zone.
+	Held bool
+	// BecomesPrivate is true for a public zone that gets a query-allow.
+	BecomesPrivate bool
+
+	served *world.Served
+	harm   *harm
+}
+
+// FindClosings returns those of the zones that cfg would close or remove.
+func (j *Judge) FindClosings(cfg *config.Config, zones []*world.Served) (list []Closing, err error) {
 	next, err := settings.NewZones(cfg, cfg.Secondaries())
 	if err != nil {
 		return nil, err
 	}
 	// The directory is read, because a zone's file often arrives with the configuration, and followers load no files.
 	files := sync.OnceValue(zonedir.NewFinder(j.Settings.Start.Zones, zonedir.Layout{Names: cfg.FileNames(), Detect: cfg.DetectZones}).Zones)
-	closed := map[*world.Served]*harm{}
-	var texts, open []string
-	for s := range j.World.Load().Zones.Each {
+	// The configuration in force counts too, because the same mistake may have deleted the risky-changes setting.
+	refuses := cfg.RefusesRisky() || j.Settings.Config().RefusesRisky()
+	for _, s := range zones {
 		h := j.closes(s, next, files)
 		if h == nil {
 			continue
 		}
-		closed[s] = h
-		text := wire.NameString(s.Apex()) + ": the new configuration " + h.text
-		switch {
-		case h.id == removesZone, !s.Access.IsPublic():
-			texts = append(texts, text)
-		case j.Publisher.Audiences.Memory(s.Apex()).Opened.IsZero(): // otherwise a refusal could prolong a leak
-			texts = append(texts, text)
-			open = append(open, wire.NameString(s.Apex()))
+		c := Closing{Zone: wire.NameString(s.Apex()), Text: "the new configuration " + h.text, served: s, harm: h}
+		c.BecomesPrivate = h.id != removesZone && s.Access.IsPublic()
+		mayEndLeak := c.BecomesPrivate && !j.Publisher.Audiences.Memory(s.Apex()).Opened.IsZero()
+		c.Held = refuses && !mayEndLeak
+		list = append(list, c)
+	}
+	return list, nil
+}
+
+// ReviewConfig is like Review for a configuration that is about to be reloaded.
+func (j *Judge) ReviewConfig(cfg *config.Config) (reloaded func(), err error) {
+	answering := slices.DeleteFunc(slices.Collect(j.World.Load().Zones.Each), func(s *world.Served) bool { return s.Zone == nil })
+	closings, err := j.FindClosings(cfg, answering)
+	if err != nil {
+		return nil, err
+	}
+	var texts, open []string
+	for _, c := range closings {
+		if c.Held {
+			texts = append(texts, c.Zone+": "+c.Text)
+		}
+		if c.Held && c.BecomesPrivate {
+			open = append(open, c.Zone)
 		}
 	}
-	// The configuration in force counts too, because the same mistake may have deleted the risky-changes setting.
-	if texts != nil && (cfg.RefusesRisky() || j.Settings.Config().RefusesRisky()) {
-		return nil, fmt.Errorf("%s (%s in all)%s; correct it before the next restart, or accept it with %s",
+	if texts != nil {
+		return nil, fmt.Errorf("%s (%s in all)%s; the configuration is held, and later commits wait too; "+
+			"correct it before the next restart, or accept it with %s",
 			slices.Min(texts), plain.Count(len(texts), "zone"), describeOpen(open), j.Settings.Config().Mistakes().ForceHere())
 	}
 	return func() {
-		for s, h := range closed {
-			if s.QueryCount() > 0 && h.lasts(j.World.Load().Zones.Get(s.Apex())) {
+		for _, c := range closings {
+			if s, h := c.served, c.harm; s.QueryCount() > 0 && h.lasts(j.World.Load().Zones.Get(s.Apex())) {
 				h.local = true
 				undo := j.Settings.Workflows().Config.Apply("revert the configuration")
 				j.warn(s.Apex(), "the configuration of "+cfg.ServerName(), h, undo)
@@ -115,8 +142,7 @@ func (j *Judge) closes(s *world.Served, next *settings.Zones, files func() map[s
 	const text = "sets a query-allow that refuses the zone's clients"
 	apex := s.Apex()
 	was := s.Access
-	isCatalog := was != nil && was.Catalog
-	if s.Zone == nil || isCatalog {
+	if was != nil && was.Catalog {
 		return nil
 	}
 	now := j.Settings.Zones()

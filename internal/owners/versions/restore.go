@@ -193,7 +193,7 @@ func (vs *Commands) zoneFile(name string, scan zonedir.ScanOptions, anySize bool
 	}
 	if anySize && slices.ContainsFunc(results, func(r zonedir.Result) bool { return r.Shrunk }) {
 		fresh := zonedir.New(vs.Settings.Start.Zones) // it knows no earlier size
-		files.Configure(fresh, vs.Settings.Config())
+		fresh.Configure(vs.Settings.Config())
 		results, err = fresh.Scan(scan)
 	}
 	z, refused := vs.zoneIn(results, name)

@@ -80,7 +80,7 @@ func (j *Job) reload(ctx context.Context, always bool) error {
 	case len(res.Restart) > 0:
 		return fmt.Errorf("commit %.8s is checked out; %s; run geodns upgrade, or restart the server", head, res.RestartWarning())
 	case res.BrokenAll > 0:
-		j.Note("the server refused the change or removal of " + plain.Count(res.BrokenAll, "zone file") + "; see geodns status")
+		j.noteRefused(&res)
 	}
 	if len(res.Keys) > 0 {
 		j.Note("configuration changed: " + strings.Join(res.Keys, ", "))
@@ -88,6 +88,25 @@ func (j *Job) reload(ctx context.Context, always bool) error {
 	j.reloaded = true
 	j.warnings = res.CheckoutWarnings()
 	return atomicfile.Replace(record, nil, atomicfile.Bytes([]byte(inputs)))
+}
+
+// noteRefused names the first held changes, and counts the other files that the server has not loaded.
+func (j *Job) noteRefused(res *control.Reload) {
+	others := res.BrokenAll
+	for _, z := range res.Broken[:min(len(res.Broken), plain.MaxListed)] {
+		if z.Confirm == "" || len(z.Findings) == 0 {
+			continue
+		}
+		others--
+		text := "a change of " + z.Name + " is held, and later edits of this zone wait too: "
+		if z.Missing {
+			text = "the removal of " + z.Name + " is held: "
+		}
+		j.Note(text + z.Findings[0].Message + "; " + z.Findings[0].Remedy)
+	}
+	if others > 0 {
+		j.Note("the server refused the change or removal of " + plain.Count(others, "zone file") + "; see geodns status")
+	}
 }
 
 func (j *Job) connect(socket string) *control.Client {

@@ -1,0 +1,110 @@
+package zonedir
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"geodns/internal/base/mistake"
+	"geodns/internal/base/plain"
+	"geodns/internal/change/publish"
+	"geodns/internal/dns/wire"
+)
+
+// Sizes only raise a suspicion. A stored size includes generated records, and an included file also shrinks when
+// its records move to another. So a file that seems to shrink is compared with the accepted one, record by record.
+
+// compare applies ShrinkLimit to a new version, and to each file that it includes. It ignores serials, which are
+// assigned when a version is published.
+func (s *scan) compare(f *file, r *reading) {
+	f.policy = s.policy()
+	if s.o.Force {
+		return
+	}
+	included := f.included
+	estimated := !f.measured && s.EstimateIncluded != nil
+	if estimated {
+		included = s.EstimateIncluded(&r.Result)
+	}
+	verdict, names := s.JudgeSize(&r.Result, f.records, included)
+	if len(verdict.Losses) == 0 {
+		return
+	}
+	loss := verdict.Losses[0]
+	text := loss.String()
+	if loss.Name != r.File && estimated {
+		text += ", probably of the included file " + loss.Name
+	} else if loss.Name != r.File {
+		text += " of the included file " + loss.Name
+	}
+	text += fmt.Sprintf(" (more than %d percent)", s.ShrinkLimit)
+	if len(names) > 0 {
+		text += ", at " + plain.List(names, 3)
+	}
+	if !verdict.Refused {
+		r.Warn("shrink-limit", "the new version removes "+text, "if that is not intended, undo the edit or revert the commit")
+		return
+	}
+	r.problem("shrink-limit", "the new version would remove "+text,
+		"undo the edit or revert the commit; if it is intended, run "+publish.ConfirmCommand(wire.NameString(r.Apex)))
+	r.Zone = nil
+	r.Shrunk = true
+	r.Held = true
+}
+
+// JudgeSize compares a file with the accepted one, which had at most the given sizes (see zonefile.Stats). It also
+// returns the names that lose records, if it knows them.
+func (d *Dir) JudgeSize(r *Result, records int, included map[string]int) (verdict mistake.Verdict, names []string) {
+	zone := wire.NameString(r.Apex)
+	var c mistake.Change
+	c.Before.Sizes = Guarded(Sizes(zone, r.File, max(records, r.Replaces), included))
+	c.After.Sizes = Sizes(zone, r.File, r.Stats.Records, r.Stats.Included)
+	verdict = mistake.Decide(c, d.policy())
+	if len(verdict.Losses) == 0 || d.CompareWithAccepted == nil {
+		return verdict, nil
+	}
+	loss, known := d.CompareWithAccepted(r.Change())
+	if !known {
+		loss.Had = records // without the records, an include's size proves no loss
+	}
+	loss.Had = max(loss.Had, r.Replaces)
+	return mistake.Decide(Recount(verdict.Losses, loss), d.policy()), loss.Names
+}
+
+// Recount returns the change that remains of a zone's suspected losses, once its records have been compared.
+func Recount(suspected []mistake.Loss, actual publish.FileLoss) (c mistake.Change) {
+	for _, l := range suspected {
+		before := l.Size
+		before.Count = min(l.Had, actual.Had)
+		if isIncluded(l.Size) {
+			before.Count = min(l.Had, l.Count+actual.Lost) // the others have moved
+		}
+		c.Before.Sizes = append(c.Before.Sizes, before)
+		c.After.Sizes = append(c.After.Sizes, l.Size)
+	}
+	c.Before.Sizes = Guarded(c.Before.Sizes)
+	return c
+}
+
+func (d *Dir) policy() mistake.Policy {
+	return mistake.Policy{Level: d.RiskyChanges, ShrinkLimit: d.ShrinkLimit}
+}
+
+const recordsUnit = "records"
+
+// Sizes returns what the shrink limit measures in a zone file. records and included come from zonefile.Stats.
+func Sizes(zone, file string, records int, included map[string]int) []mistake.Size {
+	list := []mistake.Size{{Zone: zone, Name: file, Unit: recordsUnit, Count: records, RefusedFrom: mistake.Always}}
+	for _, name := range slices.Sorted(maps.Keys(included)) {
+		list = append(list, mistake.Size{Zone: zone, Name: name, Unit: recordsUnit, Count: included[name], RefusedFrom: mistake.Strict})
+	}
+	return list
+}
+
+func isIncluded(s mistake.Size) bool { return s.Unit == recordsUnit && s.RefusedFrom == mistake.Strict }
+
+// Guarded returns the sizes of an old version without those of small included files. Programs routinely empty
+// such a file, as after an ACME challenge.
+func Guarded(sizes []mistake.Size) []mistake.Size {
+	return slices.DeleteFunc(slices.Clone(sizes), func(s mistake.Size) bool { return isIncluded(s) && s.Count < mistake.ShrinkFrom })
+}
