@@ -138,6 +138,7 @@ func TestDomains(t *testing.T) {
 	if len(steps) != 3 {
 		t.Fatalf("docs/guide/domains.md has %d blocks of commands, want 3: add, edit and remove", len(steps))
 	}
+	steps[2], _, _ = strings.Cut(steps[2], "ssh ") // these servers have no ssh
 	quietly := func(commands string) { t.Helper(); run("{ "+commands+"\n} > ../log 2>&1 || cat ../log", "") }
 	for flag, keys := range map[string]string{"": "0", " --dnssec": "1"} {
 		quietly(strings.Replace(steps[0], "init shop.example", "init shop.example"+flag, 1) + "geodns pull" + ns1 + " && geodns pull" + ns2)
