@@ -41,11 +41,12 @@ type stage struct {
 	// strip is true if peers get zones without steering records. follow is true if the providers'
 	// catalogs are consumed.
 	strip, follow bool
-	riskyChanges  string // the setting, or ""
-	wildcard      bool   // updates are granted by a wildcard
-	fleet         bool   // the server is in a fleet whose other server never answers
-	listed        bool   // it is the only entry of fleet.servers
-	geoSetting    int    // an index into geoSettings
+	riskyChanges  string     // the setting, or ""
+	challenged    *actedZone // the zone that accepts only ACME challenges, or nil
+	wildcard      bool       // updates are granted by a wildcard
+	fleet         bool       // the server is in a fleet whose other server never answers
+	listed        bool       // it is the only entry of fleet.servers
+	geoSetting    int        // an index into geoSettings
 	providers     []*actsPrimary
 	owners        map[string]*actsPrimary
 	resolvers     *actsResolvers
@@ -149,6 +150,8 @@ func (x *stage) configure() {
 		z := x.zones[name]
 		var says []string
 		switch {
+		case z == x.challenged:
+			says = append(says, "updates: [{key: acts., acme: true}]")
 		case z.updates && !x.wildcard:
 			says = append(says, "updates: [{key: acts.}]")
 		case !z.updates && x.wildcard:

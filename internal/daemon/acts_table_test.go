@@ -60,6 +60,8 @@ func acts() []act {
 		{"mistype", (*stage).mistypeAlias},
 		{"rename", (*stage).rename},
 		{"restore", (*stage).restore},
+		{"move", (*stage).moveRecords},
+		{"acme", (*stage).damageChallenge},
 		{"confirm", (*stage).confirmRemoval},
 
 		{"reload", func(x *stage, _ *actedZone, _ int) { x.reload() }},

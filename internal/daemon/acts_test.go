@@ -68,6 +68,7 @@ func failedOnce() []string {
 		"return@copied.0",  // a local file took the secondary zone down
 		"soa@plain.6; rollback@plain.1",
 		"ttl@seeded.5; rollback@seeded.1", // a restart undid the rollback
+		"alias@plain.0; move@plain.0; move@seeded.1; acme@plain.0; dnssec@plain.0; move@plain.2; acme@plain.1",
 		"updates@plain.0; serial@plain.5",
 		"secondary@seeded.0",
 		"strict@plain.0; ttl@plain.7; many@plain.5",

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"geodns/internal/dns/acme"
 	"geodns/internal/dns/alias"
 	"geodns/internal/dns/lineage"
 	"geodns/internal/dns/wire"
@@ -18,32 +19,47 @@ type updatesFound struct {
 	serial   uint32
 	baseline storedBaseline
 	differs  bool
+	// lasting is true if more than ACME challenges differ.
+	lasting bool
 }
 
 // HasUngrantedUpdates reports whether updates make a zone differ from its file, although no key may send more.
 // z is its newest version, or nil.
 func (st *Storage) HasUngrantedUpdates(z *zone.Zone) bool {
-	if z == nil || st.o.Store == nil || st.o.Rules.ZoneSettings(z.Apex()).Updates {
-		return false
+	return z != nil && !st.o.Rules.ZoneSettings(z.Apex()).Updates && st.findUpdates(z).differs
+}
+
+// HasLastingUpdates reports whether the newest version of a zone differs from its file in more than ACME challenges.
+func (st *Storage) HasLastingUpdates(z *zone.Zone) bool { return st.findUpdates(z).lasting }
+
+// findUpdates compares the newest version of a zone with its baseline.
+func (st *Storage) findUpdates(z *zone.Zone) (found updatesFound) {
+	if st.o.Store == nil {
+		return found
 	}
 	kept := st.last(z.Apex())
 	stamp := lineage.Of(z)
 	fromOutside := kept.source.Inherited() && stamp.Content != lineage.Updated
 	if kept.lacksUpdates(z) || fromOutside {
 		st.ungranted.Delete(string(z.Apex()))
-		return false
+		return found
 	}
 	if last, ok := st.lastComparison(z.Apex()); ok && last.serial == z.Serial() && last.baseline == kept.baseline {
-		return last.differs
+		return last
 	}
-	found := updatesFound{serial: z.Serial(), baseline: kept.baseline}
+	found = updatesFound{serial: z.Serial(), baseline: kept.baseline}
 	if file, err := st.loadBaseline(z); err == nil {
-		found.differs = !undoUpdates(z, file).Empty()
+		undo := undoUpdates(z, file)
+		lasts := func(rr wire.RR) bool { return !acme.IsChallenge(z, rr.Owner, rr.Type) }
+		found.differs = !undo.Empty()
+		found.lasting = slices.ContainsFunc(undo.Del, lasts) || slices.ContainsFunc(undo.Add, lasts)
 	} else {
-		found.differs = stamp.Content == lineage.Updated && st.o.Rules.ZoneSettings(z.Apex()).Member
+		rules := st.o.Rules.ZoneSettings(z.Apex())
+		found.differs = stamp.Content == lineage.Updated && rules.Member
+		found.lasting = found.differs && !rules.Updates // otherwise challenges explain the stamp
 	}
 	st.ungranted.Store(string(z.Apex()), found)
-	return found.differs
+	return found
 }
 
 // ShowsUpdates reports whether a stored zone may have updates. Unlike HasUngrantedUpdates, it needs no records, so it
@@ -54,7 +70,7 @@ func ShowsUpdates(z *zonestore.ZoneInfo) bool {
 	return mergesFile || z.Newest.Origin == zonestore.FromUpdate
 }
 
-// lastComparison returns what HasUngrantedUpdates has last found. It does not read the store.
+// lastComparison returns what findUpdates has last found. It does not read the store.
 func (st *Storage) lastComparison(apex []byte) (found updatesFound, ok bool) {
 	value, _ := st.ungranted.Load(string(apex))
 	found, ok = value.(updatesFound)

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"geodns/internal/change/publish"
+	"geodns/internal/dns/acme"
 	"geodns/internal/dns/alias"
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/steertxt"
@@ -189,7 +190,7 @@ func (g *Grant) CoversNoName(apex []byte) bool {
 	for _, p := range g.Names {
 		prefixes := []string{""}
 		if p.Below { // if any name below is covered, one of these is
-			prefixes = []string{challengeLabel, "\x11_aaaaaaaaaaaaaaaa"}
+			prefixes = []string{acme.Label, "\x11_aaaaaaaaaaaaaaaa"}
 		}
 		for _, prefix := range prefixes {
 			if rel := append([]byte(prefix), p.Name...); g.coversRelative(rel, slices.Concat(rel, apex)) {
@@ -209,25 +210,10 @@ func (g *Grant) coversRelative(rel, name []byte) bool {
 	if !g.Steering && steer.Hidden(rel) {
 		return false
 	}
-	// In a zone that is delegated for challenges, the label is part of the apex.
-	if g.ACME && !isChallengeName(rel) && !isChallengeName(name) {
+	if g.ACME && !acme.IsChallengeName(rel, name) {
 		return false
 	}
 	return len(g.Names) == 0 || slices.ContainsFunc(g.Names, func(p Pattern) bool { return p.matches(rel) })
-}
-
-const challengeLabel = "\x0f_acme-challenge"
-
-// isChallengeName reports whether a name in lower case is _acme-challenge.HOST (RFC 8555 8.4), or has an account's label
-// before that (dns-account-01).
-func isChallengeName(name []byte) bool {
-	const accountLabel = 1 + 16 // an underscore, and ten octets in base32
-	if len(name) > accountLabel && name[0] == accountLabel && name[1] == '_' {
-		name = name[1+accountLabel:]
-	}
-	host, found := bytes.CutPrefix(name, []byte(challengeLabel))
-	// No certificate is for a host with an underscore, and below _domainkey, the record would be a DKIM key.
-	return found && !bytes.Contains(host, []byte("_"))
 }
 
 // coversType reports whether g covers type t at a name, which is given without the apex. all

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"geodns/internal/change/publish"
+	"geodns/internal/change/update"
 	"geodns/internal/dns/wire"
 	"geodns/internal/steer"
 	"geodns/internal/zonestore"
@@ -37,7 +38,7 @@ func (st *Store) AnyLost() bool {
 // lostRemedy puts better remedies before a restore, which would replace the members' whole copies.
 func (st *Store) lostRemedy(apex []byte, restore string) string {
 	switch {
-	case st.Settings.Zones().Zone(apex).Granted == nil && !st.mayHaveUpdates(apex):
+	case !allowsLasting(st.Settings.Zones().Zone(apex).Granted) && !st.mayHaveUpdates(apex):
 		return "wait: this server takes it from another one, or from its file, once it accepts changes as the primary"
 	case len(st.Settings.Config().Fleet.Servers) < 2:
 		return restore
@@ -90,28 +91,50 @@ func (st *Store) noteLost(apex []byte, err error) {
 	st.CountError()
 }
 
-// StoresUpdates reports whether a local zone may have dynamic updates, and has a store for them.
+// StoresUpdates reports whether a local zone may have dynamic updates, and has a store for them. ACME challenges do
+// not count, because their loss harms nobody.
 func (st *Store) StoresUpdates(apex []byte) bool {
-	rules := st.Settings.Zones()
-	ungranted := rules.Zone(apex).Updates == nil && !rules.Secondary(apex)
-	if z := st.Publisher.Serving(apex); z != nil && ungranted {
-		return st.Publisher.Storage.HasUngrantedUpdates(z)
+	if st.DB == nil {
+		return false
 	}
-	return st.DB != nil && st.mayHaveUpdates(apex)
+	if z := st.Publisher.Serving(apex); z != nil && !st.grantsLastingUpdates(apex) && !st.Settings.Secondary(apex) {
+		return st.Publisher.Storage.HasLastingUpdates(z)
+	}
+	return st.mayHaveUpdates(apex)
 }
 
-// mayHaveUpdates reports whether a local zone accepts updates, or keeps some from before its last grant was revoked.
-// It judges without the records, which may be lost.
+// grantsLastingUpdates reports whether some key may change more than ACME challenges.
+func (st *Store) grantsLastingUpdates(apex []byte) bool {
+	return allowsLasting(st.Settings.Zones().Zone(apex).Updates)
+}
+
+func allowsLasting(keys map[string]update.Grants) bool {
+	for _, grants := range keys {
+		if slices.ContainsFunc(grants, func(g update.Grant) bool { return !g.ACME }) {
+			return true
+		}
+	}
+	return false
+}
+
+// mayHaveUpdates is like StoresUpdates for a zone that is not served, and whose records or store may be lost.
 func (st *Store) mayHaveUpdates(apex []byte) bool {
 	rules := st.Settings.Zones()
-	if rules.Zone(apex).Updates != nil {
+	if st.grantsLastingUpdates(apex) {
 		return true
 	}
 	if st.DB == nil || rules.Secondary(apex) {
 		return false
 	}
-	info, err := st.DB.Zone(apex)
-	return err == nil && publish.ShowsUpdates(&info)
+	if info, err := st.DB.Zone(apex); err != nil || !publish.ShowsUpdates(&info) {
+		return false
+	}
+	if rules.Zone(apex).Updates == nil {
+		return true // they are from before its last grant was revoked
+	}
+	// Challenges leave the same traces, so only the records can show updates from an earlier grant.
+	z, err := st.DB.LoadZone(apex)
+	return err == nil && st.Publisher.Storage.HasLastingUpdates(z)
 }
 
 // LacksUpdates reports whether a secondary's serial may stand for updates that the stored zone does not have.

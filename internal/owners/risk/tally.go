@@ -7,6 +7,7 @@ import (
 
 	"geodns/internal/base/mistake"
 	"geodns/internal/change/publish"
+	"geodns/internal/dns/acme"
 	"geodns/internal/dns/alias"
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
@@ -19,7 +20,6 @@ const window = 10 * time.Minute
 
 const (
 	wildcardLabel = "\x01*"
-	acmeLabel     = "\x0f_acme-challenge"
 	// acmeLength is the length of a DNS-01 challenge: a SHA-256 digest in base64url (RFC 8555 8.4).
 	acmeLength = 43
 )
@@ -118,7 +118,7 @@ func isGenerated(z *zone.Zone, owner []byte, t wire.Type, aliases bool) bool {
 
 // isChallenge reports whether a TXT record has the name of an ACME challenge, or a text that looks like one.
 func isChallenge(owner, text string) bool {
-	return strings.HasPrefix(owner, acmeLabel) || (len(text) == acmeLength && !strings.ContainsAny(text, " =.:"))
+	return strings.HasPrefix(owner, acme.Label) || (len(text) == acmeLength && !strings.ContainsAny(text, " =.:"))
 }
 
 func (t *tally) link(r *targetReader, owner []byte, s *zone.RRset, only nameSet) {
