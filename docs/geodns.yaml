@@ -31,7 +31,7 @@ zone-files: suffix
 watch: auto
 
 # This limit protects against truncated zone files. With 50%, geodns refuses an edit that removes
-# more than half of a zone's records, until you run geodns reload --force. 0% turns the limit off.
+# more than half of a zone's records, until you run geodns zone reload ZONE --force. 0% turns the limit off.
 #
 # The limit also protects against deleting many zones by mistake. With 50%, geodns refuses to remove
 # more than half of the zones in the zones directory or in a catalog at once. geodns keeps serving

@@ -137,7 +137,7 @@ type Zone struct {
 	// FindingsAll is the total number of findings.
 	FindingsAll int `json:"findings-all"`
 	// Missing is set if the file is gone, and the zone's removal was refused.
-	Missing bool `json:"-"`
+	Missing bool `json:"missing,omitempty"`
 	// Confirm is set if the file's change or removal is held. It is the command that accepts the change.
 	Confirm string `json:"confirm,omitempty"`
 	// Differs is a notice that a rolled-back zone no longer matches its file.

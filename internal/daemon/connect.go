@@ -11,6 +11,7 @@ import (
 	"geodns/internal/owners/primary"
 	"geodns/internal/owners/risk"
 	"geodns/internal/owners/secondary"
+	"geodns/internal/owners/versions"
 	"geodns/internal/steer"
 	"geodns/internal/steer/conditions"
 	"geodns/internal/transfer"
@@ -20,11 +21,12 @@ import (
 // connect creates the owners that need the store.
 func (d *instance) connect() {
 	cfg := d.Settings.Start
-	d.primary = primary.New(&d.Parts, d.store)
+	d.primary = primary.New(&d.Parts, d.store, versions.Write)
 	d.secondary = secondary.New(&d.Parts, d.store)
 	configuration := files.Configuration{Path: d.o.Config, Apply: d.reloadConfig}
 	d.files = files.New(&d.Parts, configuration, &d.shared.reloads, d.store, d.primary, d.secondary)
 	d.judge = risk.New(&d.Parts, &inspect.Inspector{Parts: &d.Parts})
+	d.primary.Files = d.files
 	d.files.Removed = d.judge.Removed
 	d.Conditions = conditions.New(d.World, conditions.Options{
 		Health: d.probes, Links: d.secondary.Refresher(), Store: d.store.State(d.probes.Monitor),

@@ -39,7 +39,7 @@ func TestPassedMarksAreCleared(t *testing.T) {
 		parts := &owners.Parts{Log: slog.New(slog.DiscardHandler), Settings: current}
 		store := &persist.Store{Parts: parts, DB: l.store}
 		store.Marks(c.kind).Set(zone, persist.Mark{Value: c.serial})
-		primary.New(parts, store)
+		primary.New(parts, store, nil)
 		if _, stays := store.Marks(c.kind).Get(zone); stays != c.stays {
 			t.Errorf("at serial 20, the mark %s with serial %s stays: %t, want %t", c.kind, c.serial, stays, c.stays)
 		}

@@ -428,5 +428,5 @@ func TestSealed(t *testing.T) {
 func (l *library) journal() *primary.Primary {
 	current, _ := settings.New(config.Default()) // the defaults are valid
 	parts := &owners.Parts{Settings: current}
-	return primary.New(parts, &persist.Store{Parts: parts, DB: l.store})
+	return primary.New(parts, &persist.Store{Parts: parts, DB: l.store}, nil)
 }

@@ -29,7 +29,7 @@
 //
 // # Layouts
 //
-// The version is MAJOR.MINOR, currently 1.14. A release opens any file whose major version it
+// The version is MAJOR.MINOR, currently 1.15. A release opens any file whose major version it
 // knows. These rules make it always possible to downgrade by one release:
 //
 //   - Additions that can be ignored raise the minor version: a new bucket, a new key, or fields at
@@ -66,5 +66,7 @@
 //     State entries note which versions were replaced on secondaries.
 //   - 1.14 lets such an entry have the same serial twice, if the replaced one is unknown. Another entry lists the secondaries
 //     that have not answered since the store was created or restored.
+//   - 1.15 ignores those two entries, and the absences in the file of sent versions. Each clean stop writes that file, with
+//     the serials of the secondaries that have followed. Package primary saves differing copies in exported/secondaries.
 //   - The meta bucket, its layout key and that key's checksum format never change.
 package zonestore

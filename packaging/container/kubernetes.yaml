@@ -53,7 +53,7 @@ spec:
       securityContext:
         runAsNonRoot: true
         fsGroup: 65532
-        fsGroupChangePolicy: OnRootMismatch # after a chown, the store looks like a restored one
+        fsGroupChangePolicy: OnRootMismatch # after a chown, each zone's next transfer is whole
         seccompProfile: {type: RuntimeDefault}
         sysctls:
           - {name: net.ipv4.ping_group_range, value: "65532 65532"} # for ICMP probes

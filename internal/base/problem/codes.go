@@ -228,8 +228,10 @@ var (
 			"[`lead=self`](fleet.md#failover-across-name-servers). Each tag lets the secondaries move clients to "+
 			"another site while the primary is down. Without the key, the primary does not adopt the move when it returns.")
 	SecondaryAhead   = OfPrimary.present("secondary-ahead", "A secondary has a higher serial than this server.")
-	SecondaryDiffers = OfPrimary.present("secondary-differs", "A secondary has the same serial as this server, but has or may have different records. "+
-		"Or it has not answered since a member's store was created or restored, and may have the only copy of updates.")
+	SecondaryDiffers = OfPrimary.present("secondary-differs", "A secondary has the same serial as this server, but has or may have different records.")
+	CopySaved        = OfPrimary.remembered("secondary-copy-saved",
+		"A secondary had other records than this server, which has [saved that copy](replication.md#a-copy-from-another-history) as a zone file.",
+		"You run `geodns zone reload ZONE --force` or delete the file, or the version that replaces the copy has the same records.")
 	SecondaryReplaced = OfPrimary.remembered("secondary-version-replaced",
 		"A secondary had, or may have had, newer changes to a zone than this primary. This primary's version has overwritten those changes.",
 		"You run `geodns zone reload --force`, the zone is removed, another server becomes its primary, or a day passes.")
@@ -237,7 +239,8 @@ var (
 		"A secondary has a version of a zone that this primary does not know. For example, the primary's store was "+
 			"lost, or was restored from a backup. The secondary may have the only copy of some records. See [how to repair the "+
 			"zone](unlisted.md#when-the-primary-returns-without-its-store).",
-		"The zone gets a higher serial than the secondary's, or is removed or becomes a secondary zone.")
+		"No listed secondary has that version any more, or you run `geodns zone reload ZONE --force`. Or the zone gets a higher "+
+			"serial than the secondary's, is removed, or becomes a secondary zone.")
 	CatalogUpdateFailed = OfPrimary.remembered("catalog-update-failed", "The catalog zone that this server produces could not be updated.",
 		"A version of the catalog is published.")
 )

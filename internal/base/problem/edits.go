@@ -17,7 +17,7 @@ var (
 		AliasInvalid, AliasLoop, AliasEmpty, AliasPartial, AliasTargetGone,
 		Unsteered, PolicyOutdated, PolicyIdle, TagUnmatched, TagIgnored, MXBackupUnknown, WithZoneRemoved,
 		CheckOnTrial, CheckTrialExpired, TLSAMismatch,
-		SecondaryAhead, SecondaryReplaced, ZoneDiverged, CatalogMembersRefused, CatalogMembersShadowed,
+		SecondaryAhead, SecondaryReplaced, CopySaved, ZoneDiverged, CatalogMembersRefused, CatalogMembersShadowed,
 	}
 )
 

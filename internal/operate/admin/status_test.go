@@ -121,7 +121,7 @@ func TestPeersAreTruncated(t *testing.T) {
 		t.Fatal(err)
 	}
 	parts := &owners.Parts{Settings: current, World: world.NewCurrent()}
-	pr := &peerReader{Settings: current, Primary: primary.New(parts, &persist.Store{Parts: parts})}
+	pr := &peerReader{Settings: current, Primary: primary.New(parts, &persist.Store{Parts: parts}, nil)}
 	parts.Publisher = publish.New(conditions.New(parts.World, conditions.Options{}), publish.Options{Served: pr.Primary.Served})
 	for i := range 30 {
 		serveText(t, parts.Publisher, fmt.Sprintf("z%d.", i), "")

@@ -81,11 +81,19 @@ func (zc *zoneCommands) ReloadZone(name string, force bool) (control.Reload, err
 		return control.Reload{},
 			errors.New(zones[0].Name + " has no file here because it is a secondary zone: run geodns zone retransfer to fetch it again")
 	}
-	r := zc.Files.ReloadZones(files.Options{ScanOptions: zonedir.ScanOptions{All: true, Names: names, Force: force}, Reapply: true})
+	apex := []byte(zonefile.Apex(zones[0].Name))
+	var r control.Reload
+	load := func() (served bool) {
+		r = zc.Files.ReloadZones(files.Options{ScanOptions: zonedir.ScanOptions{All: true, Names: names, Force: force}, Reapply: true})
+		return r.Error == "" && r.ChangedAll+r.GoneAll > 0
+	}
+	if force {
+		zc.Primary.AcceptZone(apex, load)
+	} else {
+		load()
+	}
 	if force && r.Error == "" {
-		apex := []byte(zonefile.Apex(zones[0].Name))
 		zc.Judge.AcceptZone(apex)
-		zc.Primary.AcceptZone(apex)
 		if r.GoneAll > 0 {
 			zc.Primary.Catalog.AcceptRemoval(apex)
 		}

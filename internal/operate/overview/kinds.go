@@ -51,6 +51,7 @@ const (
 	kindAtRisk     = "unprotected"
 	kindLost       = "updates-unrecovered"
 	kindExported   = "exported"
+	kindCopySaved  = "copy-saved"
 	kindFileHeld   = "file-held"
 	kindDrifted    = "drifted"
 	kindPull       = "pull"
@@ -224,7 +225,7 @@ func kinds() map[string]kind {
 		},
 		kindSecondary: {
 			level: warning, runbook: general + "#a-secondary-is-behind", about: ofServers,
-			causes:   networkOr(kindSilent, kindStopped, kindAddress, kindRelayed, kindDeaf),
+			causes:   networkOr(kindSilent, kindStopped, kindAddress, kindRelayed, kindDeaf, kindCopySaved),
 			patience: usualLag,
 		},
 		kindRefresh: {
@@ -284,6 +285,10 @@ func kinds() map[string]kind {
 			level: warning, runbook: lostPrimary + "#when-the-old-primary-returns",
 			explains: []problem.Code{problem.Exported, problem.MemberExported},
 			headline: "A server had changes that the primary lacks.", affected: "Possibly. Those changes are not being served.",
+		},
+		kindCopySaved: {
+			level: warning, runbook: "replication.md#a-copy-from-another-history",
+			explains: []problem.Code{problem.CopySaved},
 		},
 		kindFileHeld: {
 			level: warning, runbook: lostPrimary + "#promoting-a-secondary", explains: []problem.Code{problem.FileHeld},

@@ -158,7 +158,7 @@ func findDegradation(s *survey) (list []control.Incident) {
 		b.Todo.Short = "Restore or correct the files. The first problem:"
 		if !slices.ContainsFunc(broken, func(z control.Zone) bool { return z.Confirm == "" }) {
 			list[0].Headline = count + " are missing or have held changes."
-			b.Todo.Short = "Revert or confirm the changes. The first one:"
+			b.Todo.Short = "Restore the files, or confirm the changes. The first one:"
 		}
 		list[0].Advice = b.list()
 	}

@@ -49,6 +49,7 @@ func (ld *Loader) acceptZones(list []*zonedir.Result) {
 		if err := ld.Publisher.Admit(publish.KindFile, r.Change(), ld.holds(r)); err != nil {
 			if !errors.Is(err, publish.ErrFileHeld) {
 				r.Refuse("serial", err.Error(), "")
+				r.Held = !errors.Is(err, publish.ErrHeld) // the zone has diverged
 			}
 			continue
 		}

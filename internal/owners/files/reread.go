@@ -34,3 +34,11 @@ func (ld *Loader) RetryUnpublished() {
 	ld.Unlock()
 	ld.RereadAll(apexes)
 }
+
+// Retry schedules a read of a zone's file, even if it has not been refused: a scan in progress may be about to do so.
+func (ld *Loader) Retry(apex []byte) {
+	if s := ld.Dir.StateOf(wire.NameString(apex)); s.File != "" && !ld.Stopping.Load() && !ld.Paused.Load() {
+		ld.retry.Store(ld.Dir.Name(s.File), nil)
+		ld.retrying.Wake()
+	}
+}

@@ -17,15 +17,12 @@ type MarkKind string
 
 // The kinds of marks. The owner that sets a mark also clears it once it no longer applies.
 const (
-	// Diverged holds a secondary's serial that this server never sent. The prefix "moved " says that no loss explains it.
+	// Diverged holds a secondary's serial that this server never sent. The prefix "moved " says that changes may pass it.
 	Diverged MarkKind = "diverged"
 	// Recovered holds the serial of the copy that a zone's drains were recovered from.
 	Recovered MarkKind = "recovered"
-	// Replaced holds the serial of a secondary's copy, and the serial that has overwritten it. They are equal if the first is unknown.
+	// Replaced holds the serial of a secondary's copy, and the serial that has overwritten it.
 	Replaced MarkKind = "replaced"
-	// Strangers holds, for AllZones, the secondaries that have not answered since the store was created or restored. It is a
-	// JSON object, which says for each address whether a query has failed.
-	Strangers MarkKind = "strangers"
 	// Unlisted marks a file whose zone was not served at the promotion.
 	Unlisted MarkKind = "unlisted"
 	// Ineffective holds the warning about a file's truncated or misnamed steering records.
@@ -67,10 +64,6 @@ func markLayouts() map[MarkKind]markLayout {
 		Replaced: {
 			subject: "peers", name: "versions", max: 20, event: "replaced-versions-store-failed",
 			loss: "cannot store all warnings about replaced versions: geodns status may omit some after a restart",
-		},
-		Strangers: {
-			subject: "peers", name: "transfer.notify", max: 1, event: "unheard-secondaries-store-failed",
-			loss: "cannot store which secondaries have not answered yet: geodns status may omit warnings about their copies after a restart",
 		},
 		Unlisted: {
 			subject: "file", max: 1000, event: "held-files-store-failed",

@@ -2,7 +2,6 @@ package persist
 
 import (
 	"encoding/json"
-	"io/fs"
 	"os"
 
 	"geodns/internal/base/atomicfile"
@@ -35,16 +34,6 @@ func (st *Store) KeepSent(encode func() json.RawMessage) (zones json.RawMessage,
 	return f.Zones, f.Inode == id.Inode && f.Ctime == id.Ctime && !st.DB.Rebuilt()
 }
 
-// SaveSentEarly saves what KeepSent is to return after a crash. zones may be nil.
-func (st *Store) SaveSentEarly(zones json.RawMessage) error {
-	st.savingSent.Lock()
-	defer st.savingSent.Unlock()
-	if st.encodeSent == nil {
-		return nil // there is no store, or it belongs to the next process
-	}
-	return st.writeSent(zones, false)
-}
-
 // saveSent must follow the last write to the store.
 func (st *Store) saveSent() error {
 	st.savingSent.Lock()
@@ -54,32 +43,14 @@ func (st *Store) saveSent() error {
 	}
 	zones := st.encodeSent()
 	st.encodeSent = nil
-	return st.writeSent(zones, true)
-}
-
-func (st *Store) writeSent(zones json.RawMessage, complete bool) error {
-	if zones == nil {
-		_ = os.Remove(st.sentPath()) // an old file causes at most a needless warning
-		return nil
-	}
 	info, err := os.Stat(st.Settings.Start.Store)
 	if err != nil {
 		return err
 	}
-	f := sentFile{Zones: zones}
-	if complete {
-		id := osfile.ID(info)
-		f.Inode, f.Ctime = id.Inode, id.Ctime
-	}
-	text, err := json.Marshal(f)
+	id := osfile.ID(info)
+	text, err := json.Marshal(sentFile{Inode: id.Inode, Ctime: id.Ctime, Zones: zones})
 	if err != nil {
 		return err
 	}
 	return atomicfile.Replace(st.sentPath(), info, atomicfile.Bytes(text))
 }
-
-// Copied reports whether the store's file seems to come from a backup. Not every way to restore leaves that trace.
-func (st *Store) Copied() bool { return st.found != nil && keepsOlderTime(st.found) }
-
-// keepsOlderTime reports whether a file was changed after its last write, as by tar, rsync -a or cp -a.
-func keepsOlderTime(info fs.FileInfo) bool { return osfile.ID(info).Ctime > info.ModTime().UnixNano() }

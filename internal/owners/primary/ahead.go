@@ -17,6 +17,7 @@ import (
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/transfer/converge"
+	"geodns/internal/transfer/copies"
 	"geodns/internal/zonestore"
 )
 
@@ -65,19 +66,20 @@ func (pr *Primary) raiseSerial(apex []byte, peer netip.AddrPort, serial uint32) 
 // copiesAhead returns the copies that an edit would have to pass. It returns none if one of them must never be passed.
 func (pr *Primary) copiesAhead(z *zone.Zone) (list []converge.Lead) {
 	leads := pr.watcher.Leads(z.Apex())
-	for _, c := range pr.ledger.copies(z.Apex()) {
-		if c.unpolled && c.ahead && pr.Settings.Zones().Zone(z.Apex()).Notifies(c.peer) {
-			leads = append(leads, converge.Lead{Peer: c.peer, Serial: c.serial.n})
+	unpolled := func(c copies.Copy) bool { return !c.Polled && wire.NewerSerial(c.Serial, z.Serial()) }
+	for _, c := range pr.ledger.selectCopies(z.Apex(), unpolled) {
+		if pr.Settings.Zones().Zone(z.Apex()).Notifies(c.Peer) {
+			leads = append(leads, converge.Lead{Peer: c.Peer, Serial: c.Serial})
 		}
 	}
 	for _, l := range leads {
-		// What concerns only a first sighting has been done, so each copy counts as a follower's.
-		switch decidePassing(pr.gatherFacts(z, seenCopy{peer: l.Peer, serial: optionalSerial{l.Serial, true}, followed: true})) {
-		case neverPass:
+		switch {
+		case !wire.NewerSerial(l.Serial, z.Serial()), pr.Settings.GuardFor(l.Peer) != nil:
+		case pr.isCatalog(z.Apex()) && pr.isMember(l.Peer): // members compare their histories; see package role
+		case pr.isFenced(z, l.Serial):
 			return nil
-		case passByEdit:
-			list = append(list, l)
 		default:
+			list = append(list, l)
 		}
 	}
 	return list
@@ -115,11 +117,17 @@ type Members interface {
 	Unchallenged(after time.Time) bool
 	// AllFollow reports whether all of them are heard, and have this server's term.
 	AllFollow() bool
-	// HearsPrimary reports whether this server is the primary or hears it.
-	HearsPrimary() bool
 	// BeginUpdate is role.Auto.BeginUpdate. It requires fleet.etcd.
 	BeginUpdate(zone string) (acknowledge func() error)
 }
+
+// isFenced returns copies.Setting.Fenced for a secondary's serial.
+func (pr *Primary) isFenced(z *zone.Zone, theirs uint32) bool {
+	return isTakeoverLead(int32(theirs-z.Serial())) && pr.isChallenged(z)
+}
+
+// isTakeoverLead reports whether a takeover explains a lead better than edits do.
+func isTakeoverLead(lead int32) bool { return lead > publish.TakeoverLead/2 }
 
 // isChallenged reports whether another member may have been promoted without this server's knowledge.
 func (pr *Primary) isChallenged(z *zone.Zone) bool {
@@ -156,8 +164,11 @@ func (pr *Primary) aheadRemedy(peer netip.AddrPort, name string, theirs uint32) 
 		return "list its zones with " + digCommand(peer, name) + ", and restore those that are missing here; " +
 			"geodns reload --force then raises the catalog's serial, and the secondaries delete all other zones"
 	}
-	return fmt.Sprintf("save its version with %s, then raise the serial in the zone file here to %d or more",
-		digCommand(peer, name), pr.serialToWrite(apex, theirs))
+	raise := fmt.Sprintf("raise the serial in the zone file here to %d or more", pr.serialToWrite(apex, theirs))
+	if pr.ledger.selectCopies(apex, func(c copies.Copy) bool { return c.Peer == peer && c.IsSafe() }) != nil {
+		return "no record of " + name + " is at risk, so wait for its next change, or " + raise
+	}
+	return "save its version with " + digCommand(peer, name) + ", then " + raise
 }
 
 // ceilingWarnings lists the zones that have no serial left below a secondary's.

@@ -1,9 +1,7 @@
 package primary
 
 import (
-	"context"
 	"maps"
-	"net/netip"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -33,7 +31,6 @@ type Catalog struct {
 	pr       *Primary
 	store    *persist.Store
 	outdated due.Signal
-	changed  due.Signal
 	held     atomic.Pointer[problem.Problem] // why the newest version was refused
 
 	mu       sync.Mutex      // held while building the catalog
@@ -72,31 +69,16 @@ func (ct *Catalog) passSecondaries() {
 		for _, l := range ct.pr.copiesAhead(z) {
 			ct.pr.raiseSerial(z.Apex(), l.Peer, l.Serial)
 		}
-		for _, c := range ct.pr.ledger.copies(z.Apex()) {
-			if c.origin == foreign && c.serial.n == z.Serial() && !ct.pr.isMember(c.peer) {
-				ct.pr.raiseSerial(z.Apex(), c.peer, c.serial.n)
+		for _, c := range ct.pr.ledger.selectCopies(z.Apex(), isSuspect) {
+			if c.Serial == z.Serial() && !ct.pr.isMember(c.Peer) {
+				ct.pr.raiseSerial(z.Apex(), c.Peer, c.Serial)
 			}
 		}
 	}
 }
 
-// rejudgeCopies asks the secondaries that were not passed again after each change, until ctx is done.
-func (ct *Catalog) rejudgeCopies(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ct.changed:
-		}
-		apex := []byte(zonefile.Apex(ct.Settings.Config().Catalog.Produce))
-		if slices.ContainsFunc(ct.pr.ledger.copies(apex), func(c seenCopy) bool { return c.pending }) {
-			ct.pr.askUnheard(apex, ct.pr.outsidePeers(apex), netip.Addr{})
-		}
-	}
-}
-
 // nextSerial returns the lowest serial for the version after old, which may be nil. The clock passes the serials
-// that a restored store has forgotten, but blindly. So it is not used where decidePassing can judge the secondaries, or
+// that a restored store has forgotten, but blindly. So it is not used where package copies can judge the secondaries, or
 // where a replaced primary could pass its successor's jump.
 func (ct *Catalog) nextSerial(old *zone.Zone) uint32 {
 	now := uint32(time.Now().Unix())
@@ -250,7 +232,6 @@ func (ct *Catalog) inherited() (names []string) {
 func (ct *Catalog) install(z *zone.Zone, steps []*zone.Changeset) {
 	ct.pr.Numbered(z)
 	ct.Publisher.Install(z, steps, zonestore.FromCommand, ByCatalog, nil)
-	ct.changed.Wake()
 	if ct.complete == z {
 		ct.complete = ct.Publisher.Serving(z.Apex())
 	}

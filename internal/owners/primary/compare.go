@@ -1,73 +1,93 @@
 package primary
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"net/netip"
-	"slices"
 	"time"
 
-	"geodns/internal/dns/catalog"
-	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
-	"geodns/internal/steer"
+	"geodns/internal/transfer/copies"
 	"geodns/internal/transfer/fetch"
 )
 
-// compareTimeout limits the transfer of a secondary's copy.
-const compareTimeout = 5 * time.Second
+const (
+	// readTimeout limits the transfer of a secondary's copy.
+	readTimeout = 5 * time.Second
+	// maxReads limits those transfers for one secondary. By default, BIND refuses more than ten (transfers-out).
+	maxReads = 4
+)
 
-// compareCopy transfers a secondary's copy, and compares it with z or, if it is behind, with our version of its
-// serial. Many secondaries refuse that.
-func (pr *Primary) compareCopy(z *zone.Zone, peer netip.AddrPort, serial uint32) contents {
-	listed, ok := pr.findOutsidePeer(z.Apex(), peer)
+// readCopy transfers a secondary's copy, and compares it with our versions. It returns Unread if the copy has been replaced.
+func (pr *Primary) readCopy(z *zone.Zone, c copies.Copy) (*zone.Zone, copies.Contents) {
+	theirs := pr.fetchCopy(z.Apex(), c.Peer)
+	z = cmp.Or(pr.Publisher.Serving(z.Apex()), z)
+	behind := wire.NewerSerial(z.Serial(), c.Serial)
+	replaced := theirs != nil && theirs.Serial() != c.Serial && !wire.NewerSerial(theirs.Serial(), z.Serial())
+	switch {
+	case pr.Paused.Load(), pr.Stopping.Load(), replaced && !behind:
+		return nil, copies.Unread
+	case theirs == nil, replaced:
+		return nil, copies.Unreadable
+	case pr.isCatalog(z.Apex()):
+		return theirs, copies.CompareCatalogs(theirs, z)
+	}
+	var serials []uint32
+	var madeHere bool
+	pr.ledger.edit(z.Apex(), func(x *copies.Ledger) {
+		serials = x.References(c)
+		madeHere = x.IsMadeHere(c.Serial)
+	})
+	contents := copies.Compare(theirs, z, func(yield func(*zone.Zone) bool) {
+		for _, serial := range serials {
+			if version := pr.loadVersion(z, serial); version != nil && !yield(version) {
+				return
+			}
+		}
+	})
+	if contents == copies.Different && behind && c.Origin != copies.Foreign && !pr.remembersSerial(z, c.Serial, madeHere) {
+		return nil, copies.Unreadable // it may be a version that we have forgotten
+	}
+	return theirs, contents
+}
+
+// fetchCopy returns nil if the transfer fails. Many secondaries refuse it.
+func (pr *Primary) fetchCopy(apex []byte, peer netip.AddrPort) *zone.Zone {
+	listed, ok := pr.findOutsidePeer(apex, peer)
 	if !ok {
-		return uncompared
+		return nil
 	}
-	if wire.NewerSerial(z.Serial(), serial) {
-		undo, err := pr.store.ChangesBackTo(z, serial)
-		if err == nil {
-			z, err = z.Apply(undo)
-		}
-		if err != nil {
-			return uncompared
-		}
-	}
-	got, err := fetch.Fetch(context.Background(), pr.Settings.Server(peer, listed.Key), z.Apex(), nil, fetch.Options{
-		Keys: pr.Settings.Keys(), MaxOctets: pr.Settings.Config().Limits.TransferZone, Timeout: compareTimeout,
+	ctx, cancel := context.WithTimeout(context.Background(), readTimeout)
+	defer cancel()
+	entry, _ := pr.reading.LoadOrStore(peer, make(chan struct{}, maxReads))
+	slots := entry.(chan struct{})
+	slots <- struct{}{} // the earlier transfers have earlier deadlines
+	defer func() { <-slots }()
+	got, err := fetch.Fetch(ctx, pr.Settings.Server(peer, listed.Key), apex, nil, fetch.Options{
+		Keys: pr.Settings.Keys(), MaxOctets: pr.Settings.Config().Limits.TransferZone,
 	})
 	if err != nil {
-		return uncompared
+		return nil
 	}
 	defer got.Done()
-	conflicts := hasOtherRecords
-	if pr.isCatalog(z.Apex()) {
-		conflicts = listsOtherZones
-	}
-	switch {
-	case got.Serial != serial:
-		return uncompared
-	case conflicts(got.Zone, z):
-		return conflicting
-	}
-	return compatible
+	return got.Zone
 }
 
-// listsOtherZones reports whether consumers would delete zones if ours replaced their catalog.
-func listsOtherZones(theirs, ours *zone.Zone) bool {
-	was, _ := catalog.Members(theirs)
-	is, _ := catalog.Members(ours)
-	return len(catalog.Compare(was, is).Removed) > 0
+// loadVersion returns an earlier version of z, or nil if the history lacks it.
+func (pr *Primary) loadVersion(z *zone.Zone, serial uint32) (version *zone.Zone) {
+	if undo, err := pr.store.ChangesBackTo(z, serial); err == nil && serial != z.Serial() {
+		version, _ = z.Apply(undo)
+	}
+	return version
 }
 
-// hasOtherRecords ignores the records that a transfer may omit.
-func hasOtherRecords(theirs, ours *zone.Zone) bool {
-	isPublic := func(rr wire.RR) bool {
-		rel := rr.Owner[:len(rr.Owner)-len(ours.Apex())]
-		hidden := steer.Hidden(rel) || dnssec.Hidden(rel) || bytes.HasSuffix(rel, []byte("\x04_map"))
-		return !hidden && rr.Type != wire.TypeZONEMD && rr.Type != wire.TypeRRSIG
+// remembersSerial reports whether the history has our version of a serial, or shows that there was none. A member's
+// history lacks the versions that it has missed.
+func (pr *Primary) remembersSerial(z *zone.Zone, serial uint32, madeHere bool) bool {
+	if pr.store.DB == nil || (!madeHere && !pr.isAlone()) {
+		return pr.loadVersion(z, serial) != nil
 	}
-	c := zone.Diff(theirs, ours)
-	return slices.ContainsFunc(c.Del, isPublic) || slices.ContainsFunc(c.Add, isPublic)
+	info, err := pr.store.DB.Zone(z.Apex())
+	return err == nil && info.Changes > 0 && !wire.NewerSerial(info.Oldest, serial)
 }

@@ -11,6 +11,7 @@ import (
 	"geodns/internal/dns/zone"
 	"geodns/internal/steer"
 	"geodns/internal/transfer"
+	"geodns/internal/transfer/copies"
 	"geodns/internal/transfer/fetch"
 	"geodns/internal/transfer/notify"
 	"geodns/internal/transfer/report"
@@ -78,7 +79,7 @@ func (pr *Primary) adoptGathered(apex []byte, serial uint32, records []wire.RR, 
 // a serial that the secondary already has, and never be transferred, or replace a version that is ahead.
 func (pr *Primary) judgeBriefedSerial(apex []byte, from netip.AddrPort, serial uint32) {
 	if z := pr.Publisher.Serving(apex); z != nil && serial != 0 && (pr.store.New || wire.NewerSerial(serial, z.Serial())) {
-		pr.judgeSighting(apex, sighting{peer: from, serial: serial, source: byBriefing})
+		pr.judgeSighting(apex, copies.Sighting{Peer: from, Serial: serial})
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
 	"geodns/internal/transfer/converge"
+	"geodns/internal/transfer/copies"
 	"geodns/internal/transfer/fetch"
 )
 
@@ -42,15 +43,15 @@ func differing(peers []control.Peer) (list []problem.Problem) {
 // abandonedWarnings lists the secondaries that got a version here which has lost to another primary's. That primary
 // sees only their serials, so it cannot tell.
 func (pr *Primary) abandonedWarnings() (list []problem.Problem) {
-	for key, deliveries := range pr.ledger.abandoned() {
+	for key, deliveries := range collect(pr.ledger, (*copies.Ledger).Abandoned) {
 		apex := []byte(key)
 		z, name := pr.Publisher.Serving(apex), wire.NameString(apex)
 		for _, d := range deliveries {
 			listed := slices.ContainsFunc(pr.outsidePeers(apex), func(p converge.Peer) bool { return p.Addr.Addr() == d.To })
-			if z == nil || !listed || !d.conflictsWith(z) {
+			if z == nil || !listed || !d.ConflictsWith(z) {
 				continue
 			}
-			serial := d.Serials.last()
+			serial := d.Last()
 			list = append(list, problem.Problem{
 				Code: problem.SecondaryDiffers, Zone: name,
 				Text:   fmt.Sprintf("%s got serial %d of %s from this server, but the primary does not have that version", d.To, serial, name),

@@ -5,12 +5,15 @@ import (
 	"net/netip"
 
 	"geodns/internal/base/problem"
+	"geodns/internal/change/publish"
 	"geodns/internal/dns/wire"
+	"geodns/internal/transfer/copies"
 )
 
 // A store that was lost or restored from a backup lacks versions that secondaries have. A zone has
 // diverged if a secondary has such a version, and replacing it might destroy the only copy of some
-// records. The operator resolves this by raising the serial in the zone file.
+// records. That ends when no listed secondary has the version any more, with a higher serial in the zone file, or with
+// AcceptZone.
 
 // diverge records that a secondary has a zone version unknown to this server.
 func (pr *Primary) diverge(apex []byte, peer netip.AddrPort, serial uint32) {
@@ -26,18 +29,39 @@ func (pr *Primary) diverge(apex []byte, peer netip.AddrPort, serial uint32) {
 		"zone", name, "secondary", peer, "serial", serial, "remedy", pr.divergedRemedy(apex, serial))
 }
 
+// reviewDivergence ends a divergence once the copies of all listed secondaries are safe.
+func (pr *Primary) reviewDivergence(apex []byte) {
+	if !pr.diverged.serial(apex).ok || pr.Settings.Secondary(apex) || !pr.HasZone(apex) {
+		return
+	}
+	if len(pr.peersUnless(apex, pr.outsidePeers(apex), copies.Copy.IsSafe)) == 0 {
+		pr.diverged.Clear(wire.NameString(apex))
+		pr.Publisher.State.Refresh()
+		pr.Files.Retry(apex)
+	}
+}
+
+// reviewDivergences follows a change of transfer.notify.
+func (pr *Primary) reviewDivergences() {
+	for _, apex := range pr.diverged.apexes() {
+		pr.reviewDivergence(apex)
+	}
+}
+
 func (pr *Primary) divergedRemedy(apex []byte, serial uint32) string {
+	name := wire.NameString(apex)
 	var peer netip.AddrPort
-	for _, c := range pr.ledger.copies(apex) {
-		if c.serial.n == serial && (c.origin == foreign || !peer.IsValid()) {
-			peer = c.peer
+	for _, c := range pr.ledger.selectCopies(apex, func(c copies.Copy) bool { return c.Serial == serial }) {
+		if c.Origin == copies.Foreign || !peer.IsValid() {
+			peer = c.Peer
 		}
 	}
 	if pr.isCatalog(apex) {
-		return pr.aheadRemedy(peer, wire.NameString(apex), serial)
+		return pr.aheadRemedy(peer, name, serial)
 	}
-	return fmt.Sprintf("save the secondary's version with %s, copy the records that you need into the zone file here, "+
-		"and raise its serial to %d or more", digCommand(peer, wire.NameString(apex)), pr.serialToWrite(apex, serial))
+	return fmt.Sprintf("unless geodns status names a saved copy, save the secondary's version with %s; copy the records that you need "+
+		"into the zone file here, and raise its serial to %d or more, or run %s",
+		digCommand(peer, name), pr.serialToWrite(apex, serial), publish.ConfirmCommand(name))
 }
 
 // digCommand returns the command that prints a secondary's copy. peer is zero if it is unknown.
@@ -55,18 +79,23 @@ func digCommand(peer netip.AddrPort, name string) string {
 // DivergenceError returns an error if a secondary's newer version may hold the only copy of a
 // zone's dynamic records. Publishing a new version would destroy those records.
 func (pr *Primary) DivergenceError(apex []byte) (theirs uint32, err error) {
-	known := pr.diverged.serial(apex)
-	if !known.ok || !pr.store.StoresUpdates(apex) || pr.Settings.Secondary(apex) {
+	theirs, refuses := pr.findRefusal(apex)
+	if !refuses {
 		return 0, nil
 	}
-	pr.Publisher.Storage.WaitStored(apex)
-	theirs, name := known.n, wire.NameString(apex)
-	if !pr.store.LacksUpdates(apex, theirs) {
-		return 0, nil
-	}
+	name := wire.NameString(apex)
 	return theirs,
 		fmt.Errorf("updates and edits to %s are refused: this server's store is new or may come from a backup, "+
 			"and serial %d on a secondary may be the only copy of the dynamic records; %s", name, theirs, pr.divergedRemedy(apex, theirs))
+}
+
+func (pr *Primary) findRefusal(apex []byte) (theirs uint32, refuses bool) {
+	known := pr.diverged.serial(apex)
+	if !known.ok || pr.Settings.Secondary(apex) {
+		return 0, false
+	}
+	pr.Publisher.Storage.WaitStored(apex)
+	return known.n, pr.store.LacksUpdates(apex, known.n)
 }
 
 // divergedProblems lists the diverged zones that the operator must resolve.
@@ -85,6 +114,21 @@ func (pr *Primary) divergedProblems() (list []problem.Problem) {
 			// A zone whose serial comes from its file usually has the same records under it.
 			p.Unready = !pr.hasFixedSerial(z)
 			list = append(list, p)
+		}
+	}
+	return list
+}
+
+// equalSerialWarnings lists the copies at risk that have our serial, and cause no divergence.
+func (pr *Primary) equalSerialWarnings() (list []problem.Problem) {
+	for key, all := range collect(pr.ledger, func(x *copies.Ledger) []copies.Copy { return x.Select(isAtRisk) }) {
+		apex := []byte(key)
+		z, name := pr.Publisher.Serving(apex), wire.NameString(apex)
+		for _, c := range all {
+			if z != nil && c.Serial == z.Serial() && !pr.diverged.serial(apex).ok && pr.Settings.Zones().Zone(apex).Notifies(c.Peer) {
+				text := fmt.Sprintf("%s may have other records under serial %d of %s, which the next change replaces", c.Peer, c.Serial, name)
+				list = append(list, problem.Problem{Code: problem.SecondaryDiffers, Zone: name, Text: text, Remedy: pr.divergedRemedy(apex, c.Serial)})
+			}
 		}
 	}
 	return list

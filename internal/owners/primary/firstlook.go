@@ -8,9 +8,10 @@ import (
 	"sync"
 	"time"
 
-	"geodns/internal/dns/lineage"
+	"geodns/internal/base/due"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
+	"geodns/internal/transfer/copies"
 	"geodns/internal/transfer/notify"
 )
 
@@ -31,14 +32,17 @@ func (pr *Primary) BeforeTransfer(z *zone.Zone, to netip.Addr, key string, has *
 	member := pr.Settings.IsMemberKey(key)
 	peers := pr.outsidePeers(apex)
 	atAddress := slices.DeleteFunc(slices.Clone(peers), func(p notify.Peer) bool { return member || p.Addr.Addr() != to })
-	var mayReplace, firstRelay bool
-	pr.ledger.edit(apex, func(x *zoneLedger) {
-		mayReplace = x.isMadeHere(z.Serial()) || slices.ContainsFunc(x.seen, seenCopy.wasAwayEarlier)
-		firstRelay = x.newZone && x.relayed.Count == 0
+	var madeHere, firstRelay bool
+	pr.ledger.edit(apex, func(x *copies.Ledger) {
+		madeHere = x.IsMadeHere(z.Serial())
+		firstRelay = x.Start == copies.NewZone && !x.HasRelayed()
 	})
-	if mayReplace && (!member || firstRelay) {
+	if member && !firstRelay { // a silent secondary must not delay the members
+		peers = pr.peersUnless(apex, peers, func(c copies.Copy) bool { return !isSuspect(c) || wire.NewerSerial(c.Serial, z.Serial()) })
+	}
+	if len(pr.unheard(apex, peers)) > 0 && (madeHere || pr.store.StoresUpdates(apex)) {
 		if has != nil && len(atAddress) == 1 && len(pr.unheard(apex, atAddress)) > 0 {
-			pr.judgeSighting(apex, sighting{peer: atAddress[0].Addr, serial: *has, source: byFirstLook})
+			pr.judgeSighting(apex, copies.Sighting{Peer: atAddress[0].Addr, Serial: *has})
 		}
 		pr.askUnheard(apex, peers, to)
 	}
@@ -46,33 +50,31 @@ func (pr *Primary) BeforeTransfer(z *zone.Zone, to netip.Addr, key string, has *
 		return false // it gets only the SOA
 	}
 	shared := !member && (pr.Settings.Secondary(apex) || (pr.Members != nil && pr.Members.AllFollow()))
-	pr.ledger.edit(apex, func(x *zoneLedger) {
-		x.relayed = x.relayed.extendedTo(z.Serial())
-		ours = member || x.recordTransfer(z, to, has, shared)
+	pr.ledger.edit(apex, func(x *copies.Ledger) {
+		x.Relay(z.Serial())
+		ours = member || x.RecordTransfer(z, to, has, shared)
 	})
+	if !member && pr.ledger.selectCopies(apex, func(c copies.Copy) bool { return c.Origin == copies.Foreign }) != nil {
+		pr.lookAgain(apex) // the operator may be repairing a secondary
+	}
 	return ours
 }
 
+func isSuspect(c copies.Copy) bool { return c.Pending && c.Origin == copies.Foreign }
+
 // WasSentWhole implements transfer.Zones.
 func (pr *Primary) WasSentWhole(z *zone.Zone, to netip.Addr, serial uint32) (sent bool) {
-	pr.ledger.edit(z.Apex(), func(x *zoneLedger) {
-		sent = !x.hasForeign(to, serial) && slices.ContainsFunc(x.sent, func(d delivery) bool {
-			return d.To == to && d.Term == lineage.Of(z).Term && !d.Abandoned && !wire.NewerSerial(serial, d.Serials.last())
-		})
-	})
+	pr.ledger.edit(z.Apex(), func(x *copies.Ledger) { sent = x.WasSentWhole(z, to, serial) })
 	return sent
 }
 
-// lookBeforeUpdate asks the secondaries before a zone's first update, unless it comes from another primary.
+// lookBeforeUpdate asks the secondaries before a zone's first update, unless it comes from another primary. Later
+// updates wait only for the verdicts on foreign serials.
 func (pr *Primary) lookBeforeUpdate(apex []byte) {
-	var first bool
-	pr.ledger.edit(apex, func(x *zoneLedger) {
-		first = !x.updated && !x.inherited
-		x.updated = true
-	})
-	if first {
-		pr.askUnheard(apex, pr.outsidePeers(apex), netip.Addr{})
-	}
+	first := !pr.zones.Edit(apex, func(z *zoneState) { z.updated = true }).updated
+	pr.ledger.edit(apex, func(x *copies.Ledger) { first = first && x.Start != copies.Inherited })
+	peers := pr.peersUnless(apex, pr.outsidePeers(apex), func(c copies.Copy) bool { return !first && !isSuspect(c) })
+	pr.askUnheard(apex, peers, netip.Addr{})
 }
 
 // outsidePeers returns a zone's listed secondaries, except the members.
@@ -94,14 +96,14 @@ func (pr *Primary) findOutsidePeer(apex []byte, addr netip.AddrPort) (notify.Pee
 	return notify.Peer{}, false
 }
 
-func (pr *Primary) unheard(apex []byte, peers []notify.Peer) (list []notify.Peer) {
-	pr.ledger.edit(apex, func(x *zoneLedger) {
-		for _, p := range peers {
-			// A secondary that is still loading its copy answers as if it had none.
-			if c := x.copyAt(p.Addr); !c.serial.ok || c.pending {
-				list = append(list, p)
-			}
-		}
+// unheard includes the secondaries without a copy, because one that is still loading its copy gives the same answer.
+func (pr *Primary) unheard(apex []byte, peers []notify.Peer) []notify.Peer {
+	return pr.peersUnless(apex, peers, copies.Copy.IsJudged)
+}
+
+func (pr *Primary) peersUnless(apex []byte, peers []notify.Peer, omit func(copies.Copy) bool) (list []notify.Peer) {
+	pr.ledger.edit(apex, func(x *copies.Ledger) {
+		list = slices.DeleteFunc(slices.Clone(peers), func(p notify.Peer) bool { return omit(*x.CopyAt(p.Addr)) })
 	})
 	return list
 }
@@ -121,10 +123,39 @@ func (pr *Primary) askUnheard(apex []byte, peers []notify.Peer, client netip.Add
 			if !hasAnswered(err) {
 				pr.failedLooks.add(look)
 			}
-			pr.recordAnswer(apex, p.Addr, byFirstLook, seen, err)
+			pr.recordAnswer(apex, copies.Sighting{Peer: p.Addr}, seen, err)
 		})
 	}
 	asking.Wait()
+}
+
+// lookAgain schedules a poll of a zone's secondaries. Otherwise one that is not behind would wait for minutes.
+func (pr *Primary) lookAgain(apex []byte) {
+	pr.looks.Store(string(apex), nil)
+	pr.looksDue.Wake()
+}
+
+// repeatLooks starts those polls whenever this server writes, until ctx is done.
+func (pr *Primary) repeatLooks(ctx context.Context) {
+	const pause = time.Second // lets a secondary load what it was sent
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-pr.looksDue:
+		}
+		var apexes [][]byte
+		for key := range pr.looks.Range {
+			pr.looks.Delete(key)
+			apexes = append(apexes, []byte(key.(string)))
+		}
+		due.Sleep(ctx, pause)
+		for _, apex := range apexes {
+			if !pr.Settings.Secondary(apex) && (!pr.Settings.Role().Phase.Writes() || !pr.watcher.PollAgain(apex)) {
+				pr.lookAgain(apex)
+			}
+		}
+	}
 }
 
 // lookKey includes the client, because a new one may be the silent secondary itself, behind NAT.

@@ -52,7 +52,7 @@ func (pr *Primary) clearPassedMarks(apex []byte) {
 		info, err := pr.store.DB.Zone(apex)
 		return err == nil && wire.NewerSerial(info.Newest.Serial, theirs.n)
 	}
-	for _, marks := range []serialMarks{pr.recovered, pr.diverged, pr.movedIn} {
+	for _, marks := range []serialMarks{pr.recovered, pr.diverged, pr.passable} {
 		if passed(marks.serial(apex)) {
 			marks.Clear(wire.NameString(apex))
 		}

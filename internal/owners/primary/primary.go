@@ -1,7 +1,7 @@
 // Package primary owns this server's dealings with its secondaries and with clients that send
 // updates: NOTIFY, watching serials, the catalog, and recovery when a secondary knows more.
 //
-// decidePassing has the rules for a secondary whose copy comes from another history, and ledger has the evidence.
+// Package copies has the rules for a secondary whose copy may come from another history.
 //
 // A returning server fetches a report.Briefing from its peers, with failback timers, ramps and
 // drains. Drains count only from a copy that is newer than the stored version.
@@ -13,6 +13,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -30,6 +32,7 @@ import (
 	"geodns/internal/steer"
 	"geodns/internal/transfer"
 	"geodns/internal/transfer/converge"
+	"geodns/internal/transfer/copies"
 	"geodns/internal/transfer/fetch"
 	"geodns/internal/transfer/notify"
 	"geodns/internal/transfer/send"
@@ -43,6 +46,8 @@ type Primary struct {
 	Catalog *Catalog
 	// Members is set before Start on a server in fleet.servers.
 	Members Members
+	// Files is set before the zones are loaded. Retry reads a zone's file again, and does not block.
+	Files interface{ Retry(apex []byte) }
 
 	store    *persist.Store
 	notifier *notify.Notifier
@@ -52,14 +57,17 @@ type Primary struct {
 	briefer  *briefer
 	zones    owners.Notes[zoneState]
 	diverged serialMarks
-	// movedIn holds a serial that is ahead because the zone has moved here.
-	movedIn serialMarks
+	// passable holds a foreign serial that refuses no change, because the zone has moved here or the operator said so.
+	passable serialMarks
 	// recovered keeps a restart from recovering the same drains again, which would undo the commands given since.
 	recovered serialMarks
-	replaced  *persist.Marks // see Overtook
+	replaced  *persist.Marks // see reportReplaced
 
-	ledger       *ledger
-	strangers    *strangers
+	ledger       *ledgers
+	saved        savedCopies
+	reading      sync.Map // a semaphore for fetchCopy, by secondary
+	looks        sync.Map // the apexes for repeatLooks, whose additions looksDue signals
+	looksDue     due.Signal
 	failedLooks  failedLooks
 	atStart      *settings.Zones
 	notedSerials func() map[string]uint32 // see persist.Store.Serials
@@ -80,8 +88,9 @@ type Primary struct {
 
 // zoneState is what is known of a local zone's versions on its secondaries.
 type zoneState struct {
-	// reported is the last serial that Overtook has warned about. Several secondaries may have it.
+	// reported is the last serial that reportReplaced has warned about. Several secondaries may have it.
 	reported optionalSerial
+	updated  bool // an update has arrived
 }
 
 type optionalSerial struct {
@@ -93,16 +102,16 @@ type optionalSerial struct {
 const recheckDelay = 15 * time.Second
 
 // New returns a Primary. It must be called before the zones are loaded, which may give them new
-// serials.
-func New(parts *owners.Parts, store *persist.Store) *Primary {
-	pr := &Primary{Parts: parts, store: store, reconfigured: due.NewSignal(), moved: due.NewSignal()}
+// serials. write formats a zone file.
+func New(parts *owners.Parts, store *persist.Store, write func(io.Writer, *zone.Zone) error) *Primary {
+	pr := &Primary{Parts: parts, store: store, reconfigured: due.NewSignal(), moved: due.NewSignal(), looksDue: due.NewSignal()}
 	pr.hosts = newHostTable(hostSources{
 		wanted: pr.followedHosts, local: pr.localAddresses, ask: aliases.Asker(pr.Settings), changed: pr.nameServersMoved,
 	})
-	pr.Catalog = &Catalog{Parts: parts, pr: pr, store: store, outdated: due.NewSignal(), changed: due.NewSignal()}
+	pr.Catalog = &Catalog{Parts: parts, pr: pr, store: store, outdated: due.NewSignal()}
 	pr.relay = update.NewRelay(pr.Reached)
 	pr.diverged = serialMarks{Marks: store.Marks(persist.Diverged)}
-	pr.movedIn = serialMarks{Marks: store.Marks(persist.Diverged), prefix: "moved "}
+	pr.passable = serialMarks{Marks: store.Marks(persist.Diverged), prefix: "moved "}
 	pr.recovered = serialMarks{Marks: store.Marks(persist.Recovered)}
 	pr.replaced = store.Marks(persist.Replaced)
 	for _, apex := range slices.Concat(pr.diverged.apexes(), pr.recovered.apexes()) {
@@ -110,9 +119,11 @@ func New(parts *owners.Parts, store *persist.Store) *Primary {
 	}
 	pr.atStart = pr.Settings.Zones()
 	pr.notedSerials = sync.OnceValue(store.Serials)
-	pr.strangers = pr.listStrangers()
-	pr.ledger = newLedger()
-	pr.restoreLedger(store.KeepSent(pr.encodeLedger))
+	pr.ledger = newLedgers(store.KeepSent(pr.encodeLedgers))
+	pr.saved = savedCopies{log: pr.Log, write: write}
+	if path := pr.Settings.Start.Store; path != "" {
+		pr.saved.dir, _ = filepath.Abs(filepath.Join(filepath.Dir(path), "exported", "secondaries"))
+	}
 	pr.briefer = newBriefer(pr)
 	pr.notifier = notify.New(notify.Options{Settings: pr.Settings, Log: pr.Log})
 	pr.watcher = converge.New(converge.Options{
@@ -137,7 +148,7 @@ func (pr *Primary) Start(ctx context.Context, work *sync.WaitGroup, reloading sy
 	pr.logUnnotified()
 	pr.peering.Unlock()
 	pr.followAll()
-	work.Go(func() { pr.Catalog.rejudgeCopies(ctx) })
+	work.Go(func() { pr.repeatLooks(ctx) })
 	work.Go(func() { pr.hosts.Run(ctx) })
 	for z := range pr.World.Load().Zones.Each {
 		if z.Zone != nil {
@@ -150,8 +161,7 @@ func (pr *Primary) Start(ctx context.Context, work *sync.WaitGroup, reloading sy
 		pr.announceAll(func(*zone.Zone) bool { return true })
 		close(done)
 		work.Go(func() { pr.followNameServers(ctx) })
-		work.Go(func() { pr.saveMissed(ctx) })
-		work.Go(func() { pr.meetStrangers(ctx) })
+		pr.reviewDivergences()
 		pr.watcher.Run(ctx)
 	})
 	work.Go(func() {
@@ -177,7 +187,7 @@ func (pr *Primary) RunNotifier(ctx context.Context) { pr.notifier.Run(ctx) }
 // Reconfigure follows a change of the settings.
 func (pr *Primary) Reconfigure() {
 	pr.forgetReplacements()
-	pr.leaveStrangersToPrimary()
+	pr.reviewDivergences()
 	pr.followAll()
 	pr.reloadPeers()
 	pr.Publisher.State.Refresh()
@@ -192,6 +202,9 @@ func (pr *Primary) Watcher() *converge.Watcher { return pr.watcher }
 func (pr *Primary) Served(z *zone.Zone) {
 	moves := pr.moves.Load()
 	behind := pr.recordVersion(z)
+	if pr.ledger.selectCopies(z.Apex(), func(c copies.Copy) bool { return isSuspect(c) && !pr.isMember(c.Peer) }) != nil {
+		pr.lookAgain(z.Apex()) // this version may change the verdict
+	}
 	pr.announce(z)
 	pr.clearPassedMarks(z.Apex())
 	pr.watcher.Published(z.Apex(), z.Serial())
@@ -230,7 +243,7 @@ func (pr *Primary) Poll(ctx context.Context, p converge.Peer, apex []byte) (fetc
 	if hasAnswered(err) {
 		pr.failedLooks.forgetPeer(p.Addr)
 	}
-	pr.recordAnswer(apex, p.Addr, byPoll, seen, err)
+	pr.recordAnswer(apex, copies.Sighting{Peer: p.Addr, Polled: true}, seen, err)
 	return seen, err
 }
 

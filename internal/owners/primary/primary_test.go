@@ -74,7 +74,7 @@ func newPrimary(t *testing.T, cfg *config.Config, dir string) *Primary {
 	}
 	parts := &owners.Parts{Log: slog.New(slog.DiscardHandler), Settings: current, Dir: zonedir.New(dir), World: world.NewCurrent()}
 	parts.Publisher = publish.New(conditions.New(parts.World, conditions.Options{}), publish.Options{Rules: current})
-	return New(parts, &persist.Store{Parts: parts})
+	return New(parts, &persist.Store{Parts: parts}, nil)
 }
 
 // A catalog that was extended must list the same zones as one made from all files.

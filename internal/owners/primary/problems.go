@@ -18,5 +18,5 @@ func (pr *Primary) Problems(scope problem.Scope) []problem.Problem {
 		return slices.DeleteFunc(list, func(p problem.Problem) bool { return !p.Unready })
 	}
 	return slices.Concat(list, pr.unnotifiedWarning(), pr.ungrantedDecisions(), pr.aheadWarnings(time.Now()),
-		pr.abandonedWarnings(), pr.unprovenWarnings(), pr.uncheckedWarnings())
+		pr.abandonedWarnings(), pr.equalSerialWarnings(), pr.savedWarnings())
 }

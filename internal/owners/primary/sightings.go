@@ -3,240 +3,195 @@ package primary
 import (
 	"net/netip"
 	"slices"
-	"time"
 
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/lineage"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
+	"geodns/internal/transfer/copies"
 	"geodns/internal/transfer/fetch"
 	"geodns/internal/transfer/notify"
 )
 
-// This file gathers the facts for decidePassing, and carries out its verdicts.
-
-// sighting is a serial that a secondary has shown.
-type sighting struct {
-	peer   netip.AddrPort
-	serial uint32
-	source sightingSource
-	// sameRecords is true if its digest is that of the served version.
-	sameRecords bool
-}
-
-type sightingSource uint8
-
-const (
-	byPoll sightingSource = iota
-	byFirstLook
-	byBriefing
-)
+// This file gathers the facts for package copies, and carries out its verdicts.
 
 // Numbered implements publish.Secondaries. It notes what the store had before a zone's first version.
 func (pr *Primary) Numbered(z *zone.Zone) {
 	b := pr.findBeginning(z.Apex())
-	pr.ledger.edit(z.Apex(), func(x *zoneLedger) {
-		if b.newZone {
-			*x = zoneLedger{}
-			b.added = time.Now()
+	pr.ledger.edit(z.Apex(), func(x *copies.Ledger) {
+		if b.Start == copies.NewZone {
+			*x = copies.Ledger{}
 		}
-		if !x.known {
-			x.beginning = b
-		}
-		if x.inherited && x.takenOver.IsZero() {
-			x.takenOver = time.Now()
+		if x.Start == copies.NotStarted {
+			x.Beginning = b
 		}
 	})
 }
 
-func (pr *Primary) findBeginning(apex []byte) beginning {
+func (pr *Primary) findBeginning(apex []byte) copies.Beginning {
+	b := copies.Beginning{Start: copies.Stored}
+	removed := false
 	if z := pr.Publisher.Serving(apex); z != nil {
-		return beginning{known: true, base: optionalSerial{z.Serial(), true}}
+		b.Base, b.HasBase = z.Serial(), true
+	} else if pr.store.DB == nil {
+		b.Base, b.HasBase = pr.notedSerials()[string(apex)]
+	} else {
+		info, err := pr.store.DB.Zone(apex)
+		b.Base, b.HasBase = info.Newest.Serial, err == nil
+		if unstored, ok := pr.store.DB.Unstored(apex); ok && b.IsMadeHere(unstored) {
+			b.Base, b.HasBase = unstored, true
+		}
+		removed = !info.Removed.IsZero()
 	}
-	return pr.storedBeginning(apex)
-}
-
-func (pr *Primary) storedBeginning(apex []byte) beginning {
-	b := beginning{known: true}
-	if pr.store.DB == nil {
-		b.base.n, b.base.ok = pr.notedSerials()[string(apex)]
-		b.newZone = !b.base.ok
-		return b
+	if !b.HasBase || removed {
+		b.Start = copies.NewZone
+		b.Moved = pr.Serving.Load() || !pr.store.New
 	}
-	info, err := pr.store.DB.Zone(apex)
-	b.base = optionalSerial{info.Newest.Serial, err == nil}
-	if unstored, ok := pr.store.DB.Unstored(apex); ok && b.isMadeHere(unstored) {
-		b.base = optionalSerial{unstored, true}
-	}
-	b.newZone = !b.base.ok || !info.Removed.IsZero()
-	// A backup also lacks the zones that were added after it.
-	b.moved = b.newZone && (pr.Serving.Load() || !pr.store.Copied())
 	return b
 }
 
 // recordVersion updates the ledger and the marks for a version that is served. It reports whether a secondary was
 // ahead of the previous version.
 func (pr *Primary) recordVersion(z *zone.Zone) (wasBehind bool) {
-	apex, serial := z.Apex(), optionalSerial{z.Serial(), true}
-	if pr.Settings.Secondary(apex) {
-		self := pr.Settings.Config().Fleet.Self
-		pr.ledger.edit(apex, func(x *zoneLedger) { x.recordCopy(z, self == "" || lineage.Of(z).Primary != self) })
-		if pr.diverged.serial(apex) == serial {
-			pr.diverged.Clear(wire.NameString(apex)) // another server had the missing version
-		}
-		return false
+	apex := z.Apex()
+	if !pr.Settings.Secondary(apex) {
+		return pr.passCopies(z) || pr.diverged.serial(apex).ok
 	}
-	var ahead []seenCopy
-	pr.ledger.edit(apex, func(x *zoneLedger) {
-		if !x.known {
-			x.beginning = beginning{known: true, base: serial}
-		}
-		for i := range x.seen {
-			if c := &x.seen[i]; c.ahead {
-				ahead = append(ahead, *c)
-				c.ahead = wire.NewerSerial(c.serial.n, z.Serial())
-			}
-		}
-	})
-	pr.reportPassedUnproven(z)
-	theirs := pr.diverged.serial(apex)
-	if theirs.ok && wire.NewerSerial(z.Serial(), theirs.n) && pr.store.StoresUpdates(apex) {
-		pr.Overtook(apex, theirs.n, z.Serial())
+	start := copies.Inherited
+	if self := pr.Settings.Config().Fleet.Self; self != "" && lineage.Of(z).Primary == self {
+		start = copies.Stored
 	}
-	// A strict file or a restart can land on the serial of a copy that was ahead.
-	for _, c := range ahead {
-		if c.serial == serial && decidePassing(pr.gatherFacts(z, c)) != ignoreCopy && !pr.isCatalog(apex) {
-			pr.diverge(apex, c.peer, z.Serial())
-		}
+	for _, c := range pr.ledger.selectCopies(apex, isAtRisk) {
+		pr.saved.settleIfServed(z, c) // it was the successor's version
 	}
-	return len(ahead) > 0 || theirs.ok
+	pr.ledger.edit(apex, func(x *copies.Ledger) { x.Follow(z, start) })
+	if pr.diverged.serial(apex) == (optionalSerial{z.Serial(), true}) {
+		pr.diverged.Clear(wire.NameString(apex)) // another server had the missing version
+	}
+	return false
 }
+
+func isAtRisk(c copies.Copy) bool { return c.AtRisk }
 
 // hasAnswered takes the error of an SOA query. A secondary without a copy refuses that query.
 func hasAnswered(err error) bool { return err == nil || fetch.CauseOf(err) == fetch.Denied }
 
 // recordAnswer handles the result of an SOA query to a secondary.
-func (pr *Primary) recordAnswer(apex []byte, peer netip.AddrPort, source sightingSource, seen fetch.SOAResult, err error) {
-	pr.strangers.noteResult(peer, err)
+func (pr *Primary) recordAnswer(apex []byte, s copies.Sighting, seen fetch.SOAResult, err error) {
 	switch {
-	case pr.Settings.GuardFor(peer) != nil:
+	case pr.Settings.GuardFor(s.Peer) != nil: // only the zone's data name it
 	case err == nil:
-		pr.judgeSighting(apex, sighting{peer, seen.Serial, source, seen.Match == fetch.Same})
-	case fetch.CauseOf(err) == fetch.Denied:
-		from := pr.findStranger(apex, peer)
-		pr.ledger.edit(apex, func(x *zoneLedger) {
-			c := x.copyAt(peer)
-			c.wasEmpty = c.wasEmpty || !from.mayHideCopy(x.beginning, err)
-			c.unpolled = false
-		})
-	case !pr.isMember(peer):
-		pr.ledger.noteLate(peer)
+		s.Serial = seen.Serial
+		s.SameDigest = seen.Match == fetch.Same
+		pr.judgeSighting(apex, s)
+	case hasAnswered(err):
+		pr.ledger.edit(apex, func(x *copies.Ledger) { x.SeeEmpty(s.Peer) })
 	}
 }
 
-// judgeSighting records a secondary's serial, and acts on it. Concurrent calls may repeat an act, which has no effect.
-func (pr *Primary) judgeSighting(apex []byte, s sighting) {
-	z := pr.Publisher.Serving(apex)
+// judgeSighting records a secondary's serial, and acts on it.
+func (pr *Primary) judgeSighting(apex []byte, s copies.Sighting) {
+	if pr.isMember(s.Peer) {
+		pr.recordSighting(apex, s) // members compare their histories; see package role
+		return
+	}
+	recoverDrains := func() {}
+	judging := &pr.ledger.find(apex).judging
+	judging.Lock()
+	if z, c := pr.recordSighting(apex, s); c.Pending {
+		f := pr.gatherFacts(z, c)
+		if f.MayHoldLostDrains() { // they are fetched first, because a verdict can replace the copy
+			recoverDrains = pr.briefer.late(apex, s.Peer)
+		}
+		pr.judgeCopy(z, c, f)
+	}
+	pr.reviewDivergence(apex)
+	judging.Unlock()
+	recoverDrains()
+}
+
+// recordSighting returns the served version and the secondary's copy, or nothing if this server does not judge the zone.
+func (pr *Primary) recordSighting(apex []byte, s copies.Sighting) (z *zone.Zone, c copies.Copy) {
+	z = pr.Publisher.Serving(apex)
 	if z == nil || pr.Settings.Secondary(apex) || pr.Paused.Load() {
-		return // during an upgrade, a transfer can outlast the store
+		return nil, c // during an upgrade, a transfer can outlast the store
 	}
-	from := pr.findStranger(apex, s.peer)
-	var c seenCopy
-	pr.ledger.edit(apex, func(x *zoneLedger) { c = x.recordSerial(s, z.Serial(), from) })
-	if c.origin == explained {
-		return
-	}
-	f := pr.gatherFacts(z, c)
-	if s.sameRecords && f.lead <= 0 {
-		f.contents = compatible
-	} else if c.pending && f.needsContents() {
-		f.contents = pr.compareCopy(z, s.peer, s.serial)
-	}
-	v := decidePassing(f)
-	mayHaveLostDrains := v == passNow || (f.lead > 0 && !f.followed && !f.member)
-	if mayHaveLostDrains && !f.catalog && (s.source != byBriefing || f.newStore) {
-		defer pr.briefer.late(apex, s.peer)()
-	}
-	if !c.pending || !pr.applyVerdict(z, s, f, v) {
-		return
-	}
-	pr.ledger.edit(apex, func(x *zoneLedger) {
-		if now := x.copyAt(s.peer); now.serial == c.serial {
-			settledMeanwhile := !now.pending && !now.unproven
-			now.unproven = v == warnUnproven && !settledMeanwhile
-			now.pending = false
-			if f.contents == conflicting {
-				now.origin = foreign
-			}
-			now.followed = now.followed || v == passNow // two primaries must not outbid each other for ever
-		}
-	})
-	if latest := pr.Publisher.Serving(apex); v == warnUnproven && latest != nil {
-		pr.reportPassedUnproven(latest) // a version may have been made during the comparison
-	}
+	s.Diverged = pr.diverged.serial(apex) == optionalSerial{s.Serial, true}
+	pr.ledger.edit(apex, func(x *copies.Ledger) { c = x.See(s, z.Serial(), pr.isAlone()) })
+	return z, c
 }
 
-// applyVerdict returns false if the copy must be judged again at its next sighting.
-func (pr *Primary) applyVerdict(z *zone.Zone, s sighting, f copyFacts, v verdict) (done bool) {
+func (pr *Primary) gatherFacts(z *zone.Zone, c copies.Copy) (f copies.Facts) {
 	apex := z.Apex()
-	switch v {
-	case passNow:
-		if f.catalog {
-			pr.Catalog.mu.Lock()
-			defer pr.Catalog.mu.Unlock()
-		}
-		if !pr.raiseSerial(apex, s.peer, s.serial) {
-			return false
-		}
-		if f.dynamic && f.origin == foreign {
-			pr.Overtook(apex, s.serial, s.serial+1)
-		}
-	case askOperator:
-		pr.diverge(apex, s.peer, s.serial)
-	case warnPassed:
-		pr.Overtook(apex, s.serial, z.Serial())
-	case warnUnchecked:
-		pr.reportUnchecked(apex, s.peer, s.serial)
-	case passByEdit, neverPass:
-		if f.member {
-			break
-		}
-		pr.logAhead(apex, s.peer, s.serial)
-		if f.dynamic && (f.moved || f.inherited) && !pr.diverged.serial(apex).ok {
-			pr.movedIn.raiseTo(apex, s.serial) // or the next start would take the store for a restored one
-		}
-	case ignoreCopy, warnUnproven:
+	pr.Publisher.Storage.WaitStored(apex) // the baseline must be that of z
+	s := copies.Setting{
+		Dynamic: pr.store.StoresUpdates(apex), FixedSerial: pr.hasFixedSerial(z), Catalog: pr.isCatalog(apex),
+		NewStore: pr.store.New, Fenced: pr.isFenced(z, c.Serial),
 	}
-	return v != neverPass && !(f.catalog && v == passByEdit) // the missing zones may return
-}
-
-func (pr *Primary) gatherFacts(z *zone.Zone, c seenCopy) copyFacts {
-	apex := z.Apex()
-	var b beginning
-	pr.ledger.edit(apex, func(x *zoneLedger) { b = x.beginning })
-	marked := pr.movedIn.serial(apex)
-	copied := pr.store.Copied() || (c.missed != nil && c.missed.Restored)
-	newPeer := c.awaited || !pr.atStart.Any.Notifies(c.peer)
-	addedPeer := newPeer && !copied // a backup can predate the peer's entry, or its first answer
-	f := copyFacts{
-		lead: int32(c.serial.n - z.Serial()), origin: c.origin, followed: c.followed,
-		member: pr.isMember(c.peer), fromNS: pr.Settings.GuardFor(c.peer) != nil, late: pr.ledger.isLateSince(c.peer, b.takenOver),
-		missedRebuild: pr.strangers.find(c.peer).hasMissedRebuild(b),
-
-		dynamic: pr.store.StoresUpdates(apex), fixedSerial: pr.hasFixedSerial(z), catalog: pr.isCatalog(apex),
-		changed: b.isMadeHere(z.Serial()), newZone: b.newZone || c.awaited, inherited: b.inherited,
-		moved: b.moved || addedPeer || (marked.ok && !wire.NewerSerial(c.serial.n, marked.n)),
-
-		newStore: pr.store.New, copiedStore: copied, alone: pr.isAlone(),
+	pr.ledger.edit(apex, func(x *copies.Ledger) { f = x.Facts(c, z.Serial(), s) })
+	if marked := pr.passable.serial(apex); marked.ok && !wire.NewerSerial(c.Serial, marked.n) {
+		f.Standing = max(f.Standing, copies.Following)
+	} else if !pr.atStart.Any.Notifies(c.Peer) {
+		f.Standing = max(f.Standing, copies.MovedIn)
 	}
-	if f.dynamic && c.predatesStore {
-		f.newStore = true // a restart must not end the protection of its updates
-	}
-	f.challenged = isTakeoverLead(f.lead) && pr.isChallenged(z)
-	if pr.store.DB == nil && f.fixedSerial {
-		f.origin = min(f.origin, doubtful) // without a store, every restart would report the zone
+	if pr.store.DB == nil && f.FixedSerial {
+		f.Origin = min(f.Origin, copies.Doubtful) // without a store, every restart would report the zone
 	}
 	return f
+}
+
+// judgeCopy reads a copy if necessary, and carries out the verdict.
+func (pr *Primary) judgeCopy(z *zone.Zone, c copies.Copy, f copies.Facts) {
+	apex := z.Apex()
+	// Until this server writes, it may yet get the copy's version from a member. Only a refusal cannot wait for that.
+	final := pr.Settings.Role().Phase.Writes()
+	if !final {
+		pr.lookAgain(apex)
+	}
+	if !final && (!f.Dynamic || f.Origin != copies.Foreign) {
+		return
+	}
+	var theirs *zone.Zone
+	if f.NeedsContents() {
+		theirs, f.Contents = pr.readCopy(z, c)
+		if z = pr.Publisher.Serving(apex); z == nil || f.Contents == copies.Unread || pr.Settings.Secondary(apex) {
+			return
+		}
+		f.Lead = int32(c.Serial - z.Serial()) // an edit does not wait for the transfer
+	}
+	var summary copies.Summary
+	if final && f.Contents == copies.Different && !f.Catalog {
+		summary = copies.Summarise(theirs, z)
+		if givenUp := pr.saved.save(theirs, c, summary); givenUp {
+			f.Contents = copies.Equivalent
+		}
+	}
+	switch v := copies.Decide(f); {
+	case v == copies.Diverge:
+		pr.diverge(apex, c.Peer, c.Serial)
+	case !final:
+	case v == copies.PassNow:
+		final = pr.passNow(apex, c)
+	case f.Lead > 0:
+		pr.logAhead(apex, c.Peer, c.Serial)
+		if f.Dynamic && f.IsAtRisk() && f.Standing < copies.Following && !pr.diverged.serial(apex).ok {
+			pr.passable.raiseTo(apex, c.Serial) // or the next start could take the store for a restored one
+		}
+	}
+	if z = pr.Publisher.Serving(apex); final && z != nil {
+		pr.ledger.edit(apex, func(x *copies.Ledger) { x.Settle(c.Peer, f, summary) })
+		if !wire.NewerSerial(c.Serial, z.Serial()) && pr.passCopies(z) {
+			pr.Publisher.State.Refresh()
+		}
+	}
+}
+
+func (pr *Primary) passNow(apex []byte, c copies.Copy) (done bool) {
+	if pr.isCatalog(apex) {
+		pr.Catalog.mu.Lock()
+		defer pr.Catalog.mu.Unlock()
+	}
+	return pr.raiseSerial(apex, c.Peer, c.Serial)
 }
 
 func (pr *Primary) isAlone() bool { return len(pr.Settings.Config().Fleet.Servers) <= 1 }

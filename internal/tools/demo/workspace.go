@@ -125,7 +125,7 @@ func (w *workspace) acquire() (err error) {
 // from the walkthrough.
 func (w *workspace) clear() {
 	_ = os.Remove(w.zone()) // the file may not exist
-	for _, name := range []string{storeFile, storeFile + ".serials", storeFile + ".answers", demoSocket, "keys", "exported"} {
+	for _, name := range []string{storeFile, storeFile + ".serials", storeFile + ".answers", storeFile + ".sent", demoSocket, "keys", "exported"} {
 		_ = os.RemoveAll(w.path(name))
 	}
 	for _, s := range nameServers() {

@@ -60,8 +60,8 @@ func (c *company) perform(names string) {
 
 func TestShortHistory(t *testing.T) {
 	t.Parallel()
-	c := startCompany(t, setup{members: 1, bind: true}, suite.Rand(t, 0), "")
-	c.perform("add-domain restart split-file clean-up add-child close-zone edit-config remove-zone")
+	c := startCompany(t, setup{members: 1, bind: true, formerSerial: 2026120101}, suite.Rand(t, 0), "")
+	c.perform("add-domain restart split-file clean-up add-child close-zone edit-config restore remove-zone")
 }
 
 func TestRandomHistory(t *testing.T) {

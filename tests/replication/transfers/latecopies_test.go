@@ -1,7 +1,6 @@
 package transfers
 
 import (
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -43,19 +42,7 @@ func (h *history) signalSecondaries(signal syscall.Signal) {
 	}
 }
 
-// crashUnheard kills and starts the primary, once that has noted in the background which secondaries are away.
-func (h *history) crashUnheard() {
-	until(h.t, "the absence is saved", func() bool {
-		var saved struct {
-			Zones map[string]struct {
-				Awaited []string
-				Missed  map[string]struct{}
-			}
-		}
-		_ = json.Unmarshal([]byte(h.main.Read("store/geodns.db.sent")), &saved) // the file may not exist yet
-		zone := saved.Zones[dynamicZone]
-		return len(zone.Awaited)+len(zone.Missed) == len(h.secondaries)
-	})
+func (h *history) crash() {
 	h.main.Kill()
 	h.main.boot()
 }
@@ -63,7 +50,7 @@ func (h *history) crashUnheard() {
 func (h *history) expectNoProblem(zone string) {
 	h.t.Helper()
 	for _, p := range h.status().Problems {
-		if p.Zone == zone && slices.Contains([]problem.Code{problem.ZoneDiverged, problem.SecondaryDiffers, problem.SecondaryReplaced}, p.Code) {
+		if p.Zone == zone && slices.Contains([]problem.Code{problem.ZoneDiverged, problem.SecondaryDiffers, problem.SecondaryReplaced, problem.CopySaved}, p.Code) {
 			h.t.Errorf("got the problem %v, want none about the copies of %s", p, zone)
 		}
 	}
@@ -75,56 +62,32 @@ func (h *history) transferElsewhere() {
 	}
 }
 
-// Regression: a restart, a crash or a transfer to anyone else, made the foreign copy of an absent secondary look like ours.
+// Whatever happens during a secondary's absence, its copy is read when it returns.
 func TestSecondaryReturnsLate(t *testing.T) {
-	t.Parallel()
-	t.Run("restart", func(t *testing.T) {
-		restoreUnheard(t, restore, (*history).restart).awaitProblem(problem.ZoneDiverged, dynamicZone)
-	})
-	t.Run("crash", func(t *testing.T) {
-		restoreUnheard(t, restoreSnapshot, (*history).crashUnheard).awaitProblem(problem.ZoneDiverged, dynamicZone)
-	})
-	t.Run("lost store", func(t *testing.T) {
-		h := restoreUnheard(t, "rm -r store", func(h *history) {
-			h.update()
-			h.restart()
-		})
-		h.awaitProblem(problem.SecondaryReplaced, dynamicZone)
-	})
-	t.Run("transfer", func(t *testing.T) {
-		restoreUnheard(t, restore, (*history).transferElsewhere).awaitProblem(problem.ZoneDiverged, dynamicZone)
-	})
-	t.Run("snapshot", func(t *testing.T) {
-		suite.Extra.Only(t) // TestLateSecondaryRefusesTransfer stays
-		restoreUnheard(t, restoreSnapshot, (*history).transferElsewhere).awaitProblem(problem.ZoneDiverged, dynamicZone)
-	})
-}
-
-// Regression: after a restart or a crash, a lost store looked like a move, so the only copy of an update was replaced.
-func TestLostStoreIsRemembered(t *testing.T) {
 	t.Parallel()
 	const lose = "rm -r store"
 	type acts = []func(*history)
-	crash, restart := (*history).crashUnheard, (*history).restart
+	crash, restart, transfer := (*history).crash, (*history).restart, (*history).transferElsewhere
 	update := func(h *history) { h.update() }
 	for name, c := range map[string]struct {
 		script string
 		acts   acts
 		want   problem.Code
 	}{
-		"crash":                  {lose, acts{crash}, problem.ZoneDiverged},
-		"two restarts":           {lose, acts{restart, restart}, problem.ZoneDiverged},
-		"transfer and restart":   {lose, acts{(*history).transferElsewhere, restart}, problem.ZoneDiverged},
-		"refused comparison":     {lose + askWithoutKey, acts{crash}, problem.SecondaryDiffers},
-		"the same, after update": {lose + askWithoutKey, acts{crash, update}, problem.SecondaryReplaced},
+		"restart":               {restore, acts{restart}, problem.SecondaryDiffers},
+		"crash":                 {restoreSnapshot, acts{crash}, problem.SecondaryDiffers},
+		"transfer":              {restore, acts{transfer}, problem.ZoneDiverged},
+		"lost store":            {lose, acts{update, restart}, problem.SecondaryReplaced},
+		"lost store, and crash": {lose, acts{transfer, crash}, problem.SecondaryDiffers},
 	} {
 		t.Run(name, func(t *testing.T) {
-			suite.Extra.Case(t, name == "crash")
 			h := restoreUnheard(t, c.script, func(h *history) {
 				for _, act := range c.acts {
 					act(h)
 				}
+				h.expectNoProblem(dynamicZone)
 			})
+			h.awaitSaved(h.updates[0])
 			h.awaitProblem(c.want, dynamicZone)
 		})
 	}
@@ -132,11 +95,10 @@ func TestLostStoreIsRemembered(t *testing.T) {
 
 // Regression: a secondary that asked for a transfer before it was polled lost its copy without a warning.
 func TestAwaitedSecondaryAsksFirst(t *testing.T) {
-	suite.Extra.Only(t) // TestLostStoreIsRemembered stays
+	suite.Extra.Only(t) // TestSecondaryReturnsLate stays
 	restoreUnheard(t, "rm -r store", func(h *history) {
 		theirs := serialOf(h.main.at(), dynamicZone)
 		h.update()
-		h.restart()
 		// This is the request of BIND, which is still stopped.
 		h.main.MustShell(fmt.Sprintf("dig -b %s -y hmac-sha256:%s:%s @%s -p %d %s IXFR=%d",
 			h.main.n.addr(bindHost), keyName, secret, h.main.addr(), h.main.n.port, dynamicZone, theirs))
@@ -147,8 +109,6 @@ func TestAwaitedSecondaryAsksFirst(t *testing.T) {
 // Regression: the next update replaced such a copy without a warning.
 func TestLateSecondaryRefusesTransfer(t *testing.T) {
 	h := restoreUnheard(t, restoreSnapshot+askWithoutKey, (*history).transferElsewhere)
-	h.awaitProblem(problem.SecondaryDiffers, dynamicZone)
-	h.restart()
 	h.awaitProblem(problem.SecondaryDiffers, dynamicZone)
 	if !h.update() {
 		t.Fatal("the update was refused, want it accepted, because the copies may be ours")
@@ -172,7 +132,7 @@ func TestReplacementOutlastsRestart(t *testing.T) {
 func TestUnprovenCopyIsAccepted(t *testing.T) {
 	h := restoreUnheard(t, restoreSnapshot+askWithoutKey, (*history).transferElsewhere)
 	until(t, "all copies are reported", func() bool {
-		return strings.Count(fmt.Sprint(h.status().Problems), "could not transfer the copy") == len(h.secondaries)
+		return strings.Count(fmt.Sprint(h.status().Problems), "may have other records") == len(h.secondaries)
 	}, h.main.log)
 	h.main.control("zone", "reload", dynamicZone, "--force")
 	h.expectNoProblem(dynamicZone)
@@ -183,20 +143,7 @@ func TestUnprovenCopyIsAccepted(t *testing.T) {
 }
 
 func TestCrashAloneCastsNoDoubt(t *testing.T) {
-	h := restoreUnheard(t, ":", (*history).crashUnheard)
-	h.awaitCopies(dynamicZone)
-	h.expectNoProblem(dynamicZone)
-}
-
-// Release 1.5.0 leaves the file of sent versions as it is, so after a downgrade, that file names secondaries that have long returned.
-func TestOutdatedAbsenceCastsNoDoubt(t *testing.T) {
-	suite.Extra.Only(t) // TestDecidePassing stays
-	h := restoreUnheard(t, ":", func(h *history) { h.whileStopped("cp store/geodns.db.sent outdated") })
-	h.awaitCopies(dynamicZone)
-	h.signalSecondaries(syscall.SIGSTOP)
-	h.update()
-	h.whileStopped("cp outdated store/geodns.db.sent")
-	h.signalSecondaries(syscall.SIGCONT)
+	h := restoreUnheard(t, ":", (*history).crash)
 	h.awaitCopies(dynamicZone)
 	h.expectNoProblem(dynamicZone)
 }
@@ -243,7 +190,7 @@ func TestSnapshotsOfAllMembers(t *testing.T) {
 	t.Parallel()
 	t.Run("equal serial", func(t *testing.T) {
 		suite.Extra.Only(t) // the other case stays
-		restorePairUnheard(t, 1).awaitProblem(problem.ZoneDiverged, dynamicZone)
+		restorePairUnheard(t, 1).awaitProblem(problem.CopySaved, dynamicZone)
 	})
 	t.Run("passed serial", func(t *testing.T) { restorePairUnheard(t, 2).awaitProblem(problem.SecondaryReplaced, dynamicZone) })
 }
@@ -267,7 +214,7 @@ func TestPrimaryChangesAfterRestore(t *testing.T) {
 		p.awaitProblem(problem.SecondaryReplaced, dynamicZone)
 	})
 	t.Run("no restore", func(t *testing.T) {
-		suite.Extra.Only(t) // TestDecidePassing stays
+		suite.Extra.Only(t) // TestCrashAloneCastsNoDoubt stays
 		p := newRestoredPair(t, ":")
 		p.updateBoth()
 		p.handOver()
@@ -291,22 +238,13 @@ func restorePairUnheard(t *testing.T, updates int) *history {
 type pair struct {
 	*history
 	member *server
-	// theirs is the serial of dynamicZone with which the secondaries went away.
-	theirs uint32
 }
 
 func newPair(t *testing.T) *pair {
 	p := &pair{history: newHistory(t)}
 	p.member = p.addMember()
 	p.updateBoth()
-	p.awaitMeetings(1)
 	return p
-}
-
-// awaitMeetings waits until the other member has heard all secondaries with each of its n stores.
-func (p *pair) awaitMeetings(n int) {
-	met := func() bool { return strings.Count(p.member.log(), `"event":"secondaries-met"`) >= n }
-	until(p.t, "the member has met the secondaries", met, p.member.log)
 }
 
 // newRestoredPair runs a script on both members while the secondaries are away. The backups lack the last update.
@@ -315,7 +253,6 @@ func newRestoredPair(t *testing.T, script string) *pair {
 	p.whileBothStopped(backUp)
 	p.updateBoth()
 	p.awaitCopies(dynamicZone)
-	p.theirs = serialOf(p.main.at(), dynamicZone)
 	p.signalSecondaries(syscall.SIGSTOP)
 	p.whileBothStopped(script)
 	return p

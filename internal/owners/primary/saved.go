@@ -1,0 +1,139 @@
+package primary
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"log/slog"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"geodns/internal/base/atomicfile"
+	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
+	"geodns/internal/change/publish"
+	"geodns/internal/control"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
+	"geodns/internal/dns/zonefile"
+	"geodns/internal/transfer/copies"
+)
+
+// savedCopies owns the files with the secondaries' copies whose records this server lacks. A file causes a warning
+// until it is deleted, or moves to the folder of settled ones.
+type savedCopies struct {
+	log   *slog.Logger
+	dir   string // "" without a store
+	write func(io.Writer, *zone.Zone) error
+}
+
+const (
+	settledFolder = "settled"
+	// maxSaved limits a zone's files in each of the two folders.
+	maxSaved = 4
+)
+
+// nameCopy returns the same name for the equal copies of several secondaries.
+func nameCopy(apex []byte, serial uint32, s copies.Summary) string {
+	return fmt.Sprintf("%sserial-%d.%016x.zone", url.PathEscape(wire.NameString(apex)), serial, s.Hash())
+}
+
+// listCopies returns the paths of the files in a folder, by the name of their zone.
+func listCopies(dir string) map[string][]string {
+	all := map[string][]string{}
+	entries, _ := os.ReadDir(dir) // it exists only after the first copy
+	for _, e := range entries {
+		if i := strings.LastIndex(e.Name(), ".serial-"); i >= 0 && strings.HasSuffix(e.Name(), ".zone") {
+			name, _ := url.PathUnescape(e.Name()[:i+1])
+			all[name] = append(all[name], filepath.Join(dir, e.Name()))
+		}
+	}
+	return all
+}
+
+// save writes a copy, unless the operator has already given it up.
+func (sc savedCopies) save(theirs *zone.Zone, c copies.Copy, s copies.Summary) (givenUp bool) {
+	if sc.dir == "" {
+		return false
+	}
+	name, file := wire.NameString(theirs.Apex()), nameCopy(theirs.Apex(), c.Serial, s)
+	if _, err := os.Stat(filepath.Join(sc.dir, settledFolder, file)); err == nil {
+		return true
+	}
+	path := filepath.Join(sc.dir, file)
+	err := cmp.Or(os.MkdirAll(sc.dir, 0o750), atomicfile.Create(path, func(f *os.File) error {
+		_, err := fmt.Fprintf(f, "; the copy of the secondary %s\n", c.Peer)
+		return cmp.Or(err, sc.write(f, theirs))
+	}))
+	if err == nil {
+		trimCopies(sc.dir, name)
+		sc.log.Warn("a secondary has other records than this server: saved its copy",
+			"event", "secondary-copy-saved", "zone", name, "secondary", c.Peer, "serial", c.Serial, "file", path)
+	} else if !errors.Is(err, fs.ErrExist) {
+		sc.log.Error("cannot save a secondary's copy, which has other records than this server",
+			"event", "secondary-copy-unsaved", "zone", name, "error", err, "remedy", "save it with "+digCommand(c.Peer, name))
+	}
+	return false
+}
+
+// trimCopies keeps a zone's newest files, and its first, which a secondary that keeps changing must not push out.
+func trimCopies(dir, name string) {
+	paths := listCopies(dir)[name]
+	written := func(path string) (at time.Time) {
+		if info, err := os.Stat(path); err == nil {
+			at = info.ModTime()
+		}
+		return at
+	}
+	slices.SortStableFunc(paths, func(a, b string) int { return written(a).Compare(written(b)) })
+	for i := 1; i <= len(paths)-maxSaved; i++ {
+		_ = os.Remove(paths[i]) // the next copy tries again
+	}
+}
+
+// settle ends the warning about some files of a zone, and keeps them.
+func (sc savedCopies) settle(name string, paths ...string) {
+	dir := filepath.Join(sc.dir, settledFolder)
+	for _, path := range paths {
+		// After a failure, the warning stays, and advises deleting the file.
+		_ = cmp.Or(os.MkdirAll(dir, 0o750), os.Rename(path, filepath.Join(dir, filepath.Base(path))))
+		trimCopies(dir, name)
+	}
+}
+
+// settleIfServed reports whether z has the records of a copy that was different, and then deletes the copy's file.
+func (sc savedCopies) settleIfServed(z *zone.Zone, c copies.Copy) bool {
+	served := c.Summary != copies.Summary{} && c.Summary.CompareWith(z) != copies.Different
+	if served && sc.dir != "" {
+		_ = os.Remove(filepath.Join(sc.dir, nameCopy(z.Apex(), c.Serial, c.Summary))) // the operator may have deleted it
+	}
+	return served
+}
+
+func (pr *Primary) savedWarnings() (list []problem.Problem) {
+	for name, paths := range listCopies(pr.saved.dir) {
+		apex := []byte(zonefile.Apex(name))
+		p := problem.Problem{
+			Code: problem.CopySaved, Zone: name,
+			Text: "a secondary had other records in " + name + " than this server, which has saved that copy as " + plain.List(paths, maxSaved),
+			Remedy: "compare the saved copy with " + control.OnPrimary().CommandOn("zone export", name) +
+				", and repeat the changes that you need; then ",
+		}
+		if pr.HasZone(apex) && !pr.Settings.Secondary(apex) {
+			p.Remedy += "run " + publish.ConfirmCommand(name) + ", unless another server is the primary now"
+		} else {
+			p.Remedy += "delete the saved copy"
+		}
+		if _, refuses := pr.findRefusal(apex); refuses {
+			p.Text += "; until you confirm, the zone's edits are held, and its updates are refused"
+		}
+		list = append(list, p)
+	}
+	return list
+}

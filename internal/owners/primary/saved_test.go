@@ -1,0 +1,30 @@
+package primary
+
+import (
+	"io"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"geodns/internal/dns/zone"
+	"geodns/internal/transfer/copies"
+)
+
+func TestSavedCopiesAreBounded(t *testing.T) {
+	pr, apex := (&surroundings{}).startPrimary(t)
+	sc := savedCopies{log: slog.New(slog.DiscardHandler), dir: t.TempDir(), write: func(io.Writer, *zone.Zone) error { return nil }}
+	var paths []string
+	for serial := range uint32(9) {
+		sc.save(pr.Publisher.Serving(apex), copies.Copy{Sighting: copies.Sighting{Serial: serial}}, copies.Summary{})
+		paths = append(paths, filepath.Join(sc.dir, nameCopy(apex, serial, copies.Summary{})))
+		if err := os.Chtimes(paths[serial], time.Time{}, time.Unix(1+int64(serial), 0)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got, want := listCopies(sc.dir)["a.test."], slices.Delete(paths, 1, 6); !slices.Equal(got, want) {
+		t.Errorf("got the files %q, want the first and the newest: %q", got, want)
+	}
+}

@@ -1,0 +1,34 @@
+package copies
+
+import "testing"
+
+// TestAllHistories has a lone primary. These are the cases of fleets, catalogs, moves and secondaries that sign.
+func TestDecide(t *testing.T) {
+	dynamic, catalog, strict := Setting{Dynamic: true}, Setting{Catalog: true}, Setting{FixedSerial: true}
+	for name, c := range map[string]struct {
+		facts Facts
+		want  Verdict
+	}{
+		"moved with its serial":      {Facts{Setting: dynamic, Start: NewZone, Standing: MovedIn, Contents: Different}, PassNow},
+		"the same, strict":           {Facts{Setting: strict, Start: NewZone, Contents: Different}, Diverge},
+		"the same, unchanged":        {Facts{Setting: strict, Start: NewZone, Contents: Identical}, PassByEdit},
+		"a new secondary is ahead":   {Facts{Setting: dynamic, Lead: 5, Standing: MovedIn, Contents: Different}, PassByEdit},
+		"a signer refuses transfers": {Facts{Setting: dynamic, Lead: 5, Standing: Trusted, Contents: Unreadable}, PassByEdit},
+		"the same, after a restore":  {Facts{Setting: dynamic, Lead: 5, Contents: Unreadable}, Diverge},
+		"a stopped machine's image":  {Facts{Setting: dynamic, Lead: 5, Standing: Trusted, Contents: Different}, Diverge},
+		"a follower has jumped":      {Facts{Setting: dynamic, Lead: 5, Standing: Following, Contents: Different}, PassByEdit},
+		"after a takeover":           {Facts{Setting: dynamic, Lead: 5, Start: Inherited, Contents: Different}, PassByEdit},
+		"a successor":                {Facts{Setting: Setting{Fenced: true, Catalog: true}, Lead: 5, Contents: Equivalent}, NeverPass},
+		"a new fleet":                {Facts{Setting: Setting{Fenced: true, NewStore: true}, Lead: 5}, PassNow},
+		"a restored catalog":         {Facts{Setting: catalog, Lead: 5, Contents: Equivalent}, PassNow},
+		"the same, passed once":      {Facts{Setting: catalog, Lead: 5, Contents: Equivalent, Standing: Passed}, PassByEdit},
+		"the same, unreadable":       {Facts{Setting: catalog, Lead: 5, Contents: Unreadable}, PassByEdit},
+		"the same, after a change":   {Facts{Setting: catalog, Lead: 5, Contents: Unreadable, Changed: true}, PassNow},
+		"a catalog that lacks zones": {Facts{Setting: catalog, Lead: 5, Contents: Different, Changed: true}, PassByEdit},
+	} {
+		c.facts.Origin = Foreign
+		if got := Decide(c.facts); got != c.want {
+			t.Errorf("%s: got the verdict %d, want %d", name, got, c.want)
+		}
+	}
+}

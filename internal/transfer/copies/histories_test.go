@@ -1,0 +1,284 @@
+package copies
+
+import (
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"testing"
+
+	"geodns/internal/dns/zone"
+	"geodns/tests/harness/suite"
+)
+
+// TestAllHistories plays every short history of a lone primary and one secondary. The oracle knows which records each
+// side has, and asks only what the operator needs:
+//
+//   - A copy with changes that the primary lacks is not replaced, or left under our serial, without a trace.
+//   - Nothing is saved, refused or reported if no store was lost, or if a copy that can be read has lost nothing.
+//   - An increment builds only on the records that the primary has under that serial.
+//   - In the end, one confirmation and one edit make the secondary right.
+func TestAllHistories(t *testing.T) {
+	depth := suite.Count(t, 5, 7)
+	for _, dynamic := range []bool{true, false} {
+		for _, readable := range []bool{true, false} {
+			w := world{t: t, dynamic: dynamic, readable: readable, zones: map[version]*zone.Zone{}}
+			w.start(nil, false)
+			w.sync()
+			w.restart()
+			w.sync()
+			w.backup = w.store
+			t.Logf("dynamic %t, readable %t: %d histories", dynamic, readable, w.explore(depth))
+		}
+	}
+}
+
+// records has the number of the file's last edit, and a bit for each dynamic record.
+type records struct{ edit, hosts int }
+
+type version struct {
+	serial uint32
+	records
+	challenge bool
+}
+
+// store is never changed in place, so that it can be copied.
+type store struct {
+	history  []version
+	diverged uint32
+}
+
+type world struct {
+	t                 *testing.T
+	dynamic, readable bool
+	zones             map[version]*zone.Zone
+	acts              string
+
+	edits, hosts  int
+	store, backup store
+	kept          *Kept
+	ledger        Ledger
+	newStore      bool
+	theirs        version
+	away          bool
+
+	// For the oracle. forgotten is true if the store has lost the secondary's version.
+	forgotten, noticed bool
+	atStart            records
+	// lookedLate is true if the primary has started again since that loss, before it heard the secondary.
+	lookedLate bool
+}
+
+func peer() netip.AddrPort { return netip.AddrPortFrom(netip.AddrFrom4([4]byte{192, 0, 2, 1}), 53) }
+
+func (w *world) explore(depth int) (histories int) {
+	acts := map[string]func(*world){
+		"edit": (*world).edit, "challenge": (*world).challenge, "restart": (*world).restart,
+		"crash":   func(w *world) { w.start(w.kept, false) },
+		"backup":  func(w *world) { w.backup = w.store },
+		"restore": func(w *world) { w.replaceStore(w.backup) },
+		"lose":    func(w *world) { w.replaceStore(store{}) },
+		"absence": func(w *world) { w.away = !w.away },
+	}
+	if w.dynamic {
+		acts["add"] = func(w *world) {
+			w.hosts++
+			w.change(func(v *version) { v.hosts |= 1 << w.hosts })
+		}
+		acts["delete"] = func(w *world) { w.change(func(v *version) { v.hosts &= v.hosts - 1 }) }
+	}
+	for _, name := range slices.Sorted(maps.Keys(acts)) {
+		next := w.fork(name)
+		acts[name](next)
+		next.sync()
+		if histories++; depth > 1 {
+			histories += next.explore(depth - 1)
+		}
+		next.finish()
+	}
+	return histories
+}
+
+func (w world) fork(act string) *world {
+	w.acts += " " + act
+	w.ledger.seen = slices.Clone(w.ledger.seen)
+	w.ledger.sent = slices.Clone(w.ledger.sent)
+	return &w
+}
+
+func (w *world) fail(text string) {
+	w.t.Fatalf("dynamic %t, readable %t, after%s: %s\nprimary %v, secondary %v", w.dynamic, w.readable, w.acts, text, w.store, w.theirs)
+}
+
+func (w *world) ours() version { return w.store.history[len(w.store.history)-1] }
+
+func (w *world) build(v version) *zone.Zone {
+	if w.zones[v] == nil {
+		text := fmt.Sprintf("file TXT %d\n_acme-challenge TXT %t\n", v.edit, v.challenge)
+		for i := range 16 {
+			if v.hosts&(1<<i) != 0 {
+				text += fmt.Sprintf("h%d A 192.0.2.1\n", i)
+			}
+		}
+		w.zones[v] = parseZone(w.t, v.serial, text)
+	}
+	return w.zones[v]
+}
+
+// The primary.
+
+func (w *world) restart() { w.start(new(w.ledger.Keep()), true) }
+
+func (w *world) replaceStore(s store) {
+	w.store = s
+	w.forgotten = !slices.Contains(s.history, w.theirs) || w.forgotten
+	w.start(nil, false)
+}
+
+func (w *world) start(kept *Kept, untouched bool) {
+	w.lookedLate = w.forgotten && w.store.history != nil && w.theirs.serial <= w.ours().serial
+	w.kept = kept
+	w.ledger = Ledger{}
+	if kept != nil {
+		w.ledger = Resume(*kept, untouched)
+	}
+	next := version{serial: 1}
+	if w.newStore = w.store.history == nil; w.newStore {
+		w.ledger.Start = NewZone
+		w.atStart = records{edit: -1}
+	} else {
+		next = w.ours()
+		w.ledger.Beginning = Beginning{Start: Stored, Base: next.serial, HasBase: true}
+		w.atStart = next.records
+		next.serial++
+	}
+	if w.newStore || (next.edit != w.edits && !w.refuses()) {
+		next.edit = w.edits
+		w.publish(next)
+	}
+}
+
+func (w *world) refuses() bool { return w.dynamic && w.store.diverged >= w.ours().serial }
+
+func (w *world) edit() {
+	w.edits++
+	w.change(func(v *version) { v.edit = w.edits })
+}
+
+func (w *world) challenge() { w.change(func(v *version) { v.challenge = !v.challenge }) }
+
+func (w *world) change(edit func(*version)) {
+	if next := w.ours(); !w.refuses() {
+		edit(&next)
+		next.serial = max(next.serial, w.ledger.CopyAt(peer()).Serial) + 1
+		w.publish(next)
+	}
+}
+
+func (w *world) publish(v version) {
+	w.store.history = append(slices.Clip(w.store.history), v)
+	w.ledger.Pass(v.serial)
+}
+
+func (w *world) look() {
+	ours := w.ours()
+	c := w.ledger.See(Sighting{Peer: peer(), Serial: w.theirs.serial, Diverged: w.store.diverged == w.theirs.serial}, ours.serial, true)
+	if !c.Pending {
+		return
+	}
+	f := w.ledger.Facts(c, ours.serial, Setting{Dynamic: w.dynamic, NewStore: w.newStore})
+	if f.NeedsContents() {
+		f.Contents = w.read(c)
+	}
+	v := Decide(f)
+	if f.IsAtRisk() || v == Diverge {
+		w.checkAlarm(f)
+	}
+	if v == Diverge {
+		w.store.diverged = c.Serial
+	} else if v == PassNow {
+		ours.serial = c.Serial + 1
+		w.publish(ours)
+	}
+	w.ledger.Settle(peer(), f, Summary{})
+}
+
+func (w *world) read(c Copy) Contents {
+	if !w.dynamic && !w.forgotten && w.theirs.serial <= w.ledger.Base {
+		w.fail("got a transfer from a secondary that has merely followed, want none")
+	}
+	if !w.readable {
+		return Unreadable
+	}
+	var earlier []*zone.Zone
+	for _, v := range w.store.history {
+		if slices.Contains(w.ledger.References(c), v.serial) {
+			earlier = append(earlier, w.build(v))
+		}
+	}
+	return Compare(w.build(w.theirs), w.build(w.ours()), slices.Values(earlier))
+}
+
+// The secondary.
+
+func (w *world) sync() {
+	if w.away {
+		return
+	}
+	if w.theirs.serial != 0 {
+		w.look()
+		w.checkTrace()
+	}
+	if ours := w.ours(); ours.serial > w.theirs.serial {
+		w.ledger.Relay(ours.serial)
+		if increment := w.ledger.RecordTransfer(w.build(ours), peer().Addr(), &w.theirs.serial, false); increment && w.forgotten {
+			w.fail("got an increment on top of another history, want the whole zone")
+		}
+		w.theirs = ours
+		w.forgotten = false
+		w.noticed = false
+		w.look()
+	}
+}
+
+// The oracle.
+
+// hasLoss reports whether the secondary has records, or deletions, that the primary cannot account for.
+func (w *world) hasLoss() bool {
+	accounts := func(v version) bool {
+		return v.records == w.theirs.records && (v.serial == w.theirs.serial || v == w.ours())
+	}
+	return w.forgotten && w.theirs.records != w.atStart && !slices.ContainsFunc(w.store.history, accounts)
+}
+
+func (w *world) checkAlarm(f Facts) {
+	switch {
+	case f.Contents == Unread:
+		w.fail("got an alarm, want the copy to be read first")
+	case !w.forgotten, w.readable && !w.hasLoss():
+		w.fail(fmt.Sprintf("got an alarm for %+v, want none, because nothing is lost", f))
+	}
+	w.noticed = true
+}
+
+func (w *world) checkTrace() {
+	w.noticed = w.noticed || (w.forgotten && !w.hasLoss())
+	// The manual states this limit: an old serial alone shows nothing.
+	invisible := w.lookedLate && !(w.dynamic && w.readable)
+	// Without updates, the files have all records, and only a copy that stays is harmful.
+	harmless := !w.dynamic && w.theirs.serial < w.ours().serial
+	if w.hasLoss() && !w.noticed && !invisible && !harmless {
+		w.fail("got no alarm, want the secondary's changes to be saved or reported")
+	}
+}
+
+func (w *world) finish() {
+	w.away = false
+	w.sync()
+	w.ledger.GiveUp()
+	w.store.diverged = 0
+	w.edit()
+	if w.sync(); w.theirs != w.ours() || w.theirs.edit != w.edits {
+		w.fail("the secondary lacks the edit after a confirmation, want it served")
+	}
+}

@@ -1,0 +1,54 @@
+package copies
+
+import (
+	"maps"
+	"net/netip"
+	"slices"
+)
+
+// Kept is the part of a Ledger that a clean stop saves.
+type Kept struct {
+	Sent []Delivery `json:"sent,omitempty"`
+	// Followers has the last serial of each secondary whose copy was safe.
+	Followers map[netip.AddrPort]uint32 `json:"followers,omitempty"`
+}
+
+// Keep returns what the next start needs.
+func (x *Ledger) Keep() Kept {
+	kept := Kept{Sent: slices.Clone(x.sent), Followers: map[netip.AddrPort]uint32{}}
+	if x.untouched {
+		maps.Copy(kept.Followers, x.past.Followers)
+	}
+	for _, c := range x.seen {
+		if c.IsSafe() {
+			kept.Followers[c.Peer] = c.Serial
+		}
+	}
+	return kept
+}
+
+// Resume returns the Ledger for a start. Unless the store is untouched, kept only says which secondaries it knows, and
+// the next transfer to each is whole.
+func Resume(kept Kept, untouched bool) Ledger {
+	x := Ledger{past: &kept, untouched: untouched}
+	if untouched {
+		x.sent = slices.Clone(kept.Sent)
+	}
+	return x
+}
+
+func (x *Ledger) recallStanding(peer netip.AddrPort) Standing {
+	if x.Moved {
+		return MovedIn
+	} else if x.past == nil {
+		return Unverified
+	}
+	_, followed := x.past.Followers[peer]
+	switch wasSent := slices.ContainsFunc(x.past.Sent, func(d Delivery) bool { return d.To == peer.Addr() }); {
+	case !followed && !wasSent:
+		return MovedIn
+	case x.untouched:
+		return Trusted
+	}
+	return Unverified
+}

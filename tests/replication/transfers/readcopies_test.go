@@ -1,0 +1,157 @@
+package transfers
+
+import (
+	"os"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/miekg/dns"
+
+	"geodns/internal/base/problem"
+	"geodns/internal/control"
+)
+
+// These tests show that the records of a copy decide, and that a refusal ends with its reason.
+
+// onlyChallenges ends a script. It narrows the grant of dynamicZone to that of the guide.
+const onlyChallenges = `; sed -i '/^zone:/s/}]/, acme: true}]/' geodns.yaml`
+
+func (h *history) mustSend(operation func(*dns.Msg, []dns.RR), label, data string) {
+	h.t.Helper()
+	rr, _ := dns.NewRR(label + "." + dynamicZone + " 60 " + data)
+	m := new(dns.Msg).SetUpdate(dynamicZone)
+	operation(m, []dns.RR{rr})
+	if rcode, err := send(h.main.at(), "tcp", m); err != nil || rcode != dns.RcodeSuccess {
+		h.t.Fatalf("the update of %s got %s (error: %v), want NOERROR:\n%s", label, dns.RcodeToString[rcode], err, h.main.log())
+	}
+}
+
+func (h *history) sendChallenge() {
+	h.mustSend((*dns.Msg).Insert, "_acme-challenge", "TXT "+h.newHost())
+}
+
+// awaitSaved waits until the status names a saved copy of dynamicZone, which must have the host.
+func (h *history) awaitSaved(host string) {
+	h.t.Helper()
+	path := regexp.MustCompile(`/\S+\.zone`).FindString(h.awaitProblem(problem.CopySaved, dynamicZone))
+	if text, err := os.ReadFile(path); !regexp.MustCompile(`(?m)^` + host + `\s`).Match(text) {
+		h.t.Fatalf("the saved copy %s is %q (error: %v), want it to have %s", path, text, err, host)
+	}
+}
+
+// Regression: changes were refused for a higher serial alone. Knot also writes the mail host in lower case.
+func TestEqualRecordsStopNothing(t *testing.T) {
+	h := newHistory(t)
+	h.mustSend((*dns.Msg).Insert, "mail", "MX 10 MX.EXAMPLE.NET.")
+	h.whileStopped(backUp)
+	h.sendChallenge()
+	h.sendChallenge()
+	h.awaitEqualSerials()
+	h.whileStopped(restore + "; echo edit TXT x >> zones/dynamic.example.zone")
+	h.sendChallenge()
+	h.awaitEqualSerials()
+	h.expectNoProblem(dynamicZone)
+}
+
+func (h *history) awaitEqualSerials() {
+	for _, s := range h.secondaries {
+		until(h.t, "the serials are equal", func() bool { return serialOf(s.at(), dynamicZone) == serialOf(h.main.at(), dynamicZone) }, h.main.log)
+	}
+}
+
+func TestLostDeletionSendsOneMessage(t *testing.T) {
+	h := newHistory(t)
+	h.mustSend((*dns.Msg).Insert, "gone", "A 192.0.2.1")
+	h.whileStopped(backUp)
+	h.mustSend((*dns.Msg).Remove, "gone", "A 192.0.2.1")
+	h.awaitCopies(dynamicZone)
+	h.whileStopped(restore)
+	h.awaitSaved("ns1")
+	h.awaitProblem(problem.ZoneDiverged, dynamicZone)
+	for _, x := range h.status().Incidents {
+		if notifies := x.Level == control.LevelWarning && x.Cause == ""; notifies != (x.Kind == "copy-saved") {
+			t.Errorf("got the incident %+v, want only copy-saved to be a warning without a cause", x)
+		}
+	}
+}
+
+// Regression: the guide's grant made a lost store refuse changes, and an unreadable one stop all answers.
+func TestChallengesStopNothing(t *testing.T) {
+	h := newHistory(t)
+	h.whileStopped(":" + onlyChallenges)
+	h.sendChallenge()
+	h.whileStopped(backUp)
+	for _, script := range []string{restore, "rm -r store"} {
+		h.sendChallenge()
+		h.awaitCopies(dynamicZone)
+		h.whileStopped(script)
+		h.sendChallenge()
+		h.edit(dynamicZone, 10)
+		h.awaitCopies(dynamicZone)
+	}
+	h.whileStopped("truncate -s 9000 store/geodns.db")
+	h.edit(dynamicZone, 100)
+	h.awaitCopies(dynamicZone)
+}
+
+func TestEarlierUpdatesOutlastAChallengeGrant(t *testing.T) {
+	h := newHistory(t)
+	h.update()
+	h.whileStopped(backUp)
+	h.update()
+	h.awaitCopies(dynamicZone)
+	h.whileStopped(restore + onlyChallenges)
+	if text := h.awaitProblem(problem.ZoneDiverged, dynamicZone); !strings.Contains(text, "are refused") {
+		t.Errorf("got %q, want edits to be refused", text)
+	}
+}
+
+// Regression: the refusal outlasted the copy that it protected, and even --force.
+func TestRefusalEnds(t *testing.T) {
+	t.Parallel()
+	for name, end := range map[string]func(*history){
+		"confirmed": func(h *history) { h.main.control("zone", "reload", dynamicZone, "--force") },
+		"unlisted": func(h *history) {
+			h.main.MustShell("sed -i -E 's/notify: *\\[[^]]*\\]/notify: []/' geodns.yaml")
+			_, _ = h.main.RunWithConfig("reload") // it may still list the held file
+			h.secondaries = nil
+		},
+		"repaired": func(h *history) {
+			for _, s := range h.secondaries {
+				s.Kill()
+				s.MustShell(`find . -type f ! -name '*.conf' -delete`)
+				s.boot()
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := newHistory(t)
+			h.whileStopped(backUp)
+			h.mustSend((*dns.Msg).Insert, "lost", "A 192.0.2.1")
+			h.awaitCopies(dynamicZone)
+			h.whileStopped(restore)
+			h.awaitProblem(problem.ZoneDiverged, dynamicZone)
+			h.edit(dynamicZone, 10)
+			if out, err := h.main.RunWithConfig("reload", "--force"); err == nil || h.update() {
+				t.Fatalf("the refusal has ended with reload --force, want it to stay: %s", out)
+			}
+			end(h)
+			h.awaitCopies(dynamicZone) // with the edit that was waiting
+			h.restart()
+			h.sendChallenge()
+			h.main.MustShell("grep -rq ^lost store/exported/secondaries")
+		})
+	}
+}
+
+// Regression: a new pair warned that a secondary which had never answered might have the only copy of updates.
+func TestAbsenceIsNoLoss(t *testing.T) {
+	p := newRestoredPair(t, "rm -r store")
+	p.promote()
+	p.awaitSecondaries("are missed", func(peer control.Peer) bool { return !peer.Silent.IsZero() })
+	p.expectNoProblem(dynamicZone)
+	p.signalSecondaries(syscall.SIGCONT)
+	p.awaitSaved(p.updates[0])
+}
