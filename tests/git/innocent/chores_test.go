@@ -88,6 +88,7 @@ func (c *company) upgrade() {
 	for _, m := range c.Members {
 		m.InstallBinary(target.Binary)
 		m.MustRun("upgrade")
+		c.must(m.AwaitExit()) // only then is the new process the test's child
 		m.Follow(c.readStatus(m).PID)
 		c.findPrimary()
 	}
@@ -118,6 +119,10 @@ func (c *company) workWithoutSecondary() {
 	c.addHosts()
 	chores := []func(){c.restartPrimary, c.moveToNewDisk, c.crash, c.promoteOther}
 	chores[c.random.IntN(len(chores))]()
-	c.judge()
+	c.judge(problem.DelegationServerSilent) // the absence itself is true
 	c.startSecondary()
+	c.await(c.checkAnswers)
+	for _, m := range c.Members {
+		m.MustRun("reload", "--local") // it checks the delegations now, instead of within a minute
+	}
 }

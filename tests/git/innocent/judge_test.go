@@ -18,7 +18,7 @@ import (
 	"geodns/tests/harness"
 )
 
-// judge waits until all is calm. The given problems may remain.
+// judge waits until all is calm. The given problems of the secondary may remain, with its incident.
 func (c *company) judge(tolerated ...problem.Code) {
 	c.t.Helper()
 	c.findPrimary()
@@ -52,7 +52,7 @@ func (c *company) checkStatuses(tolerated []problem.Code) error {
 			}
 		}
 		for _, x := range s.Incidents {
-			isTolerated := x.Kind == "secondary" && slices.Contains(tolerated, problem.SecondaryAhead)
+			isTolerated := x.Kind == "secondary" && tolerated != nil
 			if isAlarm(x) && !isTolerated {
 				return fmt.Errorf("%s has the incident %+v, want none", m, x)
 			}
