@@ -64,7 +64,7 @@ func TestDiffForetellsHolds(t *testing.T) {
 		{"closing", "refuse", files{"geodns.yaml": closed}, exitFailure, eachServer},
 		{"permitted closing", "warn", files{"geodns.yaml": closed}, exitFailure, none},
 		{"secondary zone", "refuse", files{"geodns.yaml": "\n"}, exitOK, eachServer},
-		{"expectation", "refuse", files{"zones/c.example.zone": holdTop}, exitFailure, `fails geodns test.*\n +geodns pull rejects`},
+		{"expectation", "refuse", files{"zones/c.example.zone": holdTop}, exitFailure, `fails geodns test.*\n.*geodns pull may reject`},
 		{"geolocation", "strict", files{"feed.csv": "5.0.0.0/16,DE,,,\n"}, exitOK, "feed.csv loses 11 of 12 networks"},
 	} {
 		t.Run(c.name, func(t *testing.T) { reviewed(t, diffAfter(t, c.level, c.change), c.exit, c.want) })

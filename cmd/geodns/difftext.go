@@ -76,9 +76,10 @@ func (w *diffPrinter) printHold(h review.Hold) {
 	w.heading("held: " + cmp.Or(h.Zone, "geolocation data"))
 	advice := "To confirm the change, run this on the primary once it has the new files:"
 	if h.EachServer {
-		advice = "To confirm the change, run this on each server once it has the new files:"
-	} else if h.Rejected {
-		advice = "geodns pull rejects such a commit, so correct it. Without geodns pull, this confirms the change on the primary:"
+		advice = "To confirm the change, run this on each server once it has the new files. " +
+			"It also accepts every other change that is held there, so read geodns status first:"
+	} else if h.Flawed {
+		advice = "Correct this, because geodns pull may reject the commit. If the primary does get the files, this confirms the change:"
 	}
 	if w.markdown {
 		w.printf("%s\n\n%s\n\n```sh\n%s\n```\n\n", w.escape(h.Reason), advice, h.Command)

@@ -2,6 +2,7 @@ package publish
 
 import (
 	"maps"
+	"math"
 	"slices"
 
 	"geodns/internal/dns/alias"
@@ -15,6 +16,8 @@ type FileLoss struct {
 	// Had is the size of the earlier file, and Lost how many of its records are gone. A record that another of its
 	// name and type replaces is not lost.
 	Had, Lost int
+	// Ignored counts the DNSSEC records of the new file that geodns replaces by its own.
+	Ignored int
 	// Names has the names that lose records, sorted.
 	Names []string
 }
@@ -28,10 +31,20 @@ func (p *Publisher) CompareWithAccepted(c Change) (loss FileLoss, known bool) {
 	if z == nil {
 		return FileLoss{}, d.fileIsAccepted() || d.kept.removed || !d.kept.known
 	}
+	served := z
 	if file, err := p.Storage.loadBaseline(z); err == nil {
 		z = file
 	}
-	return CompareFiles(z, c.Zone), true
+	loss = CompareFiles(z, c.Zone)
+	if d.kept.baseline.rewound != 0 {
+		loss.Had = math.MaxInt32 // a rollback has undone edits of that file
+	}
+	for owner, s := range c.Zone.Each {
+		if dnssec.Generated(served, owner, s.Type) {
+			loss.Ignored += s.Count()
+		}
+	}
+	return loss, true
 }
 
 // CompareFiles returns what after lacks. before may also be a version that was made from a file.

@@ -74,13 +74,15 @@ func (d *Dir) JudgeSize(r *Result, records int, included map[string]int) (verdic
 // Recount returns the change that remains of a zone's suspected losses, once its records have been compared.
 func Recount(suspected []mistake.Loss, actual publish.FileLoss) (c mistake.Change) {
 	for _, l := range suspected {
-		before := l.Size
-		before.Count = min(l.Had, actual.Had)
+		before, after := l.Size, l.Size
 		if isIncluded(l.Size) {
 			before.Count = min(l.Had, l.Count+actual.Lost) // the others have moved
+		} else {
+			before.Count = min(l.Had, actual.Had)
+			after.Count -= actual.Ignored
 		}
 		c.Before.Sizes = append(c.Before.Sizes, before)
-		c.After.Sizes = append(c.After.Sizes, l.Size)
+		c.After.Sizes = append(c.After.Sizes, after)
 	}
 	c.Before.Sizes = Guarded(c.Before.Sizes)
 	return c

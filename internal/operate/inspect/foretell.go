@@ -161,7 +161,7 @@ func describeHold(file *zonedir.Result) review.Hold {
 	flaws := []string{mistake.FailsCheck, mistake.FailsTest, mistake.CheckWarning}
 	if file.Risk != nil && slices.Contains(flaws, file.Risk.Summary) {
 		h.Reason = "this change " + file.Risk.Harm
-		h.Rejected = true
+		h.Flawed = true
 	}
 	return h
 }

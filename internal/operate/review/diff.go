@@ -50,8 +50,8 @@ type Hold struct {
 	Command string `json:"command"`
 	// EachServer is true if every server needs the command, and not only the primary.
 	EachServer bool `json:"each-server"`
-	// Rejected is true if geodns pull does not check the commit out, so that the command helps only without it.
-	Rejected bool `json:"rejected-by-pull"`
+	// Flawed is true if the change breaks a check or a test. geodns pull rejects most such commits.
+	Flawed bool `json:"flawed"`
 }
 
 // ZoneDiff lists the changed records of a zone.

@@ -166,6 +166,9 @@ func (ld *Loader) heldProblem(apex []byte, why hold) problem.Problem {
 		Text:   fmt.Sprintf("the file of %s is not loaded, because it differs from the one that the former primary loaded", name),
 		Remedy: "run geodns pull; without git, update an older checkout; if it is newer, accept the file with geodns zone reload " + name,
 	}
+	if why == heldDiffers && ld.zones.Get(apex).shrinks {
+		p.Remedy += " --force"
+	}
 	switch {
 	case why == heldUnlisted:
 		p.Text = fmt.Sprintf("the file of %s is not loaded, because this server got no copy of that zone from the former primary", name)
