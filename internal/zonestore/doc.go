@@ -67,6 +67,7 @@
 //   - 1.14 lets such an entry have the same serial twice, if the replaced one is unknown. Another entry lists the secondaries
 //     that have not answered since the store was created or restored.
 //   - 1.15 ignores those two entries, and the absences in the file of sent versions. Each clean stop writes that file, with
-//     the serials of the secondaries that have followed. Package primary saves differing copies in exported/secondaries.
+//     the known secondaries, and the serials of those that have followed.
+//     Package primary saves differing copies in exported/secondaries.
 //   - The meta bucket, its layout key and that key's checksum format never change.
 package zonestore

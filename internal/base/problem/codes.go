@@ -239,7 +239,7 @@ var (
 		"A secondary has a version of a zone that this primary does not know. For example, the primary's store was "+
 			"lost, or was restored from a backup. The secondary may have the only copy of some records. See [how to repair the "+
 			"zone](unlisted.md#when-the-primary-returns-without-its-store).",
-		"No listed secondary has that version any more, or you run `geodns zone reload ZONE --force`. Or the zone gets a higher "+
+		"All listed secondaries have a version of this primary, or you run `geodns zone reload ZONE --force`. Or the zone gets a higher "+
 			"serial than the secondary's, is removed, or becomes a secondary zone.")
 	CatalogUpdateFailed = OfPrimary.remembered("catalog-update-failed", "The catalog zone that this server produces could not be updated.",
 		"A version of the catalog is published.")

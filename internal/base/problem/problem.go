@@ -28,6 +28,8 @@ type Problem struct {
 	File    string `json:"-"`                // the name of the exported file that it is about, if any
 	// Held is true for a change that waits for a confirmation. Its remedy is complete, because it asks for no new edit.
 	Held bool `json:"-"`
+	// Harmless is true for a secondary that is ahead only in its serials.
+	Harmless bool `json:"-"`
 	// Names lists the DNS names that it is about, if they are known. It has one a line, so that problems stay comparable.
 	Names string `json:"-"`
 	// Since is when it began. It is set only for risky changes, and for problems that often end by themselves.

@@ -105,12 +105,12 @@ func (p *Publisher) situationOf(d *draft) situation {
 }
 
 // passesDivergence reports whether a draft may go ahead although a secondary has diverged at the serial theirs.
-// A file with a newer serial resolves the divergence, and the file that is served already changes nothing.
+// A confirmed file or a newer serial resolves the divergence, and the file that is served already changes nothing.
 func (p *Publisher) passesDivergence(d *draft, theirs uint32) bool {
 	if d.origin != fromFile {
 		return false
 	}
-	return wire.NewerSerial(d.file.Zone.Serial(), theirs) || p.Storage.last(d.apex).source.FileHash == d.file.FileHash
+	return d.file.Confirmed || wire.NewerSerial(d.file.Zone.Serial(), theirs) || p.Storage.last(d.apex).source.FileHash == d.file.FileHash
 }
 
 // IsBehind reports whether a secondary has a newer serial of a zone, and so ignores its changes.

@@ -77,6 +77,8 @@ type Change struct {
 	Awaited *world.Access
 	// Reapply applies a file even if it is unchanged, replacing later changes such as a rollback.
 	Reapply bool
+	// Confirmed is true for geodns zone reload --force, whose file may replace a diverged copy.
+	Confirmed bool
 	// Vacant applies when Zone is nil. If it is true, the zone exists but has no data (SERVFAIL).
 	// Otherwise the zone is removed (REFUSED).
 	Vacant bool

@@ -81,19 +81,13 @@ func (zc *zoneCommands) ReloadZone(name string, force bool) (control.Reload, err
 		return control.Reload{},
 			errors.New(zones[0].Name + " has no file here because it is a secondary zone: run geodns zone retransfer to fetch it again")
 	}
-	apex := []byte(zonefile.Apex(zones[0].Name))
-	var r control.Reload
-	load := func() (served bool) {
-		r = zc.Files.ReloadZones(files.Options{ScanOptions: zonedir.ScanOptions{All: true, Names: names, Force: force}, Reapply: true})
-		return r.Error == "" && r.ChangedAll+r.GoneAll > 0
-	}
-	if force {
-		zc.Primary.AcceptZone(apex, load)
-	} else {
-		load()
-	}
+	r := zc.Files.ReloadZones(files.Options{ScanOptions: zonedir.ScanOptions{All: true, Names: names, Force: force}, Reapply: true})
 	if force && r.Error == "" {
+		apex := []byte(zonefile.Apex(zones[0].Name))
 		zc.Judge.AcceptZone(apex)
+		if r.ChangedAll+r.GoneAll > 0 { // the records that the operator has rescued may be in a file with errors
+			zc.Primary.AcceptZone(apex)
+		}
 		if r.GoneAll > 0 {
 			zc.Primary.Catalog.AcceptRemoval(apex)
 		}

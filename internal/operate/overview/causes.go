@@ -85,6 +85,9 @@ func explainer(s *survey, kind string, list []finding) int {
 
 // covers reports whether cause accounts for all the name servers and nodes of effect.
 func covers(s *survey, cause, effect *finding) bool {
+	if cause.Kind == kindCopySaved && effect.Kind == kindZoneFile {
+		return slices.Contains(cause.Explains, problem.FileBroken)
+	}
 	if cause.Kind == kindCopySaved {
 		return diverged(s, effect.Subjects[0]) && savesAllCopies(s)
 	}

@@ -13,6 +13,10 @@ func findSavedCopies(s *survey) []finding {
 		"Possibly. Changes that only the secondary had are not served here.", s.problems.listed(problem.CopySaved))
 	if list != nil && savesAllCopies(s) {
 		list[0].Explains = []problem.Code{problem.ZoneDiverged, problem.SecondaryAhead, problem.SecondaryDiffers, problem.SecondaryReplaced}
+		diverged := setOf(zonesOfProblems(s.problems.listed(problem.ZoneDiverged)))
+		if !slices.ContainsFunc(s.problems.listed(problem.FileBroken), func(p problem.Problem) bool { return !p.Held || !diverged[p.Zone] }) {
+			list[0].Explains = append(list[0].Explains, problem.FileBroken) // the repairs wait for their confirmation
+		}
 	}
 	return list
 }

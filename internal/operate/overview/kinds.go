@@ -333,7 +333,7 @@ func kinds() map[string]kind {
 		},
 
 		kindZoneDown:      {level: critical, runbook: general + "#queries-get-servfail", about: ofThisServer},
-		kindZoneFile:      {level: warning, runbook: general + "#a-zone-file-is-broken"},
+		kindZoneFile:      {level: warning, runbook: general + "#a-zone-file-is-broken", causes: []string{kindCopySaved}},
 		kindDNSSECBogus:   {level: critical, runbook: signatures, hides: []string{kindDNSSECFailing}},
 		kindDNSSECFailing: {level: warning, runbook: signatures},
 		kindKeyFileLost:   {level: warning, runbook: signatures, about: ofThisServer},

@@ -305,7 +305,11 @@ func findSecondaryFaults(s *survey) (list []control.Incident) {
 			if fault == peerDiffers {
 				next = todo("Transfer the zones again.", "This shows which, and how:", s.CLI.Command("status", "--peers"))
 			}
-			if p.Ahead > 0 && p.Silent.IsZero() {
+			isHarmless := func(x problem.Problem) bool { return x.Peer == p.Address && x.Harmless }
+			if p.Silent.IsZero() && slices.ContainsFunc(s.problems.listed(problem.SecondaryAhead), isHarmless) {
+				next = todo("Raise the serial here, or wait for the next change.",
+					"No record would be lost. This shows the zones and serials:", s.CLI.Command("status", "--peers"))
+			} else if p.Ahead > 0 && p.Silent.IsZero() {
 				next = todo("Stop edits and updates here.",
 					"They are refused, or would replace the newer version. "+
 						"Was this server restored, or was the secondary promoted? For details:",

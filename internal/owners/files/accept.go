@@ -46,7 +46,9 @@ func (ld *Loader) acceptZones(list []*zonedir.Result) {
 			r.Refuse("secondary", zonedir.NotUsed, zonedir.NotUsedRemedy)
 			continue
 		}
-		if err := ld.Publisher.Admit(publish.KindFile, r.Change(), ld.holds(r)); err != nil {
+		change := r.Change()
+		change.Confirmed = ld.confirming
+		if err := ld.Publisher.Admit(publish.KindFile, change, ld.holds(r)); err != nil {
 			if !errors.Is(err, publish.ErrFileHeld) {
 				r.Refuse("serial", err.Error(), "")
 				r.Held = !errors.Is(err, publish.ErrHeld) // the zone has diverged

@@ -53,6 +53,7 @@ type Loader struct {
 	ignored    []string            // the last warnings about files that zone-files: detect passed over
 	stale      string              // the stale git lock that was last logged
 	reapplying bool                // the scan in progress is that of geodns zone reload
+	confirming bool                // and has --force
 	first      *world.World        // the zones after the first scan, until Run
 }
 

@@ -38,6 +38,7 @@ func (ld *Loader) Load(o Options) (results []zonedir.Result, err error) {
 		return nil, nil
 	}
 	ld.reapplying = o.Reapply
+	ld.confirming = o.Reapply && o.Force
 	if !o.collect {
 		defer ld.TuneGC()()
 	}

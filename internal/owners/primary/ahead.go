@@ -215,16 +215,31 @@ func (pr *Primary) aheadWarnings(now time.Time) (list []problem.Problem) {
 			"if not, %s",
 			p.Address, plain.Count(p.Ahead, "zone"), *z.Serial, z.Zone, z.Ours,
 			pr.aheadRemedy(netip.MustParseAddrPort(p.Address), z.Zone, *z.Serial))
+		harmless := pr.hasOnlySafeLeads(p)
+		if harmless {
+			text = fmt.Sprintf("%s has a higher serial in %s than this server (for example, serial %d of %s; local serial %d), "+
+				"so it is ignoring local changes, including drains and new signatures; %s",
+				p.Address, plain.Count(p.Ahead, "zone"), *z.Serial, z.Zone, z.Ours,
+				pr.aheadRemedy(netip.MustParseAddrPort(p.Address), z.Zone, *z.Serial))
+			text += `; if that server was promoted to primary, see "When the old primary returns" in docs/unlisted.md instead`
+		}
 		if p.Ahead > 1 {
 			text += "; geodns status --peers has the serials for the other zones"
 		}
 		if pr.OnlyFromNS(p.Address) {
 			text += `; if it is not your secondary, replace "ns" in transfer.notify with the secondaries' addresses`
 		}
-		list = append(list, problem.Problem{Code: problem.SecondaryAhead, Zone: z.Zone, Text: text})
+		list = append(list, problem.Problem{Code: problem.SecondaryAhead, Zone: z.Zone, Text: text, Peer: p.Address, Harmless: harmless})
 	}
 	if anyAhead {
 		list = append(list, pr.ceilingWarnings()...)
 	}
 	return append(list, pr.replacedWarnings(now)...)
+}
+
+// hasOnlySafeLeads reports whether all of a secondary's copies that are ahead have been read, and would lose nothing.
+func (pr *Primary) hasOnlySafeLeads(p *control.Peer) bool {
+	peer := netip.MustParseAddrPort(p.Address)
+	isSafe := func(c copies.Copy) bool { return c.Peer == peer && c.Ahead && c.IsSafe() }
+	return len(collect(pr.ledger, func(x *copies.Ledger) []copies.Copy { return x.Select(isSafe) })) >= p.Ahead
 }

@@ -46,7 +46,8 @@ func (pr *Primary) readCopy(z *zone.Zone, c copies.Copy) (*zone.Zone, copies.Con
 			}
 		}
 	})
-	if contents == copies.Different && behind && c.Origin != copies.Foreign && !pr.remembersSerial(z, c.Serial, madeHere) {
+	mayBeOurs := behind && c.Origin != copies.Foreign && pr.store.DB != nil && !pr.store.DB.Rebuilt()
+	if contents == copies.Different && mayBeOurs && !pr.remembersSerial(z, c.Serial, madeHere) {
 		return nil, copies.Unreadable // it may be a version that we have forgotten
 	}
 	return theirs, contents
@@ -85,7 +86,7 @@ func (pr *Primary) loadVersion(z *zone.Zone, serial uint32) (version *zone.Zone)
 // remembersSerial reports whether the history has our version of a serial, or shows that there was none. A member's
 // history lacks the versions that it has missed.
 func (pr *Primary) remembersSerial(z *zone.Zone, serial uint32, madeHere bool) bool {
-	if pr.store.DB == nil || (!madeHere && !pr.isAlone()) {
+	if !madeHere && !pr.isAlone() {
 		return pr.loadVersion(z, serial) != nil
 	}
 	info, err := pr.store.DB.Zone(z.Apex())

@@ -119,16 +119,18 @@ func (pr *Primary) divergedProblems() (list []problem.Problem) {
 	return list
 }
 
-// equalSerialWarnings lists the copies at risk that have our serial, and cause no divergence.
+// equalSerialWarnings lists the copies that may differ under our serial, and cause no divergence.
 func (pr *Primary) equalSerialWarnings() (list []problem.Problem) {
-	for key, all := range collect(pr.ledger, func(x *copies.Ledger) []copies.Copy { return x.Select(isAtRisk) }) {
+	isStale := func(c copies.Copy) bool { return c.Stale }
+	for key, all := range collect(pr.ledger, func(x *copies.Ledger) []copies.Copy { return x.Select(isStale) }) {
 		apex := []byte(key)
 		z, name := pr.Publisher.Serving(apex), wire.NameString(apex)
 		for _, c := range all {
-			if z != nil && c.Serial == z.Serial() && !pr.diverged.serial(apex).ok && pr.Settings.Zones().Zone(apex).Notifies(c.Peer) {
-				text := fmt.Sprintf("%s may have other records under serial %d of %s, which the next change replaces", c.Peer, c.Serial, name)
-				list = append(list, problem.Problem{Code: problem.SecondaryDiffers, Zone: name, Text: text, Remedy: pr.divergedRemedy(apex, c.Serial)})
+			if z == nil || c.Serial != z.Serial() || pr.diverged.serial(apex).ok || !pr.Settings.Zones().Zone(apex).Notifies(c.Peer) {
+				continue
 			}
+			text := fmt.Sprintf("%s may have other records under serial %d of %s, which the next change replaces", c.Peer, c.Serial, name)
+			list = append(list, problem.Problem{Code: problem.SecondaryDiffers, Zone: name, Text: text, Remedy: pr.aheadRemedy(c.Peer, name, c.Serial)})
 		}
 	}
 	return list

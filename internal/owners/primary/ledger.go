@@ -2,6 +2,7 @@ package primary
 
 import (
 	"encoding/json"
+	"net/netip"
 	"sync"
 
 	"geodns/internal/dns/wire"
@@ -21,12 +22,15 @@ type zoneLedger struct {
 	copies.Ledger
 	// judging is held while a copy is read and judged, so that transfers and updates can wait for the outcome.
 	judging sync.Mutex
+	// passing is held while replaced copies are reported, so that no such warning follows its confirmation.
+	passing sync.Mutex
 }
 
 func newLedgers(kept json.RawMessage, complete bool) *ledgers {
 	l := &ledgers{zones: map[string]*zoneLedger{}, complete: complete}
 	if json.Unmarshal(kept, &l.kept) != nil {
 		l.kept = nil
+		l.complete = false
 	}
 	return l
 }
@@ -37,8 +41,9 @@ func (l *ledgers) find(apex []byte) *zoneLedger {
 	x := l.zones[string(apex)]
 	if x == nil {
 		x = &zoneLedger{}
-		if l.kept != nil {
-			x.Ledger = copies.Resume(l.kept[wire.NameString(apex)], l.complete)
+		// An incomplete file may be older than the zone, and then says nothing about it.
+		if kept, ok := l.kept[wire.NameString(apex)]; ok || l.complete {
+			x.Ledger = copies.Resume(kept, l.complete)
 		}
 		l.zones[string(apex)] = x
 	}
@@ -75,8 +80,14 @@ func collect[T any](l *ledgers, list func(*copies.Ledger) []T) map[string][]T {
 func (pr *Primary) encodeLedgers() json.RawMessage {
 	all := map[string]copies.Kept{}
 	for apex := range pr.World.Load().Apexes {
+		var listed []netip.AddrPort
+		for _, p := range pr.outsidePeers(apex) {
+			if pr.atStart.Any.Notifies(p.Addr) {
+				listed = append(listed, p.Addr)
+			}
+		}
 		pr.ledger.edit(apex, func(x *copies.Ledger) {
-			if kept := x.Keep(); len(kept.Sent)+len(kept.Followers) > 0 {
+			if kept := x.Keep(listed...); len(kept.Sent)+len(kept.Followers)+len(kept.Known) > 0 {
 				all[wire.NameString(apex)] = kept
 			}
 		})

@@ -30,6 +30,9 @@ func replacedRemedy(zone string, theirs uint32) string {
 
 // passCopies reports the copies that z replaces, and whether a secondary was ahead of the previous version.
 func (pr *Primary) passCopies(z *zone.Zone) (wasBehind bool) {
+	passing := &pr.ledger.find(z.Apex()).passing
+	passing.Lock()
+	defer passing.Unlock()
 	var replaced []copies.Copy
 	pr.ledger.edit(z.Apex(), func(x *copies.Ledger) { replaced, wasBehind = x.Pass(z.Serial()) })
 	for _, c := range replaced {
@@ -66,24 +69,23 @@ func (pr *Primary) reportReplaced(apex []byte, theirs, ours uint32) {
 }
 
 // AcceptZone gives up the secondaries' other versions of a zone, and ends the refusal and the warnings about them. Only
-// the operator knows whether anything is still missing. load reads the zone's file, and reports whether it is served.
-func (pr *Primary) AcceptZone(apex []byte, load func() bool) {
+// the operator knows whether anything is still missing.
+func (pr *Primary) AcceptZone(apex []byte) {
 	name := wire.NameString(apex)
-	judging := &pr.ledger.find(apex).judging
-	judging.Lock()
+	entry := pr.ledger.find(apex)
+	entry.judging.Lock()
+	defer entry.judging.Unlock()
 	var givenUp []copies.Copy
+	entry.passing.Lock()
 	pr.ledger.edit(apex, func(x *copies.Ledger) { givenUp = x.GiveUp() })
+	pr.replaced.Clear(name)
+	entry.passing.Unlock()
 	if theirs := pr.diverged.serial(apex); theirs.ok {
 		pr.passable.setSerial(apex, theirs.n) // it replaces the other mark
 	}
-	judging.Unlock()
-	defer pr.replaced.Clear(name)
-	if !load() {
-		return // the records that the operator has rescued may be in that file
-	}
 	for _, c := range givenUp {
-		// A strict zone's higher serial is left to its file, and stays in the status until then.
-		if z := pr.Publisher.Serving(apex); z != nil && !pr.isFenced(z, c.Serial) && (c.Serial == z.Serial() || !pr.hasFixedSerial(z)) {
+		// A fixed serial is left to the file, and the status keeps asking for it.
+		if z := pr.Publisher.Serving(apex); z != nil && !pr.isFenced(z, c.Serial) && !pr.hasFixedSerial(z) {
 			pr.raiseSerial(apex, c.Peer, c.Serial)
 		}
 	}

@@ -127,6 +127,7 @@ func (pr *Primary) gatherFacts(z *zone.Zone, c copies.Copy) (f copies.Facts) {
 	s := copies.Setting{
 		Dynamic: pr.store.StoresUpdates(apex), FixedSerial: pr.hasFixedSerial(z), Catalog: pr.isCatalog(apex),
 		NewStore: pr.store.New, Fenced: pr.isFenced(z, c.Serial),
+		Granted: pr.store.DB != nil && pr.Settings.Zones().Zone(apex).Updates != nil,
 	}
 	pr.ledger.edit(apex, func(x *copies.Ledger) { f = x.Facts(c, z.Serial(), s) })
 	if marked := pr.passable.serial(apex); marked.ok && !wire.NewerSerial(c.Serial, marked.n) {

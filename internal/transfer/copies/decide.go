@@ -50,6 +50,7 @@ const (
 // Setting has the facts that a Ledger cannot know.
 type Setting struct {
 	Dynamic     bool // the zone may have other updates than ACME challenges
+	Granted     bool // it accepts updates, if only challenges
 	FixedSerial bool // the zone is strict, or was signed elsewhere
 	Catalog     bool // the zone is the produced catalog
 	NewStore    bool
@@ -93,7 +94,7 @@ func (f Facts) decideAhead() Verdict {
 		return PassNow
 	case f.mayHoldLostUpdates():
 		return Diverge
-	case !fromBefore, f.FixedSerial, f.Contents == Different:
+	case !fromBefore, f.FixedSerial, f.Catalog && f.Contents == Different:
 		return PassByEdit
 	case f.NewStore, f.Catalog && f.Changed:
 		return PassNow
@@ -104,6 +105,8 @@ func (f Facts) decideAhead() Verdict {
 func (f Facts) decideEqual() Verdict {
 	differs := f.Contents == Different
 	switch {
+	case f.Contents == Equivalent && f.FixedSerial:
+		return PassByEdit
 	case f.Contents == Equivalent:
 		return PassNow // it would keep other signatures, drains or challenges, or miss an edit
 	case f.Catalog && differs:
@@ -129,11 +132,14 @@ func (f Facts) NeedsContents() bool {
 		return false
 	case f.Dynamic:
 		return true
-	case f.Lead < 0, v == PassNow && !f.Catalog:
+	case f.Lead < 0, v == PassNow && !f.Catalog && !f.Granted:
 		return false // the files have all records, so nothing is refused or reported
 	}
-	return f.Origin != Plausible || f.Start == NewZone
+	return f.isNews()
 }
+
+// isNews reports whether an ordinary restart or takeover does not explain the copy's serial.
+func (f Facts) isNews() bool { return f.Origin != Plausible || f.Start == NewZone }
 
 // IsAtRisk reports whether replacing the copy may lose changes.
 func (f Facts) IsAtRisk() bool {
@@ -142,6 +148,8 @@ func (f Facts) IsAtRisk() bool {
 		return false
 	case f.Contents != Unreadable:
 		return f.Contents == Different
+	case !f.Dynamic && Decide(f) == PassNow:
+		return false // a move or a lost store explains the serial
 	case f.Origin == Foreign:
 		// A former primary reports its own last versions, and a trusted secondary may number its own.
 		return f.Lead >= 0 || (f.Start != Inherited && f.Standing != Trusted)
@@ -164,5 +172,5 @@ func (f Facts) mayHoldLostUpdates() bool {
 
 // MayHoldLostDrains reports whether the copy may be from a part of this server's history that the store lacks.
 func (f Facts) MayHoldLostDrains() bool {
-	return !f.Catalog && f.Lead >= 0 && f.Standing < Following && (f.Origin != Plausible || f.Start == NewZone)
+	return !f.Catalog && f.Lead >= 0 && f.Standing < Following && f.isNews()
 }

@@ -127,7 +127,7 @@ func (w *world) build(v version) *zone.Zone {
 
 // The primary.
 
-func (w *world) restart() { w.start(new(w.ledger.Keep()), true) }
+func (w *world) restart() { w.start(new(w.ledger.Keep(peer())), true) }
 
 func (w *world) replaceStore(s store) {
 	w.store = s
@@ -186,7 +186,7 @@ func (w *world) look() {
 	if !c.Pending {
 		return
 	}
-	f := w.ledger.Facts(c, ours.serial, Setting{Dynamic: w.dynamic, NewStore: w.newStore})
+	f := w.ledger.Facts(c, ours.serial, Setting{Dynamic: w.dynamic, Granted: true, NewStore: w.newStore})
 	if f.NeedsContents() {
 		f.Contents = w.read(c)
 	}

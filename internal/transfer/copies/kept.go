@@ -11,10 +11,12 @@ type Kept struct {
 	Sent []Delivery `json:"sent,omitempty"`
 	// Followers has the last serial of each secondary whose copy was safe.
 	Followers map[netip.AddrPort]uint32 `json:"followers,omitempty"`
+	// Known lists the secondaries that have not just moved in.
+	Known []netip.AddrPort `json:"known,omitempty"`
 }
 
-// Keep returns what the next start needs.
-func (x *Ledger) Keep() Kept {
+// Keep returns what the next start needs. listed has the zone's secondaries from the start of this run.
+func (x *Ledger) Keep(listed ...netip.AddrPort) Kept {
 	kept := Kept{Sent: slices.Clone(x.sent), Followers: map[netip.AddrPort]uint32{}}
 	if x.untouched {
 		maps.Copy(kept.Followers, x.past.Followers)
@@ -22,6 +24,11 @@ func (x *Ledger) Keep() Kept {
 	for _, c := range x.seen {
 		if c.IsSafe() {
 			kept.Followers[c.Peer] = c.Serial
+		}
+	}
+	for _, peer := range listed {
+		if x.CopyAt(peer).standing != MovedIn {
+			kept.Known = append(kept.Known, peer)
 		}
 	}
 	return kept
@@ -44,11 +51,12 @@ func (x *Ledger) recallStanding(peer netip.AddrPort) Standing {
 		return Unverified
 	}
 	_, followed := x.past.Followers[peer]
-	switch wasSent := slices.ContainsFunc(x.past.Sent, func(d Delivery) bool { return d.To == peer.Addr() }); {
-	case !followed && !wasSent:
-		return MovedIn
-	case x.untouched:
+	followed = followed || slices.ContainsFunc(x.past.Sent, func(d Delivery) bool { return d.To == peer.Addr() })
+	switch {
+	case followed && x.untouched:
 		return Trusted
+	case followed, slices.Contains(x.past.Known, peer):
+		return Unverified
 	}
-	return Unverified
+	return MovedIn
 }

@@ -64,14 +64,17 @@ type Sighting struct {
 type Copy struct {
 	Sighting
 	Origin Origin
+	Ahead  bool
+	// Stale is true if the copy may differ from our version of the same serial.
+	Stale bool
 	// Pending is true while the copy must be judged at its next sighting.
 	Pending bool
 	// AtRisk is Facts.IsAtRisk, until the copy is replaced or given up. Summary is zero unless the copy is Different.
 	AtRisk  bool
 	Summary Summary
 
-	standing               Standing
-	shown, ahead, wasEmpty bool
+	standing        Standing
+	shown, wasEmpty bool
 }
 
 // IsJudged reports whether the secondary has shown a serial, and that has been dealt with.
@@ -113,16 +116,17 @@ func (x *Ledger) See(s Sighting, ours uint32, alone bool) Copy {
 	if c.shown && c.Serial == s.Serial && !s.SameDigest {
 		return *c
 	}
-	next := Copy{Sighting: s, standing: c.standing, shown: true, ahead: wire.NewerSerial(s.Serial, ours)}
+	next := Copy{Sighting: s, standing: c.standing, shown: true, Ahead: wire.NewerSerial(s.Serial, ours)}
 	switch {
-	case next.ahead, s.Diverged && !s.SameDigest:
+	case next.Ahead, s.Diverged && !s.SameDigest:
 		next.Origin = Foreign
 	case s.SameDigest, c.shown:
 		next.Origin = Ours // a secondary that has moved to one of our serials has followed
 	default:
 		next.Origin = x.findOrigin(c, s.Serial, alone)
 	}
-	if next.Origin == Ours {
+	filledFromHere := c.wasEmpty && x.deliveryTo(s.Peer.Addr()).Serials.Count > 0
+	if next.Origin == Ours || filledFromHere {
 		next.standing = max(c.standing, Following)
 	}
 	next.Pending = next.Origin != Ours
@@ -172,6 +176,7 @@ func (x *Ledger) References(c Copy) []uint32 {
 func (x *Ledger) Settle(peer netip.AddrPort, f Facts, summary Summary) {
 	c, v := x.CopyAt(peer), Decide(f)
 	c.AtRisk = f.IsAtRisk()
+	c.Stale = f.Lead == 0 && (c.AtRisk || (f.Contents == Equivalent && f.isNews()))
 	c.Summary = summary
 	// A catalog's missing zones may return, and the operator may allow the transfer that ends a refusal.
 	catalogWaits := f.Catalog && (v == Diverge || (v == PassByEdit && f.Lead > 0))
@@ -196,14 +201,15 @@ func (x *Ledger) Pass(serial uint32) (replaced []Copy, wasBehind bool) {
 	}
 	for i := range x.seen {
 		c := &x.seen[i]
-		wasBehind = wasBehind || c.ahead
-		if c.ahead && c.Serial == serial { // a strict file can land on the copy's serial
+		wasBehind = wasBehind || c.Ahead
+		if c.Ahead && c.Serial == serial { // a strict file can land on the copy's serial
 			c.Pending = true
 		}
-		c.ahead = c.ahead && wire.NewerSerial(c.Serial, serial)
+		c.Ahead = c.Ahead && wire.NewerSerial(c.Serial, serial)
 		if c.AtRisk && wire.NewerSerial(serial, c.Serial) {
 			replaced = append(replaced, *c)
 			c.AtRisk = false
+			c.Pending = false
 		}
 	}
 	return replaced, wasBehind

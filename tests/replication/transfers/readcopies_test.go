@@ -70,6 +70,7 @@ func TestLostDeletionSendsOneMessage(t *testing.T) {
 	h.whileStopped(restore)
 	h.awaitSaved("ns1")
 	h.awaitProblem(problem.ZoneDiverged, dynamicZone)
+	h.edit(dynamicZone, 10) // it is held
 	for _, x := range h.status().Incidents {
 		if notifies := x.Level == control.LevelWarning && x.Cause == ""; notifies != (x.Kind == "copy-saved") {
 			t.Errorf("got the incident %+v, want only copy-saved to be a warning without a cause", x)
@@ -154,4 +155,71 @@ func TestAbsenceIsNoLoss(t *testing.T) {
 	p.expectNoProblem(dynamicZone)
 	p.signalSecondaries(syscall.SIGCONT)
 	p.awaitSaved(p.updates[0])
+}
+
+// Regression: the command ended the refusal although it could not load the file, so the next update replaced the only copy.
+func TestFailedConfirmationKeepsRefusal(t *testing.T) {
+	h := restoreUnheard(t, restore, func(*history) {})
+	h.awaitProblem(problem.ZoneDiverged, dynamicZone)
+	h.main.Append("zones/dynamic.example.zone", "rescued A typo")
+	if out, err := h.main.RunWithConfig("zone", "reload", dynamicZone, "--force"); err == nil || h.update() {
+		t.Errorf("an update was accepted after %q, want it refused", out)
+	}
+}
+
+// Regression: a secondary that was away during one run, or a zone that was added after the last clean stop, counted as moved in.
+func TestKnownSecondaryStaysProtected(t *testing.T) {
+	t.Parallel()
+	for name, script := range map[string]string{"away": restore, "outdated list": restore + `; echo '{"zones":{}}' > store/geodns.db.sent`} {
+		t.Run(name, func(t *testing.T) {
+			h := newHistory(t)
+			h.whileStopped(backUp)
+			h.update()
+			h.awaitCopies(dynamicZone)
+			h.signalSecondaries(syscall.SIGSTOP)
+			h.whileStopped(script)
+			h.restart()
+			h.signalSecondaries(syscall.SIGCONT)
+			h.awaitProblem(problem.ZoneDiverged, dynamicZone)
+		})
+	}
+}
+
+func TestNewSecondaryRefusesNothing(t *testing.T) {
+	h := newHistory(t)
+	h.update()
+	h.awaitCopies(dynamicZone)
+	h.whileStopped(`rm -r store; sed -i.listed -E 's/notify: *\[[^]]*\]/notify: []/' geodns.yaml`)
+	h.whileStopped("mv geodns.yaml.listed geodns.yaml")
+	h.awaitSaved(h.updates[0])
+	h.sendChallenge()
+}
+
+// Regression: a first run replaced such a copy unread.
+func TestChallengeGrantStillSavesCopy(t *testing.T) {
+	h := newHistory(t)
+	h.update()
+	h.awaitCopies(dynamicZone)
+	h.whileStopped("rm -r store" + onlyChallenges)
+	h.awaitSaved(h.updates[0])
+	h.awaitEqualSerials()
+}
+
+// Regression: geodns took the serial that the next file was going to have.
+func TestStrictSerialIsLeftToTheFile(t *testing.T) {
+	h := newHistory(t)
+	h.whileStopped("rm -r store; sed -i s/hostmaster/dns/ zones/strict.example.zone")
+	h.awaitProblem(problem.SecondaryDiffers, strictZone)
+	h.edit(strictZone, 11)
+	h.awaitCopies(strictZone)
+}
+
+// Regression: the rebuilt store had no history, so the copy was taken for a forgotten version.
+func TestRestoreFromFileSavesCopy(t *testing.T) {
+	h := newHistory(t)
+	h.update()
+	h.awaitCopies(dynamicZone)
+	h.whileStopped("yes | head -c 99999 > store/geodns.db")
+	h.main.control("zone", "restore", dynamicZone, "--from-file")
+	h.awaitSaved(h.updates[0])
 }
