@@ -198,6 +198,8 @@ func (vs *Commands) fileOf(name string) (string, error) {
 	switch {
 	case s.File == "":
 		return "", fmt.Errorf("%s has no zone file: run geodns zone export without --write to print it", name)
+	case s.Held:
+		return "", fmt.Errorf("a change of %s is held, and overwriting %s would lose it: revert or confirm the change first", name, s.File)
 	case !s.Broken.IsZero():
 		return "", fmt.Errorf("file %s for zone %s has errors, and overwriting it would lose your edits: fix or remove the file first",
 			s.File, name)

@@ -19,7 +19,17 @@ import (
 //   - An increment builds only on the records that the primary has under that serial.
 //   - In the end, one confirmation and one edit make the secondary right.
 func TestAllHistories(t *testing.T) {
-	depth := suite.Count(t, 5, 7)
+	t.Run("five acts", func(t *testing.T) {
+		suite.Slow(t)
+		playHistories(t, 5)
+	})
+	t.Run("six acts", func(t *testing.T) {
+		suite.Extra.Only(t) // the other case stays
+		playHistories(t, 6)
+	})
+}
+
+func playHistories(t *testing.T, depth int) {
 	for _, dynamic := range []bool{true, false} {
 		for _, readable := range []bool{true, false} {
 			w := world{t: t, dynamic: dynamic, readable: readable, zones: map[version]*zone.Zone{}}

@@ -152,7 +152,7 @@ func (x slip) try(c *cluster, refuse bool) {
 		}
 		headline = status.Incidents[0].Headline
 		return cmp.Or(unless(strings.Contains(fmt.Sprint(status.Problems), x.says), status.Problems),
-			unless(refuse || regexp.MustCompile(cmp.Or(x.causes, riskyTitle+"|has errors|Steering does not")).MatchString(headline), headline))
+			unless(refuse || regexp.MustCompile(cmp.Or(x.causes, riskyTitle+"|has errors|is held|Steering does not")).MatchString(headline), headline))
 	}
 	if !refuse || x.name != "rollback" { // only the command reports that refusal
 		c.await("the status reports "+x.says, reported, ns1)
