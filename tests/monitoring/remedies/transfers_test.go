@@ -30,6 +30,7 @@ var primaryCases = []remedy{
 		r.run("dig AXFR")
 		primary.Write("zones/shop.example.zone", zoneText(r.find(`zone file here to (\d+)`), "newer A 192.0.2.1"))
 		primary.reload()
+		primary.reportsOther(problem.SecondaryReplaced).run("geodns zone reload")
 	}},
 	{code: problem.SecondaryReplaced, play: func(l *lab) {
 		primary, secondary := l.restoredPair()
@@ -58,9 +59,12 @@ var primaryCases = []remedy{
 		r.run("dig AXFR")
 		primary.Write("zones/shop.example.zone", zoneText(r.find(`raise its serial to (\d+)`), "dynamic A 192.0.2.1"))
 		primary.reload()
+		primary.reportsOther(problem.SecondaryReplaced).run("geodns zone reload")
 	}},
 	{code: problem.CopySaved, play: func(l *lab) {
-		primary, _ := l.divergedPair()
+		primary, secondary := l.divergedPair()
+		secondary.reload(allowsTransfers)
+		primary.restart()
 		r := primary.reports()
 		r.run("geodns zone export")
 		primary.sh("grep ^dynamic " + r.find(`as (\S+\.zone)`) + " >> zones/shop.example.zone")
