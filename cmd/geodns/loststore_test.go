@@ -102,7 +102,5 @@ func TestOneSerialForTwoContents(t *testing.T) {
 	primary.edit("x A 192.0.2.3\ny A 192.0.2.4\n")
 	secondary.awaitSerial("a.example", 13)
 	secondary.answers("x", "192.0.2.3")
-	primary.says("has saved that copy", "status")
-	primary.must("zone", "reload", "a.example", "--force")
 	primary.healthy()
 }

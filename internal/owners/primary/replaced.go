@@ -36,6 +36,9 @@ func (pr *Primary) passCopies(z *zone.Zone) (wasBehind bool) {
 	var replaced []copies.Copy
 	pr.ledger.edit(z.Apex(), func(x *copies.Ledger) { replaced, wasBehind = x.Pass(z.Serial()) })
 	for _, c := range replaced {
+		if c.Stale && c.Summary == (copies.Summary{}) && !pr.store.StoresUpdates(z.Apex()) {
+			continue // it was not read and not ahead, and the files have all records
+		}
 		if !pr.saved.settleIfServed(z, c) && pr.Settings.Zones().Zone(z.Apex()).Notifies(c.Peer) {
 			pr.reportReplaced(z.Apex(), c.Serial, z.Serial())
 		}
