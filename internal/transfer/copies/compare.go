@@ -108,5 +108,7 @@ func isTransient(z *zone.Zone, owner []byte, t wire.Type) bool {
 		return len(rel) == 0
 	}
 	isState := bytes.HasSuffix(rel, []byte("\x06_state")) || bytes.HasSuffix(rel, []byte(dnssec.Label))
-	return isState || dnssec.IsProof(t) || dnssec.Generated(z, owner, t) || alias.Generated(z, owner, t) || acme.IsChallenge(z, owner, t)
+	fromSigning := dnssec.IsProof(t) || dnssec.Generated(z, owner, t)
+	fromGeodns := isState || alias.Generated(z, owner, t)
+	return fromSigning || fromGeodns || acme.IsChallenge(z, owner, t)
 }

@@ -103,7 +103,8 @@ func (x *Ledger) deliveryTo(to netip.Addr) (d Delivery) {
 // WasSentWhole reports whether an address has had the zone in the term of z, up to a serial.
 func (x *Ledger) WasSentWhole(z *zone.Zone, to netip.Addr, serial uint32) bool {
 	d := x.deliveryTo(to)
-	return d.To == to && d.Term == lineage.Of(z).Term && !d.Abandoned && !wire.NewerSerial(serial, d.Last()) && !x.hasForeign(to, serial)
+	sentInTerm := d.To == to && d.Term == lineage.Of(z).Term && !d.Abandoned
+	return sentInTerm && !wire.NewerSerial(serial, d.Last()) && !x.hasForeign(to, serial)
 }
 
 // Abandoned returns the deliveries that are Abandoned.

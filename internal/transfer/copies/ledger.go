@@ -180,7 +180,8 @@ func (x *Ledger) Settle(peer netip.AddrPort, f Facts, summary Summary) {
 	c.Summary = summary
 	// A catalog's missing zones may return, and the operator may allow the transfer that ends a refusal.
 	catalogWaits := f.Catalog && (v == Diverge || (v == PassByEdit && f.Lead > 0))
-	c.Pending = v == NeverPass || catalogWaits || (v == Diverge && f.Dynamic && f.Contents == Unreadable)
+	refusesUnread := v == Diverge && f.Dynamic && f.Contents == Unreadable
+	c.Pending = v == NeverPass || catalogWaits || refusesUnread
 	if f.Contents == Different {
 		c.Origin = Foreign
 	} else if f.Contents == Identical {
