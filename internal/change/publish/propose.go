@@ -25,6 +25,8 @@ type Judge interface {
 type RiskError struct {
 	// Harm says what the change does. Summary says it without quoting the zone.
 	Harm, Summary, Remedy string
+	// Active is the choice of a failover on which the refusal depends, or "".
+	Active string
 	// Lasts, if set, reports whether the cause of the refusal is still there.
 	Lasts func() bool
 }

@@ -9,6 +9,9 @@ import (
 	"geodns/internal/dns/wire"
 )
 
+// RuleRisky is the rule of the finding about a Result.Risk.
+const RuleRisky = "risky-change"
+
 // refuseRisk rejects a version that has a Risk, or that removes its file's zone against KeepZones.
 func (s *scan) refuseRisk(f *file, r *reading) {
 	if r.Zone == nil || s.o.Force {
@@ -21,7 +24,7 @@ func (s *scan) refuseRisk(f *file, r *reading) {
 		}
 	}
 	if r.Risk != nil {
-		r.Refuse("risky-change", "this change "+r.Risk.Harm, r.Risk.Remedy)
+		r.Refuse(RuleRisky, "this change "+r.Risk.Harm, r.Risk.Remedy)
 		r.Held = true
 	}
 }

@@ -60,7 +60,8 @@ func newRehearsal(before, after *offline.Version) (*rehearsal, error) {
 	}
 	p := &owners.Parts{Log: slog.New(slog.DiscardHandler), Settings: current, World: world.NewCurrent(), Dir: zonedir.New(cfg.Zones)}
 	r := &rehearsal{Parts: p, judge: risk.New(p, &Inspector{Parts: p}), before: before, after: after, accepted: map[string]*zonedir.Result{}}
-	p.Publisher = publish.New(conditions.New(p.World, conditions.Options{Offline: true}), publish.Options{
+	p.Conditions = conditions.New(p.World, conditions.Options{Offline: true})
+	p.Publisher = publish.New(p.Conditions, publish.Options{
 		Rankings: after.Rankings(), Rules: current, Judge: r.judge, Offline: true,
 	})
 	var files []*zonedir.Result
@@ -162,6 +163,9 @@ func describeHold(file *zonedir.Result) review.Hold {
 	if file.Risk != nil && slices.Contains(flaws, file.Risk.Summary) {
 		h.Reason = "this change " + file.Risk.Harm
 		h.Flawed = true
+	}
+	if file.Risk != nil && file.Risk.Active != "" {
+		h.Reason += "; this assumes that " + file.Risk.Active + " is active, so check geodns status"
 	}
 	return h
 }

@@ -35,6 +35,8 @@ type rig struct {
 	*Inspector
 	t     *testing.T
 	judge *risk.Judge
+	// lastFile is what loadFiles has read.
+	lastFile *zonedir.Result
 }
 
 func must(t *testing.T, errs ...error) {
@@ -53,7 +55,8 @@ func serveWith(t *testing.T, cfg *config.Config, keys publish.Keyring) *rig {
 	must(t, err, noGeography)
 	r := &rig{Inspector: &Inspector{Parts: p}, t: t}
 	r.judge = risk.New(p, r.Inspector)
-	p.Publisher = publish.New(conditions.New(p.World, conditions.Options{}), publish.Options{
+	p.Conditions = conditions.New(p.World, conditions.Options{})
+	p.Publisher = publish.New(p.Conditions, publish.Options{
 		Rankings: g.Rankings(), Rules: s, Judge: r.judge, Keyring: keys,
 	})
 	p.Dir.Configure(cfg)

@@ -135,12 +135,15 @@ func (r *rig) served() outcome {
 }
 
 // byFile edits the zone file of a running server.
-func (e *edit) byFile(signed bool) outcome {
-	r := e.start(signed)
-	e.after.write(e.t, r.Settings.Start.Zones)
+func (e *edit) byFile(signed bool) outcome { return e.start(signed).loadFiles(e.after) }
+
+// loadFiles writes some files, and loads example.zone.
+func (r *rig) loadFiles(files tree) outcome {
+	files.write(r.t, r.Settings.Start.Zones)
 	results, err := r.Dir.Scan(zonedir.ScanOptions{All: true, Names: []string{"example.zone"}})
-	must(e.t, err)
+	must(r.t, err)
 	x := &results[0]
+	r.lastFile = x
 	if x.Zone == nil {
 		return refused
 	}

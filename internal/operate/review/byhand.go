@@ -2,11 +2,15 @@ package review
 
 import (
 	"slices"
+	"sync"
 
 	"geodns/internal/base/paged"
+	"geodns/internal/base/plain"
 	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
 	"geodns/internal/operate/forecast"
 	"geodns/internal/steer"
+	"geodns/internal/steer/moves"
 	"geodns/internal/steer/world"
 )
 
@@ -15,6 +19,7 @@ import (
 func (d *Diff) keepManualSteps(before, after *forecast.Model) {
 	var notes []string
 	var change world.Change
+	d.Notes = append(d.Notes, foretellMoves(before.World.Zones, after.World.Zones)...)
 	for z := range after.World.Zones.Each {
 		old := before.World.Zones.Get(z.Apex()).Program()
 		d.Notes = append(d.Notes, old.WarnOfLostManual(z.Zone, z.Program())...)
@@ -61,4 +66,49 @@ func (d *Diff) keepManualSteps(before, after *forecast.Model) {
 	}
 	d.Notes = forecast.Distinct(append(d.Notes, notes...))
 	d.MayMove = forecast.Distinct(d.MayMove)
+}
+
+// foretellMoves returns a note for each name that the change harms only while a standby is active. The files do not show
+// whether one is, and the rest of the comparison assumes the first choice.
+func foretellMoves(before, after *world.Table) (notes []string) {
+	listSuspects := sync.OnceValue(func() []string { return listAllSuspects(before, after) })
+	reported := map[string]bool{}
+	for position := 0; ; position++ {
+		states, some := assumeChoices(before, position)
+		if !some {
+			return notes
+		}
+		statesOf := func(apex []byte) []*steer.RuleState { return states[string(apex)] }
+		for _, m := range moves.Find(moves.NewVersion(before, statesOf), moves.NewVersion(after, statesOf), listSuspects()) {
+			if position > 0 && !reported[m.Name] {
+				notes = append(notes, "if geodns status shows "+m.Active+" as active, this change is risky: it "+m.Text+plain.Aside(m.Remedy))
+			}
+			reported[m.Name] = true
+		}
+	}
+}
+
+// assumeChoices applies steer.Program.AssumeChoice to all zones, and returns the states by apex.
+func assumeChoices(zones *world.Table, position int) (all map[string][]*steer.RuleState, some bool) {
+	all = map[string][]*steer.RuleState{}
+	for s := range zones.Each {
+		if s.Program() != nil {
+			states, hasPosition := s.Program().AssumeChoice(position)
+			all[string(s.Apex())] = states
+			some = some || hasPosition
+		}
+	}
+	return all, some
+}
+
+func listAllSuspects(before, after *world.Table) (names []string) {
+	for is := range after.Each {
+		var changed []string
+		was := before.Get(is.Apex())
+		if was != nil && was.Zone != nil && is.Zone != nil {
+			zone.EachChanged(was.Zone, is.Zone, func(rel []byte) { changed = append(changed, string(rel)+string(is.Apex())) })
+		}
+		names = append(names, moves.ListSuspects(was, is, changed)...)
+	}
+	return names
 }

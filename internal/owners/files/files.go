@@ -151,6 +151,8 @@ func (ld *Loader) Run(ctx context.Context) {
 			if names != nil {
 				ld.ReloadZones(Options{ScanOptions: zonedir.ScanOptions{All: true, Names: names}})
 			}
+		case <-ld.Conditions.Pending.Switched:
+			ld.rereadRefused(zonedir.RuleRisky) // with another active choice, an edit may be harmless
 		case <-ld.secondary.Listed:
 			ld.reviewAbsent()
 		case b := <-ld.watcher.Batches():

@@ -23,11 +23,14 @@ func (ld *Loader) RereadAll(apexes [][]byte) {
 }
 
 // RetryUnpublished loads the valid files again whose zones could not be published.
-func (ld *Loader) RetryUnpublished() {
+func (ld *Loader) RetryUnpublished() { ld.rereadRefused(zonedir.RuleVersion) }
+
+// rereadRefused loads the files again that a rule has refused.
+func (ld *Loader) rereadRefused(rule string) {
 	var apexes [][]byte
 	ld.Lock() // a scan in progress may be about to refuse a file
 	for _, s := range ld.Dir.States() {
-		if s.First.Rule == zonedir.RuleVersion {
+		if s.First.Rule == rule {
 			apexes = append(apexes, []byte(zonefile.Apex(s.Zone)))
 		}
 	}

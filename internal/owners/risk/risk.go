@@ -1,7 +1,7 @@
 // Package risk submits the changes of a running server to mistake.Decide, and owns the warnings about them.
 //
 // A change is compared with the version that it replaces, so an old flaw blocks nothing. Nothing is stored:
-// a file's verdict depends only on the files, the configuration and the zone's last version.
+// a file's verdict depends only on the files, the configuration, the zone's last version and the active choices.
 package risk
 
 import (
@@ -15,6 +15,7 @@ import (
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
 	"geodns/internal/owners"
+	"geodns/internal/steer/moves"
 	"geodns/internal/steer/world"
 )
 
@@ -56,6 +57,8 @@ type harm struct {
 	needs int
 	// earlier is the part of a loss that is already served, or nil.
 	earlier *harm
+	// moves is set if the harm is that failovers are emptied or moved.
+	moves []moves.Move
 }
 
 // Review implements publish.Judge.
@@ -89,17 +92,22 @@ func (j *Judge) Review(p *publish.Proposal) (served func(), err error) {
 		j.spareIndirect(p, t.directScope(p, names), c.After.Flaws)
 		verdict = mistake.Decide(c, policy)
 	}
-	h := j.rollbackHarm(p)
-	switch {
-	case h != nil:
+	var harms []*harm
+	switch closing := j.rollbackHarm(p); {
+	case closing != nil:
+		harms = append(harms, closing)
 		verdict.Refused = verdict.Refused || policy.Refuses(mistake.Refuse)
 	case len(verdict.Losses) > 0:
-		h = j.lossHarm(p, t, verdict.Losses[0])
+		harms = append(harms, j.lossHarm(p, t, verdict.Losses[0]))
 	case len(verdict.Flaws) > 0:
-		h = j.flawHarm(p, scope, verdict.Flaws)
+		harms = append(harms, j.flawHarm(p, scope, verdict.Flaws))
 	}
-	if verdict.Refused {
-		return nil, j.refuse(p, h)
+	moved := j.findMoves(p, scope)
+	if len(moved) > 0 {
+		harms = append(harms, j.moveHarm(p, moved))
+	}
+	if verdict.Refused || refusesMove(policy, moved) {
+		return nil, j.refuse(p, harms)
 	}
 	return func() {
 		if p.Kind == publish.KindUpdate {
@@ -107,7 +115,7 @@ func (j *Judge) Review(p *publish.Proposal) (served func(), err error) {
 		} else if len(names) > 0 { // an edit or a rollback counts as the repair; see Adopt
 			j.endAdopted(p.After.Zone.Apex())
 		}
-		if h != nil {
+		for _, h := range harms {
 			h.rollback = p.Kind == publish.KindRollback
 			j.warn(p.After.Zone.Apex(), author(p), h, j.undo(p, h))
 		}
@@ -204,8 +212,16 @@ func (j *Judge) flawHarm(p *publish.Proposal, scope Scope, flaws []mistake.Flaw)
 // maxQuoted leaves a warning small enough to be sent to the other members.
 const maxQuoted = 240
 
-func (j *Judge) refuse(p *publish.Proposal, h *harm) error {
+// refuse names all harms, because one confirmation accepts them all.
+func (j *Judge) refuse(p *publish.Proposal, harms []*harm) error {
+	h := harms[0]
 	e := &publish.RiskError{Harm: h.text, Summary: h.summary}
+	for _, other := range harms[1:] {
+		e.Harm += "; it also " + other.text
+	}
+	if h.moves != nil {
+		e.Active = h.moves[0].Active
+	}
 	switch p.Kind {
 	case publish.KindFile:
 		e.Remedy = publish.FileRemedy(j.Settings.Workflows().Zones, p.After.Zone.Apex())

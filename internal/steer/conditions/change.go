@@ -194,6 +194,9 @@ func (k *WorldKeeper) enforce(n *change) {
 	if publish || drainsUpdated || statesToSave {
 		k.Pending.set(publish)
 	}
+	if decisionsToPublish {
+		k.Pending.Switched.Wake()
+	}
 	k.wake(n.now)
 }
 

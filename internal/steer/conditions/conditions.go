@@ -80,8 +80,8 @@ type Options struct {
 }
 
 // Pending signals work that changes leave for other packages. Save is set by any change to stored
-// state, and the others only by changes to drains and active failover steps.
-type Pending struct{ Save, SaveNow, Publish, Report due.Signal }
+// state, Switched only by a shared failover, and the others by changes to drains and active failover steps.
+type Pending struct{ Save, SaveNow, Publish, Report, Switched due.Signal }
 
 func (p *Pending) set(commands bool) {
 	if commands {
@@ -154,7 +154,7 @@ type zoneState struct {
 func New(h *world.Current, o Options) *WorldKeeper {
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
 	return &WorldKeeper{
-		o: o, served: h, Pending: Pending{due.NewSignal(), due.NewSignal(), due.NewSignal(), due.NewSignal()},
+		o: o, served: h, Pending: Pending{due.NewSignal(), due.NewSignal(), due.NewSignal(), due.NewSignal(), due.NewSignal()},
 		zones: map[string]*steered{}, away: map[string]zoneState{}, copies: map[*steered]struct{}{},
 		early:  map[string]steer.Decisions{},
 		meters: steer.NewMeters(lanesEach * runtime.GOMAXPROCS(0)), unlogged: map[ruleID]turn{}, waiting: map[ruleRef]bool{},

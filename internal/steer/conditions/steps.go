@@ -10,8 +10,7 @@ import (
 // ManualSteps returns the active step of each failover with failback=manual, by relative owner name.
 // The program need not be served yet; a failover without a stored step is on its first.
 func (k *WorldKeeper) ManualSteps(program *steer.Program) map[string]string {
-	x := k.snapshot(program.Zone().Apex())
-	states := program.Inherit(x.states)
+	states := program.Inherit(k.RuleStates(program.Zone().Apex()))
 	steps := map[string]string{}
 	for _, r := range program.Rules() {
 		active := r.ActiveStep(states[r.Number])
@@ -21,3 +20,6 @@ func (k *WorldKeeper) ManualSteps(program *steer.Program) map[string]string {
 	}
 	return steps
 }
+
+// RuleStates returns the states that the next version of a zone inherits. The zone need not be served.
+func (k *WorldKeeper) RuleStates(apex []byte) []*steer.RuleState { return k.snapshot(apex).states }

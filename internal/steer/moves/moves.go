@@ -1,0 +1,215 @@
+// Package moves finds the names whose clients a change of the zones sends nowhere, or to the standby of a manual failover.
+//
+// It judges by the outcome, not by the kind of edit: it assumes that all nodes are up, keeps the active choices, and follows
+// CNAMEs. It has no I/O and no clock. Names are absolute, in lower-case wire form.
+package moves
+
+import (
+	"fmt"
+	"slices"
+
+	"geodns/internal/dns/steertxt"
+	"geodns/internal/dns/wire"
+	"geodns/internal/steer"
+	"geodns/internal/steer/world"
+)
+
+// Kind is what happens to the clients of a name. The worst kind comes first.
+type Kind uint8
+
+// Values of Kind.
+const (
+	// Emptied means that a failover keeps records, but answers with none of them.
+	Emptied Kind = iota + 1
+	// ToStandby means that clients of a manual failover get a standby.
+	ToStandby
+	// StartsApart means that a new manual failover starts at the machines that another has left.
+	StartsApart
+	// OnlyStandbyKept means that the policy is gone, and only a standby remains. That is also how a dead site is given up.
+	OnlyStandbyKept
+)
+
+// Move is the harm that a change does to one name.
+type Move struct {
+	Kind Kind
+	Name string
+	// Text follows "this change". Remedy may be "".
+	Text, Remedy string
+	// Active is the choice on which the verdict depends, or "".
+	Active string
+
+	was routes
+}
+
+// ListSuspects returns the names whose routes may differ between two versions of a zone, sorted. changed lists the names
+// whose own records differ.
+func ListSuspects(before, after *world.Served, changed []string) []string {
+	names := slices.Concat(listUnmatched(before.Program(), after.Program()), listUnmatched(after.Program(), before.Program()))
+	for _, name := range changed {
+		if before.Zone.Set([]byte(name), wire.TypeCNAME).Records != nil {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// listUnmatched returns the failovers of p that other lacks, or may route differently. Either may be nil.
+func listUnmatched(p, other *steer.Program) (names []string) {
+	if p == nil {
+		return nil
+	}
+	for _, r := range p.Rules() {
+		if r.FailsOver() && !hasMatch(other, r) {
+			names = append(names, string(r.Owner)+string(p.Zone().Apex()))
+		}
+	}
+	return names
+}
+
+func hasMatch(p *steer.Program, r *steer.Rule) bool {
+	if p == nil {
+		return false
+	}
+	for own := range p.RulesAt(r.Owner) {
+		if own.RoutesLike(r) {
+			return true
+		}
+	}
+	return false
+}
+
+// Find returns the moves of some names.
+func Find(before, after *Version, names []string) (list []Move) {
+	for _, name := range names {
+		if m := judgeName(name, before.followBoth(name), after, before); m.Kind != 0 {
+			list = append(list, m)
+		}
+	}
+	return list
+}
+
+// LastsIn reports whether a later version still has the harm.
+func (m Move) LastsIn(now *Version) bool { return judgeName(m.Name, m.was, now, now).Kind != 0 }
+
+// judgeName compares the former routes of a name with those in after. A new name is compared with the names in siblings.
+func judgeName(name string, was routes, after, siblings *Version) (worst Move) {
+	is := after.followBoth(name)
+	worst = findEmptying(name, was, is)
+	for f := range is {
+		m := findStandby(name, was[f], is[f])
+		if isNewManual(name, was, is[f]) {
+			m = findSibling(name, is[f], siblings)
+		}
+		if worst.Kind == 0 || (m.Kind != 0 && m.Kind < worst.Kind) {
+			worst = m
+		}
+	}
+	worst.Name = name
+	worst.was = was
+	return worst
+}
+
+func findEmptying(name string, was, is routes) Move {
+	if is[steer.V4].Given != nil {
+		return Move{} // clients do without IPv6, but not without IPv4
+	}
+	to := is[steer.V4]
+	what := "an IPv4 address"
+	hadAnswer := was[steer.V4].Given != nil
+	if is[steer.V6].Given == nil {
+		what = "an address"
+		hadAnswer = hadAnswer || was[steer.V6].Given != nil
+		if to.Withheld == nil {
+			to = is[steer.V6]
+		}
+	}
+	if !hadAnswer || to.Withheld == nil {
+		return Move{}
+	}
+	cause := "no choice in order= has one"
+	if to.Step != "" {
+		cause = "its active choice " + to.Step + " has none"
+	}
+	return Move{
+		Kind: Emptied, Active: to.Step, Text: fmt.Sprintf("leaves %s without %s, because %s", formatName(name), what, cause),
+		Remedy: "compare its addresses with order=, and with the net= of the sites",
+	}
+}
+
+func findStandby(name string, was, is route) Move {
+	i := slices.IndexFunc(is.Given, was.hasStandby)
+	if i < 0 || isDeliberate(was, is) {
+		return Move{}
+	}
+	m := Move{
+		Kind: ToStandby, Active: was.Step,
+		Text: fmt.Sprintf("sends clients of %s to the standby %s, although %s is active", formatName(name), formatDestination(is.Given[i]), was.Step),
+	}
+	switch {
+	case is.order == nil && containsAll(was.Standby, is.Given):
+		m.Kind = OnlyStandbyKept
+	case is.order == nil:
+		m.Remedy = "keep the failover policy, or only the addresses of " + was.Step
+	case is.owner != was.owner:
+		m.Remedy = "the policy of " + formatName(is.owner) + " has its own active choice, and a new policy starts at the first in order="
+	default:
+		m.Remedy = "to move the clients on purpose, use geodns failback"
+	}
+	return m
+}
+
+// isDeliberate reports whether an edit is one of the manual's ways to let the clients move.
+func isDeliberate(was, is route) bool {
+	if is.owner != was.owner || is.order == nil {
+		return false
+	}
+	removesTag := !is.manual
+	others := slices.DeleteFunc(slices.Clone(was.order), func(step string) bool { return step == was.Step })
+	onlyRemovesActive := containsAll(listParts(others), listParts(is.order))
+	return removesTag || onlyRemovesActive
+}
+
+// listParts returns the sites, nodes and addresses that steps such as a+b name.
+func listParts(steps []string) (parts []string) {
+	for _, step := range steps {
+		parts = append(parts, steertxt.Parts(step)...)
+	}
+	return parts
+}
+
+// isNewManual reports whether a name gets a manual failover that does not just keep its clients in place.
+func isNewManual(name string, was routes, is route) bool {
+	hasPlace := func(to route) bool { return to.order != nil || (to.Given != nil && containsAll(is.Given, to.Given)) }
+	return is.manual && is.owner == name && !slices.ContainsFunc(was[:], hasPlace)
+}
+
+// findSibling looks for a switched name that uses the same machines the other way round.
+func findSibling(name string, is route, siblings *Version) Move {
+	for _, d := range is.Given {
+		for _, other := range siblings.findSwitched(d) {
+			if slices.ContainsFunc(other.Given, is.hasStandby) {
+				return Move{
+					Kind: StartsApart, Active: other.Step,
+					Text: fmt.Sprintf("starts %s at %s, although %s is at %s on the same machines",
+						formatName(name), is.Step, formatName(other.owner), other.Step),
+					Remedy: "put the active choice first in the new order=, or use a CNAME",
+				}
+			}
+		}
+	}
+	return Move{}
+}
+
+func containsAll[T comparable](list, items []T) bool {
+	return !slices.ContainsFunc(items, func(x T) bool { return !slices.Contains(list, x) })
+}
+
+func formatName(name string) string { return wire.NameString([]byte(name)) }
+
+func formatDestination(d steer.Destination) string {
+	if d.Host != "" {
+		return formatName(d.Host)
+	}
+	return d.Addr.String()
+}

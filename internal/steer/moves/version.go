@@ -1,0 +1,156 @@
+package moves
+
+import (
+	"slices"
+
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
+	"geodns/internal/steer"
+	"geodns/internal/steer/world"
+)
+
+// Version is all zones before or after a change. It is not safe for concurrent use.
+type Version struct {
+	world    world.World
+	statesOf func(apex []byte) []*steer.RuleState
+	routers  map[*steer.Program]*steer.Router
+	// switched lists the manual failovers that have left their first choice, by their standbys. It is nil until needed.
+	switched map[steer.Destination][]route
+}
+
+// NewVersion returns a Version whose failovers inherit their active choices from statesOf.
+func NewVersion(zones *world.Table, statesOf func(apex []byte) []*steer.RuleState) *Version {
+	return &Version{world: world.World{Zones: zones}, statesOf: statesOf, routers: map[*steer.Program]*steer.Router{}}
+}
+
+// route is where the clients of a name end up. Hosts are replaced by their addresses, as far as those are known.
+type route struct {
+	steer.Route
+	// owner is the name at the end of the CNAMEs. order is nil unless that name has a failover.
+	owner  string
+	order  []string
+	manual bool
+}
+
+// routes has one route for each address family.
+type routes [2]route
+
+func (v *Version) followBoth(name string) routes {
+	return routes{steer.V4: v.follow(name, steer.V4), steer.V6: v.follow(name, steer.V6)}
+}
+
+// follow returns the route of a name, which is empty if it is unknown.
+func (v *Version) follow(owner string, f steer.Family) route {
+	var name wire.Name
+	for hops := 0; hops <= steer.ResolverAliases && name.Set([]byte(owner)); hops++ {
+		s, _ := v.world.Zones.Find(&name, false)
+		if s == nil || s.Zone == nil {
+			return route{Route: steer.Route{Given: []steer.Destination{{Host: owner}}}}
+		}
+		m := s.Zone.Lookup(&name)
+		exists := m.Kind == zone.Exact
+		if m.Kind == zone.Missing && hops > 0 { // a name that is added or deleted has not moved from or to a wildcard
+			m.Node, exists = s.Zone.Wildcard(&m)
+		}
+		if !exists {
+			break
+		}
+		to := v.readNode(s, m.Node, f)
+		to.owner = owner
+		alias, isAlias := m.Node.Set(wire.TypeCNAME)
+		if !isAlias || to.Given != nil {
+			return to
+		}
+		owner = string(wire.AppendLower(nil, alias.First()))
+	}
+	return route{}
+}
+
+// readNode returns the route of a node, without its ordinary CNAME.
+func (v *Version) readNode(s *world.Served, node zone.Node, f steer.Family) (to route) {
+	p := s.Program()
+	r := findRule(p, node.Rel(), f)
+	switch {
+	case r == nil:
+		for _, a := range node.Addresses() {
+			if steer.FamilyOfAddr(a) == f {
+				to.Given = append(to.Given, steer.Destination{Addr: a})
+			}
+		}
+		return to
+	case r.AwaitsAddresses():
+		return to
+	case r.FailsOver():
+		to.order = r.Spec.Order
+		to.manual = r.Spec.ByHand
+	}
+	if v.routers[p] == nil {
+		v.routers[p] = p.NewRouter(v.statesOf(s.Apex()))
+	}
+	to.Route = v.routers[p].Route(r, f)
+	if r.Kind() == steer.Aliases {
+		to.Given = v.resolveHosts(to.Given, f)
+		to.Standby = slices.DeleteFunc(v.resolveHosts(to.Standby, f), to.gives) // hosts can share an address
+	}
+	return to
+}
+
+// findRule returns the rule that decides for the clients of a family, or nil. p may be nil.
+func findRule(p *steer.Program, owner []byte, f steer.Family) *steer.Rule {
+	if p == nil {
+		return nil
+	}
+	for r := range p.RulesAt(owner) {
+		if r.Kind() == steer.Aliases || r.Types()&(steer.HasA<<f) != 0 {
+			return r
+		}
+	}
+	return nil
+}
+
+// resolveHosts replaces each host by its addresses, if the zones have some.
+func (v *Version) resolveHosts(hosts []steer.Destination, f steer.Family) (list []steer.Destination) {
+	for _, d := range hosts {
+		host := wire.AppendLower(nil, []byte(d.Host))
+		found, _, _ := v.world.HostAddresses(host)
+		if found[f] == nil {
+			list = append(list, steer.Destination{Host: string(host)})
+		}
+		for _, a := range found[f] {
+			list = append(list, steer.Destination{Addr: a})
+		}
+	}
+	return list
+}
+
+// findSwitched returns the manual failovers that are not at their first choice, and have d as a standby.
+func (v *Version) findSwitched(d steer.Destination) []route {
+	if v.switched == nil {
+		v.switched = map[steer.Destination][]route{}
+		for s := range v.world.Zones.Each {
+			if s.Program() != nil {
+				v.indexSwitched(s)
+			}
+		}
+	}
+	return v.switched[d]
+}
+
+func (v *Version) indexSwitched(s *world.Served) {
+	for _, r := range s.Steering.Rules() {
+		if !r.Spec.ByHand {
+			continue
+		}
+		for _, to := range v.followBoth(string(r.Owner) + string(s.Apex())) {
+			for _, d := range to.Standby {
+				if to.Step != to.order[0] {
+					v.switched[d] = append(v.switched[d], to)
+				}
+			}
+		}
+	}
+}
+
+func (to route) gives(d steer.Destination) bool { return slices.Contains(to.Given, d) }
+
+func (to route) hasStandby(d steer.Destination) bool { return slices.Contains(to.Standby, d) }
