@@ -68,6 +68,8 @@ func TestDiffCountsRecordsThatNeedProxy(t *testing.T) {
 		{"tunnel", "CNAME " + tunnel, "CNAME " + tunnel, "-blog CNAME"},
 		{"tunnel as ALIAS", "CNAME " + tunnel, "ALIAS " + tunnel, "-blog CNAME"},
 		{"placeholder", "AAAA 100::", "AAAA 100::", "-blog AAAA"},
+		{"IPv4 placeholder", "A 192.0.2.0", "A 192.0.2.0", "-blog A"},
+		{"other IPv4 placeholder", "A 192.0.2.1", "A 192.0.2.1", "-blog A"},
 		{"replaced placeholder", "AAAA 100::", "A 198.51.100.8", "-blog AAAA +blog A"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -44,7 +44,8 @@ func needsProxy(rr wire.RR) bool {
 	if rr.Type == wire.TypeCNAME {
 		return dns.IsSubDomain("cfargotunnel.com.", wire.NameString(rr.Data))
 	}
-	return netip.MustParsePrefix("100::/64").Contains(addressOf(rr)) // discarded (RFC 6666)
+	isDiscarded := netip.MustParsePrefix("100::/64").Contains(addressOf(rr)) // RFC 6666
+	return isDiscarded || netip.MustParsePrefix("192.0.2.0/31").Contains(addressOf(rr))
 }
 
 // reportProxyOnly notes and returns a name's exported records that a move loses, even if the files have them.
