@@ -1,6 +1,7 @@
 package steer
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -115,4 +116,63 @@ func (c *Chooser) preferLive(in *Inputs, r *Rule, f Family) {
 	if len(live) > 0 {
 		c.candidates = live
 	}
+}
+
+// Companion is a failover with failover=manual that a switch of another name leaves at the old site.
+type Companion struct {
+	Rule *Rule
+	// To is its choice at the new site.
+	To string
+}
+
+// FindCompanions returns the zone's other manual failovers that are at the site of one step of r, and have a choice at the
+// site of another. They are sorted by name.
+func (in *Inputs) FindCompanions(r *Rule, from, to string) (list []Companion) {
+	oldSite := in.locateStep(r, r.stepNamed(from))
+	newSite := in.locateStep(r, r.stepNamed(to))
+	if !r.Spec.ByHand || oldSite == "" || from == to {
+		return nil
+	}
+	for _, other := range in.rules.All {
+		if !other.Spec.ByHand || string(other.Owner) == string(r.Owner) {
+			continue
+		}
+		active := other.active(in)
+		if active < 0 {
+			continue
+		}
+		hasSameChoices := other.steps[active].name == from && other.stepNamed(to) >= 0 // they may be nodes of one site
+		staysAtOldSite := oldSite != newSite && in.locateStep(other, active) == oldSite
+		if hasSameChoices {
+			list = append(list, Companion{other, to})
+		} else if step := in.findStepAt(other, newSite); staysAtOldSite && step != "" {
+			list = append(list, Companion{other, step})
+		}
+	}
+	slices.SortFunc(list, func(a, b Companion) int { return cmp.Compare(a.Rule.SteerName, b.Rule.SteerName) })
+	return list
+}
+
+// locateStep returns the site of a step's records, or else the step's own name. It returns "" for -1.
+func (p *Program) locateStep(r *Rule, step int) string {
+	if step < 0 {
+		return ""
+	}
+	place := r.steps[step].name
+	r.eachOf(&r.steps[step], func(x *member) {
+		if site := p.siteOfMember(x); site != nil {
+			place = site.Name
+		}
+	})
+	return place
+}
+
+// findStepAt returns the first step for which locateStep gives a site, or "".
+func (p *Program) findStepAt(r *Rule, site string) string {
+	for i := range r.steps {
+		if p.locateStep(r, i) == site {
+			return r.steps[i].name
+		}
+	}
+	return ""
 }

@@ -200,6 +200,12 @@ func (x *Member) Step() int {
 	return slices.IndexFunc(x.rule.steps, x.isIn)
 }
 
+// IsInActiveStep reports whether the active step of a failover has the record. Several steps can have it.
+func (x *Member) IsInActiveStep() bool {
+	active := x.rule.active(x.in)
+	return active >= 0 && x.index >= 0 && x.isIn(x.rule.steps[active])
+}
+
 func (x *Member) isIn(s step) bool {
 	return (s.site != NoSite && s.site == x.SiteID) || s.record[x.family] == x.index || slices.ContainsFunc(s.parts, x.isIn)
 }

@@ -10,7 +10,7 @@ import (
 	"geodns/internal/steer/decision"
 )
 
-// leftBehindWarnings says how to move the aliases and address families that geodns failback has left in place.
+// leftBehindWarnings says how to move the names and address families that geodns failback has left in place.
 func leftBehindWarnings(list []conditions.LeftBehind) (warnings []string) {
 	for i := range list {
 		if text := describeLeftBehind(&list[i]); !slices.Contains(warnings, text) {
@@ -26,6 +26,9 @@ func describeLeftBehind(x *conditions.LeftBehind) string {
 			x.Owner, x.Types, x.Step, strings.Join(x.Rule.Order(), ","))
 	}
 	cli := control.CLI{Program: "geodns", Local: x.Link == decision.Lost}
-	return fmt.Sprintf("the ALIAS %s stays at %s; to move it too, run: %s",
-		x.Owner, x.Step, cli.CommandOn("failback", strings.TrimSuffix(x.Owner, "."), "--to", x.TargetStep))
+	command := cli.CommandOn("failback", strings.TrimSuffix(x.Owner, "."), "--to", x.TargetStep)
+	if x.IsAlias {
+		return fmt.Sprintf("the ALIAS %s stays at %s; to move it too, run: %s", x.Owner, x.Step, command)
+	}
+	return fmt.Sprintf("%s also has failover=manual, and stays at %s; if it uses the same data, run: %s", x.Owner, x.Step, command)
 }

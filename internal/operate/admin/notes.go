@@ -88,9 +88,22 @@ func oldMemberNote(servers []string) []string {
 // maxPlainTTL is the longest TTL, in seconds, with which a plain secondary's answers do not crowd out the steered ones in caches.
 const maxPlainTTL = 30
 
-// plainSecondaryNote returns one note for the steered records that plain secondaries serve with a long TTL, or nil.
-func (pr *peerReader) plainSecondaryNote(w *world.World) []string {
-	var servers, records []string
+// plainSecondaryNotes returns the notes about the steered names that plain secondaries serve.
+func (pr *peerReader) plainSecondaryNotes(w *world.World) (notes []string) {
+	if servers, names := pr.findOnPlainSecondaries(w, listSharedFailovers); names != "" {
+		notes = append(notes, fmt.Sprintf("a secondary without steering (%s) ignores the active choice of %s, and can send clients to the standby whatever the TTL; "+
+			"move these names to a subzone that only geodns serves", servers, names))
+	}
+	if servers, names := pr.findOnPlainSecondaries(w, listLongLived); names != "" {
+		notes = append(notes, fmt.Sprintf("resolvers that ask a secondary without steering (%s) keep dead nodes for the whole TTL of %s; "+
+			"move these names to a subzone that only geodns serves, or give their records a TTL of %d in the zone file", servers, names, maxPlainTTL))
+	}
+	return notes
+}
+
+// findOnPlainSecondaries lists what find returns for the zones that have plain secondaries, and those servers.
+func (pr *peerReader) findOnPlainSecondaries(w *world.World, find func(*world.Served) []string) (serverList, nameList string) {
+	var servers, names []string
 	for s := range w.Zones.Each {
 		if s.Zone == nil || s.Steering == nil {
 			continue
@@ -99,26 +112,31 @@ func (pr *peerReader) plainSecondaryNote(w *world.World) []string {
 		if len(peers) == 0 {
 			continue
 		}
-		long := listLongLived(s)
-		if len(long) == 0 {
+		found := find(s)
+		if len(found) == 0 {
 			continue
 		}
-		records = append(records, long...)
+		names = append(names, found...)
 		for _, peer := range peers {
 			servers = lists.AppendNew(servers, peer.Addr().String())
 		}
 	}
-	if len(records) == 0 {
-		return nil
-	}
 	slices.Sort(servers)
-	slices.Sort(records)
-	return []string{fmt.Sprintf("resolvers that ask a secondary without steering (%s) keep dead nodes for the whole TTL of %s; "+
-		"move these names to a subzone that only geodns serves, or give their records a TTL of %d in the zone file",
-		plain.List(servers, maxInNote), plain.List(records, maxInNote), maxPlainTTL)}
+	slices.Sort(names)
+	return plain.List(servers, maxInNote), plain.List(slices.Compact(names), maxInNote)
 }
 
-// listLongLived describes a zone's steered records whose own TTL exceeds maxPlainTTL.
+// listSharedFailovers returns a zone's names whose clients must all use one choice.
+func listSharedFailovers(s *world.Served) (list []string) {
+	for _, r := range s.Steering.Rules() {
+		if r.Shared() {
+			list = append(list, strings.TrimSuffix(wire.NameString(slices.Concat(r.Owner, s.Apex())), "."))
+		}
+	}
+	return list
+}
+
+// listLongLived describes a zone's other steered records whose own TTL exceeds maxPlainTTL.
 func listLongLived(s *world.Served) (list []string) {
 	for _, r := range s.Steering.Rules() {
 		owner := slices.Concat(r.Owner, s.Apex())
@@ -126,16 +144,16 @@ func listLongLived(s *world.Served) (list []string) {
 		for _, t := range r.TypeList() {
 			ttl = max(ttl, s.Zone.Set(owner, t).TTL)
 		}
-		if ttl > maxPlainTTL {
+		if ttl > maxPlainTTL && !r.Shared() {
 			list = append(list, fmt.Sprintf("%s (%d s)", strings.TrimSuffix(wire.NameString(owner), "."), ttl))
 		}
 	}
-	return slices.Compact(list)
+	return list
 }
 
 // listNotes returns control.Nodes.Notes.
 func (fi *IncidentFinder) listNotes(w *world.World) []string {
-	return append(fi.nodes.probeNotes(w), fi.peers.plainSecondaryNote(w)...)
+	return append(fi.nodes.probeNotes(w), fi.peers.plainSecondaryNotes(w)...)
 }
 
 // probeNotes returns the notes about probes and policies.

@@ -44,6 +44,7 @@ const (
 	stuck         // a failover has a live step, but has not switched to it
 	awaitsCommand // likewise, and it has failover=manual
 	lostFamily    // a failover's best step has lost one address family, and all clients must use that step
+	vacant        // a failover has records, but none where its clients are sent
 	stranded      // only=yes keeps some clients from the live nodes
 )
 
@@ -53,6 +54,8 @@ func (n *name) loss() loss {
 		return noLoss
 	case n.census.Stranded != nil:
 		return stranded
+	case n.hasVacantChoice():
+		return vacant
 	case n.census.Up == 0 || !n.rule.FailsOver():
 		return noNode
 	case n.addresses() && n.atBestStep():
@@ -62,6 +65,22 @@ func (n *name) loss() loss {
 	}
 	return stuck
 }
+
+// hasVacantChoice reports whether a failover lacks records at all choices that it may use without a command.
+func (n *name) hasVacantChoice() bool {
+	if !n.rule.FailsOver() {
+		return false
+	}
+	isUsable := func(x steer.Member) bool {
+		if n.rule.Spec.ByHand {
+			return x.IsInActiveStep()
+		}
+		return !x.Stray()
+	}
+	return !slices.ContainsFunc(n.inputs.Members(n.rule, n.census.Type), isUsable)
+}
+
+func isVacant(n *name) bool { return n.loss() == vacant }
 
 func hasLostFamily(n *name) bool { return n.loss() == lostFamily }
 

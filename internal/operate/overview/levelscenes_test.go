@@ -2,6 +2,7 @@ package overview
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -17,6 +18,7 @@ func levelScenes(t *testing.T) []scene {
 	const shop = "shop A 10.0.1.5\nshop A 10.0.1.6\nshop A 10.0.2.7\nshop A 10.0.2.8\nshop._steer TXT \"v=steer2; policy=nearest; check=http\"\n"
 	const db = "db A 10.0.1.1\ndb A 10.0.2.1\ndb._steer TXT \"v=steer2; policy=failover; order=lon,nyc; check=web; failback=manual"
 	const byHand, byItself = db + "; failover=manual\"\n", db + "\"\n"
+	imap := strings.NewReplacer("db", "imap", ".1\n", ".9\n").Replace(byHand)
 	hosted := func(name string, h hosting) scene {
 		return scene{name: "hosting, " + name, after: time.Minute + h.after, edit: func(in *Input) { h.addZones(t, in) }}
 	}
@@ -42,6 +44,9 @@ func levelScenes(t *testing.T) []scene {
 		{name: "a node is down beside busy ones", records: shop, after: time.Hour, edit: func(in *Input) { makeBusy(in, "dbbu") }},
 		{name: "site down, failover=manual", records: byHand, down: "10.0.1.", after: time.Hour, edit: atFirstStep(false)},
 		{name: "drained, failover=manual", records: byHand, drained: "lon", after: time.Hour, edit: atFirstStep(false)},
+		{name: "failover=manual without records", records: strings.Replace(byHand, "10.0.1.1", "10.9.1.1", 1), after: time.Hour, edit: atFirstStep(false)},
+		{name: "failover without records", records: strings.ReplaceAll(byItself, "10.0.", "10.9."), after: time.Hour, edit: atFirstStep(false)},
+		{name: "failover=manual with a companion", records: byHand + imap, down: "10.0.1.9", after: time.Hour, edit: atFirstStep(false)},
 		{name: "site down, a failover waits for probes", records: byItself, down: "10.0.1.", edit: atFirstStep(true)},
 		{name: "flaky only from here", down: "10.0.1.1", edit: probing(control.Target{
 			Verdict: "up", OK: true, Flaky: &control.Flaky{Failed: 5, Probes: 20, Reason: "timeout", Since: onset(), Outvoted: true},

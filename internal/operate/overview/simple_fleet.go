@@ -221,7 +221,7 @@ func findCutOff(s *survey) []control.Incident {
 		"; if they have stopped, start them. Do not promote or drain until you know: "+drainMovesMore+ifOthersAreLost(s))
 	if waiting := where(s.names, needsCommand); len(waiting) > 0 && !s.recovery.allOnlyWait(waiting) {
 		_, move := adviseOnSwitch(s, waiting)
-		fix.Long += " If a check from outside shows that they are lost, switch " + join(waiting) + " here:"
+		fix.Long += " If a check from outside shows that they are lost, switch " + join(waiting) + ", and any name with the same data, here:"
 		fix.Commands = move.Commands
 	}
 	return []control.Incident{{

@@ -1,8 +1,10 @@
 package overview
 
 import (
+	"slices"
 	"time"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/operate/cached"
 )
 
@@ -51,6 +53,12 @@ func (tr *tracer) impactOnAll(nodes []*node, sites ...*site) impact {
 		dead: namesOf(nodes, (*node).deadNames), withoutIPv6: where(names, (*name).needsIPv4),
 		unprobed: where(names, func(n *name) bool { return n.refused }),
 		queued:   where(names, func(n *name) bool { return n.census.Queued }),
+	}
+	// A name whose drained nodes have failed with the site does have a health check.
+	for _, n := range namesOf(where(all, func(x *node) bool { return x.drained && x.failing() }), (*node).deadNames) {
+		if _, isSentThere := slices.BinarySearch(m.unchecked, n.Name); isSentThere {
+			m.dead = lists.AppendNew(m.dead, n)
+		}
 	}
 	if m.doubts.worst().rank == serverUnmonitored {
 		tr.poll.askFleet(&m.exposure, &m.expires, outageKey(all), "has not reported the same failure")

@@ -14,7 +14,6 @@ import (
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/steer"
-	"geodns/internal/steer/report"
 )
 
 func describeLoss(s *survey, x *control.Incident, why loss, names []*name, failed []*node) {
@@ -38,6 +37,9 @@ func describeLoss(s *survey, x *control.Incident, why loss, names []*name, faile
 		if allAre(names, staysOnWorkingNodes) {
 			affected = usersOfDrainedChoice()
 		}
+	case why == vacant:
+		x.Runbook = "runbooks/everything-is-down.md#a-name-has-no-address"
+		fix = adviseOnVacancy(s, n)
 	case why == stuck:
 		x.Runbook = "runbooks/failback.md#the-active-step-is-down"
 		did, fix = adviseOnStuck(s, names)
@@ -76,7 +78,7 @@ func noneLive(names []*name, what string) string {
 	var without, pointing string
 	for _, limit := range []string{"", " over IPv4", " over IPv6"} {
 		rest := where(names, func(n *name) bool {
-			return !isStuck(n) && !needsCommand(n) && !hasLostFamily(n) && n.overFamily() == limit
+			return !isStuck(n) && !needsCommand(n) && !hasLostFamily(n) && !isVacant(n) && n.overFamily() == limit
 		})
 		if len(rest) == 0 {
 			continue
@@ -94,7 +96,7 @@ func noneLive(names []*name, what string) string {
 			pointing = sentences(pointing, clause(failovers, "points", "point")+" to a choice that has lost "+family+".")
 		}
 	}
-	return sentences(without, pointing, describeStays(where(names, needsCommand)))
+	return sentences(without, pointing, describeVacancies(where(names, isVacant)), describeStays(where(names, needsCommand)))
 }
 
 // family returns the address family of a name's A or AAAA records.
@@ -331,73 +333,4 @@ func describeEmpty(s *survey, x *control.Incident, empty []EmptyName) {
 		"To see which change deleted them, run:", s.adviser.here().Command("zone", "history", short(s.sourcesOf(n)[0])))
 	affected := users("Yes.", "They get no address, unless the policy's empty= or a wildcard gives one.")
 	x.Advice = []control.Advice{affected, done("It serves the zone as it is.", "It does not bring deleted records back."), fix}
-}
-
-func describeSplits(s *survey, x *control.Incident, splits []split, failed []*node) {
-	one := splits[0]
-	x.Headline = one.name + " sends IPv4 clients to " + one.ipv4 + ", and IPv6 clients to " + one.ipv6 + "."
-	if len(splits) > 1 {
-		x.Headline = join(splits) + " send IPv4 clients and IPv6 clients to different choices."
-	}
-	x.Detail = describeFailures(failed)
-	b := briefing{
-		Users: users("Possibly.", "Two choices are in use at once, which matters if they do not share their data."),
-		Done:  done("It chose a choice for each address family.", "Each family gets a choice where it still works."),
-		Todo:  todo("Make one choice work over both IPv4 and IPv6.", "To keep all clients at one choice, add failback=manual to the policy."),
-	}
-	qualify(s, x, b, x.Headline, failed)
-}
-
-// adviseOnStuck says why the first of some failovers has not switched to a live step, and how to switch it.
-func adviseOnStuck(s *survey, names []*name) (did, fix control.Advice) {
-	n := names[0]
-	cli, at := s.adviser.failbackAt(n)
-	condition := "Failover: " + report.SwitchCondition(n.rule, new(n.inputs.ActiveStep(n.rule))) + "."
-	failback := cli.CommandOn("failback", n.Name)
-	if s.moves.aboutToSwitch(names) {
-		byHand := "geodns switches by itself. If it has not done so within a minute, switch by hand. " + at
-		return done("It has not switched yet.", condition), todo("Wait a few seconds.", s.adviser.outsideWarning()+byHand, failback)
-	}
-	return done("It did not switch.", condition), s.adviser.checkBeforeSwitch(n, todo("Switch to a live choice.", at, failback))
-}
-
-// adviseOnSwitch gives the commands for names with failover=manual. Each has --to, because without it the same line
-// would move the users back once the preferred choice has recovered.
-func adviseOnSwitch(s *survey, names []*name) (did, fix control.Advice) {
-	n := names[0]
-	did = done("It did not switch "+join(names)+".", "The policy has failover=manual.")
-	if s.recovery.allOnlyWait(names) || allAre(names, staysOnRecoveringNodes) {
-		return did, todo("Wait.", "The nodes at "+n.activeStep()+" pass their probes again.")
-	}
-	fix = todo("Repair "+n.activeStep()+", or switch to "+n.bestStep()+".", "")
-	if staysOnWorkingNodes(n) {
-		fix.Short = "Cancel the drain, or switch to " + n.bestStep() + "."
-	}
-	cli, at := s.adviser.failbackAt(n)
-	fix.Long = "Switch only if the data at " + n.bestStep() + " is recent enough. " + at
-	for _, x := range first(s.adviser.switchedAlike(names), plain.MaxListed) {
-		fix.Commands = lists.AppendNew(fix.Commands, cli.CommandOn("failback", x.Name, "--to", x.bestStep()))
-	}
-	return did, s.adviser.checkBeforeSwitch(n, fix)
-}
-
-// describeStays says where names with failover=manual stay, and what is wrong there.
-func describeStays(names []*name) (text string) {
-	describePlace := func(n *name) string {
-		if staysOnRecoveringNodes(n) {
-			return " at " + n.activeStep() + ", whose recovery is in progress."
-		}
-		if staysOnWorkingNodes(n) {
-			return " at " + n.activeStep() + " until you switch, although the nodes there are drained."
-		}
-		return " at " + n.activeStep() + " until you switch, although the nodes there are down" + n.overFamily() + "."
-	}
-	for _, group := range first(groupBy(names, describePlace), maxNames) {
-		text = sentences(text, clause(group, "stays", "stay")+describePlace(group[0]))
-	}
-	return text
-}
-
-func usersOfDrainedChoice() control.Advice {
-	return users("Not while the drained nodes run.", "A drain does not move a name with failover=manual.")
 }

@@ -367,6 +367,9 @@ func (ch *chain) nothingWhy() string {
 	if ch.r.Spec.Empty == steertxt.EmptyNone {
 		return "no record is live, so the answer is empty (empty=none)"
 	}
+	if ch.r.Shared() {
+		return "the active choice has no record, so the answer is empty"
+	}
 	return "no failover choice has a record, so the answer is empty"
 }
 

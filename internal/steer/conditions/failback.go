@@ -92,7 +92,9 @@ func (k *WorldKeeper) Failback(o FailbackOrder) (out Outcome, err error) {
 		if !out.Refused {
 			out.LeftBehind = staying
 			for i, f := range found {
-				out.LeftBehind = append(out.LeftBehind, findStayingAliases(&n.w, f, out.Failovers[i].After.Step)...)
+				x := &out.Failovers[i]
+				out.LeftBehind = append(out.LeftBehind, findStayingAliases(&n.w, f, x.After.Step)...)
+				out.LeftBehind = append(out.LeftBehind, findStayingCompanions(f, x.Before.Step, x.After.Step)...)
 			}
 		}
 		if out.Refused || o.DryRun {

@@ -4,14 +4,17 @@ import (
 	"cmp"
 	"slices"
 
+	"geodns/internal/steer"
 	"geodns/internal/steer/world"
 )
 
 // LeftBehind is a failover that an operator may expect a command to move, but that stays at its step.
 type LeftBehind struct {
 	ActiveStep
-	// TargetStep is set for an ALIAS, and is the step of its target. Otherwise this is the name's other address family.
+	// TargetStep is the step at which it would follow the command. It is "" for the name's other address family.
 	TargetStep string
+	// IsAlias is true if it has copied the policy of the command's name.
+	IsAlias bool
 }
 
 func (f failover) hasStep(name string) bool { return slices.Contains(f.rule.Order(), name) }
@@ -49,10 +52,22 @@ func findStayingAliases(w *world.World, target failover, step string) (list []Le
 				continue
 			}
 			if active := f.readActiveStep(); active.Step != step {
-				list = append(list, LeftBehind{ActiveStep: active, TargetStep: step})
+				list = append(list, LeftBehind{ActiveStep: active, TargetStep: step, IsAlias: true})
 			}
 		}
 	}
 	slices.SortFunc(list, func(a, b LeftBehind) int { return cmp.Compare(a.Owner, b.Owner) })
+	return list
+}
+
+// findStayingCompanions returns the zone's manual failovers that a switch leaves at the old site, apart from the name's aliases.
+func findStayingCompanions(moved failover, from, to string) (list []LeftBehind) {
+	in := &steer.Inputs{LiveProgram: moved.served.Steering}
+	name := slices.Concat(moved.rule.Owner, moved.served.Apex())
+	for _, c := range in.FindCompanions(moved.rule, from, to) {
+		if !in.CopiesPolicyOf(c.Rule, name) {
+			list = append(list, LeftBehind{ActiveStep: failover{moved.served, c.Rule}.readActiveStep(), TargetStep: c.To})
+		}
+	}
 	return list
 }

@@ -21,7 +21,10 @@ type Offer struct {
 // Offers returns what a rule's answers of one type can point to, for any client. In doubt, it counts
 // a record as offered.
 func Offers(c *steer.Chooser, m *steer.Inputs, r *steer.Rule, census *Census) (list []Offer) {
-	checked := len(r.Spec.Check) > 0 && (census.Stage.IsLive() || census.Spread)
+	checked := func(x *steer.Member) bool {
+		isOnlyDrained := census.Stage == steer.AsIfUndrained && x.Health() != steer.Down
+		return len(r.Spec.Check) > 0 && (census.Stage.IsLive() || census.Spread || isOnlyDrained)
+	}
 	switch r.Kind() {
 	case steer.Aliases:
 		return aliasOffers(c, m, r, census, checked)
@@ -30,7 +33,7 @@ func Offers(c *steer.Chooser, m *steer.Inputs, r *steer.Rule, census *Census) (l
 	}
 	for _, x := range m.Members(r, census.Type) {
 		out := census.Stage == steer.Nothing || !census.offers(&x)
-		list = append(list, Offer{Host: x.WireHost(), Out: out, Checked: checked && !x.Foreign})
+		list = append(list, Offer{Host: x.WireHost(), Out: out, Checked: checked(&x) && !x.Foreign})
 	}
 	return list
 }
@@ -40,7 +43,7 @@ func (c *Census) offers(x *steer.Member) bool {
 	return x.At(c.offered) == steer.Eligible || x.Standing(steer.Normal).Widens()
 }
 
-func addressOffers(c *steer.Chooser, m *steer.Inputs, r *steer.Rule, census *Census, checked bool) (list []Offer) {
+func addressOffers(c *steer.Chooser, m *steer.Inputs, r *steer.Rule, census *Census, checked func(*steer.Member) bool) (list []Offer) {
 	f, _ := steer.FamilyOf(census.Type)
 	members := m.Members(r, census.Type)
 	dead, someStranded := strandedOffers(r, members)
@@ -56,7 +59,7 @@ func addressOffers(c *steer.Chooser, m *steer.Inputs, r *steer.Rule, census *Cen
 			getsShedClients := in && r.Spreads() && census.Stage.IsLive()
 			in = slices.Contains(active, x.Addr) || getsShedClients
 		}
-		list = append(list, Offer{Addr: x.Addr, Out: !in && !slices.Contains(dead, x), Checked: checked && in})
+		list = append(list, Offer{Addr: x.Addr, Out: !in && !slices.Contains(dead, x), Checked: checked(x) && in})
 	}
 	if census.Stage == steer.LastResort || someStranded {
 		records, host := r.Last(f)
@@ -72,7 +75,7 @@ func addressOffers(c *steer.Chooser, m *steer.Inputs, r *steer.Rule, census *Cen
 }
 
 // aliasOffers returns the hosts of a steered CNAME: its members, its last resort, and the zone's ordinary CNAME.
-func aliasOffers(c *steer.Chooser, m *steer.Inputs, r *steer.Rule, census *Census, checked bool) (list []Offer) {
+func aliasOffers(c *steer.Chooser, m *steer.Inputs, r *steer.Rule, census *Census, checked func(*steer.Member) bool) (list []Offer) {
 	var t steer.Trace
 	all := *m
 	all.NoClient = true
@@ -103,7 +106,7 @@ func aliasOffers(c *steer.Chooser, m *steer.Inputs, r *steer.Rule, census *Censu
 		// Some clients still get a host that was not chosen, if it is also the fallback, or only=yes keeps them there.
 		getsClientsAnyway := bytes.Equal(x.WireHost(), fallback) || slices.Contains(dead, x)
 		out := !in && !getsClientsAnyway
-		list = append(list, Offer{Host: x.WireHost(), Site: m.SiteName(r, x.SiteID), Out: out, Checked: checked && in})
+		list = append(list, Offer{Host: x.WireHost(), Site: m.SiteName(r, x.SiteID), Out: out, Checked: checked(x) && in})
 	}
 	return list
 }

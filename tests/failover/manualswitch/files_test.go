@@ -23,7 +23,7 @@ func TestSampleFiles(t *testing.T) {
 	m := harness.NewMachine(t, "clone", target.Binary)
 	for _, dir := range []string{"old", "new"} {
 		m.MustShell("mkdir -p " + dir + "/zones")
-		m.Write(dir+"/geodns.yaml", "zones: zones\nprobe-allow: [127.0.0.0/8]\n")
+		m.Write(dir+"/geodns.yaml", "zones: zones\nrisky-changes: strict\nprobe-allow: [127.0.0.0/8]\n")
 	}
 	m.Write("old/zones/cluster.example.zone", zone)
 	m.Write("new/zones/cluster.example.expect", "world imap A down=lon gets lon\nworld imap A drained=lon gets lon\n")
@@ -34,6 +34,8 @@ func TestSampleFiles(t *testing.T) {
 		{"lon,nyc; failover", "nyc; failover", "geodns diff old new", "Clients of 1 name move"},
 		{"failover=manual;", "", "geodns diff old new", "(?s)loses failover=manual.*No clients move. Fallbacks change for 1 name"},
 		{"lon,nyc; failover", "lon; failover", "geodns diff old new", `Clients of 1 name may move[^\n]*example\.\)\.( Fallbacks|\n|$)`},
+		{"\nimap._steer", "\n;", "rm new/zones/*.expect; geodns diff old new", "(?s)held: .*to the standby.*this assumes that lon is active"},
+		{"\nimap", "\npop ALIAS imap\nimap", "geodns diff old new", "shows nyc as active, this change is risky: it starts pop.cluster.example. at lon"},
 		{
 			`check=imap"`, "check=db\"\ndb._check TXT \"v=check2; type=mysql; use=db; role=writable\"", "geodns check new/zones",
 			"failover=manual cannot be combined with a check that has role=writable",

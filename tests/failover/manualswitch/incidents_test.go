@@ -97,3 +97,22 @@ func TestDrainAdviceChecksFromOutside(t *testing.T) {
 	p.setCut(true)
 	p.awaitStatus(p.lon, "from outside. Then repair the site")
 }
+
+// Regression: once the site's other node had failed, a critical page said that the drained name had no health check.
+func TestDrainedNameKeepsItsCheck(t *testing.T) {
+	t.Parallel()
+	p := newPair(t, "", manual)
+	for _, s := range p.sites() {
+		s.Append(zoneFile, "www A "+p.lon.prefix+".12", "www A "+p.nyc.mailboxes(), `www._steer TXT "v=steer2; policy=all; check=box"`)
+	}
+	p.start()
+	p.awaitStatus(p.lon, "2 up, 1 down")
+	p.insist(p.lon, "drain", p.lon.mailboxes(), "--force")
+	p.awaitJudgedAnswer()
+	for _, state := range []string{"drained", "down"} {
+		if got := p.awaitStatus(p.lon, "the nodes there are "+state); strings.Contains(got, "no health check") {
+			t.Errorf("while the node is %s, the status is\n%s\nwant no claim of a missing check", state, got)
+		}
+		p.lon.setService(false)
+	}
+}

@@ -312,9 +312,10 @@ func TestPlainSecondaryNote(t *testing.T) {
 	h := newHistory(t)
 	for _, c := range []struct {
 		ttl   int
+		tags  string
 		noted bool
-	}{{3600, true}, {30, false}} {
-		steered := fmt.Sprintf("www %d A 192.0.2.1\nwww._steer TXT \"v=steer2; check=none\"\n", c.ttl)
+	}{{3600, "", true}, {30, "", false}, {30, "; policy=failover; order=192.0.2.1; failover=manual", true}} {
+		steered := fmt.Sprintf("www %d A 192.0.2.1\nwww._steer TXT \"v=steer2; check=none%s\"\n", c.ttl, c.tags)
 		h.main.Write("zones/"+staticZone+"zone", hostsText(10)+steered)
 		h.main.control("reload")
 		notes := func() string { return fmt.Sprint(h.status().Nodes.Notes) }

@@ -1,0 +1,122 @@
+package overview
+
+import (
+	"slices"
+
+	"geodns/internal/base/lists"
+	"geodns/internal/base/plain"
+	"geodns/internal/control"
+	"geodns/internal/dns/wire"
+	"geodns/internal/steer/report"
+)
+
+func describeSplits(s *survey, x *control.Incident, splits []split, failed []*node) {
+	one := splits[0]
+	x.Headline = one.name + " sends IPv4 clients to " + one.ipv4 + ", and IPv6 clients to " + one.ipv6 + "."
+	if len(splits) > 1 {
+		x.Headline = join(splits) + " send IPv4 clients and IPv6 clients to different choices."
+	}
+	x.Detail = describeFailures(failed)
+	b := briefing{
+		Users: users("Possibly.", "Two choices are in use at once, which matters if they do not share their data."),
+		Done:  done("It chose a choice for each address family.", "Each family gets a choice where it still works."),
+		Todo:  todo("Make one choice work over both IPv4 and IPv6.", "To keep all clients at one choice, add failback=manual to the policy."),
+	}
+	qualify(s, x, b, x.Headline, failed)
+}
+
+// adviseOnStuck says why the first of some failovers has not switched to a live step, and how to switch it.
+func adviseOnStuck(s *survey, names []*name) (did, fix control.Advice) {
+	n := names[0]
+	cli, at := s.adviser.failbackAt(n)
+	condition := "Failover: " + report.SwitchCondition(n.rule, new(n.inputs.ActiveStep(n.rule))) + "."
+	failback := cli.CommandOn("failback", n.Name)
+	if s.moves.aboutToSwitch(names) {
+		byHand := "geodns switches by itself. If it has not done so within a minute, switch by hand. " + at
+		return done("It has not switched yet.", condition), todo("Wait a few seconds.", s.adviser.outsideWarning()+byHand, failback)
+	}
+	return done("It did not switch.", condition), s.adviser.checkBeforeSwitch(n, todo("Switch to a live choice.", at, failback))
+}
+
+// adviseOnSwitch gives the commands for names with failover=manual. Each has --to, because without it the same line
+// would move the users back once the preferred choice has recovered.
+func adviseOnSwitch(s *survey, names []*name) (did, fix control.Advice) {
+	n := names[0]
+	did = done("It did not switch "+join(names)+".", "The policy has failover=manual.")
+	if s.recovery.allOnlyWait(names) || allAre(names, staysOnRecoveringNodes) {
+		return did, todo("Wait.", "The nodes at "+n.activeStep()+" pass their probes again.")
+	}
+	fix = todo("Repair "+n.activeStep()+", or switch to "+n.bestStep()+".", "")
+	if staysOnWorkingNodes(n) {
+		fix.Short = "Cancel the drain, or switch to " + n.bestStep() + "."
+	}
+	cli, at := s.adviser.failbackAt(n)
+	fix.Long = "Switch only if the data at " + n.bestStep() + " is recent enough. " + at
+	for _, x := range first(s.adviser.switchedAlike(names), plain.MaxListed) {
+		fix.Commands = lists.AppendNew(fix.Commands, cli.CommandOn("failback", x.Name, "--to", x.bestStep()))
+	}
+	return did, s.adviser.checkBeforeSwitch(n, addCompanions(fix, cli, s.adviser.switchedAlike(names)))
+}
+
+// addCompanions adds the working manual failovers that a switch of some names would leave behind, with their commands.
+func addCompanions(fix control.Advice, cli control.CLI, names []*name) control.Advice {
+	moving := setOf(distinct(names))
+	var staying []string
+	for _, n := range first(names, plain.MaxListed) {
+		for _, c := range n.inputs.FindCompanions(n.rule, n.activeStep(), n.bestStep()) {
+			other := short(wire.NameString(slices.Concat(c.Rule.Owner, n.served.Apex())))
+			if moving[other] {
+				continue
+			}
+			staying = append(staying, other)
+			if len(fix.Commands) < plain.MaxListed {
+				fix.Commands = lists.AppendNew(fix.Commands, cli.CommandOn("failback", other, "--to", c.To))
+			}
+		}
+	}
+	if staying != nil {
+		fix.Short = sentences(fix.Short, clause(staying, "would stay behind, so switch it too if it uses", "would stay behind, so switch them too if they use")+" the same data.")
+	}
+	return fix
+}
+
+// describeStays says where names with failover=manual stay, and what is wrong there.
+func describeStays(names []*name) (text string) {
+	describePlace := func(n *name) string {
+		if staysOnRecoveringNodes(n) {
+			return " at " + n.activeStep() + ", whose recovery is in progress."
+		}
+		if staysOnWorkingNodes(n) {
+			return " at " + n.activeStep() + " until you switch, although the nodes there are drained."
+		}
+		return " at " + n.activeStep() + " until you switch, although the nodes there are down" + n.overFamily() + "."
+	}
+	for _, group := range first(groupBy(names, describePlace), maxNames) {
+		text = sentences(text, clause(group, "stays", "stay")+describePlace(group[0]))
+	}
+	return text
+}
+
+func usersOfDrainedChoice() control.Advice {
+	return users("Not while the drained nodes run.", "A drain does not move a name with failover=manual.")
+}
+
+// describeVacancies says where some failovers lack records.
+func describeVacancies(names []*name) (text string) {
+	describePlace := func(n *name) string {
+		if n.rule.Spec.ByHand {
+			return " no " + n.Type + " record at the active choice " + n.activeStep() + "."
+		}
+		return " no " + n.Type + " record at any choice in order=."
+	}
+	for _, group := range first(groupBy(names, describePlace), maxNames) {
+		text = sentences(text, clause(group, "has", "have")+describePlace(group[0]))
+	}
+	return text
+}
+
+// adviseOnVacancy offers no switch, because nothing shows that the active machine has failed.
+func adviseOnVacancy(s *survey, n *name) control.Advice {
+	return todo(redirect(s.Status.Workflows.Zones, "Correct the addresses of "+n.Name+", its order=, or the net= of the sites."),
+		"To see which change caused this, run:", s.adviser.here().Command("zone", "history", short(n.zone)))
+}
