@@ -77,6 +77,7 @@ func (d *instance) reload(o control.ReloadRequest) control.Reload {
 	d.geography.Downloads.Retry()
 	r := d.files.Reload(o)
 	r.Warnings = append(r.Warnings, caWarnings...)
+	r.Warnings = append(r.Warnings, d.judge.AnnounceClosed()...)
 	r.Warnings = append(r.Warnings, d.judge.Lines("")...)
 	r.Warnings = append(r.Warnings, d.files.PrivacyWarnings("")...)
 	r.Warnings = append(r.Warnings, d.files.RenameWarnings()...)

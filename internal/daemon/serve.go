@@ -224,6 +224,7 @@ func (d *instance) serve(ctx context.Context) error {
 	if err := d.files.LoadAll(); err != nil {
 		return err
 	}
+	d.judge.ReviewStart()
 	d.keys.Start()
 
 	// Wait for the initial health checks, so that early answers don't include dead nodes.

@@ -90,6 +90,8 @@ type head struct {
 	member   Member
 	privacy  Privacy
 	included string // see NoteIncluded
+	// lacksPrivacy is true if a release before layout 1.11 has written the head. It is not encoded.
+	lacksPrivacy bool
 
 	newer []byte // unknown fields from a newer release, preserved on write
 }
@@ -218,6 +220,7 @@ func decodeHead(payload []byte) (*head, error) {
 	if d.err == nil && len(d.rest) > 0 { // fields added in layout 1.4
 		h.member = Member{Catalog: d.text(), Label: d.text()}
 	}
+	h.lacksPrivacy = len(d.rest) == 0
 	if d.err == nil && len(d.rest) > 0 { // fields added in layout 1.11
 		h.privacy = d.privacy()
 		h.included = d.text()

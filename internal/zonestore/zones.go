@@ -30,6 +30,8 @@ type ZoneInfo struct {
 	Removed time.Time
 	Member  Member
 	Privacy Privacy
+	// LacksPrivacy is true if Privacy is unknown, because an old release has stored the zone.
+	LacksPrivacy bool
 }
 
 // Zones lists the stored zones in no particular order. It logs and skips those with a corrupt head.
@@ -87,7 +89,7 @@ func (s *Store) info(apex []byte, h *head) ZoneInfo {
 	z := ZoneInfo{
 		Apex: slices.Clone(apex), Newest: h.tail, Source: h.source,
 		Changes: int(h.next - h.first), Octets: h.octets, Oldest: h.oldest,
-		Removed: h.removed, Member: h.member, Privacy: h.privacy,
+		Removed: h.removed, Member: h.member, Privacy: h.privacy, LacksPrivacy: h.lacksPrivacy,
 	}
 	if h.has(Current) {
 		z.Current = &h.contents[Current].Content

@@ -18,6 +18,8 @@ import (
 type Audiences struct {
 	o  *Options
 	st *Storage
+	// ClosedByStart lists the zones that the previous run is known to have served to everyone, and that now have a query-allow.
+	ClosedByStart [][]byte
 
 	mu    sync.Mutex                   // is taken last
 	zones map[string]zonestore.Privacy // by apex; only those that are or were private
@@ -30,11 +32,20 @@ func newAudiences(o *Options, st *Storage) *Audiences {
 	}
 	stored, _ := o.Store.Zones() // after an error, no stored version is served either
 	for i := range stored {
-		if z := &stored[i]; z.Privacy != (zonestore.Privacy{}) {
+		z := &stored[i]
+		if z.Privacy != (zonestore.Privacy{}) {
 			au.zones[string(z.Apex)] = z.Privacy
+		}
+		if wasServedPublicly(z) && !o.Rules.ZoneSettings(z.Apex).Access.IsPublic() {
+			au.ClosedByStart = append(au.ClosedByStart, z.Apex)
 		}
 	}
 	return au
+}
+
+func wasServedPublicly(z *zonestore.ZoneInfo) bool {
+	wasServed := z.Current != nil && z.Removed.IsZero()
+	return wasServed && !z.LacksPrivacy && !z.Privacy.Closed
 }
 
 // Memory returns what is remembered about a zone.

@@ -53,7 +53,7 @@ const (
 
 // choose decides between a file and the current version.
 func (d *draft) choose() choice {
-	if d.cur == nil || !d.kept.source.Modified {
+	if d.cur == nil || !d.kept.source.Modified || d.startsAfresh {
 		return useFile
 	}
 	// In fleet.servers, baselineFor can do without a stored baseline.
@@ -85,7 +85,11 @@ func (p *Publisher) readContent(d *draft) (err error) {
 	if d.cur == nil && d.kept.source.Modified {
 		d.cur = p.Storage.loadNewest(d.apex)
 	}
-	ungranted := d.kept.source.Modified && p.Storage.HasUngrantedUpdates(d.cur)
+	d.startsAfresh = p.returnsPublic(d)
+	ungranted := d.kept.source.Modified && !d.startsAfresh && p.Storage.HasUngrantedUpdates(d.cur)
+	if d.startsAfresh {
+		p.Storage.ungranted.Delete(string(d.apex))
+	}
 	d.rules.Updates = d.rules.Updates || ungranted
 	d.zone = d.file.Zone
 	d.program = d.file.Steering

@@ -38,6 +38,8 @@ type draft struct {
 	source  Source
 	// audience is set only if origin is fromFile.
 	audience audience
+	// startsAfresh is true if the file inherits no record from cur: see returnsPublic.
+	startsAfresh bool
 	// fresh is true for a new version. version is its metadata. steps holds the changes from cur;
 	// if nil, they are computed on demand.
 	fresh   bool

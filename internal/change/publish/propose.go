@@ -19,6 +19,8 @@ type Judge interface {
 	Review(p *Proposal) (served func(), err error)
 	// Replaced is called when a zone changes other than by a reviewed update or by generated records.
 	Replaced(apex []byte)
+	// Closed is called when a zone that was served to everyone has become private. It must not publish.
+	Closed(apex []byte)
 }
 
 // RiskError reports a change that is refused because it looks like a mistake.

@@ -244,6 +244,8 @@ type Checked struct {
 	Kept []wire.RR
 	// Ungranted is true if the zone keeps updates, although no key may send more.
 	Ungranted bool
+	// Opening is nil unless the file makes a private zone public.
+	Opening *Opening
 	// Signed is true if geodns signs the zone.
 	Signed bool
 	// Risk and Served are the results of Judge.Review. Both are nil unless the file replaces another version.
@@ -264,6 +266,7 @@ func (p *Publisher) Check(changes []Change) []Checked {
 		c.Ungranted = d.rules.Updates && !p.o.Rules.ZoneSettings(d.apex).Updates
 		c.Kept = d.leftovers()
 		c.Steering, c.Problems = p.CompileFile(d.file.Zone, d.cur, contents)
+		c.Opening = p.findOpening(d)
 		if t := d.rules; t.Strict || t.Updates || d.file.Zone.Signed() || d.sign.err != nil { // only these zones can fail
 			d.program = c.Steering
 			if err := p.settle(d, contents); !errors.Is(err, ErrPending) {

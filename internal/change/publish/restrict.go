@@ -34,7 +34,7 @@ func (p *Publisher) restrictFile(d *draft) error {
 	d.audience = audience{list: d.rules.Access.Within(d.file.Awaited)}
 	was := p.Audiences.of(d.cur)
 	switch {
-	case d.file.Reapply, was.list == nil:
+	case d.file.Reapply, d.startsAfresh && !p.Audiences.IsInherited(d.apex), was.list == nil:
 	case was.pinned && d.fileIsUnchanged(), d.fileIsRolledBack() && d.audience.list.IsPublic():
 		d.audience = was // the configuration is meant for the file, which does not have these records
 	case was.pinned && d.source.Modified && len(Difference(d.file.Zone, d.zone).Add) > 0:

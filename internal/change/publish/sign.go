@@ -296,7 +296,7 @@ func (s *Signer) fallback(d *draft) *draft {
 	if !d.sign.on() || s.p.Serving(d.apex) != nil {
 		return nil
 	}
-	if d.cur == nil {
+	if d.cur == nil || d.startsAfresh {
 		return &draft{apex: d.apex, origin: vacancy, mode: alreadyStored}
 	}
 	last := &draft{apex: d.apex, zone: d.cur, mode: alreadyStored}

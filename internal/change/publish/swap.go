@@ -125,7 +125,12 @@ func (ps *Programs) serve(c world.Change) {
 	}
 	ps.conditions.Serve(c)
 	for _, s := range c.Put {
-		ps.release(s.Apex(), before.Get(s.Apex()), s)
+		was := before.Get(s.Apex())
+		ps.release(s.Apex(), was, s)
+		wasPublic := was != nil && was.Zone != nil && was.Access.IsPublic()
+		if wasPublic && !s.Access.IsPublic() && ps.o.Judge != nil {
+			ps.o.Judge.Closed(s.Apex())
+		}
 	}
 	for _, apex := range c.Remove {
 		ps.release(apex, before.Get(apex), nil)

@@ -67,6 +67,7 @@ func (ld *Loader) acceptZones(list []*zonedir.Result) {
 	own = ld.applyAwaitedAccess(own)
 	for i, c := range zonedir.Check(ld.Publisher, own) {
 		ld.noteRecords(own[i].Apex, &c)
+		ld.noteOpening(own[i], c.Opening)
 		if c.Ungranted {
 			ld.RolledBack(own[i].Apex) // rollbackWarning then reports the updates
 		}

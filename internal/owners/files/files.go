@@ -30,6 +30,8 @@ type Loader struct {
 	Removed func(was *world.Served, file string)
 	// GaveUp is called when a held file has replaced a version whose file was in no commit. It may be nil.
 	GaveUp func(was, is *zone.Zone)
+	// SaveRemoved writes the last version of a removed zone to a file.
+	SaveRemoved func(*zone.Zone) (path string, err error)
 
 	store     *persist.Store
 	primary   *primary.Primary
@@ -62,6 +64,7 @@ type zoneState struct {
 	conflict, dropped, kept string // from merging the file with dynamic updates
 	merged                  *mergedRecords
 	ineffective             string // truncated or misnamed steering records
+	opening                 string // what became of the updates when the zone was opened
 	held                    hold
 	vouched                 [2]zone.Digest // see Vouch
 	committed               zone.Digest    // see Committed

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"geodns/internal/base/bulk"
+	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
@@ -67,6 +68,27 @@ func parseSettings(path string, text []byte) *settings.Zones {
 	return zones
 }
 
+// noteOpening keeps what the message about an opened zone says of its updates. It saves those that are given up.
+func (ld *Loader) noteOpening(r *zonedir.Result, o *publish.Opening) {
+	if o == nil || r.Zone == nil {
+		return
+	}
+	text := ""
+	if o.Published > 0 {
+		text = ", including " + plain.Count(o.Published, "dynamic record") + " that its file lacks"
+	}
+	if o.Abandoned != nil {
+		path, err := ld.SaveRemoved(o.Abandoned)
+		if err != nil {
+			r.Refuse(zonedir.RuleVersion, "cannot save the dynamic updates of the removed private zone of this name: "+err.Error(),
+				"repair the store's disk, and "+reloadRemedy)
+			return
+		}
+		text = ", but without the dynamic updates from before its removal, which are saved in " + path
+	}
+	ld.zones.Edit(r.Apex, func(z *zoneState) { z.opening = text })
+}
+
 // privacyProblems lists the zones that have been opened, and those that stay more private than the configuration says.
 func (ld *Loader) privacyProblems() (list []problem.Problem) {
 	workflows := sync.OnceValue(ld.Settings.Workflows)
@@ -80,7 +102,8 @@ func (ld *Loader) privacyProblems() (list []problem.Problem) {
 		case s.Access.IsPublic() && time.Since(opened) < openingShownFor:
 			name := wire.NameString(s.Apex())
 			list = append(list, problem.Problem{
-				Code: problem.ZoneOpened, Zone: name, Since: opened, Text: name + " was private, and is now open to everyone",
+				Code: problem.ZoneOpened, Zone: name, Since: opened,
+				Text:   name + " was private, and is now open to everyone" + ld.zones.Get(s.Apex()).opening,
 				Remedy: "if that is a mistake, " + workflows().Config.Revert(problem.InPlace.Apply("restore its query-allow")),
 			})
 		}

@@ -115,6 +115,10 @@ func (ex *exports) preserveZone(old *zone.Zone, orphan bool) error {
 	if ex.isFileAlone(old) {
 		return nil
 	}
+	return ex.export(old, []string{wire.NameString(old.Apex())}, ex.claimZone(old, orphan))
+}
+
+func (ex *exports) claimZone(old *zone.Zone, orphan bool) claim {
 	c := ex.newClaim(old, nil, nil, publish.UnknownBranch)
 	if !orphan { // the primary knew the zone, and has removed it
 		c.Causes = nil
@@ -122,7 +126,20 @@ func (ex *exports) preserveZone(old *zone.Zone, orphan bool) error {
 	c.Whole = true
 	c.Orphan = orphan
 	c.Records = recordsDigest(old, authoredNames(old))
-	return ex.export(old, []string{wire.NameString(old.Apex())}, c)
+	return c
+}
+
+// SaveRemoved exports the last version of a zone that was removed on purpose, so the export needs no action. It also
+// works on a server without fleet.servers.
+func SaveRemoved(log *slog.Logger, s *settings.Current, old *zone.Zone) (path string, err error) {
+	ex := &exports{Log: log, Settings: s}
+	name := wire.NameString(old.Apex())
+	path = filepath.Join(ex.settledDirectory(), nameExport(old))
+	if err := writeExport(path, old, []string{name}, ex.claimZone(old, false)); err != nil && !errors.Is(err, fs.ErrExist) {
+		return "", err
+	}
+	ex.logSettled(name, path)
+	return path, nil
 }
 
 // preserveUncommitted exports a version whose file was in no commit, after a file from git has replaced it.
@@ -142,12 +159,8 @@ func (ex *exports) preserveUncommitted(was, is *zone.Zone) {
 
 // export saves a version whose records at the given names are about to be replaced.
 func (ex *exports) export(old *zone.Zone, names []string, c claim) error {
-	v := lineage.VersionOf(old)
 	name := wire.NameString(old.Apex())
-	file := fmt.Sprintf("%sterm-%d.serial-%d.%s.zone", strings.ReplaceAll(name, "/", "_"), v.Term, v.Serial, v.Digest)
-	if name == "." { // the file would be hidden
-		file = "root" + file
-	}
+	file := nameExport(old)
 	dir := ex.exportDirectory()
 	if _, err := os.Stat(filepath.Join(dir, file)); err == nil {
 		return nil // this version has a warning already, which only settleExports may end
@@ -157,14 +170,7 @@ func (ex *exports) export(old *zone.Zone, names []string, c claim) error {
 		dir = ex.settledDirectory()
 	}
 	path := filepath.Join(dir, file)
-	err := os.MkdirAll(dir, 0o750)
-	if err == nil {
-		err = atomicfile.Create(path, func(f *os.File) error {
-			_, err := f.WriteString(exportHeading + listNames(names) + "\n" + c.line())
-			return cmp.Or(err, versions.Write(f, old))
-		})
-	}
-	switch {
+	switch err := writeExport(path, old, names, c); {
 	case errors.Is(err, fs.ErrExist): // an earlier transfer failed after the export
 	case err != nil:
 		return fmt.Errorf("this server has changes to %s that the primary lacks, and cannot export them: %w; free some space in %s",
@@ -177,6 +183,25 @@ func (ex *exports) export(old *zone.Zone, names []string, c claim) error {
 			"remedy", "pull the commits and repeat the updates that you need; delete the file if you need none")
 	}
 	return nil
+}
+
+func nameExport(z *zone.Zone) string {
+	v := lineage.VersionOf(z)
+	name := strings.ReplaceAll(wire.NameString(z.Apex()), "/", "_")
+	if name == "." { // the file would be hidden
+		name = "root."
+	}
+	return fmt.Sprintf("%sterm-%d.serial-%d.%s.zone", name, v.Term, v.Serial, v.Digest)
+}
+
+func writeExport(path string, z *zone.Zone, names []string, c claim) error {
+	if err := os.MkdirAll(filepath.Dir(path), 0o750); err != nil {
+		return err
+	}
+	return atomicfile.Create(path, func(f *os.File) error {
+		_, err := f.WriteString(exportHeading + listNames(names) + "\n" + c.line())
+		return cmp.Or(err, versions.Write(f, z))
+	})
 }
 
 // isFileAlone reports whether only a file can change z. Such a zone may keep an earlier term, so that

@@ -151,7 +151,8 @@ func (st *Store) LacksUpdates(apex []byte, theirs uint32) bool {
 // RestoreLocal loads a local zone from the store, which may have changes that are not in the file. It
 // does nothing if the zone is already served, or waits for geodns zone restore, and reports whether it is served afterwards.
 func (st *Store) RestoreLocal(apex []byte) bool {
-	if st.DB != nil && st.Publisher.Serving(apex) == nil && st.Lost(apex) == nil {
+	isRestorable := st.DB != nil && st.Publisher.Serving(apex) == nil && st.Lost(apex) == nil
+	if isRestorable && !st.Publisher.MustStayRemoved(apex) {
 		st.RestoreZone(apex, nil) // the file's problems were already logged
 	}
 	return st.Publisher.Serving(apex) != nil

@@ -17,8 +17,8 @@ import (
 	"geodns/internal/steer/world"
 )
 
-// Only a zone that has had queries gets a warning when it closes. A refusal does not depend on that, because
-// all servers must come to the same verdict, also after a restart.
+// A zone gets a warning when it closes if it has had queries, or is exempt from the gate. A refusal does not depend on
+// queries, because all servers must come to the same verdict, also after a restart.
 
 const removesZone = "removes the zone, so its clients get REFUSED"
 
@@ -40,6 +40,8 @@ type Closing struct {
 	// BecomesPrivate is true for a public zone that gets a query-allow.
 	BecomesPrivate bool
 
+	// exempt is true if the zone was private before, so that closing it may end a leak.
+	exempt bool
 	served *world.Served
 	harm   *harm
 }
@@ -61,8 +63,8 @@ func (j *Judge) FindClosings(cfg *config.Config, zones []*world.Served) (list []
 		}
 		c := Closing{Zone: wire.NameString(s.Apex()), Text: "the new configuration " + h.text, served: s, harm: h}
 		c.BecomesPrivate = h.id != removesZone && s.Access.IsPublic()
-		mayEndLeak := c.BecomesPrivate && !j.Publisher.Audiences.Memory(s.Apex()).Opened.IsZero()
-		c.Held = refuses && !mayEndLeak
+		c.exempt = c.BecomesPrivate && !j.Publisher.Audiences.Memory(s.Apex()).Opened.IsZero()
+		c.Held = refuses && !c.exempt
 		list = append(list, c)
 	}
 	return list, nil
@@ -91,13 +93,18 @@ func (j *Judge) ReviewConfig(cfg *config.Config) (reloaded func(), err error) {
 	}
 	return func() {
 		for _, c := range closings {
-			if s, h := c.served, c.harm; s.QueryCount() > 0 && h.lasts(j.World.Load().Zones.Get(s.Apex())) {
+			s, h := c.served, c.harm
+			needsWarning := s.QueryCount() > 0 || c.exempt
+			if needsWarning && h.lasts(j.World.Load().Zones.Get(s.Apex())) {
 				h.local = true
-				undo := j.Settings.Workflows().Config.Apply("revert the configuration")
-				j.warn(s.Apex(), "the configuration of "+cfg.ServerName(), h, undo)
+				j.warn(s.Apex(), "the configuration of "+cfg.ServerName(), h, j.describeConfigRevert())
 			}
 		}
 	}, nil
+}
+
+func (j *Judge) describeConfigRevert() string {
+	return j.Settings.Workflows().Config.Apply("revert the configuration")
 }
 
 // describeOpen returns a clause about the zones that a refused configuration would have made private.
@@ -115,10 +122,14 @@ func describeOpen(zones []string) string {
 // repairWindow is how long after its opening a zone is closed again without a warning.
 const repairWindow = 24 * time.Hour
 
+func (j *Judge) wasJustOpened(apex []byte) bool {
+	return time.Since(j.Publisher.Audiences.Memory(apex).Opened) < repairWindow
+}
+
 // restoresPrivacy reports whether a new query-allow only follows the served version, or undoes a recent opening.
 func (j *Judge) restoresPrivacy(s *world.Served, next *world.Access) bool {
 	if s.Access.IsPublic() {
-		return time.Since(j.Publisher.Audiences.Memory(s.Apex()).Opened) < repairWindow
+		return j.wasJustOpened(s.Apex())
 	}
 	return j.Settings.Zones().Zone(s.Apex()).Access.IsPublic() || next.Equal(publish.CarriedList(s.Zone))
 }

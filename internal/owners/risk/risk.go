@@ -8,6 +8,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"time"
 
 	"geodns/internal/base/mistake"
 	"geodns/internal/base/plain"
@@ -28,10 +29,11 @@ type Inspector interface {
 // Judge reviews changes. It is safe for concurrent use.
 type Judge struct {
 	*owners.Parts
-	inspector  Inspector
-	tallies    owners.Notes[*tally] // of the zones that updates have changed
-	neighbours neighbours
-	warnings   warnings
+	inspector   Inspector
+	tallies     owners.Notes[*tally] // of the zones that updates have changed
+	neighbours  neighbours
+	warnings    warnings
+	unannounced owners.Notes[bool] // see AnnounceClosed
 }
 
 // New returns a Judge.
@@ -51,6 +53,8 @@ type harm struct {
 	lasts func(*world.Served) bool
 	// moot, if set, reports whether something other than the zones has ended the harm. Its result is not cached.
 	moot func() bool
+	// grace is how long the harm may last before it is reported.
+	grace time.Duration
 	// acrossZones is true if a change to another zone may repair the harm.
 	acrossZones bool
 	// needs is the number of records at which a loss counts as repaired, or 0 for another harm.

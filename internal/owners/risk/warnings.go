@@ -27,7 +27,9 @@ type warning struct {
 	problem.Problem
 	*harm
 	apex []byte
-	at   time.Time
+	at   time.Time // in the future during the grace
+	// unlogged is true until a warning that is news has been logged.
+	unlogged atomic.Bool
 	// adopted is true if a former primary has judged the change.
 	adopted bool
 	// confirmed is the last state in which the harm was found, or nil.
@@ -88,6 +90,8 @@ func (ws *warnings) add(w *warning) (news bool) {
 
 func (w *warning) expired() bool { return time.Since(w.at) >= shownFor }
 
+func (w *warning) isDue() bool { return w.grace == 0 || !time.Now().Before(w.at) }
+
 func (j *Judge) warn(apex []byte, author string, h *harm, undo string) {
 	j.report(apex, h, problem.RiskyChange, author+" "+h.text, "to undo it, "+undo)
 }
@@ -116,11 +120,18 @@ func (j *Judge) problem(w *warning) problem.Problem {
 func (j *Judge) report(apex []byte, h *harm, code problem.Code, text, remedy string) {
 	name := wire.NameString(apex)
 	p := problem.Problem{Code: code, Zone: name, Text: plain.Text(name + ": " + text), Remedy: remedy}
-	j.raise(&warning{Problem: p, harm: h, apex: slices.Clone(apex), at: time.Now()})
+	j.raise(&warning{Problem: p, harm: h, apex: slices.Clone(apex), at: time.Now().Add(h.grace)})
 }
 
 func (j *Judge) raise(w *warning) {
-	if j.warnings.add(w) {
+	w.unlogged.Store(j.warnings.add(w))
+	if w.isDue() {
+		j.logOnce(w)
+	}
+}
+
+func (j *Judge) logOnce(w *warning) {
+	if w.unlogged.Swap(false) {
 		j.Log.With("event", string(w.Code)).Warn(w.Text, "zone", w.Zone, "remedy", j.problem(w).Remedy)
 	}
 }
@@ -138,10 +149,11 @@ func (j *Judge) current() (list []*warning) {
 		return nil
 	}
 	for _, w := range j.warnings.remove((*warning).expired) {
-		if w.stillApplies(j.World.Load().Zones) {
-			list = append(list, w)
-		} else {
+		if !w.stillApplies(j.World.Load().Zones) {
 			j.warnings.remove(func(o *warning) bool { return o == w })
+		} else if w.isDue() {
+			j.logOnce(w)
+			list = append(list, w)
 		}
 	}
 	return list
@@ -169,7 +181,8 @@ func (j *Judge) AcceptZone(apex []byte) {
 
 // Accept ends all warnings, and forgets the losses of earlier updates.
 func (j *Judge) Accept() {
-	j.warnings.remove(func(*warning) bool { return true })
+	// Nobody has seen or confirmed what a carried list has just done.
+	j.warnings.remove(func(w *warning) bool { return w.isDue() || w.grace != pullGrace })
 	for apex := range j.tallies.Where(func(*tally) bool { return true }) {
 		j.Replaced([]byte(apex))
 	}

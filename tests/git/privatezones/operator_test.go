@@ -102,7 +102,9 @@ func TestOpeningIsReportedOnce(t *testing.T) {
 	f.awaitText(f.Members[1], "A private zone is now open to everyone.", "status")
 
 	f.Clone.Set(f.formatCorpEntry(office))
-	if out := f.pushAndPull(); strings.Contains(out, "--force") {
+	out := f.pushAndPull()
+	requireText(t, out, "corp.example. was public, and is now closed")
+	if strings.Contains(out, "--force") {
 		t.Errorf("the pulls of the revert printed %q, want neither a refusal nor a warning", out)
 	}
 	f.awaitCorp("secret", office)
@@ -279,13 +281,11 @@ func TestOutsideSecondaryIgnoresCarriedList(t *testing.T) {
 
 func TestRestoredUpdatesStayPrivate(t *testing.T) {
 	suite.Extra.Only(t) // TestRollbackKeepsRecordsPrivate stays
-	const grant = "updates: [{key: " + updateKey + "}]"
 	f := newCorpFleet(t, 1, office, grant)
 	f.start()
 	m := f.Members[0]
 	for _, change := range []string{"add lease.corp.example 60 TXT internal", "del lease.corp.example"} {
-		f.Clone.MustShell(fmt.Sprintf("printf 'server %s\nzone corp.example\n%s\nsend\n' | nsupdate -v -y hmac-sha256:%s:%s",
-			m.Addr, change, updateKey, updateSecret))
+		f.updateCorp(change)
 	}
 	f.Clone.Set(f.formatCorpEntry(everyone, grant))
 	f.pushAndPull()
