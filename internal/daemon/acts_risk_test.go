@@ -4,6 +4,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"geodns/internal/control"
 )
 
 // slip adds a mail exchanger that does not exist.
@@ -38,6 +40,56 @@ func (x *stage) makeMistake(z *actedZone, n int, level, record string) {
 	x.write(path, string(good))
 	x.reload()
 	x.setRiskyChanges("")
+}
+
+// strandFailover takes the records from the active choice of a manual failover. The file is held until a switch.
+func (x *stage) strandFailover(z *actedZone, n int) {
+	if x.reload(); !z.followsFile() {
+		return
+	}
+	const failover = `old._site TXT "v=site1; net=127.8.0.0/16"
+new._site TXT "v=site1; net=127.9.0.0/16"
+box._steer TXT "v=steer2; policy=failover; order=old,new; failover=manual; check=none"
+box 60 A 127.8.0.1
+box 60 A `
+	path := filepath.Join(x.dir, "zones", z.fileName())
+	good, _ := os.ReadFile(path) // an empty file fails below
+	switchTo := func(site string) {
+		if _, err := x.control().Failback(x.ctx, control.FailbackRequest{Name: "box." + z.name, To: site}); err != nil {
+			x.fail("switching box.%s to %s: %v", z.name, site, err)
+		}
+	}
+	isServed := func() bool { return contentOf(x.transfer(z.name))[textOf(parsed("box 60 A 127.10.0.1", z.name)[0])] }
+	x.write(path, string(good)+failover+"127.9.0.1\n")
+	x.reload()
+	x.setRiskyChanges("strict")
+	switchTo("new")
+	x.write(path, string(good)+failover+"127.10.0.1\n")
+	actNamed([...]string{"restart", "upgrade", "reload"}[n%3]).do(x, z, 0)
+	if isServed() {
+		x.fail("%s serves an edit that empties a failover, want it held", z.name)
+	}
+	switchTo("old")
+	x.await("the switch has freed the edit", isServed)
+	x.write(path, string(good))
+	_, _ = x.control().ReloadZone(x.ctx, z.name, true)
+	x.setRiskyChanges("")
+	x.believe(z) // these edits have ended any rollback
+}
+
+// reuseName removes a zone while it is private, and brings its file back as a public one.
+func (x *stage) reuseName(z *actedZone, n int) {
+	if x.reload(); !z.followsFile() {
+		return
+	}
+	if !z.private {
+		actNamed("private").do(x, z, 0)
+	}
+	x.confirmRemoval(z, n)
+	actNamed("private").do(x, z, 0)
+	z.file.deleted = false
+	x.save(z)
+	actNamed([...]string{"reload", "restart", "upgrade"}[n%3]).do(x, z, 0)
 }
 
 // confirmRemoval deletes a file while removals are refused, and then confirms the removal of that zone alone.

@@ -58,6 +58,8 @@ func acts() []act {
 		{"twice", (*stage).editTwice},
 		{"slip", (*stage).slip},
 		{"mistype", (*stage).mistypeAlias},
+		{"strand", (*stage).strandFailover},
+		{"reuse", (*stage).reuseName},
 		{"rename", (*stage).rename},
 		{"restore", (*stage).restore},
 		{"move", (*stage).moveRecords},

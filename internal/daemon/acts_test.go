@@ -98,6 +98,8 @@ func failedOnce() []string {
 		// The removal of one zone.
 		"list@plain.0; update@seeded.1; confirm@seeded.1; kill@plain.0; return@seeded.0",
 		"alias@seeded.2; confirm@plain.0; confirm@seeded.2",
+		"strand@plain.0; dnssec@seeded.0; strand@seeded.1; strand@seeded.2",
+		"update@seeded.0; reuse@seeded.0; update@seeded.1; dnssec@seeded.0; reuse@seeded.1",
 		// The corrected file was refused.
 		"update@seeded.0; steering@seeded.2; rollback@seeded.0; restart@seeded.0; check@seeded.0",
 		"steering@plain.2; rollback@plain.0; updates@plain.0; check@plain.0",

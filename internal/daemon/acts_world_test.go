@@ -77,7 +77,7 @@ func (x *stage) restore(z *actedZone, _ int) {
 	case err == nil:
 		z.file.deleted, z.file.broken = false, false
 		z.disk, z.text, z.read, z.served = "restored", "restored", z.removed, z.removed
-	case z.removed != nil && z.disk == "" && !z.copied && x.transfer(z.name) == nil:
+	case z.removed != nil && z.disk == "" && !z.copied && !z.returnsPublic() && x.transfer(z.name) == nil:
 		x.fail("%s can't be restored: %v", z.name, err)
 	}
 }

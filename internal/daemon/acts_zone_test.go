@@ -153,6 +153,8 @@ type actedZone struct {
 	updates, strict, sealed, signed, copied, renamed, private bool
 	// revoked is true if the zone has lost its grant since its file last replaced it.
 	revoked bool
+	// leftPrivate is true if the zone was private when its file was deleted.
+	leftPrivate bool
 
 	// disk is the file's current text, text is the version that the server last read, and read
 	// holds that version's records. served holds the expected records, or nil if there are none or
@@ -208,6 +210,7 @@ func (z *actedZone) hasRead() {
 	case z.disk == "":
 		if z.served != nil {
 			z.removed = z.served
+			z.leftPrivate = z.private
 		}
 		z.served = nil
 		if z.text != "" {
@@ -215,7 +218,7 @@ func (z *actedZone) hasRead() {
 		}
 	case z.file.broken:
 		return
-	case z.text == "" && z.removed != nil && z.read != nil && (z.merges(z.removed) || z.disk == z.left):
+	case z.text == "" && z.removed != nil && z.read != nil && !z.returnsPublic() && (z.merges(z.removed) || z.disk == z.left):
 		z.served = z.removed // restoring the file also restores earlier changes
 		if z.disk != z.left {
 			z.merge()
@@ -230,6 +233,9 @@ func (z *actedZone) hasRead() {
 	}
 	z.text = z.disk
 }
+
+// returnsPublic reports whether a removed private zone has lost its query-allow, so that only its file may return.
+func (z *actedZone) returnsPublic() bool { return z.leftPrivate && !z.private }
 
 // merges reports whether an edit of the file must keep the updates among some records. They outlive their grant.
 func (z *actedZone) merges(served records) bool {

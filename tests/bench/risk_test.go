@@ -3,6 +3,7 @@ package bench
 import (
 	"fmt"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 )
@@ -54,6 +55,43 @@ func BenchmarkJudgedUpdate(b *testing.B) {
 		b.ReportMetric(each(s), s.kind+"-"+s.server+"-cpu-us")
 		if s.kind == "expected" || s.kind == "outage" {
 			b.ReportMetric(each(s)/each(series{"steered", s.server}), s.kind+"-"+s.server+"-ratio")
+		}
+	}
+}
+
+// BenchmarkJudgedEdit measures the CPU time of edits to a zone with 10,000 manual failovers. Each edit goes to this build and
+// to the baseline in turn.
+func BenchmarkJudgedEdit(b *testing.B) {
+	text := []byte(changeHead + changeSites(b))
+	for i := range 10_000 {
+		text = append(text, changeFailover(fmt.Sprint("steered", i), i, "failover=manual; check=up")...)
+	}
+	formatZone := func(round int, from, to string) string {
+		return strings.ReplaceAll(string(text), from, to) + "round A " + siteAddress(200, round) + "\n"
+	}
+	servers := map[string]fileServer{}
+	paths := map[string]string{}
+	for _, s := range withBaseline("store: geodns.db\nrisky-changes: strict\n") {
+		paths[s.name] = filepath.Join(b.TempDir(), "z0.example.zone")
+		write(b, paths[s.name], formatZone(0, "", ""))
+		servers[s.name] = s.serveFiles(b, filepath.Dir(paths[s.name]), "round.z0.example.")
+	}
+	const rounds = 10
+	for kind, edit := range map[string][2]string{
+		"one-name": {"steered7 A 127.1.0.", "steered7 A 127.1.9."}, "site": {"127.1.0.0/16", "127.1.0.0/17"}, "all-names": {"A 127.1.", "A 127.1.1"},
+	} {
+		used := map[string]float64{}
+		for round := 1; round <= rounds; round++ {
+			for name, f := range servers {
+				used[name] += f.cost(func() {
+					replaceFile(b, paths[name], formatZone(round, edit[0], edit[round%2]))
+					f.await(func() bool { return f.address("round.z0.example.") == siteAddress(200, round) })
+					f.idle()
+				})
+			}
+		}
+		for name, seconds := range used {
+			b.ReportMetric(seconds/rounds, kind+"-"+name+"-cpu-s")
 		}
 	}
 }

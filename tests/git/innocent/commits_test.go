@@ -25,11 +25,14 @@ func (c *company) commit(mayHold ...string) {
 	c.Clone.MustShell("geodns check -q --strict --no-secrets --config geodns.yaml; geodns test --no-secrets .")
 	var diff struct{ Holds []hold }
 	c.must(json.Unmarshal([]byte(c.Clone.MustShell("geodns diff --no-secrets -o json HEAD . || [ $? = 1 ]")), &diff))
+	foretold := diff.Holds != nil
+	// The manual says that the servers, unlike geodns diff, know which zones were private before.
+	diff.Holds = slices.DeleteFunc(diff.Holds, func(h hold) bool { return h.EachServer && c.wasLaunched(h.Zone) })
 	holdsConfig := slices.ContainsFunc(diff.Holds, func(h hold) bool { return h.EachServer })
 	c.Push()
 	for _, i := range c.random.Perm(c.members) {
 		if out, err := c.Members[i].RunWithConfig("pull"); (err != nil) != holdsConfig ||
-			(diff.Holds == nil && strings.Contains(out, "warning")) {
+			(!foretold && strings.Contains(out, "warning")) {
 			c.t.Fatalf("the pull on %s printed %q (error: %v), want it to agree with the foretold holds %v", c.Members[i], out, err, diff.Holds)
 		}
 	}
@@ -214,6 +217,31 @@ func (c *company) closeZone() {
 	if file := pick(c.random, c.listFiles("lab*.zone")...); file != "" {
 		c.restrict(zoneOf(file))
 		c.commit(zoneOf(file))
+	}
+}
+
+// launchZone prepares a zone in private, and opens it.
+func (c *company) launchZone() {
+	zone := fmt.Sprintf("new%d.%s", c.nextNumber(), mainZone)
+	c.writeZone(zone, c.makeHosts(3)...)
+	c.Clone.Append(c.ZoneFile, c.makeNS(zone)...)
+	c.restrict(zone)
+	c.commit()
+	c.judge()
+	delete(c.entries, zone)
+	c.writeEntries()
+	c.launched = append(c.launched, zone)
+	c.commit()
+}
+
+func (c *company) wasLaunched(zone string) bool {
+	return slices.Contains(c.launched, strings.TrimSuffix(zone, "."))
+}
+
+func (c *company) closeLaunched() {
+	if file := pick(c.random, c.listFiles("new*.zone")...); file != "" {
+		c.restrict(zoneOf(file))
+		c.commit()
 	}
 }
 

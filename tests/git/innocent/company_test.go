@@ -51,6 +51,9 @@ type company struct {
 	domains   []string          // those that the registry delegates
 	drained   string            // an address, or ""
 	challenge string            // the token in the main zone, or ""
+	launched  []string          // the zones that have been opened
+	mailSite  int               // the number of the mailboxes' active site
+	mailHost  int               // how often they have been renumbered
 	asked     map[question]bool // all that have ever had an answer
 }
 

@@ -39,6 +39,8 @@ func listActs() map[string]func(*company) {
 		"edit-ttl": (*company).editTTL, "revert": (*company).addHostsAndRevert, "edit-config": (*company).editConfig,
 		"add-domain": (*company).addDomain, "add-child": (*company).addChild, "remove-zone": (*company).removeZone,
 		"add-private": (*company).addPrivate, "widen-private": (*company).widenPrivate, "close-zone": (*company).closeZone,
+		"launch": (*company).launchZone, "close-again": (*company).closeLaunched,
+		"add-mailboxes": (*company).addMailboxes, "renumber-mailboxes": (*company).renumberMailboxes, "switch": (*company).switchMailboxes,
 
 		"renew": (*company).renewCertificate, "drain": (*company).drainOrUndrain, "promote": (*company).promoteOther,
 		"restart": (*company).restartPrimary, "crash": (*company).crash, "upgrade": (*company).upgrade,
@@ -61,7 +63,8 @@ func (c *company) perform(names string) {
 func TestShortHistory(t *testing.T) {
 	t.Parallel()
 	c := startCompany(t, setup{members: 1, bind: true, formerSerial: 2026120101}, suite.Rand(t, 0), "")
-	c.perform("add-domain restart split-file clean-up add-child close-zone edit-config restore remove-zone")
+	c.perform("add-domain restart split-file clean-up add-child close-zone edit-config restore remove-zone " +
+		"launch close-again add-mailboxes switch add-mailboxes renumber-mailboxes restart")
 }
 
 func TestRandomHistory(t *testing.T) {

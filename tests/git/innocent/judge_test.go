@@ -47,7 +47,8 @@ func (c *company) checkStatuses(tolerated []problem.Code) error {
 	for _, m := range c.Members {
 		s := c.readStatus(m)
 		for _, p := range s.Problems {
-			if p.Code != "zone-removed" && !slices.Contains(tolerated, p.Code) { // the guide announces that notice
+			isAnnounced := p.Code == "zone-removed" || (p.Code == problem.ZoneOpened && c.wasLaunched(p.Zone)) // by the manual
+			if !isAnnounced && !slices.Contains(tolerated, p.Code) {
 				return fmt.Errorf("%s has the problem %s: %s; want none", m, p.Code, p)
 			}
 		}
@@ -141,6 +142,7 @@ func (c *company) checkAnswer(m *harness.Machine, q question, want []string) err
 		return expectAnswer(m, c.outsider, q, want)
 	}
 	want = slices.DeleteFunc(want, func(line string) bool { return strings.HasSuffix(line, " "+c.drained) })
+	want = slices.DeleteFunc(want, c.isStandby)
 	if private {
 		return cmp.Or(expectAnswer(m, c.insider, q, want), expectAnswer(m, c.outsider, q, nil))
 	}
