@@ -15,7 +15,8 @@ import (
 )
 
 // keepManualSteps lets the names with failover=manual inherit their active steps, as a server would. Otherwise a new
-// order= would seem to move their clients. It adds a note for each such order, and for each name that loses the tag.
+// order= would seem to move their clients. It adds a note for each such order, for each name that loses the tag,
+// and for each that the change harms at a standby.
 func (d *Diff) keepManualSteps(before, after *forecast.Model) {
 	var notes []string
 	var change world.Change
