@@ -63,8 +63,14 @@ func (c *company) perform(names string) {
 func TestShortHistory(t *testing.T) {
 	t.Parallel()
 	c := startCompany(t, setup{members: 1, bind: true, formerSerial: 2026120101}, suite.Rand(t, 0), "")
-	c.perform("add-domain restart split-file clean-up add-child close-zone edit-config restore remove-zone " +
-		"launch close-again add-mailboxes switch add-mailboxes renumber-mailboxes restart")
+	c.perform("add-domain restart split-file clean-up add-child close-zone edit-config restore remove-zone launch close-again")
+}
+
+func TestHistoryOfPair(t *testing.T) {
+	suite.Extra.Only(t) // TestShortHistory stays
+	t.Parallel()
+	c := startCompany(t, setup{members: 2, fleet: true, signed: true}, suite.Rand(t, 0), "")
+	c.perform("add-mailboxes switch add-mailboxes promote renumber-mailboxes launch restart close-again add-child close-zone upgrade")
 }
 
 func TestRandomHistory(t *testing.T) {

@@ -18,6 +18,9 @@ func (c *company) listMailboxNames() []string {
 
 // addMailboxes adds a name on the same machines as the others, with the active site first.
 func (c *company) addMailboxes() {
+	if c.bind {
+		return // it would hand out both copies
+	}
 	isFirst := c.listMailboxNames() == nil
 	name := fmt.Sprint("box", c.nextNumber())
 	for site := range 2 {
