@@ -36,11 +36,11 @@ type Router struct {
 	chooser *Chooser
 }
 
-// NewRouter returns a Router whose failovers inherit the states of any version of the zone.
-func (p *Program) NewRouter(states []*RuleState) *Router {
+// NewRouter returns a Router whose failovers inherit the states of any version of the zone. c may be any idle Chooser.
+func (p *Program) NewRouter(states []*RuleState, c *Chooser) *Router {
 	in := p.AllUp()
 	in.Now = paged.Of(make([]*QueryState, p.rules.Len()))
-	return &Router{in: in, states: p.Inherit(states), chooser: NewChooser()}
+	return &Router{in: in, states: p.Inherit(states), chooser: c}
 }
 
 // findBindingStep returns the step that a failover keeps, or -1 if it takes the first that has records.
@@ -83,25 +83,36 @@ func (ro *Router) Route(r *Rule, f Family) (to Route) {
 	return to
 }
 
+// HasFailover reports whether some policy is a failover. p may be nil.
+func (p *Program) HasFailover() bool {
+	return p != nil && slices.ContainsFunc(p.Rules(), (*Rule).FailsOver)
+}
+
 // AwaitsAddresses reports whether the rule belongs to an ALIAS whose real addresses are not all known.
 func (r *Rule) AwaitsAddresses() bool {
 	isStandIn := func(x member) bool { return aliases.IsStandIn(x.addr) }
 	return r.pending || (r.follows && slices.ContainsFunc(r.family[V4].members, isStandIn))
 }
 
-// RoutesLike reports whether two versions of a failover of addresses surely have the same routes. It is much cheaper than Route.
+// RoutesLike reports whether two versions of a failover surely have the same routes. It is much cheaper than Route.
 func (r *Rule) RoutesLike(o *Rule) bool {
 	sameMoves := r.Spec.ByHand == o.Spec.ByHand && r.Shared() == o.Shared() && (r.needsWriter == nil) == (o.needsWriter == nil)
-	if !sameMoves || r.aliases || o.aliases || !slices.EqualFunc(r.steps, o.steps, isSameStep) {
+	if !sameMoves || !slices.EqualFunc(r.steps, o.steps, isSameStep) {
 		return false
 	}
 	for f := range r.family {
-		mine, theirs := r.family[f].members, o.family[f].members
-		if !slices.EqualFunc(mine, theirs, func(a, b member) bool { return a.addr == b.addr && a.site == b.site }) {
+		if !slices.EqualFunc(r.family[f].members, o.family[f].members, isSameMember) {
 			return false
 		}
 	}
 	return true
+}
+
+func isSameMember(a, b member) bool {
+	if a.addr != b.addr || a.site != b.site {
+		return false
+	}
+	return a.addr.IsValid() || (a.name() == b.name() && slices.EqualFunc(a.addresses(), b.addresses(), isSameMember))
 }
 
 func isSameStep(a, b step) bool {

@@ -110,6 +110,9 @@ func audienceOf(z *zone.Zone) audience { return decodeAudience(readAudience(z)) 
 // CarriedList returns the query-allow that a version carries, or nil.
 func CarriedList(z *zone.Zone) *world.Access { return audienceOf(z).list }
 
+// HasRestoredList reports whether a rollback has brought back the query-allow that a version carries.
+func HasRestoredList(z *zone.Zone) bool { return audienceOf(z).pinned }
+
 // hashAudience returns 0 for a version that carries no list.
 func hashAudience(z *zone.Zone) uint64 {
 	if data := readAudience(z); data != nil {

@@ -2,14 +2,18 @@ package publish
 
 import (
 	"cmp"
+	"errors"
 	"sync"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/base/problem"
 	"geodns/internal/control"
+	"geodns/internal/dns/alias"
 	"geodns/internal/dns/lineage"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/steer"
+	"geodns/internal/steer/moves"
 	"geodns/internal/steer/world"
 )
 
@@ -29,6 +33,8 @@ type RiskError struct {
 	Harm, Summary, Remedy string
 	// Active is the choice of a failover on which the refusal depends, or "".
 	Active string
+	// Needs lists the other zones whose served versions the refused zone needs. Their files wait with it.
+	Needs []string
 	// Lasts, if set, reports whether the cause of the refusal is still there.
 	Lasts func() bool
 }
@@ -60,6 +66,9 @@ type Candidate struct {
 type Proposal struct {
 	Kind          Kind
 	Before, After Candidate
+	// Former returns all zones as they were before the change. At a start, those are not served yet.
+	// The files of one scan share the result.
+	Former func() *moves.Version
 	// Changed lists the records that are removed or added, or is nil if they are unknown.
 	Changed []wire.RR
 	// By has the file, the user, or the key of each update.
@@ -90,6 +99,7 @@ func (p *Publisher) reviewEdit(d *draft, k Kind, editions []Version) (served fun
 	}
 	before := p.Candidate(d.cur)
 	x := &Proposal{Kind: k, Before: before, After: Candidate{d.zone, d.program, before.Others, before.Compile}, Changed: d.changed}
+	x.Former = sync.OnceValue(func() *moves.Version { return moves.NewVersion(before.Others(), p.conditions.RuleStates) })
 	for i := range editions {
 		x.By = append(x.By, editions[i].By)
 	}
@@ -112,17 +122,73 @@ func (p *Publisher) reviewFiles(drafts []*draft, contents map[string]*zone.Zone,
 		}
 		return p.conditions.World().Zones.With(c)
 	})
+	replaced := lists.Map(drafts, p.replacedBy)
+	former := sync.OnceValue(func() *moves.Version {
+		return moves.NewVersion(p.buildFormerZones(drafts, replaced, others()), p.conditions.RuleStates)
+	})
 	for i, d := range drafts {
 		c := &list[i]
 		if cmp.Or(d.err, c.Err, Failure(c.Problems)) != nil {
 			continue
 		}
-		if z := p.replacedBy(d); z != nil {
+		if z := replaced[i]; z != nil {
 			before := Candidate{z, p.Candidate(z).Program, others, p.compiler(contents)}
 			after := Candidate{d.zone, cmp.Or(d.program, c.Steering), others, before.Compile}
-			c.Served, c.Risk = p.o.Judge.Review(&Proposal{Kind: KindFile, Before: before, After: after, By: []string{d.file.By}})
+			x := &Proposal{Kind: KindFile, Before: before, After: after, Former: former, By: []string{d.file.By}}
+			c.Served, c.Risk = p.o.Judge.Review(x)
 		}
 	}
+	holdNeededZones(drafts, list)
+}
+
+// holdNeededZones applies RiskError.Needs.
+func holdNeededZones(drafts []*draft, list []Checked) {
+	neededBy := map[string]*RiskError{}
+	for i := range list {
+		if e, isRisky := errors.AsType[*RiskError](list[i].Risk); isRisky {
+			for _, apex := range e.Needs {
+				neededBy[apex] = e
+			}
+		}
+	}
+	for i, d := range drafts {
+		if e := neededBy[string(d.apex)]; e != nil && list[i].Served != nil {
+			list[i].Risk = &RiskError{Harm: "belongs to a held change that " + e.Harm, Summary: e.Summary, Remedy: e.Remedy, Active: e.Active}
+		}
+	}
+}
+
+// buildFormerZones returns the served zones, with the last versions of the drafts that are not served. replaced has
+// replacedBy for each draft, and next has the drafts themselves.
+func (p *Publisher) buildFormerZones(drafts []*draft, replaced []*zone.Zone, next *world.Table) *world.Table {
+	last := map[string]*zone.Zone{}
+	for i, d := range drafts {
+		if d.zone != nil && p.Serving(d.apex) == nil {
+			last[string(d.apex)] = cmp.Or(replaced[i], d.zone)
+		}
+	}
+	var c world.Change
+	for i, d := range drafts {
+		z := last[string(d.apex)]
+		if z == nil {
+			continue
+		}
+		s := next.Get(d.apex)
+		dependsOnOthers := s.Program().HasFailover() && (len(s.Program().With()) > 0 || alias.Present(z))
+		if replaced[i] != nil || dependsOnOthers {
+			s = p.CompileBeside(z, last)
+		}
+		c.Put = append(c.Put, s)
+	}
+	return p.conditions.World().Zones.With(c)
+}
+
+// CompileBeside returns z as it would be served beside other versions of some zones. After an error, it has no steering.
+func (p *Publisher) CompileBeside(z *zone.Zone, others map[string]*zone.Zone) *world.Served {
+	if program, _ := p.CompileFile(z, z, others); program != nil {
+		return world.Steered(program)
+	}
+	return world.Serve(z)
 }
 
 // replacedBy returns the version that a file replaces. It returns nil for a new zone, and for a file that this

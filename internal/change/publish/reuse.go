@@ -16,10 +16,10 @@ func (au *Audiences) wasPrivate(z *zone.Zone) bool {
 	return z != nil && (au.Memory(z.Apex()).Closed || !au.of(z).list.IsPublic())
 }
 
-// MustStayRemoved reports whether the stored version of a zone must not stand in for its file. It would then count as
-// served, and a public file would be merged into it.
+// MustStayRemoved reports whether the stored version of a zone must not stand in for a refused file. A removed
+// private zone would then count as served, and a public file would be merged into it.
 func (p *Publisher) MustStayRemoved(apex []byte) bool {
-	if p.o.Store == nil || !p.o.Rules.ZoneSettings(apex).Access.IsPublic() || !p.Storage.last(apex).removed {
+	if p.o.Store == nil || !p.Storage.last(apex).removed {
 		return false
 	}
 	return p.Audiences.wasPrivate(p.Storage.loadNewest(apex))

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"geodns/internal/base/lists"
+	"geodns/internal/base/plain"
 	"geodns/internal/control"
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/decision"
@@ -12,10 +14,20 @@ import (
 
 // leftBehindWarnings says how to move the names and address families that geodns failback has left in place.
 func leftBehindWarnings(list []conditions.LeftBehind) (warnings []string) {
+	var companions []string
 	for i := range list {
-		if text := describeLeftBehind(&list[i]); !slices.Contains(warnings, text) {
-			warnings = append(warnings, text)
+		x := &list[i]
+		if isCompanion := x.TargetStep != "" && !x.IsAlias; isCompanion {
+			companions = append(companions, describeLeftBehind(x))
+		} else {
+			warnings = lists.AppendNew(warnings, describeLeftBehind(x))
 		}
+	}
+	slices.Sort(companions)
+	companions = slices.Compact(companions)
+	warnings = append(warnings, plain.Top(companions)...)
+	if more := len(companions) - plain.MaxListed; more > 0 {
+		warnings = append(warnings, "the same holds for "+plain.Count(more, "more name"))
 	}
 	return warnings
 }

@@ -5,6 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"geodns/internal/dns/zone"
 	"geodns/internal/owners/settings"
 	"geodns/internal/zonestore"
 )
@@ -83,4 +84,17 @@ func TestClosingByCarriedList(t *testing.T) {
 			r.requireOutcome(name+", after ten minutes", c.want)
 		})
 	}
+}
+
+func TestConfirmedRollbackRaisesNothingLater(t *testing.T) {
+	e := newClosing(t, private)
+	r := e.start(false)
+	closed := r.Publisher.Serving([]byte(apex))
+	synctest.Test(t, func(*testing.T) {
+		r.reconfigure(e, "")
+		time.Sleep(25 * time.Hour)
+		must(t, r.rollBack(zone.Diff(r.Publisher.Serving([]byte(apex)), closed), true))
+		time.Sleep(10 * time.Minute)
+		r.requireOutcome("ten minutes after the rollback", accepted)
+	})
 }

@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
@@ -62,6 +63,7 @@ func listFailoverEdits() []failoverEdit {
 		{"active choice replaced", base, swap(base, "lon,nyc", "SPARE,HERE.200", "HERE.1", "HERE.200"), refused, refused},
 		{"automatic failover emptied", automatic, swap(automatic, ".1\n", ".200\n"), refused, refused},
 		{"hosts swapped", byHost, swap(byHost, ":at-lon", ":at-nyc", ":at-nyc", ":at-lon"), refused, refused},
+		{"addresses of hosts swapped", byHost, swap(byHost, "A HERE", "A SPARE", "A SPARE", "A HERE"), refused, refused},
 		{"policy of hosts deleted", byHost, hosts, accepted, warned},
 		{"only the standby kept", base, sites + "imap A SPARE.1", warned, warned},
 
@@ -174,26 +176,37 @@ func (r *rig) requireRepair(good tree, active string) {
 
 // rollBackTo submits an edit as a rollback.
 func (r *rig) rollBackTo(e *edit) outcome {
-	err := r.Publisher.Edit([]byte(apex), publish.KindRollback, func(cur *zone.Zone) []publish.Version {
-		undo := &zone.Changeset{Del: r.records(e.before.only(e.after)), Add: r.records(e.after.only(e.before))}
-		z, c, err := publish.Rollback(cur, undo)
-		must(r.t, err)
-		return []publish.Version{{Zone: z, Changes: c}}
-	})
-	if err != nil {
+	undo := &zone.Changeset{Del: r.records(e.before.only(e.after)), Add: r.records(e.after.only(e.before))}
+	err := r.rollBack(undo, false)
+	if _, isRisky := errors.AsType[*publish.RiskError](err); isRisky {
 		return refused
 	}
+	must(r.t, err)
 	return r.served()
+}
+
+func (r *rig) rollBack(undo *zone.Changeset, force bool) error {
+	return r.Publisher.Edit([]byte(apex), publish.KindRollback, func(cur *zone.Zone) []publish.Version {
+		z, c, err := publish.Rollback(cur, undo)
+		must(r.t, err)
+		return []publish.Version{{Zone: z, Changes: c, Force: force}}
+	})
 }
 
 func TestFailoverEditsAcrossZones(t *testing.T) {
 	borrower := swap(mailboxes, "order", "with=example.; order")
+	const hosts = "a A SPARE.1\nb A HERE.1\n"
+	byHost := sites + "imap CNAME a.example.\n" + swap(policy, "order", "cname=lon:a.example.; cname=nyc:b.example.; order")
 	for _, c := range []struct {
 		name, other, before, after string
 		want                       outcome
 	}{
 		{"lent site mistyped", borrower, sites, swap(sites, "198.51.100.0", "198.51.101.0"), refused},
 		{"lent site widened", borrower, sites, swap(sites, "/25", "/24"), accepted},
+		{"ALIAS at another choice emptied", "imap ALIAS imap.example.", sites + mailboxes, sites + swap(mailboxes, "HERE.1", "HERE.200"), refused},
+		{"target of an ALIAS renumbered", "imap ALIAS imap.example.", sites + mailboxes, sites + swap(mailboxes, "HERE.1", "HERE.2"), accepted},
+		{"addresses of hosts swapped", byHost, hosts, swap(hosts, "HERE", "SPARE", "SPARE", "HERE"), refused},
+		{"host renumbered", byHost, hosts, swap(hosts, ".1", ".2"), accepted},
 		{"new ALIAS", sites + mailboxes, "", "pop ALIAS imap.other.", refused},
 		{"new CNAME", sites + mailboxes, "", "pop CNAME imap.other.", accepted},
 		{"CNAME replaced by both addresses", sites + mailboxes, "imap CNAME imap.other.", addresses, refused},

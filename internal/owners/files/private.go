@@ -3,6 +3,7 @@ package files
 import (
 	"bytes"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
@@ -32,7 +33,10 @@ func (ld *Loader) applyAwaitedAccess(list []*zonedir.Result) (accepted []*zonedi
 		return list
 	}
 	text, _ := os.ReadFile(ld.config.Path) // the reload reports all errors
-	if !bytes.Contains(bulk.Decode(text), []byte("query-allow")) {
+	returnsPrivate := func(r *zonedir.Result) bool {
+		return !ld.Settings.Zones().Zone(r.Apex).Access.IsPublic() && ld.Publisher.MustStayRemoved(r.Apex)
+	}
+	if !bytes.Contains(bulk.Decode(text), []byte("query-allow")) && !slices.ContainsFunc(list, returnsPrivate) {
 		return list
 	}
 	next := parseSettings(ld.config.Path, text)
@@ -44,6 +48,10 @@ func (ld *Loader) applyAwaitedAccess(list []*zonedir.Result) (accepted []*zonedi
 			r.Refuse(zonedir.RuleVersion, "geodns.yaml has errors, so it is unknown whether this new zone is private", "correct them, and "+reloadRemedy)
 			continue
 		case next == nil:
+		case next.Zone(r.Apex).Access.IsPublic() && returnsPrivate(r):
+			// It would get the old updates now, and the reload would publish them.
+			r.Refuse(zonedir.RuleVersion, "this name belonged to a private zone, whose query-allow is still in force", reloadRemedy)
+			continue
 		case isNew || ld.isNarrowed(s):
 			r.Awaited = next.Zone(r.Apex).Access
 		case s.Access.IsPublic() && !next.Zone(r.Apex).Access.IsPublic() && !publish.Matches(s.Zone, r.Zone):

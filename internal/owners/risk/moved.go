@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"slices"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/base/mistake"
 	"geodns/internal/base/plain"
 	"geodns/internal/change/publish"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
-	"geodns/internal/steer"
 	"geodns/internal/steer/moves"
 	"geodns/internal/steer/world"
 )
@@ -19,10 +19,16 @@ func (j *Judge) findMoves(p *publish.Proposal, scope Scope) []moves.Move {
 	if p.Kind == publish.KindUpdate {
 		return nil // programs delete an address before they add the next
 	}
-	list := j.compareRoutes(p, serveCandidate(p.Before), serveCandidate(p.After), scope.Names)
+	was := p.Former().Zone(p.After.Zone.Apex())
+	if was == nil || was.Zone == nil {
+		return nil // it has just left service
+	}
+	list := j.compareRoutes(p, was, serveCandidate(p.After), scope.Names)
 	for _, n := range scope.Neighbours {
-		if n.Borrows {
-			list = append(list, j.findBorrowedMoves(p, []byte(n.Apex))...)
+		program := p.After.Others().Get([]byte(n.Apex)).Program()
+		// An automatic failover that an ALIAS has copied fares like the original.
+		if (n.Borrows && program.HasFailover()) || (n.Follows && program.HasManualFailover()) {
+			list = append(list, j.findNeighboursMoves(p, []byte(n.Apex))...)
 		}
 	}
 	slices.SortStableFunc(list, func(a, b moves.Move) int { return cmp.Compare(a.Kind, b.Kind) })
@@ -45,12 +51,8 @@ func (j *Judge) compareRoutes(p *publish.Proposal, was, is *world.Served, change
 	if names == nil {
 		return nil
 	}
-	former := j.World.Load().Zones
-	if j.Publisher.Serving(was.Apex()) == nil {
-		former = p.Before.Others() // the server is starting
-	}
-	after := j.newVersion(p.After.Others(), is)
-	list := moves.Find(j.newVersion(former, was), after, names)
+	after := j.newVersion(p.After.Others().With(world.Change{Put: []*world.Served{serveCandidate(p.After)}}), is)
+	list := moves.Find(p.Former(), after, names)
 	if list == nil {
 		return nil
 	}
@@ -76,31 +78,39 @@ func (j *Judge) findRepaired(next *moves.Version) nameSet {
 	return names
 }
 
-// findBorrowedMoves returns the moves in a zone that takes its sites and nodes from the changed one, through with=.
-func (j *Judge) findBorrowedMoves(p *publish.Proposal, apex []byte) []moves.Move {
-	next := p.After.Others().Get(apex)
-	if next.Program() == nil || !slices.ContainsFunc(next.Program().Rules(), (*steer.Rule).FailsOver) {
+// findNeighboursMoves returns the moves in a zone that takes sites, hosts or the targets of aliases from the changed one.
+func (j *Judge) findNeighboursMoves(p *publish.Proposal, apex []byte) []moves.Move {
+	was := p.Former().Zone(apex)
+	if was.Program() == nil {
 		return nil
 	}
-	was := j.World.Load().Zones.Get(apex)
-	if was.Program() == nil { // the server is starting
-		was = j.compileWith(next, p.Before.Zone)
+	var manual []string // their hosts may have other addresses, although their policies are the same
+	for _, r := range was.Program().Rules() {
+		if r.Spec.ByHand {
+			manual = append(manual, string(r.Owner)+string(apex))
+		}
 	}
-	list := j.compareRoutes(p, was, j.compileWith(was, p.After.Zone), nil)
-	if list == nil || next.Zone == was.Zone {
-		return list
+	compare := func(z *zone.Zone) []moves.Move {
+		is := j.Publisher.CompileBeside(z, map[string]*zone.Zone{string(p.After.Zone.Apex()): p.After.Zone})
+		if is.Steering == nil {
+			return nil // after an error, a server keeps the policies that it has
+		}
+		return j.compareRoutes(p, was, is, manual)
 	}
-	// Its file changes too, and may follow the new sites.
-	return j.compareRoutes(p, was, j.compileWith(next, p.After.Zone), nil)
+	if len(compare(was.Zone)) == 0 {
+		return nil
+	}
+	return compare(p.After.Others().Get(apex).Zone) // its file may change too, and make up for the harm
 }
 
-// compileWith returns s with the declarations of a lender. After an error, a server keeps the policies of s too.
-func (j *Judge) compileWith(s *world.Served, lender *zone.Zone) *world.Served {
-	program, _ := j.Publisher.Programs.Compile(s.Zone, map[string]*zone.Zone{string(lender.Apex()): lender})
-	if program == nil {
-		return s
+// listNeededZones returns the zones from which the same commit removes the policies that some names still use.
+func listNeededZones(list []moves.Move) (apexes []string) {
+	for _, m := range list {
+		if m.PolicyLeaves != "" {
+			apexes = lists.AppendNew(apexes, m.PolicyLeaves)
+		}
 	}
-	return world.Steered(program)
+	return apexes
 }
 
 // refusesMove reports whether a policy refuses the worst of some moves.

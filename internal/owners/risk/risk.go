@@ -223,6 +223,7 @@ func (j *Judge) refuse(p *publish.Proposal, harms []*harm) error {
 	for _, other := range harms[1:] {
 		e.Harm += "; it also " + other.text
 	}
+	e.Needs = listNeededZones(harms[len(harms)-1].moves)
 	if h.moves != nil {
 		e.Active = h.moves[0].Active
 	}

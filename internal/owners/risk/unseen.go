@@ -49,7 +49,8 @@ func (j *Judge) Closed(apex []byte) {
 	apex = slices.Clone(apex)
 	j.unannounced.Edit(apex, func(pending *bool) { *pending = true })
 	isConfigured := func() bool { return !j.Settings.Zones().Zone(apex).Access.IsPublic() }
-	if isConfigured() || j.wasJustOpened(apex) {
+	passedGate := publish.HasRestoredList(j.Publisher.Serving(apex)) // see rollbackHarm
+	if isConfigured() || j.wasJustOpened(apex) || passedGate {
 		return
 	}
 	text := "has a query-allow that closes this zone, although the configuration of " + j.Settings.Config().ServerName() + " calls it public"

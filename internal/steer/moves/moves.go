@@ -37,6 +37,8 @@ type Move struct {
 	Text, Remedy string
 	// Active is the choice on which the verdict depends, or "".
 	Active string
+	// PolicyLeaves is the apex of the zone that had the name's manual failover and loses it, or "".
+	PolicyLeaves string
 
 	was routes
 }
@@ -83,10 +85,21 @@ func hasMatch(p *steer.Program, r *steer.Rule) bool {
 func Find(before, after *Version, names []string) (list []Move) {
 	for _, name := range names {
 		if m := judgeName(name, before.followBoth(name), after, before); m.Kind != 0 {
+			m.PolicyLeaves = findLostPolicy(m.was, after)
 			list = append(list, m)
 		}
 	}
 	return list
+}
+
+// findLostPolicy returns Move.PolicyLeaves.
+func findLostPolicy(was routes, after *Version) string {
+	for f, to := range was {
+		if to.manual && !after.follow(to.owner, steer.Family(f)).manual {
+			return to.apex
+		}
+	}
+	return ""
 }
 
 // LastsIn reports whether a later version still has the harm.
@@ -127,6 +140,9 @@ func findEmptying(name string, was, is routes) Move {
 	if !hadAnswer || to.Withheld == nil {
 		return Move{}
 	}
+	if to.hasLastResort {
+		what += " apart from its last resort"
+	}
 	cause := "no choice in order= has one"
 	if to.Step != "" {
 		cause = "its active choice " + to.Step + " has none"
@@ -154,7 +170,7 @@ func findStandby(name string, was, is route) Move {
 	case is.owner != was.owner:
 		m.Remedy = "the policy of " + formatName(is.owner) + " has its own active choice, and a new policy starts at the first in order="
 	default:
-		m.Remedy = "to move the clients on purpose, use geodns failback"
+		m.Remedy = "keep the active machines in the active choice, or put them first in order=; to move the clients, use geodns failback"
 	}
 	return m
 }

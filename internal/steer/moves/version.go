@@ -2,6 +2,7 @@ package moves
 
 import (
 	"slices"
+	"sync"
 
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -14,22 +15,29 @@ type Version struct {
 	world    world.World
 	statesOf func(apex []byte) []*steer.RuleState
 	routers  map[*steer.Program]*steer.Router
+	chooser  func() *steer.Chooser
 	// switched lists the manual failovers that have left their first choice, by their standbys. It is nil until needed.
 	switched map[steer.Destination][]route
 }
 
 // NewVersion returns a Version whose failovers inherit their active choices from statesOf.
 func NewVersion(zones *world.Table, statesOf func(apex []byte) []*steer.RuleState) *Version {
-	return &Version{world: world.World{Zones: zones}, statesOf: statesOf, routers: map[*steer.Program]*steer.Router{}}
+	return &Version{
+		world: world.World{Zones: zones}, statesOf: statesOf, routers: map[*steer.Program]*steer.Router{},
+		chooser: sync.OnceValue(steer.NewChooser),
+	}
 }
+
+// Zone returns the zone at an apex, or nil.
+func (v *Version) Zone(apex []byte) *world.Served { return v.world.Zones.Get(apex) }
 
 // route is where the clients of a name end up. Hosts are replaced by their addresses, as far as those are known.
 type route struct {
 	steer.Route
-	// owner is the name at the end of the CNAMEs. order is nil unless that name has a failover.
-	owner  string
-	order  []string
-	manual bool
+	// owner is the name at the end of the CNAMEs, in the zone apex. order is nil unless that name has a failover.
+	owner, apex           string
+	order                 []string
+	manual, hasLastResort bool
 }
 
 // routes has one route for each address family.
@@ -57,6 +65,7 @@ func (v *Version) follow(owner string, f steer.Family) route {
 		}
 		to := v.readNode(s, m.Node, f)
 		to.owner = owner
+		to.apex = string(s.Apex())
 		alias, isAlias := m.Node.Set(wire.TypeCNAME)
 		if !isAlias || to.Given != nil {
 			return to
@@ -83,9 +92,11 @@ func (v *Version) readNode(s *world.Served, node zone.Node, f steer.Family) (to 
 	case r.FailsOver():
 		to.order = r.Spec.Order
 		to.manual = r.Spec.ByHand
+		records, host := r.Last(f)
+		to.hasLastResort = records != nil || host != nil
 	}
 	if v.routers[p] == nil {
-		v.routers[p] = p.NewRouter(v.statesOf(s.Apex()))
+		v.routers[p] = p.NewRouter(v.statesOf(s.Apex()), v.chooser())
 	}
 	to.Route = v.routers[p].Route(r, f)
 	if r.Kind() == steer.Aliases {

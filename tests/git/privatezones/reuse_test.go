@@ -108,3 +108,16 @@ func TestRevertedRemovalKeepsUpdates(t *testing.T) {
 	requireText(t, f.pushAndPull(), "open to everyone, including 1 dynamic record")
 	f.awaitLease(outsider, "internal")
 }
+
+// Regression: a file that was saved before the reload got the updates, because the old query-allow was still in force.
+func TestReusedNameAwaitsItsConfiguration(t *testing.T) {
+	f := startWithLease(t, 1)
+	m := f.Members[0]
+	m.MustShell("rm -rf .git " + corpFile)
+	m.MustRun("reload", "--force")
+	m.Set("zone:")
+	m.Write(corpFile, formatCorp(1, "public"))
+	f.awaitText(m, "corp.example.zone", "zone", "status", "corp.example")
+	m.MustRun("reload")
+	f.requireLeaseGone("public")
+}
