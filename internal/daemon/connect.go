@@ -28,6 +28,7 @@ func (d *instance) connect() {
 	d.judge = risk.New(&d.Parts, &inspect.Inspector{Parts: &d.Parts})
 	d.primary.Files = d.files
 	d.files.Removed = d.judge.Removed
+	d.files.Added = d.judge.Added
 	d.files.SaveRemoved = func(z *zone.Zone) (string, error) { return member.SaveRemoved(d.Log, d.Settings, z) }
 	d.Conditions = conditions.New(d.World, conditions.Options{
 		Health: d.probes, Links: d.secondary.Refresher(), Store: d.store.State(d.probes.Monitor),

@@ -44,7 +44,13 @@ func (p *Program) keepsManual(old *Rule) (kept bool) {
 	if p == nil {
 		return false
 	}
-	for r := range p.RulesAt(old.Owner) {
+	owner := old.Owner
+	// A renamed policy leaves a CNAME behind.
+	target := wire.AppendLower(nil, p.zone.Set(slices.Concat(owner, p.zone.Apex()), wire.TypeCNAME).First())
+	if !old.aliases && len(target) > 0 && p.zone.Contains(target) {
+		owner = p.zone.Relative(target)
+	}
+	for r := range p.RulesAt(owner) {
 		if r.Types()&old.Types() == 0 {
 			continue
 		}

@@ -27,6 +27,25 @@ type Route struct {
 	Given, Withheld, Standby []Destination
 	// Step is the step that all clients must use, or "" if probes choose it.
 	Step string
+
+	program *Program
+	rule    *Rule
+}
+
+// IsAtStandbySite reports whether an address, which the rule need not have, is in the net= of a standby's site, and of no active one.
+func (to Route) IsAtStandbySite(a netip.Addr) bool {
+	if to.rule == nil || !to.rule.Spec.ByHand {
+		return false
+	}
+	isAt := func(s step) (found bool) {
+		to.rule.eachOf(&s, func(x *member) {
+			site := to.program.siteOfMember(x)
+			found = found || (site != nil && slices.ContainsFunc(site.Nets, func(n netip.Prefix) bool { return n.Contains(a) }))
+		})
+		return found
+	}
+	steps := to.rule.steps
+	return slices.ContainsFunc(steps, isAt) && !isAt(steps[to.rule.stepNamed(to.Step)])
 }
 
 // Router finds the routes of a program, which need not be served yet. It is not safe for concurrent use.
@@ -57,7 +76,8 @@ func (ro *Router) findBindingStep(r *Rule) int {
 }
 
 // Route returns the route of a rule for addresses, or of one for hosts, which serve both families.
-func (ro *Router) Route(r *Rule, f Family) (to Route) {
+func (ro *Router) Route(r *Rule, f Family) Route {
+	to := Route{program: ro.in.Program, rule: r}
 	if r.aliases {
 		f = V4
 	}

@@ -75,6 +75,8 @@ type Change struct {
 	Uncommitted bool
 	// Awaited is the query-allow of a configuration that is not in force yet, or nil. It restricts the version too.
 	Awaited *world.Access
+	// WasMissing is true if the zone has lost its last file, and is served only because that removal is held.
+	WasMissing bool
 	// Reapply applies a file even if it is unchanged, replacing later changes such as a rollback.
 	Reapply bool
 	// Confirmed is true for geodns zone reload --force, whose file may replace a diverged copy.

@@ -7,7 +7,7 @@ import "geodns/internal/dns/zone"
 
 // returnsPublic reports whether a draft's file gives a removed private zone to everyone. d.cur is the removed version.
 func (p *Publisher) returnsPublic(d *draft) bool {
-	isRemoved := d.kept.removed && p.Serving(d.apex) == nil
+	isRemoved := d.file.WasMissing || (d.kept.removed && p.Serving(d.apex) == nil)
 	return isRemoved && p.Audiences.wasPrivate(d.cur) && d.rules.Access.Within(d.file.Awaited).IsPublic()
 }
 

@@ -30,7 +30,7 @@ const (
 func (r *Result) Change() publish.Change {
 	return publish.Change{
 		Apex: r.Apex, Zone: r.Zone, Steering: r.Steering, FileHash: r.Source, By: r.Name, Vacant: r.Zone == nil && !r.Gone,
-		Uncommitted: r.Uncommitted, Awaited: r.Awaited, Reapply: r.Reapply, Respelled: r.Stats.Respelled > 0,
+		Uncommitted: r.Uncommitted, Awaited: r.Awaited, WasMissing: r.WasMissing, Reapply: r.Reapply, Respelled: r.Stats.Respelled > 0,
 	}
 }
 
@@ -40,7 +40,7 @@ func Check(p *publish.Publisher, list []*Result) []publish.Checked {
 	for i, r := range list {
 		changes[i] = publish.Change{
 			Apex: r.Apex, Zone: r.Zone, FileHash: r.Source, By: r.Name, Reapply: r.Reapply, Respelled: r.Stats.Respelled > 0,
-			Awaited: r.Awaited,
+			Awaited: r.Awaited, WasMissing: r.WasMissing,
 		}
 	}
 	checked := p.Check(changes)

@@ -198,8 +198,9 @@ type Result struct {
 	Source uint64
 	// Uncommitted is true if the file or an include was written after git last changed the checkout.
 	Uncommitted bool
-	// Awaited is as in publish.Change. Accept may set it.
-	Awaited *world.Access
+	// Awaited and WasMissing are as in publish.Change. Accept may set them.
+	Awaited    *world.Access
+	WasMissing bool
 	// Replaces is the number of served records that the file would replace. Accept may set it, so
 	// that the shrink limit covers those records too.
 	Replaces int

@@ -39,6 +39,7 @@ func listFailoverEdits() []failoverEdit {
 	pop := swap(mailboxes, "imap", "pop")
 	automatic := swap(base, byHand, "failback=10m")
 	shared := swap(base, byHand, "failback=manual")
+	onlyA := swap(base, "order", "type=A; order")
 	byAddress := swap(base, "lon,nyc", "192.0.2.1,198.51.100.1", addresses, "imap A 192.0.2.1\nimap A 198.51.100.1\n")
 	hosts := sites + "at-HERE A HERE.1\nat-SPARE A SPARE.1\nimap CNAME at-lon\n"
 	byHost := hosts + swap(policy, "order", "cname=lon:at-lon; cname=nyc:at-nyc; order")
@@ -52,10 +53,13 @@ func listFailoverEdits() []failoverEdit {
 		{"choices joined", base, swap(base, "lon,nyc", "lon+nyc"), refused, refused},
 		{"policy deleted", base, sites + addresses, refused, refused},
 		{"policy replaced", base, sites + addresses + `imap._steer TXT "v=steer2; policy=all; check=none"`, refused, refused},
-		{"policy loses AAAA", base + dualStack, swap(base, "order", "type=A; order") + dualStack, refused, refused},
+		{"policy loses AAAA", base + dualStack, onlyA + dualStack, refused, refused},
 		{"policy renamed", base, sites + pop + "imap CNAME pop", accepted, refused},
 		{"policy renamed, standby first", base, sites + swap(pop, "lon,nyc", "SPARE,HERE") + "imap CNAME pop", refused, refused},
 		{"CNAME replaced by both addresses", base + "pop CNAME imap", base + swap(addresses, "imap", "pop"), refused, refused},
+		{"policy renamed and renumbered", base, sites + swap(pop, ".1", ".2") + "imap CNAME pop", accepted, refused},
+		{"policy deleted and renumbered", base, sites + swap(addresses, ".1", ".2"), refused, refused},
+		{"unsteered IPv6 added", onlyA, onlyA + dualStack, refused, refused},
 		{"CNAME replaced by a policy", base + "pop CNAME imap", base + pop, accepted, refused},
 		{"new name", base, base + pop, accepted, refused},
 		{"new ALIAS", base, base + "pop ALIAS imap", accepted, refused},
@@ -88,6 +92,9 @@ func listFailoverEdits() []failoverEdit {
 		{"tag added", shared, base, accepted, accepted},
 		{"active choice removed", base, swap(base, "lon,nyc", "SPARE"), accepted, accepted},
 		{"standby removed", base, swap(base, "lon,nyc", "HERE"), accepted, accepted},
+		{"name at the other choice renamed", base + pop, base + swap(pop, "pop", "box") + "pop CNAME box", accepted, accepted},
+		{"unsteered IPv6 added to the active site", onlyA, onlyA + "imap AAAA HERE::1", accepted, accepted},
+		{"active node in the standby's net", base, swap(base, "HERE.1", "SPARE.2") + `box._node TXT "v=node2; addr=SPARE.2; site=HERE"`, accepted, accepted},
 		{"new CNAME", base, base + "pop CNAME imap", accepted, accepted},
 		{"new name, active first", base, base + swap(pop, "lon,nyc", "HERE,SPARE"), accepted, accepted},
 		{"new name on other machines", base, base + swap(pop, ".1", ".2"), accepted, accepted},

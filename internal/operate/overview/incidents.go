@@ -44,9 +44,8 @@ func findIncidents(s *survey) (list []finding, limit int) {
 	unreachable := findUnreachableZones(s)
 	list = slices.Concat(
 		withoutFacts(findIsolation(s)), findFailingNameServers(s), withoutFacts(findWriterFaults(s)),
-		findCheckEdits(s, problem.CheckTrialExpired), findDeadNames(s, awaitsCommand), findEmptyNames(s),
+		findCheckEdits(s, problem.CheckTrialExpired), findDeadNames(s, vacant), findDeadNames(s, awaitsCommand), findEmptyNames(s),
 		findDeadNames(s, noNode), findDeadNames(s, stuck), findDeadNames(s, lostFamily), findDeadNames(s, stranded),
-		findDeadNames(s, vacant),
 		withoutFacts(findOverload(s), findUnavailableZones(s)), findBogusZones(s), findSigningFaults(s),
 		findLostSites(s), findBusyNodes(s), broken,
 		withoutFacts(findMissingPrimary(s)), findUnsteered(s), findSavedCopies(s),

@@ -120,6 +120,8 @@ func deadNote(names []*name) string {
 	switch failures := failuresOf(names); {
 	case slices.ContainsFunc(names, func(n *name) bool { return n.Records.Live > 0 || n.Records.Drained > 0 }):
 		return "" // other nodes are not down
+	case slices.ContainsFunc(names, isVacant):
+		return "" // no node is to blame
 	case allAre(probedHere(failures), isExpired):
 		return " All certificates have expired."
 	case allAre(failures, isRecovering):

@@ -61,6 +61,7 @@ func (ld *Loader) acceptZones(list []*zonedir.Result) {
 		ld.store.CheckLost(r.Apex)
 		ld.findStampedDigest(r)
 		r.Reapply = ld.reapplying
+		r.WasMissing = ld.zones.Get(r.Apex).wasMissing
 		ld.findUncommitted(r)
 		own = append(own, r)
 	}

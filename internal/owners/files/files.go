@@ -28,6 +28,8 @@ type Loader struct {
 	History *History
 	// Removed is called for a zone whose file has gone, unless that was forced. It may be nil.
 	Removed func(was *world.Served, file string)
+	// Added is called with the new zones that have a manual failover, unless the scan was forced, or is the first.
+	Added func(zones []*world.Served, before *world.Table)
 	// GaveUp is called when a held file has replaced a version whose file was in no commit. It may be nil.
 	GaveUp func(was, is *zone.Zone)
 	// SaveRemoved writes the last version of a removed zone to a file.
@@ -68,6 +70,8 @@ type zoneState struct {
 	held                    hold
 	vouched                 [2]zone.Digest // see Vouch
 	committed               zone.Digest    // see Committed
+	// wasMissing is true from the loss of the file until another is accepted.
+	wasMissing bool
 	// shrinks is true if the file that is held would exceed the shrink limit.
 	shrinks    bool
 	rolledBack bool // the zone may still differ from its file

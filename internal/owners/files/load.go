@@ -68,6 +68,7 @@ func (ld *Loader) Load(o Options) (results []zonedir.Result, err error) {
 		ld.findUndrained(r)
 		ld.report(r)
 		ld.noteMerge(r)
+		ld.noteAbsence(r)
 		if ch, ok := ld.changeOf(r); ok {
 			changes = append(changes, ch)
 			if r.Gone {
@@ -103,12 +104,20 @@ func (ld *Loader) Load(o Options) (results []zonedir.Result, err error) {
 
 // reportRisks lets the judge warn about the files that were published.
 func (ld *Loader) reportRisks(results []zonedir.Result, before *world.Table) {
+	var added []*world.Served
 	for i := range results {
-		if r := &results[i]; r.Gone && ld.Removed != nil {
+		switch r := &results[i]; {
+		case r.Gone && ld.Removed != nil:
 			ld.Removed(before.Get(r.Apex), r.Name)
-		} else if r.Zone != nil && r.Served != nil {
+		case r.Zone == nil:
+		case r.Served != nil:
 			r.Served()
+		case before.Get(r.Apex) == nil && r.Steering.HasManualFailover():
+			added = append(added, ld.World.Load().Zones.Get(r.Apex))
 		}
+	}
+	if added != nil && ld.Serving.Load() {
+		ld.Added(added, before)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/config"
+	"geodns/internal/control"
 	"geodns/internal/dns/wire"
 	"geodns/internal/owners/settings"
 	"geodns/internal/steer/world"
@@ -34,7 +35,7 @@ func (ld *Loader) applyAwaitedAccess(list []*zonedir.Result) (accepted []*zonedi
 	}
 	text, _ := os.ReadFile(ld.config.Path) // the reload reports all errors
 	returnsPrivate := func(r *zonedir.Result) bool {
-		return !ld.Settings.Zones().Zone(r.Apex).Access.IsPublic() && ld.Publisher.MustStayRemoved(r.Apex)
+		return !ld.Settings.Zones().Zone(r.Apex).Access.IsPublic() && (r.WasMissing || ld.Publisher.MustStayRemoved(r.Apex))
 	}
 	if !bytes.Contains(bulk.Decode(text), []byte("query-allow")) && !slices.ContainsFunc(list, returnsPrivate) {
 		return list
@@ -76,6 +77,14 @@ func parseSettings(path string, text []byte) *settings.Zones {
 	return zones
 }
 
+// noteAbsence remembers a held removal, so that a file that reuses the zone's name does not count as an edit.
+func (ld *Loader) noteAbsence(r *zonedir.Result) {
+	isOver := r.Zone != nil || r.Gone
+	if r.Missing || (isOver && ld.zones.Get(r.Apex).wasMissing) {
+		ld.zones.Edit(r.Apex, func(z *zoneState) { z.wasMissing = r.Missing })
+	}
+}
+
 // noteOpening keeps what the message about an opened zone says of its updates. It saves those that are given up.
 func (ld *Loader) noteOpening(r *zonedir.Result, o *publish.Opening) {
 	if o == nil || r.Zone == nil {
@@ -83,7 +92,8 @@ func (ld *Loader) noteOpening(r *zonedir.Result, o *publish.Opening) {
 	}
 	text := ""
 	if o.Published > 0 {
-		text = ", including " + plain.Count(o.Published, "dynamic record") + " that its file lacks"
+		text = ", including " + plain.Count(o.Published, "dynamic record") + " that its file lacks (" +
+			control.OnPrimary().CommandOn("zone revert", wire.NameString(r.Apex), "--drop-updates") + " undoes all updates)"
 	}
 	if o.Abandoned != nil {
 		path, err := ld.SaveRemoved(o.Abandoned)

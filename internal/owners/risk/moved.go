@@ -1,7 +1,6 @@
 package risk
 
 import (
-	"cmp"
 	"slices"
 
 	"geodns/internal/base/lists"
@@ -31,8 +30,20 @@ func (j *Judge) findMoves(p *publish.Proposal, scope Scope) []moves.Move {
 			list = append(list, j.findNeighboursMoves(p, []byte(n.Apex))...)
 		}
 	}
-	slices.SortStableFunc(list, func(a, b moves.Move) int { return cmp.Compare(a.Kind, b.Kind) })
+	moves.Sort(list)
 	return list
+}
+
+// Added warns about the manual failovers of new zones that start apart from the switched names in before. Such a zone is never
+// held, because no earlier version could stand in for it.
+func (j *Judge) Added(zones []*world.Served, before *world.Table) {
+	former := j.newVersion(before)
+	now := j.newVersion(j.World.Load().Zones)
+	for _, s := range zones {
+		if list := moves.Find(former, now, moves.ListSuspects(nil, s, nil)); list != nil {
+			j.warn(s.Apex(), "the new zone", j.moveHarm(list, 0), "switch its names with geodns failback")
+		}
+	}
 }
 
 func serveCandidate(c publish.Candidate) *world.Served {
@@ -118,10 +129,10 @@ func refusesMove(policy mistake.Policy, list []moves.Move) bool {
 	return len(list) > 0 && list[0].Kind != moves.OnlyStandbyKept && policy.Refuses(mistake.Strict)
 }
 
-// moveHarm describes some moves.
-func (j *Judge) moveHarm(p *publish.Proposal, list []moves.Move) *harm {
+// moveHarm describes some moves. good is as in harm.
+func (j *Judge) moveHarm(list []moves.Move, good uint32) *harm {
 	first := list[0]
-	h := &harm{id: first.Text, text: first.Text + plain.Aside(first.Remedy), summary: "moves clients", good: p.Before.Zone.Serial(), moves: list}
+	h := &harm{id: first.Text, text: first.Text + plain.Aside(first.Remedy), summary: "moves clients", good: good, moves: list}
 	if len(list) > 1 {
 		h.text += ", and affects " + plain.Count(len(list)-1, "more name")
 	}

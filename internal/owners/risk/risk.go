@@ -108,7 +108,7 @@ func (j *Judge) Review(p *publish.Proposal) (served func(), err error) {
 	}
 	moved := j.findMoves(p, scope)
 	if len(moved) > 0 {
-		harms = append(harms, j.moveHarm(p, moved))
+		harms = append(harms, j.moveHarm(moved, p.Before.Zone.Serial()))
 	}
 	if verdict.Refused || refusesMove(policy, moved) {
 		return nil, j.refuse(p, harms)

@@ -5,13 +5,14 @@
 package moves
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
+	"sync"
 
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/steer"
-	"geodns/internal/steer/world"
 )
 
 // Kind is what happens to the clients of a name. The worst kind comes first.
@@ -41,50 +42,20 @@ type Move struct {
 	PolicyLeaves string
 
 	was routes
-}
-
-// ListSuspects returns the names whose routes may differ between two versions of a zone, sorted. changed lists the names
-// whose own records differ.
-func ListSuspects(before, after *world.Served, changed []string) []string {
-	names := slices.Concat(listUnmatched(before.Program(), after.Program()), listUnmatched(after.Program(), before.Program()))
-	for _, name := range changed {
-		if before.Zone.Set([]byte(name), wire.TypeCNAME).Records != nil {
-			names = append(names, name)
-		}
-	}
-	slices.Sort(names)
-	return slices.Compact(names)
-}
-
-// listUnmatched returns the failovers of p that other lacks, or may route differently. Either may be nil.
-func listUnmatched(p, other *steer.Program) (names []string) {
-	if p == nil {
-		return nil
-	}
-	for _, r := range p.Rules() {
-		if r.FailsOver() && !hasMatch(other, r) {
-			names = append(names, string(r.Owner)+string(p.Zone().Apex()))
-		}
-	}
-	return names
-}
-
-func hasMatch(p *steer.Program, r *steer.Rule) bool {
-	if p == nil {
-		return false
-	}
-	for own := range p.RulesAt(r.Owner) {
-		if own.RoutesLike(r) {
-			return true
-		}
-	}
-	return false
+	// indirect is true if the name has only a CNAME, before and after.
+	indirect bool
 }
 
 // Find returns the moves of some names.
 func Find(before, after *Version, names []string) (list []Move) {
+	vacated := sync.OnceValue(func() map[steer.Destination]bool { return listVacated(before, after, names) })
+	takesOver := func(to route) bool {
+		return slices.ContainsFunc(to.Given, func(d steer.Destination) bool { return vacated()[d] })
+	}
 	for _, name := range names {
-		if m := judgeName(name, before.followBoth(name), after, before); m.Kind != 0 {
+		m := judgeName(name, before.followBoth(name), after, before)
+		isRenamed := m.Kind == StartsApart && (takesOver(after.follow(name, steer.V4)) || takesOver(after.follow(name, steer.V6)))
+		if m.Kind != 0 && !isRenamed {
 			m.PolicyLeaves = findLostPolicy(m.was, after)
 			list = append(list, m)
 		}
@@ -92,14 +63,41 @@ func Find(before, after *Version, names []string) (list []Move) {
 	return list
 }
 
+// listVacated returns the active addresses of the names that lose their own manual failover.
+func listVacated(before, after *Version, names []string) map[steer.Destination]bool {
+	vacated := map[steer.Destination]bool{}
+	for _, name := range names {
+		for f, was := range before.followBoth(name) {
+			if !was.isManualAt(name) || after.follow(name, steer.Family(f)).isManualAt(name) {
+				continue
+			}
+			for _, d := range was.Given {
+				vacated[d] = true
+			}
+		}
+	}
+	return vacated
+}
+
 // findLostPolicy returns Move.PolicyLeaves.
 func findLostPolicy(was routes, after *Version) string {
 	for f, to := range was {
-		if to.manual && !after.follow(to.owner, steer.Family(f)).manual {
+		if to.manual && !after.follow(to.owner, steer.Family(f)).isManualAt(to.owner) {
 			return to.apex
 		}
 	}
 	return ""
+}
+
+// Sort puts the worst moves first, and among them the names that were edited.
+func Sort(list []Move) {
+	rank := func(m Move) int {
+		if m.indirect {
+			return 1
+		}
+		return 0
+	}
+	slices.SortStableFunc(list, func(a, b Move) int { return cmp.Or(cmp.Compare(a.Kind, b.Kind), rank(a)-rank(b)) })
 }
 
 // LastsIn reports whether a later version still has the harm.
@@ -110,7 +108,7 @@ func judgeName(name string, was routes, after, siblings *Version) (worst Move) {
 	is := after.followBoth(name)
 	worst = findEmptying(name, was, is)
 	for f := range is {
-		m := findStandby(name, was[f], is[f])
+		m := findStandby(name, was.pickModel(f), is[f])
 		if isNewManual(name, was, is[f]) {
 			m = findSibling(name, is[f], siblings)
 		}
@@ -119,6 +117,7 @@ func judgeName(name string, was routes, after, siblings *Version) (worst Move) {
 		}
 	}
 	worst.Name = name
+	worst.indirect = was[steer.V4].owner != name && is[steer.V4].owner != name
 	worst.was = was
 	return worst
 }
@@ -154,7 +153,12 @@ func findEmptying(name string, was, is routes) Move {
 }
 
 func findStandby(name string, was, is route) Move {
-	i := slices.IndexFunc(is.Given, was.hasStandby)
+	keepsChoice := is.Step == was.Step
+	isStandby := func(d steer.Destination) bool {
+		// The same edit may have renumbered the standby.
+		return was.hasStandby(d) || (!keepsChoice && !was.gives(d) && was.IsAtStandbySite(d.Addr))
+	}
+	i := slices.IndexFunc(is.Given, isStandby)
 	if i < 0 || isDeliberate(was, is) {
 		return Move{}
 	}
@@ -163,12 +167,12 @@ func findStandby(name string, was, is route) Move {
 		Text: fmt.Sprintf("sends clients of %s to the standby %s, although %s is active", formatName(name), formatDestination(is.Given[i]), was.Step),
 	}
 	switch {
-	case is.order == nil && containsAll(was.Standby, is.Given):
+	case is.order == nil && !slices.ContainsFunc(is.Given, func(d steer.Destination) bool { return !isStandby(d) }):
 		m.Kind = OnlyStandbyKept
 	case is.order == nil:
-		m.Remedy = "keep the failover policy, or only the addresses of " + was.Step
+		m.Remedy = "let a failover policy cover all its addresses, or keep only those of " + was.Step
 	case is.owner != was.owner:
-		m.Remedy = "the policy of " + formatName(is.owner) + " has its own active choice, and a new policy starts at the first in order="
+		m.Remedy = adviseOnStart(is)
 	default:
 		m.Remedy = "keep the active machines in the active choice, or put them first in order=; to move the clients, use geodns failback"
 	}
@@ -197,7 +201,7 @@ func listParts(steps []string) (parts []string) {
 // isNewManual reports whether a name gets a manual failover that does not just keep its clients in place.
 func isNewManual(name string, was routes, is route) bool {
 	hasPlace := func(to route) bool { return to.order != nil || (to.Given != nil && containsAll(is.Given, to.Given)) }
-	return is.manual && is.owner == name && !slices.ContainsFunc(was[:], hasPlace)
+	return is.isManualAt(name) && !slices.ContainsFunc(was[:], hasPlace)
 }
 
 // findSibling looks for a switched name that uses the same machines the other way round.
@@ -209,12 +213,20 @@ func findSibling(name string, is route, siblings *Version) Move {
 					Kind: StartsApart, Active: other.Step,
 					Text: fmt.Sprintf("starts %s at %s, although %s is at %s on the same machines",
 						formatName(name), is.Step, formatName(other.owner), other.Step),
-					Remedy: "put the active choice first in the new order=, or use a CNAME",
+					Remedy: adviseOnStart(is),
 				}
 			}
 		}
 	}
 	return Move{}
+}
+
+// adviseOnStart says how to make another policy answer with the active machines.
+func adviseOnStart(is route) string {
+	if is.Step != "" && is.Step != is.order[0] {
+		return "an earlier command has left " + formatName(is.owner) + " at " + is.Step + ", so it needs geodns failback once the change is served"
+	}
+	return "a new policy starts at its first choice, so put the active one first in order=, or use a CNAME to the existing name"
 }
 
 func containsAll[T comparable](list, items []T) bool {

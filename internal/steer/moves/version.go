@@ -43,6 +43,14 @@ type route struct {
 // routes has one route for each address family.
 type routes [2]route
 
+// pickModel returns the route that the clients of a family should keep. Without an address of their own, they have used the other family.
+func (both routes) pickModel(f int) route {
+	if both[f].Given == nil && both[f].order == nil {
+		return both[1-f]
+	}
+	return both[f]
+}
+
 func (v *Version) followBoth(name string) routes {
 	return routes{steer.V4: v.follow(name, steer.V4), steer.V6: v.follow(name, steer.V6)}
 }
@@ -161,6 +169,8 @@ func (v *Version) indexSwitched(s *world.Served) {
 		}
 	}
 }
+
+func (to route) isManualAt(name string) bool { return to.manual && to.owner == name }
 
 func (to route) gives(d steer.Destination) bool { return slices.Contains(to.Given, d) }
 

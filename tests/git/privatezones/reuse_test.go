@@ -105,7 +105,7 @@ func TestRevertedRemovalKeepsUpdates(t *testing.T) {
 	f.awaitLease(office, "internal")
 
 	f.Clone.Set(f.formatCorpEntry(everyone, grant))
-	requireText(t, f.pushAndPull(), "open to everyone, including 1 dynamic record")
+	requireText(t, f.pushAndPull(), "open to everyone, including 1 dynamic record", "--drop-updates")
 	f.awaitLease(outsider, "internal")
 }
 
@@ -119,5 +119,17 @@ func TestReusedNameAwaitsItsConfiguration(t *testing.T) {
 	m.Write(corpFile, formatCorp(1, "public"))
 	f.awaitText(m, "corp.example.zone", "zone", "status", "corp.example")
 	m.MustRun("reload")
+	f.requireLeaseGone("public")
+}
+
+// Regression: the updates became public if nobody had confirmed the removal, and a revert did not hide them again.
+func TestReusedNameWhileRemovalIsHeld(t *testing.T) {
+	f := startWithLease(t, 1)
+	f.Clone.Remove(corpFile)
+	f.Clone.Set("zone:")
+	f.pushAndPull()
+	f.Members[0].Restart()
+	f.Clone.Write(corpFile, formatCorp(1, "public"))
+	requireText(t, f.pushAndPull(), "which are saved in")
 	f.requireLeaseGone("public")
 }

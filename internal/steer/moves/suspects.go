@@ -1,0 +1,57 @@
+package moves
+
+import (
+	"slices"
+
+	"geodns/internal/dns/wire"
+	"geodns/internal/steer"
+	"geodns/internal/steer/world"
+)
+
+// ListSuspects returns the names whose routes may differ between two versions of a zone, sorted. changed lists the names
+// whose own records differ.
+func ListSuspects(before, after *world.Served, changed []string) []string {
+	names := slices.Concat(listUnmatched(before.Program(), after.Program()), listUnmatched(after.Program(), before.Program()))
+	for _, name := range changed {
+		isAlias := before.Zone.Set([]byte(name), wire.TypeCNAME).Records != nil
+		if isAlias || gainsFamily(before, after, []byte(name)) {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// gainsFamily reports whether a steered name gets its first addresses of a family, which its policy may not cover.
+func gainsFamily(before, after *world.Served, name []byte) bool {
+	gains := func(t wire.Type, other steer.Family) bool {
+		isSteered := findRule(before.Program(), before.Zone.Relative(name), other) != nil
+		return isSteered && before.Zone.Set(name, t).Records == nil && after.Zone.Set(name, t).Records != nil
+	}
+	return gains(wire.TypeAAAA, steer.V4) || gains(wire.TypeA, steer.V6)
+}
+
+// listUnmatched returns the failovers of p that other lacks, or may route differently. Either may be nil.
+func listUnmatched(p, other *steer.Program) (names []string) {
+	if p == nil {
+		return nil
+	}
+	for _, r := range p.Rules() {
+		if r.FailsOver() && !hasMatch(other, r) {
+			names = append(names, string(r.Owner)+string(p.Zone().Apex()))
+		}
+	}
+	return names
+}
+
+func hasMatch(p *steer.Program, r *steer.Rule) bool {
+	if p == nil {
+		return false
+	}
+	for own := range p.RulesAt(r.Owner) {
+		if own.RoutesLike(r) {
+			return true
+		}
+	}
+	return false
+}
