@@ -34,7 +34,7 @@ type Machine struct {
 	Site   *Site  // nil for the test's own network
 	// Launcher is a command that starts geodns, such as prlimit with its flags.
 	Launcher []string
-	// PipesLog keeps the log complete while the server cannot write files. Log may then lag behind the server.
+	// PipesLog keeps the log complete while the server cannot write files.
 	PipesLog bool
 	// KeepsFiles leaves the directory and the log in place if the test fails.
 	KeepsFiles bool
@@ -45,7 +45,8 @@ type Machine struct {
 	home     string // the parent of Dir, for files that the server must not see
 	link     string // the symbolic link of InstallBinary, or ""
 	process  *process
-	logStart int // where the last run begins in the log
+	logPipe  *LogPipe // nil before AttachLogPipe
+	logStart int      // where the last run begins in the log
 }
 
 // process is a server's main process.
@@ -77,6 +78,9 @@ func NewMachineBelow(t testing.TB, parent, name, binary string) *Machine {
 
 func (m *Machine) cleanUp() {
 	m.Kill()
+	if m.logPipe != nil {
+		m.logPipe.readToEnd()
+	}
 	log := m.WholeLog()
 	CheckLog(m.t, m.Name, log)
 	if m.t.Failed() && log != "" {
@@ -158,6 +162,9 @@ func (m *Machine) LaunchProgram(words ...string) {
 	cmd.Stderr = log
 	if m.PipesLog {
 		cmd.Stderr = io.MultiWriter(log) // exec makes a pipe for anything but a file
+	}
+	if m.logPipe != nil {
+		cmd.Stderr = m.logPipe.in
 	}
 	cmd.Stdout = cmd.Stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
@@ -288,7 +295,15 @@ func (m *Machine) FailWrites() (repair func()) {
 
 func (m *Machine) logPath() string { return filepath.Join(m.home, "log") }
 
-// Log returns what the server has logged since its last start.
+// AwaitLog waits until the server has logged each text since its last start.
+func (m *Machine) AwaitLog(texts ...string) {
+	m.t.Helper()
+	for _, text := range texts {
+		Await(m.t, m.Name+" logs "+text, func() bool { return strings.Contains(m.Log(), text) })
+	}
+}
+
+// Log returns what the server has logged since its last start. A line can appear later than its effect.
 func (m *Machine) Log() string {
 	log := m.WholeLog()
 	return log[min(m.logStart, len(log)):]

@@ -2,11 +2,13 @@ package harness
 
 import (
 	"cmp"
+	"flag"
 	"fmt"
 	"math"
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -47,9 +49,27 @@ func copyFile(ts *testscript.TestScript, from, to string) {
 	ts.Check(os.WriteFile(to, data, 0o644))
 }
 
-// cmdLog prints the server's output so far.
-func cmdLog(ts *testscript.TestScript, neg bool, _ []string) {
-	fmt.Fprint(ts.Stdout(), running(ts, neg).Log())
+// cmdLog prints the server's output so far. With the arguments of "stdout", it first waits until they match, because a
+// line can appear later than its effect.
+func cmdLog(ts *testscript.TestScript, neg bool, args []string) {
+	s := running(ts, neg)
+	flags := flag.NewFlagSet("log", flag.ContinueOnError)
+	count := flags.Int("count", 0, "the exact number of matches")
+	ts.Check(flags.Parse(args))
+	for _, pattern := range flags.Args() {
+		want, err := regexp.Compile("(?m)" + pattern)
+		ts.Check(err)
+		least := max(*count, 1)
+		var got int
+		found := Within(Patience, pollEvery, func() bool {
+			got = len(want.FindAllString(s.Log(), -1))
+			return got >= least
+		})
+		if tooMany := *count > 0 && got > *count; !found || tooMany {
+			ts.Fatalf("got %d matches of %#q, want %d, in the log:\n%s", got, pattern, least, s.Log())
+		}
+	}
+	fmt.Fprint(ts.Stdout(), s.Log())
 }
 
 // cmdShare repeats a query and checks how often each record comes first, as in "share 3000

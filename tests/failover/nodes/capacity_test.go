@@ -117,9 +117,9 @@ www._steer TXT "v=steer2; policy=nearest; check=web; answers=1"
 	if n := k.all(nodes[:2]...); n < crowdSize/6 || n > crowdSize/2 {
 		t.Errorf("London is full and gets %d of %d networks, want about a third", n, crowdSize)
 	}
-	if !strings.Contains(c.server.Log(), "diverting some clients elsewhere") {
-		t.Error("London is full, but the log does not report that clients are diverted")
-	}
+	c.eventually("the log reports that clients are diverted", func() bool {
+		return strings.Contains(c.server.Log(), "diverting some clients elsewhere")
+	})
 	// A full site does not pass clients to a site that is down.
 	nodes[2].kill()
 	c.eventually("no client is sent to the dead site", func() bool { return k.all(nodes[2]) == 0 })

@@ -221,9 +221,9 @@ far._steer  TXT "v=steer2; check=web; empty=none"
 			for _, w := range []*watcher{www, far} {
 				w.judge([]outage{lost}, promise)
 			}
-			if strings.Contains(x.server.Log(), "this server is no longer isolated") != true {
-				t.Error("the log does not report the end of the isolation")
-			}
+			harness.Await(t, "the log reports the end of the isolation", func() bool {
+				return strings.Contains(x.server.Log(), "this server is no longer isolated")
+			})
 		})
 	}
 }

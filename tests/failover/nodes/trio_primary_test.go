@@ -133,9 +133,7 @@ func TestTrioWithoutGrant(t *testing.T) {
 	x.went("self", "lon nyc lon", x.secondaries...)
 	x.finish()
 	for _, n := range x.secondaries {
-		if log := n.Log(); !strings.Contains(log, "primary did not adopt this server's failover decisions") || !strings.Contains(log, "--to nyc") {
-			t.Errorf("%s did not log that its decision was refused:\n%s", x.id(n), log)
-		}
+		n.AwaitLog("primary did not adopt this server's failover decisions", "--to nyc")
 	}
 }
 

@@ -101,9 +101,7 @@ func TestDigestInTheFile(t *testing.T) {
 	c.begin()
 	c.awaitAnswer("ns1."+name, "192.0.2.53")
 	ns1.says("zone reload "+name, "serial 1")
-	if !strings.Contains(ns1.Log(), "zonemd: make") {
-		t.Error("the log does not say how to keep a digest")
-	}
+	ns1.AwaitLog("zonemd: make")
 }
 
 // The primary is cut off from the members, but not from a secondary that already follows its successor.

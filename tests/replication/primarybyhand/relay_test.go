@@ -65,9 +65,7 @@ func TestCommandsFollowThePrimary(t *testing.T) {
 
 	ns3.says("drain fra --wait 90s", passed, "switched off")
 	c.awaitAnswer("www", onlyDub)
-	if want := fmt.Sprintf(`"via":"ns3","uid":%d`, os.Getuid()); !strings.Contains(ns1.Log(), want) {
-		t.Errorf("the primary's log lacks %q", want)
-	}
+	ns1.AwaitLog(fmt.Sprintf(`"via":"ns3","uid":%d`, os.Getuid()))
 	ns3.refuses("drain dub", passed, "no live nodes left")
 	ns3.says("dnssec status shop.example", passed, "csk")
 	ns3.says("dnssec ds shop.example --force", passed, " DS ")
@@ -159,6 +157,8 @@ func TestForcedReloadNeedsTheSameCommit(t *testing.T) {
 
 	ns3.MustShell(pull)
 	ns3.says("reload --force", "passed to the primary, ns1", "on this server:")
+	ns1.AwaitLog(forced)
+	c.await("both forced reloads are logged", func(s *server) error { return unless(strings.Count(s.Log(), forced) >= 2, "see its log") }, ns3)
 	if onPrimary, here := strings.Count(ns1.Log(), forced), strings.Count(ns3.Log(), forced); onPrimary != 1 || here != 2 {
 		t.Errorf("got %d forced reloads on the primary and %d on the secondary, want 1 and 2", onPrimary, here)
 	}

@@ -61,9 +61,7 @@ func TestFullDisk(t *testing.T) {
 	if after != nil && before != nil && after.serial < before.serial {
 		t.Errorf("the serial went back from %d to %d", before.serial, after.serial)
 	}
-	if !strings.Contains(s.log(), "no space left on device") {
-		t.Errorf("the log does not say what is wrong:\n%s", s.log())
-	}
+	s.AwaitLog("no space left on device")
 	const refusing = "the last update or command was refused"
 	if status := s.control("status"); !strings.Contains(status, refusing) {
 		t.Errorf("the status does not say what is wrong:\n%s", status)
@@ -163,8 +161,9 @@ func TestDamagedCopy(t *testing.T) {
 	}
 	second.boot()
 	reaches(t, second, zone, serial)
-	if aside, err := filepath.Glob(store + ".corrupt-*"); len(aside) != 1 || !strings.Contains(second.log(), "store corruption detected") {
-		t.Errorf("the copies of the damaged store are %v (%v), want one, and the corruption logged:\n%s", aside, err, second.log())
+	second.AwaitLog("store corruption detected")
+	if aside, err := filepath.Glob(store + ".corrupt-*"); len(aside) != 1 {
+		t.Errorf("the copies of the damaged store are %v (%v), want one:\n%s", aside, err, second.log())
 	}
 }
 

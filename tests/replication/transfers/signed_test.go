@@ -194,9 +194,7 @@ func TestSignedRestart(t *testing.T) {
 		t.Errorf("the edit is not served:\n%s", s.log())
 	}
 	verifyCopy(t, s)
-	if !strings.Contains(s.log(), "NSEC records are ignored") {
-		t.Errorf("the file's DNSKEY is not reported:\n%s", s.log())
-	}
+	until(t, "the file's DNSKEY is reported", func() bool { return strings.Contains(s.log(), "NSEC records are ignored") }, s.log)
 	if diff := s.control("zone", "history", "signed.example", "--diff", "2"); !strings.Contains(diff, "+ new.") || strings.Contains(diff, "RRSIG") {
 		t.Errorf("zone history --diff shows\n%s\nwant the new record and no RRSIG", diff)
 	}
