@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"geodns/internal/daemon"
+	"geodns/internal/daemon/process"
 	"geodns/internal/tools/demo"
 )
 
@@ -58,8 +59,10 @@ func serveDemo(ctx context.Context, s demo.Server) error {
 		ctx, stop = signal.NotifyContext(ctx, syscall.SIGHUP)
 		defer stop()
 	}
+	log := process.NewLogQueue(s.Log)
+	defer log.Flush()
 	return daemon.Run(ctx, daemon.Options{
-		Config: s.Config, Prepare: s.Prepare, Ready: s.Ready, Stderr: s.Log, Embedded: s.Embedded, Version: version,
+		Config: s.Config, Prepare: s.Prepare, Ready: s.Ready, Stderr: log, Embedded: s.Embedded, Version: version,
 	})
 }
 

@@ -25,7 +25,11 @@ func run(args []string, stdout, stderr io.Writer) int {
 		root.SetUsageTemplate(wrapFlags(root.UsageTemplate()))
 	}
 	cmd, err := root.ExecuteC()
-	return report(stderr, cmd, err)
+	// geodns serve has put a queue in front of stderr.
+	if queue, ok := cmd.ErrOrStderr().(interface{ Flush() }); ok {
+		defer queue.Flush()
+	}
+	return report(cmd.ErrOrStderr(), cmd, err)
 }
 
 const rootHelp = `Authoritative DNS server that steers traffic

@@ -11,6 +11,7 @@ import (
 
 	"geodns/internal/config"
 	"geodns/internal/daemon"
+	"geodns/internal/daemon/process"
 
 	"github.com/spf13/cobra"
 )
@@ -24,6 +25,9 @@ func newServe() *cobra.Command {
 		Short: "Run the server",
 		Args:  noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			o.Terminal = isTerminal(cmd.ErrOrStderr())
+			o.Stderr = process.QueueStderr(cmd.ErrOrStderr())
+			cmd.SetErr(o.Stderr) // run adds the final error, and flushes the queue
 			if err := parseListen(&o, listen, http); err != nil {
 				return usageError{err}
 			}
@@ -35,7 +39,6 @@ func newServe() *cobra.Command {
 				}
 				o.Adjust = func(c *config.Config) { moveFleet(c, a.Unmap()) }
 			}
-			o.Stderr, o.Terminal = cmd.ErrOrStderr(), isTerminal(cmd.ErrOrStderr())
 			o.Command = append([]string{binaryPath()}, os.Args[1:]...)
 			return daemon.Run(cmd.Context(), o)
 		},

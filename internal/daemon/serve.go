@@ -55,7 +55,8 @@ type Options struct {
 	Version string // build version
 	// Command is the command line that an upgrade runs. If it is empty, upgrades are refused.
 	Command []string
-	// Stderr receives the log. Terminal is true if Stderr is a terminal.
+	// Stderr receives the log. Unless it is a process.LogQueue, the server waits for each line.
+	// Terminal is true if the log goes to a terminal.
 	Stderr   io.Writer
 	Terminal bool
 	// Embedded is true if the server does not own its process, as in tests. An embedded server does

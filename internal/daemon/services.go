@@ -73,6 +73,20 @@ func (d *instance) startServices(ctx context.Context) error {
 // HTTPAddr implements admin.Process.
 func (d *instance) HTTPAddr() string { return d.http.Addr() }
 
+// LostLogLines implements admin.Process.
+func (d *instance) LostLogLines() uint64 {
+	if queue, ok := d.o.Stderr.(*process.LogQueue); ok {
+		return queue.Lost()
+	}
+	return 0
+}
+
+func (d *instance) flushLog() {
+	if queue, ok := d.o.Stderr.(*process.LogQueue); ok {
+		queue.Flush()
+	}
+}
+
 func (d *instance) openControl() error {
 	if d.Settings.Start.Control == "" {
 		return nil

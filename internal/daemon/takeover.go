@@ -79,6 +79,7 @@ func (p *shared) start(d *instance) {
 	p.instances.Go(func() {
 		err := d.serve(p.ctx)
 		if d.predecessor != nil && !d.Serving.Load() {
+			d.flushLog() // the old process kills this one when it learns of the failure
 			d.predecessor.Fail(err)
 		}
 		if p.current.Load() == d {

@@ -41,6 +41,8 @@ type Process interface {
 	// UpgradeFailure returns a warning if the last upgrade failed. stuck is true if the server could
 	// not resume.
 	UpgradeFailure() (warning string, stuck bool)
+	// LostLogLines returns the number of lines that the log did not accept.
+	LostLogLines() uint64
 }
 
 // Owners lists the owners whose state is reported.

@@ -201,6 +201,7 @@ func (c *collector) reloads(s sink) {
 	s.gauge(lastReloadDesc, unix(cmp.Or(r.Latest, &control.Reload{}).At))
 	s.gauge(lastReloadOKDesc, boolValue(r.Latest == nil || r.Latest.OK()))
 	s.gauge(upgradeOKDesc, boolValue(failure == ""))
+	s.counter(logLostDesc, c.LostLogLines())
 }
 
 func (c *collector) safeguards(s sink) {

@@ -86,6 +86,7 @@ var (
 		"Failovers, by active step: first (the preferred one), other, held (not up, but still in use).", "step")
 	writersDesc = desc("writers",
 		"Writable nodes in a failover; alert on any value other than 1; omitted if there are too many failovers.", "zone", "name", "type")
+	logLostDesc      = desc("log_lines_lost_total", "Lines of the server's log that were lost, because the log was stuck, closed or full.")
 	storeErrorsDesc  = desc("store_errors_total", "Failed store reads and writes.")
 	storeFailingDesc = desc("store_failing", "1 while the store is unusable, or writes to it fail; geodns status says why.")
 	isolatedDesc     = desc("isolated",

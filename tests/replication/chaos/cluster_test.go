@@ -63,6 +63,7 @@ type server struct {
 	id      int
 	control *http.Client
 
+	logPipe      *harness.LogPipe
 	roundStart   int // where the current round begins in the log
 	frozen, full bool
 	samples      map[string][]float64 // metrics of the process sampledPid
@@ -73,7 +74,7 @@ type server struct {
 }
 
 func newServer(t *testing.T, id int, m *harness.Machine) *server {
-	s := &server{Machine: m, t: t, id: id}
+	s := &server{Machine: m, t: t, id: id, logPipe: m.AttachLogPipe()}
 	must(t, syscall.Mount("none", s.Path("state"), "tmpfs", 0, "size=1g"))
 	t.Cleanup(func() {
 		s.Kill() // it would report the loss of its disk

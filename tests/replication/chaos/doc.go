@@ -6,8 +6,8 @@
 //
 // The package runs a fleet of a primary and two secondaries, while updates, edits and drains keep arriving. In each
 // round, an outage (a signal, a lost or damaged store) happens during another fault (packet loss, a partition, a
-// failing node, a full disk, a clock step, a damaged zone file; in a long run also a blinded server or a key rotation).
-// Between rounds, the primary is rebuilt from a secondary's export. "make test" runs the first rounds; "make chaos
+// failing node, a full disk, a clock step, a damaged zone file; in a long run also a blinded server, a key rotation or a
+// stuck log). Between rounds, the primary is rebuilt from a secondary's export. "make test" runs the first rounds; "make chaos
 // SEED=7 DURATION=10m" repeats a run's faults, but not their timing. A second test moves the primary. Half of its long
 // runs have the built-in etcd, and then no link fails.
 //

@@ -23,7 +23,7 @@ var (
 	// surroundings leave the process running.
 	surroundings = []fault{(*run).losePackets, (*run).partition, (*run).failNode, (*run).fillDisk, (*run).stepClock, (*run).deleteFile, (*run).damageFile}
 	// fleetFaults are further surroundings for the long run.
-	fleetFaults = []fault{(*run).blind, (*run).rotateKeys}
+	fleetFaults = []fault{(*run).blind, (*run).rotateKeys, (*run).stallLog}
 	// outages interrupt it.
 	outages = []fault{(*run).kill, (*run).terminate, (*run).upgrade, (*run).freeze, (*run).deleteCopy, (*run).damageCopy}
 )
@@ -79,6 +79,17 @@ func (r *run) failNode(s *server) func() {
 		r.setDead(s.id, false)
 		_ = s.node.Close()
 		s.startNode(r.checker)
+	}
+}
+
+// stallLog also fails a node, which must leave the answers before the log moves again. It excuses nothing.
+func (r *run) stallLog(s *server) func() {
+	r.note("stuck log", s)
+	s.logPipe.Stall()
+	repairNode := r.failNode(s)
+	return func() {
+		repairNode()
+		s.logPipe.Resume()
 	}
 }
 
