@@ -38,6 +38,7 @@ type message struct {
 	formats       uint64 // the newest format understood
 	steering      uint64 // the sender's steeringVersion, or zero up to release 1.2.0
 	readsByHand   bool   // the sender knows failover=manual
+	readsMail     bool   // the sender knows mail=yes
 
 	// The state exchange.
 	targets []byte // the roster, 8 bytes per target
@@ -85,6 +86,7 @@ func (m *message) fields() []field {
 		19: {text: &m.site}, 20: {text: &m.release}, 21: {number: &m.formats},
 		22: {bytes: &m.targets}, 23: {text: &m.topic}, 24: {list: &m.values}, 25: {flag: &m.relayed},
 		26: {number: &m.steering}, 27: {bytes: &m.renews}, 28: {flag: &m.acceptsRenewals}, 29: {flag: &m.readsByHand},
+		30: {flag: &m.readsMail},
 	}
 }
 

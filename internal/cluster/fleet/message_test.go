@@ -36,6 +36,7 @@ func golden() []goldenMessage {
 		{message{boot: 7, site: "s", release: "v", formats: 1}, "01 1007 9a010173 a2010176 a80101"},
 		{message{steering: 2}, "01 d00102"},
 		{message{readsByHand: true}, "01 e80101"},
+		{message{readsMail: true}, "01 f00101"},
 		{message{renews: []byte{1, 2, 3, 4, 5, 6, 7, 8}, acceptsRenewals: true}, "01 da01080102030405060708 e00101"},
 		{message{name: "a", targets: encodeRoster([]health.TargetID{0x0102030405060708})}, "01 0a0161 b201080102030405060708"},
 		{message{topic: "t", values: [][]byte{{1}, {}}}, "01 ba010174 c2010101 c20100"},

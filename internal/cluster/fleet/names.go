@@ -33,13 +33,15 @@ type identity struct {
 	unreadable    bool
 	oldSteering   bool
 	ignoresByHand bool
+	ignoresMail   bool
 }
 
 func identityOf(n *memberlist.Node) identity {
 	meta, err := decode(n.Meta)
 	oldSteering := err == nil && meta.steering < steeringVersion
 	ignoresByHand := err == nil && !meta.readsByHand
-	return identity{addressOf(n), meta.boot, meta.site, meta.release, err != nil, oldSteering, ignoresByHand}
+	ignoresMail := err == nil && !meta.readsMail
+	return identity{addressOf(n), meta.boot, meta.site, meta.release, err != nil, oldSteering, ignoresByHand, ignoresMail}
 }
 
 // conflict is a name whose addresses have not been tested yet.
@@ -89,7 +91,7 @@ func (f *Fleet) follow(p *peer, m *message) {
 		return
 	}
 	next := p.rival
-	p.rival = identity{p.Address, p.boot, p.Site, p.Release, p.Unreadable, p.OldSteering, p.IgnoresByHand}
+	p.rival = identity{p.Address, p.boot, p.Site, p.Release, p.Unreadable, p.OldSteering, p.IgnoresByHand, p.IgnoresMail}
 	p.duplicate = duplicate{}
 	f.identify(p, next)
 }
@@ -112,6 +114,7 @@ func (f *Fleet) identify(p *peer, id identity) {
 	p.Unreadable = id.unreadable
 	p.OldSteering = id.oldSteering
 	p.IgnoresByHand = id.ignoresByHand
+	p.IgnoresMail = id.ignoresMail
 	p.found = time.Now()
 	f.sortPeers()
 	f.reportNow.Wake()

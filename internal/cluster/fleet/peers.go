@@ -48,6 +48,7 @@ func (d delegate) NodeMeta(int) (meta []byte) {
 	d.locked(func() {
 		m := message{boot: d.boot, site: d.o.Site, release: clip(d.o.Release, 64), formats: format, steering: steeringVersion}
 		m.readsByHand = true
+		m.readsMail = true
 		meta = m.encode()
 	})
 	return meta

@@ -42,6 +42,8 @@ type Server struct {
 	OldSteering bool
 	// IgnoresByHand is like OldSteering for failover=manual.
 	IgnoresByHand bool
+	// IgnoresMail is the same for mail=yes.
+	IgnoresMail bool
 	// Duplicate is the address of a second server that uses the same name, if there is one.
 	Duplicate netip.AddrPort
 	Summary

@@ -155,6 +155,7 @@ func (c *Check) fields() []field {
 		{"send", c.send, func() []string { return valueIf(c.Send != "", c.Send) }},
 		textField("expect", &c.Expect),
 		hostField("helo", &c.Helo, ""),
+		yesField("mail", &c.Mail),
 		nameField("name", &c.Name),
 		{
 			"qtype", func(p *parser, t *Tag) { c.QType = p.qtype(t) },

@@ -103,7 +103,7 @@ func TestCheckProblems(t *testing.T) {
 		},
 		{
 			`v=check1; type=http; path=/a;b=c`,
-			`29 b: unknown tag b= in _check records; remove the tag (a ";" in a value must be escaped as %3B); valid tags are v, type, port, every, timeout, fall, rise, hold, path, host, method, status, body, header, http2, tls, sni, verify, cert-days, send, expect, helo, name, qtype, rcode, answer, transport, use, role, lag, service, flaky, vote, must`,
+			`29 b: unknown tag b= in _check records; remove the tag (a ";" in a value must be escaped as %3B); valid tags are v, type, port, every, timeout, fall, rise, hold, path, host, method, status, body, header, http2, tls, sni, verify, cert-days, send, expect, helo, mail, name, qtype, rcode, answer, transport, use, role, lag, service, flaky, vote, must`,
 		},
 		{
 			`v=check1; type=http; path=/a#b`,

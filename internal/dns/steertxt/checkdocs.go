@@ -139,6 +139,12 @@ var checkDocs = []TagDoc{
 		Text: "The probe sends this host name in EHLO", Example: "helo=ns1",
 	},
 	{
+		Record: check, Tag: "mail", Values: "yes|no", Default: "no",
+		Text: "After any TLS, the node must reply 250 to `MAIL FROM:<>`. That finds a full queue or a dead mail filter, and sends no mail. " +
+			"[Some healthy servers refuse it](health.md#mail-servers-that-greet-but-refuse-mail), and releases up to 1.6 lack the tag",
+		Example: "mail=yes",
+	},
+	{
 		Record: check, Tag: "name", Values: "NAME", Default: "the apex of the zone",
 		Text: "The probe queries this name", Example: "name=www",
 	},

@@ -15,7 +15,7 @@ var checkRows = []string{
 	"body=ok", "http2=yes", "tls=yes", "tls=starttls", "sni=www", "tls=yes; sni=www", "verify=yes", "sni=www; verify=yes",
 	"tls=yes; sni=www; verify=yes", "cert-days=7", "tls=yes; cert-days=7", "expect=ok", "helo=www", "name=www", "qtype=A",
 	"rcode=REFUSED", "qtype=A; answer=192.0.2.1", "transport=tcp", "use=other", "role=replica", "lag=5s", "service=api", "must=hold",
-	"header=X-A:1", "send=PING", "vote=no", "flaky=out", "flaky=10/10/20", "tls=yes; use=other",
+	"header=X-A:1", "send=PING", "vote=no", "flaky=out", "flaky=10/10/20", "tls=yes; use=other", "mail=yes",
 }
 
 // With every check type, a tag is reported, or it changes what the probe is told to do. Each tag

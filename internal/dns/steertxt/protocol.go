@@ -79,7 +79,7 @@ var protocols = []protocol{
 		CheckHTTPS, Prober.HTTP, 0, 443, 4, webClass, 0,
 		"port hold path host method status body header http2 sni verify cert-days use flaky vote",
 	},
-	{CheckSMTP, Prober.SMTP, 25, 465, 6, mailClass, startTLS, "port hold tls sni verify cert-days expect helo use flaky vote"},
+	{CheckSMTP, Prober.SMTP, 25, 465, 6, mailClass, startTLS, "port hold tls sni verify cert-days expect helo mail use flaky vote"},
 	{CheckIMAP, Prober.IMAP, 143, 993, 4, mailClass, startTLS, "port hold tls sni verify cert-days expect use flaky vote"},
 	{CheckPOP3, Prober.POP3, 110, 995, 4, mailClass, startTLS, "port hold tls sni verify cert-days expect use flaky vote"},
 	{CheckDNS, Prober.DNS, 53, 0, 2, datagramClass, datagrams, "port name qtype rcode answer transport flaky vote"},

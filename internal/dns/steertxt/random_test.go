@@ -155,6 +155,7 @@ func drawWeb(t *rapid.T, c *Check) {
 		return
 	}
 	c.Path = "/" + rapid.SampledFrom([]string{"", "healthz", "a;b%3B%20", "?q=1&r=%25"}).Draw(t, "path")
+	c.Mail = c.Type.Knows("mail") && rapid.Bool().Draw(t, "mail")
 	c.HTTP2 = c.Type == CheckHTTPS && rapid.Bool().Draw(t, "http2")
 	c.Method = rapid.SampledFrom([]string{"GET", "HEAD"}).Draw(t, "method")
 	if c.Method == "GET" {

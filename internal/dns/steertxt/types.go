@@ -176,6 +176,7 @@ type Check struct {
 	Send   string // tcp: a line to send after connecting
 	Expect string // tcp, smtp, imap, pop3: required substring of the banner
 	Helo   string // smtp: the EHLO name; "" means this server's name
+	Mail   bool   // smtp: the server must accept MAIL FROM:<>
 	// TriesTLS makes one smtp probe try STARTTLS, and pass even if that fails. No record sets it.
 	TriesTLS bool
 

@@ -89,6 +89,11 @@ func (d *dialog) logout(line string) {
 	if d.send(line, "logging out") != nil || d.r.hold {
 		return
 	}
+	d.awaitFarewell()
+}
+
+// awaitFarewell briefly waits for the reply to a logout.
+func (d *dialog) awaitFarewell() {
 	if d.c.SetReadDeadline(time.Now().Add(closeGrace)) == nil {
 		_, _ = d.br.ReadSlice('\n')
 	}

@@ -51,6 +51,7 @@ func script(conf *tls.Config, turns []turn, last chan<- string) func(net.Conn) {
 func TestMail(t *testing.T) {
 	a := newAuthority(t)
 	conf := a.config(t, 100*24*time.Hour+time.Hour)
+	const mail = "MAIL FROM:<>\r\n"
 	ehlo := "250-mx at your service\r\n250-SIZE 100\r\n250 STARTTLS\r\n"
 	tests := []struct {
 		name, check string
@@ -72,6 +73,10 @@ func TestMail(t *testing.T) {
 		{"smtp, STARTTLS", "type=smtp; tls=starttls", []turn{{"", "220 mx\r\n"}, {"EHLO ", ehlo}, {"STARTTLS\r\n", "220 go\r\n"}, {"", "TLS"}, {"EHLO ", ehlo}}, true, "220 mx", "QUIT\r\n"},
 		{"smtp, no STARTTLS", "type=smtp; tls=starttls", []turn{{"", "220 mx\r\n"}, {"EHLO ", ehlo}, {"STARTTLS\r\n", "502 no\r\n"}}, false, `"502 no" while waiting for the reply to STARTTLS`, ""},
 		{"smtp, injected", "type=smtp; tls=starttls", []turn{{"", "220 mx\r\n"}, {"EHLO ", ehlo}, {"STARTTLS\r\n", "220 go\r\n250 mx\r\n"}, {"", "TLS"}}, false, "in plain text", ""},
+		{"smtp, mail", "type=smtp; mail=yes", []turn{{"", "220 mx\r\n"}, {"EHLO ", ehlo}, {mail, "250 ok\r\n"}}, true, "220 mx", "QUIT\r\n"},
+		{"smtp, mail deferred", "type=smtp; mail=yes", []turn{{"", "220 mx\r\n"}, {"EHLO ", ehlo}, {mail, "452 full\r\n"}}, false, `"452 full" while waiting for the reply to MAIL FROM`, "QUIT\r\n"},
+		{"smtp, mail refused", "type=smtp; mail=yes", []turn{{"", "220 mx\r\n"}, {"EHLO ", ehlo}, {mail, "530 use TLS\r\n"}}, false, "530 use TLS", "QUIT\r\n"},
+		{"smtp, mail after STARTTLS", "type=smtp; tls=starttls; mail=yes", []turn{{"", "220 mx\r\n"}, {"EHLO ", ehlo}, {"STARTTLS\r\n", "220 go\r\n"}, {"", "TLS"}, {"EHLO ", ehlo}, {mail, "250 ok\r\n"}}, true, "220 mx", "QUIT\r\n"},
 		{"smtps", "type=smtp; tls=yes", []turn{{"", "TLS"}, {"", "220 mx\r\n"}, {"EHLO ", ehlo}}, true, "220 mx", "QUIT\r\n"},
 
 		{"imap", "type=imap", []turn{{"", "* OK ready\r\n"}}, true, "* OK ready", "a2 LOGOUT\r\n"},
@@ -99,7 +104,7 @@ func TestMail(t *testing.T) {
 			if res.OK != tt.ok || !strings.Contains(res.Reason, tt.says) {
 				t.Errorf("%s: Probe = %+v, want OK %t and reason %q", tt.name, res, tt.ok, tt.says)
 			}
-			if tt.ok {
+			if tt.last != "" {
 				if got := await(t, last); got != tt.last {
 					t.Errorf("%s: the probe's last line is %q, want %q", tt.name, got, tt.last)
 				}

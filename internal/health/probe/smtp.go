@@ -17,7 +17,7 @@ import (
 const greetPause = 6 * time.Second
 
 // SMTP reads the greeting, sends EHLO and upgrades to TLS if the check requires it (RFC 5321 3.1,
-// RFC 3207).
+// RFC 3207). With mail=yes, it then begins a mail transaction.
 func (r *attempt) SMTP() (string, error) {
 	d, err := r.openDialog()
 	if err != nil {
@@ -46,6 +46,12 @@ func (r *attempt) SMTP() (string, error) {
 			return "", err
 		}
 	}
+	// This precedes the optional STARTTLS, so that all probes of a check ask the same question.
+	if r.c.Mail {
+		if err := d.offerMail(); err != nil {
+			return "", err
+		}
+	}
 	if r.c.TriesTLS {
 		r.recordRTT()                 // the probe has passed, whatever follows
 		defer r.extend(r.c.Timeout)() // a slow greeting must not look like a lack of TLS
@@ -56,6 +62,23 @@ func (r *attempt) SMTP() (string, error) {
 	}
 	d.logout("QUIT")
 	return greeting, nil
+}
+
+// offerMail begins a mail transaction with the null sender, and abandons it.
+func (d *dialog) offerMail() error {
+	reply, err := d.command("MAIL FROM:<>", "250", "waiting for the reply to MAIL FROM")
+	if refused := err != nil && reply != ""; refused {
+		_ = d.send("QUIT", "logging out") // fail2ban can count lost connections
+		d.awaitFarewell()
+	}
+	if err != nil {
+		return err
+	}
+	// Otherwise QUIT follows at once, and aborts the transaction (RFC 5321 4.1.1.10).
+	if d.r.hold || d.r.c.TriesTLS {
+		_, err = d.command("RSET", "250", "waiting for the reply to RSET")
+	}
+	return err
 }
 
 // upgradeSMTP switches a session to TLS.

@@ -50,12 +50,13 @@ func (zs *zoneSet) suitsPTR(name []byte, a netip.Addr) bool {
 func (zs *zoneSet) steeredMailHosts(c *checker) {
 	seen := map[string]bool{}
 	for r := range c.z.all(wire.TypeMX) {
-		target := lowered(wire.Target(wire.TypeMX, c.z.data(r)))
+		target := c.mailHost(r)
 		other, k, n := zs.resolve(target)
 		if !k.found() || other.zone == nil {
 			continue
 		}
 		zs.steeredBackup(c, r, other.addressRules(n))
+		zs.noteLoneMailHost(c, r, other, other.addressRules(n))
 		if seen[string(target)] {
 			continue
 		}

@@ -10,7 +10,8 @@ import (
 // NewerFeatures describes what the program uses that older releases lack. It is for
 // warnings about secondaries. p may be nil.
 //
-// It skips records of version 2: a release that reads them has all these features but failover=manual. See NeedsVersion2.
+// It skips records of version 2: a release that reads them has all these features but failover=manual and mail=yes.
+// See NeedsVersion2.
 func NewerFeatures(p *steer.Program) (list []string) {
 	if p == nil {
 		return nil
@@ -22,6 +23,7 @@ func NewerFeatures(p *steer.Program) (list []string) {
 	}
 	note(steer.BelowMaps(p) != nil || p.Maps() != nil, "maps")
 	note(p.HasManualFailover(), "failover=manual")
+	note(p.HasMailCheck(), "mail=yes")
 	for _, r := range p.Rules() {
 		if r.Spec.Version > steertxt.Version1 {
 			continue

@@ -54,6 +54,15 @@ var fleetCases = []remedy{
 		stop()
 		ns2.joins(ns1).zone(records...).start()
 	}},
+	{code: problem.FleetTagUnknown, variant: "mail", play: func(l *lab) {
+		records := []string{"mail A 192.0.2.1", `mx._check TXT "v=check2; type=smtp; mail=yes"`, `mail._steer TXT "v=steer2; check=mx"`}
+		ns1, ns2 := l.server(), l.server()
+		ns1.joins(ns2).zone(records...).start()
+		stop := l.bareMember(ns2.Name, ns2.Addr, ns1, release15{})
+		ns1.reports().says("upgrade geodns on ns2 to 1.7")
+		stop()
+		ns2.joins(ns1).zone(records...).start()
+	}},
 	{code: problem.FleetDuplicateName, play: func(l *lab) {
 		ns1, ns2 := l.server(), l.server("identity: {id-server: ns1}")
 		ns1.joins(ns2).start()
