@@ -1,6 +1,10 @@
 package zonestore
 
-import bolt "go.etcd.io/bbolt"
+import (
+	"os"
+
+	bolt "go.etcd.io/bbolt"
+)
 
 // leastRoom is the free space below which a disk counts as full. Writes may still succeed in the file's free pages.
 const leastRoom = 1 << 20
@@ -19,4 +23,14 @@ func (s *Store) NearlyFull() bool {
 	s.moving.Lock()
 	defer s.moving.Unlock()
 	return lacksSpace(s.file, leastRoom)
+}
+
+// DirNearlyFull is like Store.NearlyFull for the disk of a directory.
+func DirNearlyFull(path string) bool {
+	dir, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer dir.Close()
+	return lacksSpace(dir, leastRoom)
 }

@@ -38,7 +38,11 @@ func memoryFile(name string) (*os.File, error) {
 // lacksSpace reports whether f's file system is known to have fewer free bytes than needed.
 func lacksSpace(f *os.File, needed uint64) bool {
 	var disk unix.Statfs_t
-	return unix.Fstatfs(int(f.Fd()), &disk) == nil && disk.Bavail*uint64(disk.Bsize) < needed
+	if unix.Fstatfs(int(f.Fd()), &disk) != nil {
+		return false
+	}
+	hasSize := disk.Blocks > 0 // ramfs and an unlimited tmpfs report only zeros
+	return hasSize && disk.Bavail*uint64(disk.Bsize) < needed
 }
 
 // preallocate reserves disk space after an offset, if it can, without changing the file's size.

@@ -71,6 +71,9 @@ var (
 	StoreLosesState = OfStore.remembered("store-loses-state",
 		"geodns cannot save which nodes are down or drained, or which site a failover policy currently uses.",
 		"One of the server's own retries succeeds.")
+	DiskNearlyFull = OfStore.present("disk-nearly-full",
+		"Less than 1 MiB is free on the disk of the store, or of the checkout that `geodns pull` updates. "+
+			"Changes may be refused, or lost at a restart. The server stays ready.")
 	UpdatesLost = OfStore.remembered("updates-lost",
 		"A zone that accepts dynamic updates is missing from geodns's store, so the zone's updates are lost.",
 		"The zone is restored by you or from another server, or it is removed.")
@@ -278,8 +281,9 @@ var (
 		"server cannot read.",
 		fleetEnd)
 	FleetTagUnknown = OfFleet.present("fleet-tag-unknown",
-		"A zone has [`failover=manual`](fleet.md#failover-by-hand), but another name server runs a release that ignores the tag. "+
-			"That server may move clients by itself. Upgrade it to 1.6 or later.")
+		"A zone has [`failover=manual`](fleet.md#failover-by-hand) or [`mail=yes`](health.md#mail-servers-that-greet-but-refuse-mail), "+
+			"but another name server runs a release that ignores the tag. "+
+			"That server may move clients by itself, or answer with nodes that refuse mail. Upgrade it.")
 	FleetDuplicateName = OfFleet.remembered("fleet-duplicate-name", "Two servers have the same name.",
 		fleetEnd)
 	FleetRosterUnavailable = OfFleet.remembered("fleet-roster-unavailable",

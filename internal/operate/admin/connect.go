@@ -2,6 +2,7 @@ package admin
 
 import (
 	"geodns/internal/base/due"
+	"geodns/internal/control"
 	"geodns/internal/owners/versions"
 )
 
@@ -46,7 +47,7 @@ func (ad *Admin) connectStatus(o *Owners) {
 	ad.Problems = &ProblemCollector{
 		ConfigFile: o.ConfigFile, Settings: o.Settings, Dir: o.Dir, World: o.World, Aliases: o.Aliases, API: o.API,
 		Monitor: o.Monitor, Fleet: o.Fleet, StatusFiles: o.StatusFiles, Judge: o.Judge, Keys: o.Keys, Member: o.Member,
-		Delegations: o.Delegations, Versions: ad.versions,
+		Delegations: o.Delegations, Versions: ad.versions, Store: o.Store,
 		readiness: ad.Readiness, routing: ad.Routing, traffic: ad.traffic,
 	}
 	status := &statusReader{
@@ -59,9 +60,10 @@ func (ad *Admin) connectStatus(o *Owners) {
 	ad.Incidents = &IncidentFinder{
 		Started: o.Started, World: o.World,
 		nodes: ad.nodes, peers: ad.peers, surveyor: ad.Surveyor, status: status,
+		prompt:   promptStatus{readAll: func() control.Status { return status.readStatus(false) }, refresh: status.refreshHealth},
 		critical: criticalExchange{fleet: o.Fleet, release: o.Version, found: due.NewSignal()},
 	}
-	ad.Notifications = newSender(o, ad.Incidents.findForSender)
+	ad.Notifications = newSender(o, ad.Incidents)
 	ad.Problems.Notifications = ad.Notifications // a failed delivery is a problem too
 }
 

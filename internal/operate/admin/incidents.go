@@ -23,6 +23,7 @@ type IncidentFinder struct {
 	surveyor *Surveyor
 	status   *statusReader
 
+	prompt   promptStatus
 	critical criticalExchange
 	routine  overview.Routine
 }
@@ -80,8 +81,8 @@ func (fi *IncidentFinder) SwitchOff(zone, name string) (control.SwitchOff, error
 }
 
 // findIncidents waits for the answers of secondaries only if thorough is set.
-func (fi *IncidentFinder) findIncidents(thorough bool) []control.Incident {
-	in := fi.surveyor.overviewInput(new(fi.status.readStatus(false)))
+func (fi *IncidentFinder) findIncidents(s control.Status, thorough bool) []control.Incident {
+	in := fi.surveyor.overviewInput(&s)
 	in.Reported = fi.critical.heardReports()
 	if !thorough {
 		return fi.routine.FindIncidents(*in)
@@ -92,13 +93,14 @@ func (fi *IncidentFinder) findIncidents(thorough bool) []control.Incident {
 // ShareCritical reports this server's critical incidents to the fleet until ctx is done.
 func (fi *IncidentFinder) ShareCritical(ctx context.Context) {
 	fi.critical.run(ctx, func() []control.Incident {
-		return overview.DropStartup(fi.findIncidents(false), time.Since(fi.Started))
+		all := fi.findIncidents(fi.status.readStatus(false), false)
+		return overview.DropStartup(all, time.Since(fi.Started))
 	})
 }
 
 // findForSender implements notification.Uses.Incidents.
 func (fi *IncidentFinder) findForSender(thorough bool) []control.Incident {
-	all := fi.findIncidents(thorough)
+	all := fi.findIncidents(fi.prompt.readStatus(), thorough)
 	fi.critical.noteSurvey(all)
 	return all
 }

@@ -18,6 +18,7 @@ import (
 	"geodns/internal/owners/delegation"
 	"geodns/internal/owners/keys"
 	"geodns/internal/owners/member"
+	"geodns/internal/owners/persist"
 	"geodns/internal/owners/risk"
 	"geodns/internal/owners/settings"
 	"geodns/internal/owners/versions"
@@ -38,6 +39,7 @@ type ProblemCollector struct {
 	Monitor       *monitor.Monitor
 	Fleet         *fleet.Fleet // nil without a fleet
 	StatusFiles   interface{ Problems() []problem.Problem }
+	Store         *persist.Store
 	Judge         *risk.Judge
 	Delegations   *delegation.Watcher
 	Keys          *keys.KeyKeeper
@@ -82,6 +84,7 @@ func (pc *ProblemCollector) addProblems(s *control.Status) {
 	var signing []problem.Problem
 	s.DNSSEC, signing = pc.Keys.Summary()
 	s.Delegations = pc.Delegations.Summary()
+	s.Workflows = pc.Settings.Workflows()
 	w := pc.World.Load()
 	list := slices.Concat(
 		pc.MountProblems(),
@@ -90,6 +93,7 @@ func (pc *ProblemCollector) addProblems(s *control.Status) {
 		pc.Delegations.Problems(),
 		signing,
 		pc.readiness.ownersProblems(problem.WithWarnings),
+		pc.Store.DiskProblems(s.Workflows.Zones),
 		pc.Aliases.Problems(),
 		pc.Fleet.Status().Problems,
 		pc.routing.routeProblems(),
@@ -121,7 +125,6 @@ func (pc *ProblemCollector) addProblems(s *control.Status) {
 			})
 		}
 	}
-	s.Workflows = pc.Settings.Workflows()
 	for i, p := range list {
 		list[i] = s.Workflows.Redirect(p)
 	}

@@ -112,6 +112,13 @@ func (sr *statusReader) readStatus(all bool) control.Status {
 	return s
 }
 
+// refreshHealth updates the parts of a status that follow from verdicts and gossip. It never waits for a disk.
+func (sr *statusReader) refreshHealth(s *control.Status) {
+	s.Nodes = sr.nodes.readNodes(false)
+	s.Drill = drillState(sr.Drills)
+	s.Fleet = sr.fleetReader.FleetStatus(listLimit(false))
+}
+
 // newerFeatures lists what the zones use and older releases lack.
 func newerFeatures(w *world.World) (list []string) {
 	for s := range w.Zones.Each {

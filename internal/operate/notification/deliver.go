@@ -227,3 +227,12 @@ func (h *head) Write(b []byte) (int, error) {
 	*h = append(*h, b[:min(len(b), maxLine-len(*h))]...)
 	return len(b), nil
 }
+
+// preloadRoots reads the system's CAs if a receiver needs them, because the disk may hang when the first message is due.
+func preloadRoots(receivers []config.Receiver) {
+	for _, to := range receivers {
+		if req, err := http.NewRequest(http.MethodPost, string(to.URL.Reveal()), nil); err == nil && usesTLS(req) {
+			trust.Roots()
+		}
+	}
+}

@@ -72,6 +72,11 @@ func hasStuckPage(c config.Notifications, backlogs map[string]backlog, now time.
 
 // mayBeat reports whether to send a heartbeat, and logs each that is withheld.
 func (s *Sender) mayBeat(c config.Notifications) bool {
+	if s.Stalled != nil && s.Stalled() {
+		s.Log.Warn("sending no heartbeat, because the status cannot be read", "event", "heartbeat-withheld",
+			"remedy", "check whether a disk hangs")
+		return false
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	stuck := hasStuckPage(c, s.backlogs, time.Now())

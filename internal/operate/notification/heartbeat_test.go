@@ -1,6 +1,7 @@
 package notification
 
 import (
+	"log/slog"
 	"strings"
 	"testing"
 	"time"
@@ -58,5 +59,14 @@ func TestHeartbeatStopsWhileAPageIsStuck(t *testing.T) {
 		expect(2*time.Minute, false, false)
 		expect(3*time.Minute, false, tt.want)
 		expect(6*time.Minute, true, false)
+	}
+}
+
+func TestStalledStatusWithholdsHeartbeats(t *testing.T) {
+	for _, stalled := range []bool{false, true} {
+		s := New(Uses{Log: slog.New(slog.DiscardHandler), Stalled: func() bool { return stalled }})
+		if got := s.mayBeat(config.Notifications{}); got == stalled {
+			t.Errorf("with stalled=%t, mayBeat() = %t, want %t", stalled, got, !stalled)
+		}
 	}
 }

@@ -56,6 +56,8 @@ type Uses struct {
 	Workflows func() problem.Workflows
 	// Incidents waits for what the secondaries answer only if thorough is set.
 	Incidents func(thorough bool) []control.Incident
+	// Stalled, if set, reports whether Incidents has long had to do without some of its facts.
+	Stalled func() bool
 }
 
 // Sender sends this server's share of the fleet's notifications.
@@ -63,9 +65,9 @@ type Sender struct {
 	Uses
 	// Changed must be woken after a reload.
 	Changed due.Signal
-	saved   []byte // the contents of File
 
 	mu       sync.Mutex
+	saved    []byte              // the contents of File
 	trackers map[string]*tracker // by receiver
 	failures map[string]failure  // by receiver, until it accepts a message
 	backlogs map[string]backlog  // by receiver
@@ -95,7 +97,10 @@ func New(u Uses) *Sender {
 func (s *Sender) Run(ctx context.Context) {
 	s.saved, _ = os.ReadFile(s.File) // without it, messages may be repeated
 	var sending sync.WaitGroup
+	surveyed := due.NewSignal()
+	sending.Go(func() { s.doDiskWork(ctx, surveyed) })
 	var lastBeat time.Time
+	var tookBefore time.Duration // by the previous survey
 	for ctx.Err() == nil {
 		var again <-chan time.Time
 		c := s.Config().Notifications
@@ -111,13 +116,16 @@ func (s *Sender) Run(ctx context.Context) {
 		}
 		if len(c.Receivers) > 0 {
 			v := view{now: time.Now(), wait: c.Wait, incidents: uncover(s.Incidents(false))}
-			again = time.After(min(maxPause, max(c.Wait/6, pauseFactor*time.Since(v.now))))
+			took := time.Since(v.now)
+			cost := min(took, tookBefore) // a single slow survey may only have waited for the disk
+			tookBefore = took
+			again = time.After(min(maxPause, max(c.Wait/6, pauseFactor*cost)))
 			for _, to := range c.Receivers {
 				if job := s.decide(ctx, to, v); job != nil {
 					sending.Go(job)
 				}
 			}
-			s.save()
+			surveyed.Wake()
 		}
 		select {
 		case <-ctx.Done():
@@ -226,6 +234,19 @@ func (s *Sender) tracker(receiver string, now time.Time) *tracker {
 	return s.trackers[receiver]
 }
 
+// doDiskWork reads and writes the sender's files after each survey, until ctx is done. A hung disk stops only this loop.
+func (s *Sender) doDiskWork(ctx context.Context, surveyed due.Signal) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-surveyed:
+			preloadRoots(s.Config().Notifications.Receivers)
+			s.save()
+		}
+	}
+}
+
 // save writes the records if they have changed. The store reports a full disk, and the next call tries again.
 func (s *Sender) save() {
 	all := map[string]map[string]savedRecord{}
@@ -238,9 +259,15 @@ func (s *Sender) save() {
 			}
 		}
 	}
+	saved := s.saved
 	s.mu.Unlock()
 	data, _ := json.Marshal(all)
-	if len(all) > 0 && s.File != "" && !bytes.Equal(data, s.saved) && atomicfile.Secret(s.File, atomicfile.Bytes(data)) == nil {
+	if len(all) == 0 || s.File == "" || bytes.Equal(data, saved) {
+		return
+	}
+	if atomicfile.Secret(s.File, atomicfile.Bytes(data)) == nil {
+		s.mu.Lock()
+		defer s.mu.Unlock()
 		s.saved = data
 	}
 }

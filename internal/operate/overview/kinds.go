@@ -361,7 +361,7 @@ func kinds() map[string]kind {
 		},
 		kindStore: {
 			level: warning, about: ofThisServer,
-			explains: []problem.Code{problem.StoreFailed, problem.StoreRefusesChanges, problem.StoreLosesState},
+			explains: []problem.Code{problem.StoreFailed, problem.StoreRefusesChanges, problem.StoreLosesState, problem.DiskNearlyFull},
 			headline: "This name server cannot write to its store.", affected: "No. But changes may be refused, or lost at a restart.",
 		},
 		kindOverload:    {level: warning, runbook: general + "#the-server-is-overloaded", about: ofThisServer},

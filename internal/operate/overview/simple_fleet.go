@@ -302,6 +302,9 @@ func findSecondaryFaults(s *survey) (list []control.Incident) {
 				next.Long = cutOffWarning(s) +
 					"Check that it runs, its network, and that it has the same geodns.yaml and fleet key. For details:"
 			}
+			if fault == peerLags {
+				next.Long = "Check its disk, and stop that server if the disk hangs. " + next.Long
+			}
 			if fault == peerDiffers {
 				next = todo("Transfer the zones again.", "This shows which, and how:", s.CLI.Command("status", "--peers"))
 			}

@@ -26,30 +26,51 @@ type pair struct {
 }
 
 func startPair(t *testing.T, tag string) *pair {
+	p := prepareSites(t, 2, tag)
+	p.startByHand()
+	return p
+}
+
+// prepareSites starts no name server. It also serves for a lone server, and for three with automatic takeover.
+func prepareSites(t *testing.T, members int, tag string) *pair {
 	t.Parallel()
 	f := harness.NewFleet(t, target, "example.org")
-	f.Members = f.Members[:2]
 	p := &pair{Fleet: f, t: t, ns1: f.Members[0], ns2: f.Members[1], stopLon: f.ServeWeb(f.Web[0]), stopNYC: f.ServeWeb(f.Web[1])}
 	chat := f.Address(3, 1) + ":8065"
 	serveHTTP(t, chat, p.receive)
-	f.Clone.MustShell("sed -i '/ns3/d; /etcd:/d' geodns.yaml zones/*.zone; echo http://" + chat + " >chat.secret; geodns seal chat.secret")
+	for _, m := range f.Members[members:] {
+		f.Clone.MustShell("sed -i '/" + m.Name + "/d; /etcd:/d' geodns.yaml zones/*.zone")
+	}
+	f.Members = f.Members[:members]
+	f.Clone.MustShell("echo http://" + chat + " >chat.secret; geodns seal chat.secret")
 	f.Clone.Set("notifications: {wait: 2s, receivers: [{name: chat, url-file: chat.secret.age}]}")
 	for i, site := range []string{"lon", "nyc"} {
 		f.Clone.Append(f.ZoneFile, "box 30 A "+f.Web[i], fmt.Sprintf(`%s._site TXT "v=site1; net=%s/24"`, site, f.Address(i+1, 0)))
 	}
 	f.Clone.Replace(f.ZoneFile, "type=http; path=/", "type=tcp; port=80; every=1s; rise=1")
 	f.Clone.Append(f.ZoneFile, `box._steer TXT "v=steer2; policy=failover; order=lon,nyc; check=web; `+tag+`"`)
-	f.Push()
-	f.Install(f.Members...)
-	p.ns1.Start()
-	p.ns2.Start()
+	return p
+}
+
+// startByHand starts one or two members, and makes ns1 the primary.
+func (p *pair) startByHand() {
+	p.Push()
+	p.Install(p.Members...)
+	for _, m := range p.Members {
+		m.Start()
+	}
 	p.awaitOutput(p.ns1, "promote", "is (already )?the primary")
-	for _, m := range f.Members {
+	p.awaitNodes()
+	if len(p.Members) > 1 {
+		p.ns1.MustRun("status", "--wait-safe=90s") // a pair's first key can arrive after the zone
+	}
+}
+
+func (p *pair) awaitNodes() {
+	for _, m := range p.Members {
 		p.awaitOutput(m, "status", "2 up, 0 down")
 	}
-	f.AwaitAnswer("box", f.Web[0])
-	p.ns1.MustRun("status", "--wait-safe=90s") // a pair's first key can arrive after the zone
-	return p
+	p.AwaitAnswer("box", p.Web[0])
 }
 
 func (p *pair) receive(body []byte) {

@@ -74,6 +74,23 @@ var storeCases = []remedy{
 		s.reports().says("disk")
 		free()
 	}},
+	{code: problem.DiskNearlyFull, quick: true, play: func(l *lab) {
+		s := l.server()
+		fill := s.UseSmallDisk("state")
+		s.start()
+		free := fill()
+		s.reports().says("free some space")
+		free()
+	}},
+	{code: problem.DiskNearlyFull, variant: "checkout", play: func(l *lab) {
+		s := l.server()
+		s.sh("git init -q zones; git -C zones remote add origin ../dns.git")
+		fill := s.UseSmallDisk("zones")
+		s.start()
+		free := fill()
+		s.reports().says("geodns pull may fail")
+		free()
+	}},
 	{code: problem.UpdatesLost, quick: true, play: func(l *lab) {
 		s := l.server(acceptsUpdates).start()
 		l.must(s.add("first A 192.0.2.1"))
