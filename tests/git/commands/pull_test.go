@@ -173,7 +173,7 @@ func TestPullRepeatsAReload(t *testing.T) {
 	term.serve()
 	term.accepts(`push 'echo "shrink-limit: 40%" >> geodns.yaml'`)
 	// The log may lag, and only a query is retried.
-	term.Expect("geodns status --config $config > /dev/null; grep config-changed ~/log | grep -o shrink-limit", "shrink-limit")
+	term.awaits("geodns status --config $config > /dev/null; grep config-changed ~/log | grep -o shrink-limit", `^\s*shrink-limit\s*$`)
 	const restart = "restart required for: workers"
 	term.Refuses(`push 'echo "workers: 3" >> geodns.yaml'; pull`, restart)
 	term.Refuses("pull", restart)

@@ -58,7 +58,7 @@ func failOverWithoutLog(t *testing.T, members int, breakLog func(*harness.LogPip
 }
 
 const (
-	lonIsDown = `^WARNING[^\n]*lon[^\n]* is down`
+	lonIsDown = `^(WARNING|CRITICAL).*lon is down` // it is critical until all members have moved the failover
 
 	syncCalls = "fsync,fdatasync"
 	diskCalls = syncCalls + ",pwrite64,fstatfs,%file"
@@ -91,7 +91,7 @@ func pageWithoutDisks(t *testing.T, members int, calls string) {
 		hangCalls(t, m, calls)
 	}
 	p.stopLon()
-	p.awaitMessage(`lon[^\n]* is down`)
+	p.awaitMessage(lonIsDown)
 	p.stopNYC()
 	p.awaitMessage(`^CRITICAL.*no live node`)
 }

@@ -180,9 +180,15 @@ func (x slip) try(c *cluster, refuse bool) {
 		})
 	}
 	c.Logf("after %.1f s: %s", time.Since(begin).Seconds(), headline)
+	undoCommand := regexp.MustCompile(`zone (rollback \S+ \d+|restore [^;]+)`)
+	status, err := ns1.status()
+	c.must(err)
+	if served := !refuse || x.partial; served && undoCommand.MatchString(fmt.Sprint(status.Problems)) {
+		c.await("the log says how to undo the slip", func(s *server) error { return unless(undoCommand.MatchString(s.Log()), "see its log") }, ns1)
+	}
 	if refuse && !x.partial {
 		c.await("the zones are as before", unchanged)
-	} else if undo := regexp.MustCompile(`zone (rollback \S+ \d+|restore [^;]+)`).FindString(ns1.Log()); undo != "" {
+	} else if undo := undoCommand.FindString(ns1.Log()); undo != "" {
 		out := ns1.MustRun(strings.Fields(undo)...)
 		if want := strings.Contains(ns1.Log(), "an edit of shop."); strings.Contains(out, "edits will return") != want {
 			c.Errorf("%s printed %q; want a warning about the file's edits: %t", undo, out, want)

@@ -74,6 +74,7 @@ func TestTenSecondaries(t *testing.T) {
 		t.Logf("from %s on the primary to the answer of the last of ten secondaries: median %v, worst %v", what, list[len(list)/2], list[len(list)-1])
 	}
 	for _, s := range secondaries {
+		awaitSent(t, main, s, "cluster.example.", 20)
 		if whole, steps := sentTo(t, main, s, "cluster.example."); whole != 1 || steps < 20 {
 			t.Errorf("%s got %d full and %d incremental transfers, want 1 and at least 20", s.addr(), whole, steps)
 		}

@@ -54,7 +54,11 @@ func TestPrimaries(t *testing.T) {
 				if c := has(t, s, m.zone, m.content()); c != nil && c.serial != serial {
 					t.Errorf("the geodns at %s has serial %d, not %d", s.addr(), c.serial, serial)
 				}
-				whole, steps := fetched(t, s)
+				var whole, steps int
+				until(t, "5 incremental transfers are logged", func() bool {
+					whole, steps = fetched(t, s)
+					return steps >= 5
+				}, s.log)
 				t.Logf("to the geodns at %s: %d times whole, %d times as changes", s.addr(), whole, steps)
 				// NSD 4.6 sometimes computes a wrong diff between two files, which forces a full
 				// transfer.

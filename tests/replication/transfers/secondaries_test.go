@@ -101,6 +101,7 @@ func TestSecondaries(t *testing.T) {
 			t.Errorf("%s, built from IXFRs alone, differs from the model:\n%s", m.zone, d)
 		}
 		for _, s := range secondaries {
+			awaitSent(t, main, s, m.zone, 5)
 			whole, steps := sentTo(t, main, s, m.zone)
 			t.Logf("%s to %s: %d times whole, %d times as changes", m.zone, s.kind, whole, steps)
 			if whole < 1 || whole > 1+needlessRetries(s.log(), m.zone) || steps < 5 {
@@ -120,6 +121,15 @@ func needlessRetries(log, zone string) (n int) {
 		}
 	}
 	return n
+}
+
+// awaitSent waits until a geodns log has a number of incremental transfers to a secondary.
+func awaitSent(t *testing.T, from, to *server, zone string, least int) {
+	t.Helper()
+	until(t, fmt.Sprintf("%d incremental transfers to %s are logged", least, to.addr()), func() bool {
+		_, changes := sentTo(t, from, to, zone)
+		return changes >= least
+	}, from.log)
 }
 
 // sentTo counts the transfers to a secondary in a geodns log.

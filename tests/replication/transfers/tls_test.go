@@ -79,6 +79,7 @@ func TestTLSSecondaries(t *testing.T) {
 		}
 	}
 	for _, s := range secondaries {
+		awaitSent(t, main, s, m.zone, 5)
 		if whole, steps := sentTo(t, main, s, m.zone); whole < 1 || whole > 1+needlessRetries(s.log(), m.zone) || steps < 5 {
 			t.Errorf("%s got %d full and %d incremental transfers, want 1 and at least 5", s.kind, whole, steps)
 		}
