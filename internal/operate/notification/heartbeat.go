@@ -70,10 +70,21 @@ func hasStuckPage(c config.Notifications, backlogs map[string]backlog, now time.
 	return false
 }
 
+// longestSave is far longer than a busy disk takes to write the sender's file.
+const longestSave = time.Minute
+
+// isDiskHung reports what only a missing heartbeat can tell, because a hung disk causes no error.
+func (s *Sender) isDiskHung() bool {
+	if since := s.atDiskSince.Load(); since != nil && time.Since(*since) > longestSave {
+		return true
+	}
+	return s.Stalled != nil && s.Stalled()
+}
+
 // mayBeat reports whether to send a heartbeat, and logs each that is withheld.
 func (s *Sender) mayBeat(c config.Notifications) bool {
-	if s.Stalled != nil && s.Stalled() {
-		s.Log.Warn("sending no heartbeat, because the status cannot be read", "event", "heartbeat-withheld",
+	if s.isDiskHung() {
+		s.Log.Warn("sending no heartbeat, because the status cannot be read, or a file cannot be written", "event", "heartbeat-withheld",
 			"remedy", "check whether a disk hangs")
 		return false
 	}

@@ -4,8 +4,10 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"geodns/internal/base/due"
 	"geodns/internal/config"
 	"geodns/internal/control"
 )
@@ -69,4 +71,22 @@ func TestStalledStatusWithholdsHeartbeats(t *testing.T) {
 			t.Errorf("with stalled=%t, mayBeat() = %t, want %t", stalled, got, !stalled)
 		}
 	}
+}
+
+// Nothing else reports a lone server whose disk hangs only on writes.
+func TestHungSaveWithholdsHeartbeats(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		hang := make(chan *config.Config)
+		s := New(Uses{Log: slog.New(slog.DiscardHandler), Config: func() *config.Config { return <-hang }})
+		surveyed := due.NewSignal()
+		surveyed.Wake()
+		go s.doDiskWork(t.Context(), surveyed)
+		time.Sleep(2 * time.Minute)
+		during := s.mayBeat(config.Notifications{})
+		hang <- config.Default()
+		synctest.Wait()
+		if after := s.mayBeat(config.Notifications{}); during || !after {
+			t.Errorf("mayBeat() is %t during the hang and %t after it, want false and true", during, after)
+		}
+	})
 }

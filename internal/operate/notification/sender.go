@@ -19,6 +19,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"geodns/internal/base/atomicfile"
@@ -65,6 +66,8 @@ type Sender struct {
 	Uses
 	// Changed must be woken after a reload.
 	Changed due.Signal
+	// atDiskSince is nil unless doDiskWork is at work.
+	atDiskSince atomic.Pointer[time.Time]
 
 	mu       sync.Mutex
 	saved    []byte              // the contents of File
@@ -241,8 +244,10 @@ func (s *Sender) doDiskWork(ctx context.Context, surveyed due.Signal) {
 		case <-ctx.Done():
 			return
 		case <-surveyed:
+			s.atDiskSince.Store(new(time.Now()))
 			preloadRoots(s.Config().Notifications.Receivers)
 			s.save()
+			s.atDiskSince.Store(nil)
 		}
 	}
 }
