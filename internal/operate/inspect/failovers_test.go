@@ -95,6 +95,7 @@ func listFailoverEdits() []failoverEdit {
 		{"name at the other choice renamed", base + pop, base + swap(pop, "pop", "box") + "pop CNAME box", accepted, accepted},
 		{"unsteered IPv6 added to the active site", onlyA, onlyA + "imap AAAA HERE::1", accepted, accepted},
 		{"active node in the standby's net", base, swap(base, "HERE.1", "SPARE.2") + `box._node TXT "v=node2; addr=SPARE.2; site=HERE"`, accepted, accepted},
+		{"CNAME gets its own machines", base + "www CNAME imap", base + "www A HERE.80\nwww A SPARE.80", accepted, accepted},
 		{"new CNAME", base, base + "pop CNAME imap", accepted, accepted},
 		{"new name, active first", base, base + swap(pop, "lon,nyc", "HERE,SPARE"), accepted, accepted},
 		{"new name on other machines", base, base + swap(pop, ".1", ".2"), accepted, accepted},

@@ -46,6 +46,9 @@ func (ld *Loader) Load(o Options) (results []zonedir.Result, err error) {
 		ld.History.read(err)
 		ld.unread.Store(err != nil && ld.takingOver())
 	}()
+	if !o.Force && !o.Reapply { // a command about one zone must not act on others
+		o.Names = ld.addHeldFiles(o.Names)
+	}
 	results, err = ld.Dir.Scan(o.ScanOptions)
 	if errors.Is(err, zonedir.ErrPostponed) {
 		return ld.loadCommit(o)

@@ -48,6 +48,9 @@ func (ld *Loader) applyAwaitedAccess(list []*zonedir.Result) (accepted []*zonedi
 		case next == nil && isNew:
 			r.Refuse(zonedir.RuleVersion, "geodns.yaml has errors, so it is unknown whether this new zone is private", "correct them, and "+reloadRemedy)
 			continue
+		case next == nil && r.WasMissing && ld.isNarrowed(s):
+			r.Refuse(zonedir.RuleVersion, "geodns.yaml has errors, so it is unknown whether this zone stays private", "correct them, and "+reloadRemedy)
+			continue
 		case next == nil:
 		case next.Zone(r.Apex).Access.IsPublic() && returnsPrivate(r):
 			// It would get the old updates now, and the reload would publish them.
@@ -152,6 +155,9 @@ func (ld *Loader) explainNarrowed(s *world.Served, w problem.Workflow) []problem
 	case !state.Broken.IsZero():
 		p.Text += "because the change or removal of its file is refused"
 		p.Remedy = "follow the message about that file"
+		if ld.zones.Get(s.Apex()).wasMissing {
+			p.Remedy += "; to keep the zone private and its updates, restore its query-allow first"
+		}
 	case ld.ConfigAwaitsReload():
 		p.Text += "because an edit of geodns.yaml is not applied yet"
 		p.Remedy = reloadRemedy

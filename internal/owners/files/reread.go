@@ -1,6 +1,9 @@
 package files
 
 import (
+	"slices"
+
+	"geodns/internal/base/lists"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
@@ -27,15 +30,27 @@ func (ld *Loader) RetryUnpublished() { ld.rereadRefused(zonedir.RuleVersion) }
 
 // rereadRefused loads the files again that a rule has refused.
 func (ld *Loader) rereadRefused(rule string) {
-	var apexes [][]byte
 	ld.Lock() // a scan in progress may be about to refuse a file
-	for _, s := range ld.Dir.States() {
-		if s.First.Rule == rule {
-			apexes = append(apexes, []byte(zonefile.Apex(s.Zone)))
-		}
-	}
+	refused := ld.listRefused(rule)
 	ld.Unlock()
-	ld.RereadAll(apexes)
+	ld.RereadAll(lists.Map(refused, func(s zonedir.State) []byte { return []byte(zonefile.Apex(s.Zone)) }))
+}
+
+func (ld *Loader) listRefused(rule string) []zonedir.State {
+	if ld.Dir.Counts().Broken == 0 {
+		return nil
+	}
+	return slices.DeleteFunc(ld.Dir.States(), func(s zonedir.State) bool { return s.First.Rule != rule })
+}
+
+// addHeldFiles adds the other risky files to a scan of one, because a file can be held for another's sake.
+func (ld *Loader) addHeldFiles(names []string) []string {
+	held := lists.Map(ld.listRefused(zonedir.RuleRisky), func(s zonedir.State) string { return ld.Dir.Name(s.File) })
+	all := slices.Compact(slices.Sorted(slices.Values(slices.Concat(names, held))))
+	if readsHeldFile := len(all) < len(names)+len(held); readsHeldFile {
+		return all
+	}
+	return names
 }
 
 // Retry schedules a read of a zone's file, even if it has not been refused: a scan in progress may be about to do so.

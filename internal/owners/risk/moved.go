@@ -41,6 +41,7 @@ func (j *Judge) Added(zones []*world.Served, before *world.Table) {
 	now := j.newVersion(j.World.Load().Zones)
 	for _, s := range zones {
 		if list := moves.Find(former, now, moves.ListSuspects(nil, s, nil)); list != nil {
+			list[0].Remedy = "" // the name is served, so no new order= would move it
 			j.warn(s.Apex(), "the new zone", j.moveHarm(list, 0), "switch its names with geodns failback")
 		}
 	}

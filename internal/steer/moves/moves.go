@@ -107,8 +107,10 @@ func (m Move) LastsIn(now *Version) bool { return judgeName(m.Name, m.was, now, 
 func judgeName(name string, was routes, after, siblings *Version) (worst Move) {
 	is := after.followBoth(name)
 	worst = findEmptying(name, was, is)
+	ownsPolicy := was[steer.V4].isManualAt(name) || was[steer.V6].isManualAt(name)
+	policyChanges := ownsPolicy || findLostPolicy(was, after) != ""
 	for f := range is {
-		m := findStandby(name, was.pickModel(f), is[f])
+		m := findStandby(name, was.pickModel(f), is[f], policyChanges)
 		if isNewManual(name, was, is[f]) {
 			m = findSibling(name, is[f], siblings)
 		}
@@ -152,11 +154,11 @@ func findEmptying(name string, was, is routes) Move {
 	}
 }
 
-func findStandby(name string, was, is route) Move {
-	keepsChoice := is.Step == was.Step
+// findStandby looks for clients that get a standby. policyChanges is false if only a CNAME has left the policy.
+func findStandby(name string, was, is route, policyChanges bool) Move {
+	mayBeRenumbered := policyChanges && is.Step != was.Step
 	isStandby := func(d steer.Destination) bool {
-		// The same edit may have renumbered the standby.
-		return was.hasStandby(d) || (!keepsChoice && !was.gives(d) && was.IsAtStandbySite(d.Addr))
+		return was.hasStandby(d) || (mayBeRenumbered && !was.gives(d) && was.IsAtStandbySite(d.Addr))
 	}
 	i := slices.IndexFunc(is.Given, isStandby)
 	if i < 0 || isDeliberate(was, is) {
@@ -171,6 +173,8 @@ func findStandby(name string, was, is route) Move {
 		m.Kind = OnlyStandbyKept
 	case is.order == nil:
 		m.Remedy = "let a failover policy cover all its addresses, or keep only those of " + was.Step
+	case is.owner != was.owner && is.isSwitched():
+		m.Remedy = "first bring both names to one choice with geodns failback"
 	case is.owner != was.owner:
 		m.Remedy = adviseOnStart(is)
 	default:
@@ -223,7 +227,7 @@ func findSibling(name string, is route, siblings *Version) Move {
 
 // adviseOnStart says how to make another policy answer with the active machines.
 func adviseOnStart(is route) string {
-	if is.Step != "" && is.Step != is.order[0] {
+	if is.isSwitched() {
 		return "an earlier command has left " + formatName(is.owner) + " at " + is.Step + ", so it needs geodns failback once the change is served"
 	}
 	return "a new policy starts at its first choice, so put the active one first in order=, or use a CNAME to the existing name"

@@ -162,7 +162,7 @@ func (v *Version) indexSwitched(s *world.Served) {
 		}
 		for _, to := range v.followBoth(string(r.Owner) + string(s.Apex())) {
 			for _, d := range to.Standby {
-				if to.Step != to.order[0] {
+				if to.isSwitched() {
 					v.switched[d] = append(v.switched[d], to)
 				}
 			}
@@ -171,6 +171,8 @@ func (v *Version) indexSwitched(s *world.Served) {
 }
 
 func (to route) isManualAt(name string) bool { return to.manual && to.owner == name }
+
+func (to route) isSwitched() bool { return to.Step != "" && to.Step != to.order[0] }
 
 func (to route) gives(d steer.Destination) bool { return slices.Contains(to.Given, d) }
 

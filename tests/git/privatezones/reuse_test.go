@@ -133,3 +133,20 @@ func TestReusedNameWhileRemovalIsHeld(t *testing.T) {
 	requireText(t, f.pushAndPull(), "which are saved in")
 	f.requireLeaseGone("public")
 }
+
+// Regression: a typo hid the restored query-allow, so the restored file opened the zone, without its updates.
+func TestRevertedRemovalAwaitsValidConfiguration(t *testing.T) {
+	f := startWithLease(t, 1)
+	m := f.Members[0]
+	m.MustShell("rm -rf .git " + corpFile)
+	m.Set("zone:")
+	out, _ := m.Run("reload") // the removal is held
+	requireText(t, out, "restore its query-allow first")
+	m.Set(f.formatCorpEntry(office, grant), "typo: 1")
+	m.Write(corpFile, formatCorp(1, "secret"))
+	f.awaitText(m, "geodns.yaml has errors", "zone", "status", "corp.example")
+	f.requireCorpHidden(m)
+	m.Set("typo:")
+	m.MustRun("reload")
+	f.awaitLease(office, "internal")
+}
