@@ -72,7 +72,7 @@ var (
 		"geodns cannot save which nodes are down or drained, or which site a failover policy currently uses.",
 		"One of the server's own retries succeeds.")
 	DiskNearlyFull = OfStore.present("disk-nearly-full",
-		"Less than 1 MiB is free on the disk of the store, or of the checkout that `geodns pull` updates. "+
+		"Less than 1 MiB, or hardly any inode, is free on the disk of the store, or of the checkout that `geodns pull` updates. "+
 			"Changes may be refused, or lost at a restart. The server stays ready.")
 	UpdatesLost = OfStore.remembered("updates-lost",
 		"A zone that accepts dynamic updates is missing from geodns's store, so the zone's updates are lost.",

@@ -82,6 +82,7 @@ const (
 	kindKeyFileLost   = "dnssec-key-lost"
 	kindDNSSECWaiting = "dnssec-waiting"
 	kindStore         = "store"
+	kindDisk          = "disk"
 	kindOverload      = "overload"
 	kindRateLimited   = "rate-limited"
 	kindDegraded      = control.KindDegraded
@@ -361,8 +362,13 @@ func kinds() map[string]kind {
 		},
 		kindStore: {
 			level: warning, about: ofThisServer,
-			explains: []problem.Code{problem.StoreFailed, problem.StoreRefusesChanges, problem.StoreLosesState, problem.DiskNearlyFull},
+			explains: []problem.Code{problem.StoreFailed, problem.StoreRefusesChanges, problem.StoreLosesState},
 			headline: "This name server cannot write to its store.", affected: "No. But changes may be refused, or lost at a restart.",
+		},
+		kindDisk: {
+			level: warning, runbook: general + "#the-disk-is-almost-full", about: ofThisServer,
+			explains: []problem.Code{problem.DiskNearlyFull}, causes: []string{kindStore},
+			headline: "This name server's disk is almost full.", affected: "No. But changes may be refused, or lost at a restart.",
 		},
 		kindOverload:    {level: warning, runbook: general + "#the-server-is-overloaded", about: ofThisServer},
 		kindRateLimited: {level: notice, runbook: general + "#the-server-is-overloaded", about: ofThisServer},

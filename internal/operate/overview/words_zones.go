@@ -3,7 +3,6 @@ package overview
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"time"
 
 	"geodns/internal/base/lists"
@@ -23,10 +22,6 @@ func describeProblems(x *control.Incident, headline, affected string, problems [
 func headlineOf(s *survey, kind string) string {
 	if kind == kindPull && failingPulls(s) != nil {
 		return "geodns pull is failing on " + join(failingPulls(s)) + "."
-	}
-	isWriteFailure := func(p problem.Problem) bool { return p.Code != problem.DiskNearlyFull }
-	if kind == kindStore && !slices.ContainsFunc(s.problems.listed(s.kinds[kind].explains...), isWriteFailure) {
-		return "This name server's disk is almost full."
 	}
 	return s.kinds[kind].headline
 }

@@ -13,7 +13,7 @@ import (
 // lives on its free pages for a while, and a failing pull needs space to record its failure.
 func (st *Store) DiskProblems(zones problem.Workflow) []problem.Problem {
 	cfg := st.Settings.Start
-	pullsFail := zones == problem.Pulled && zonestore.DirNearlyFull(cfg.Zones)
+	pullsFail := zones == problem.Pulled && (zonestore.DirNearlyFull(cfg.Zones) || lacksInodes(cfg.Zones))
 	var text string
 	switch {
 	case st.isDiskNearlyFull():
@@ -26,12 +26,12 @@ func (st *Store) DiskProblems(zones problem.Workflow) []problem.Problem {
 	default:
 		return nil
 	}
-	return []problem.Problem{{Code: problem.DiskNearlyFull, Text: text, Remedy: "free some space on the full disk"}}
+	return []problem.Problem{{Code: problem.DiskNearlyFull, Text: text, Remedy: "free some space on the full disk, and check its inodes with df -i"}}
 }
 
 func (st *Store) isDiskNearlyFull() bool {
 	if st.DB != nil {
-		return st.DB.NearlyFull()
+		return st.DB.NearlyFull() || lacksInodes(st.Settings.Start.Store)
 	}
 	if st.Settings.Start.Store == "" {
 		return false
@@ -39,4 +39,13 @@ func (st *Store) isDiskNearlyFull() bool {
 	// A full disk may be why there is no store. A read-only image has no free space either, but that is no fault.
 	dir := filepath.Dir(st.Settings.Start.Store)
 	return unix.Access(dir, unix.W_OK) == nil && zonestore.DirNearlyFull(dir)
+}
+
+// leastInodes is about what the pull of a small commit needs.
+const leastInodes = 16
+
+// lacksInodes reports whether the disk of a path can take hardly any more files. btrfs has no such limit, and reports zeros.
+func lacksInodes(path string) bool {
+	var disk unix.Statfs_t
+	return unix.Statfs(path, &disk) == nil && disk.Files > 0 && disk.Ffree < leastInodes
 }

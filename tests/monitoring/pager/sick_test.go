@@ -127,3 +127,15 @@ func TestFullDiskSendsAWarning(t *testing.T) {
 	free()
 	p.awaitMessage(`^ENDED[^\n]*disk is almost full`)
 }
+
+// Regression: after the warning about the disk, the store's failure sent no message.
+func TestFailingStoreFollowsDiskWarning(t *testing.T) {
+	needs.Root(t)
+	p := prepareSites(t, 1, "failback=auto")
+	fill := p.ns1.UseSmallDisk("state")
+	p.startAny()
+	fill()
+	p.awaitMessage(`^WARNING[^\n]*disk is almost full`)
+	p.ns1.Append(p.ZoneFile, "$GENERATE 1-20000 host$ TXT more-than-the-free-pages-hold-$")
+	p.awaitMessage(`^WARNING[^\n]*cannot write to its store`)
+}

@@ -1,6 +1,7 @@
 package remedies
 
 import (
+	"fmt"
 	"os"
 
 	"golang.org/x/sys/unix"
@@ -81,6 +82,16 @@ var storeCases = []remedy{
 		free := fill()
 		s.reports().says("free some space")
 		free()
+	}},
+	{code: problem.DiskNearlyFull, variant: "inodes", play: func(l *lab) {
+		s := l.server()
+		s.UseSmallDisk("state")
+		s.start()
+		inside := fmt.Sprintf("nsenter -t %d -m ", s.Pid())
+		s.sh(inside + "mount -o remount,nr_inodes=100 $PWD/state")
+		s.sh(inside + "touch $(seq -f $PWD/state/filler%g 100) || true")
+		s.reports().says("inodes")
+		s.sh(inside + "find $PWD/state -name 'filler*' -delete")
 	}},
 	{code: problem.DiskNearlyFull, variant: "checkout", play: func(l *lab) {
 		s := l.server()
