@@ -52,6 +52,7 @@ func listFailoverEdits() []failoverEdit {
 		{"sites swapped", base, swap(base, "lon._", "nyc._", "nyc._", "lon._"), refused, refused},
 		{"choices joined", base, swap(base, "lon,nyc", "lon+nyc"), refused, refused},
 		{"policy deleted", base, sites + addresses, refused, refused},
+		{"one family of each site kept", base + dualStack, sites + "imap A HERE.1\nimap AAAA SPARE::1", refused, refused},
 		{"policy replaced", base, sites + addresses + `imap._steer TXT "v=steer2; policy=all; check=none"`, refused, refused},
 		{"policy loses AAAA", base + dualStack, onlyA + dualStack, refused, refused},
 		{"policy renamed", base, sites + pop + "imap CNAME pop", accepted, refused},
@@ -225,4 +226,16 @@ func TestFailoverEditsAcrossZones(t *testing.T) {
 			e.startAt("imap.other", "nyc", false).requireLoad(tree{"example.zone": fillSites(c.after, "nyc")}, c.want)
 		})
 	}
+}
+
+func TestEditsOfWriter(t *testing.T) {
+	const check = `db._check TXT "v=check2; type=mysql; use=db; role=writable"` + "\n"
+	writer := swap(mailboxes, byHand+"; check=none", "check=db")
+	// The other name keeps the check in use, so that its missing entry in geodns.yaml is an old flaw.
+	top := sites + check + swap(writer, "imap", "other")
+	e := &edit{t: t, level: "strict", database: smallDatabase(t), before: tree{"example.zone": fillSites(top+addresses, "lon")}}
+	r := e.start(false)
+	r.requireLoad(tree{"example.zone": fillSites(top+writer, "lon")}, accepted)
+	r.requireLoad(tree{"example.zone": fillSites(top+swap(writer, "HERE.1", "HERE.2"), "lon")}, accepted)
+	r.requireLoad(tree{"example.zone": fillSites(top+swap(writer, "HERE.1", "HERE.200"), "lon")}, refused)
 }

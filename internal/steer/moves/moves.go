@@ -111,6 +111,10 @@ func judgeName(name string, was routes, after, siblings *Version) (worst Move) {
 	policyChanges := ownsPolicy || findLostPolicy(was, after) != ""
 	for f := range is {
 		m := findStandby(name, was.pickModel(f), is[f], policyChanges)
+		otherFamilyStays := slices.ContainsFunc(is[1-f].Given, func(d steer.Destination) bool { return d.Addr.IsValid() && was[1-f].gives(d) })
+		if m.Kind == OnlyStandbyKept && otherFamilyStays {
+			m.Kind = ToStandby
+		}
 		if isNewManual(name, was, is[f]) {
 			m = findSibling(name, is[f], siblings)
 		}
