@@ -2,6 +2,7 @@ package privatezones
 
 import (
 	"cmp"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -9,11 +10,11 @@ import (
 	"geodns/tests/harness/suite"
 )
 
-func (f *fleet) requireNoRisk(m *harness.Machine) {
-	f.t.Helper()
+func findRisk(m *harness.Machine) error {
 	if out, _ := m.Run("status", "-o", "json"); !strings.Contains(out, `"problems"`) || strings.Contains(out, "risky-change") {
-		f.t.Fatalf("the status of %v is\n%s\nwant no risky change", m, out)
+		return fmt.Errorf("the status of %v is\n%s\nwant no risky change", m, out)
 	}
+	return nil
 }
 
 // Regression: a restart of the primary applied a held query-allow on all servers, and ended their alerts.
@@ -30,7 +31,9 @@ func TestStartThatClosesZoneIsReported(t *testing.T) {
 		f.awaitText(m, "the start of ns1 has applied a query-allow that closes", "status")
 	}
 	f.primary().MustRun("zone", "reload", "corp.example", "--force")
-	f.requireNoRisk(primary)
+	for _, m := range f.Members { // each repeats the other's incident until gossip ends it
+		f.await(func() error { return findRisk(m) })
+	}
 }
 
 func TestInnocentStartsCloseNothing(t *testing.T) {
@@ -43,6 +46,8 @@ func TestInnocentStartsCloseNothing(t *testing.T) {
 		m.Set(f.formatCorpEntry(a))
 		m.Restart()
 		f.awaitCorp("secret", a)
-		f.requireNoRisk(m)
+		if err := findRisk(m); err != nil {
+			t.Fatal(err)
+		}
 	}
 }
