@@ -141,8 +141,10 @@ func (p *Publisher) number(d *draft) (err error) {
 
 // loadPrevious sets d.cur for a zone that is not served, if the new version must be compared with the stored one.
 func (p *Publisher) loadPrevious(d *draft, readded bool) {
+	// The source of a private zone is the same inside and outside fleet.servers, although only one version has a stamp.
+	mayLoseStamp := d.source.Audience != 0 && d.rules.Term == 0
 	switch {
-	case d.kept.whole && (readded || d.kept.source != d.source || d.file.Respelled):
+	case d.kept.whole && (readded || mayLoseStamp || d.kept.source != d.source || d.file.Respelled):
 		d.cur = p.Storage.loadNewest(d.apex) // the file changed while the server was stopped
 		if d.cur != nil && dnssec.Presigned(d.cur) && !d.sign.on() {
 			d.sign.err = p.Signer.mayUnsign(d)
