@@ -18,7 +18,11 @@ func Removed(before, after *zone.Zone) []wire.RR {
 // dropped returns the records from updates or a former primary that publishing the file would
 // delete, and the version that has them. The list may be incomplete if the store can't be read.
 func (p *Publisher) dropped(d *draft) (gone []wire.RR, before *zone.Zone) {
-	if d.err != nil || p.o.Store == nil || d.startsAfresh || (!d.kept.source.Modified && !d.rules.Updates) {
+	if d.startsAfresh {
+		return nil, d.cur // Opening reports those updates
+	}
+	mayHaveUpdates := d.kept.source.Modified || d.rules.Updates
+	if d.err != nil || p.o.Store == nil || !mayHaveUpdates {
 		return nil, d.cur
 	}
 	if before = d.cur; before == nil && d.kept.whole && d.kept.source.FileHash != d.file.FileHash {

@@ -143,9 +143,11 @@ func (p *Publisher) number(d *draft) (err error) {
 func (p *Publisher) loadPrevious(d *draft, readded bool) {
 	// The source of a private zone is the same inside and outside fleet.servers, although only one version has a stamp.
 	mayLoseStamp := d.source.Audience != 0 && d.rules.Term == 0
+	inputsChanged := d.kept.source != d.source || d.file.Respelled
+	mayDiffer := inputsChanged || readded || mayLoseStamp
 	switch {
-	case d.kept.whole && (readded || mayLoseStamp || d.kept.source != d.source || d.file.Respelled):
-		d.cur = p.Storage.loadNewest(d.apex) // the file changed while the server was stopped
+	case d.kept.whole && mayDiffer:
+		d.cur = p.Storage.loadNewest(d.apex)
 		if d.cur != nil && dnssec.Presigned(d.cur) && !d.sign.on() {
 			d.sign.err = p.Signer.mayUnsign(d)
 		}

@@ -78,7 +78,8 @@ func noneLive(names []*name, what string) string {
 	var without, pointing string
 	for _, limit := range []string{"", " over IPv4", " over IPv6"} {
 		rest := where(names, func(n *name) bool {
-			return !isStuck(n) && !needsCommand(n) && !hasLostFamily(n) && !isVacant(n) && n.overFamily() == limit
+			hasOwnSentence := slices.Contains([]loss{stuck, awaitsCommand, lostFamily, vacant}, n.loss())
+			return !hasOwnSentence && n.overFamily() == limit
 		})
 		if len(rest) == 0 {
 			continue

@@ -156,7 +156,7 @@ func (ld *Loader) explainNarrowed(s *world.Served, w problem.Workflow) []problem
 		p.Text += "because the change or removal of its file is refused"
 		p.Remedy = "follow the message about that file"
 		if ld.zones.Get(s.Apex()).wasMissing {
-			p.Remedy += "; to keep the zone private and its updates, restore its query-allow first"
+			p.Remedy += "; if you bring the file back, restore its query-allow first"
 		}
 	case ld.ConfigAwaitsReload():
 		p.Text += "because an edit of geodns.yaml is not applied yet"

@@ -122,7 +122,7 @@ func TestReusedNameAwaitsItsConfiguration(t *testing.T) {
 	f.requireLeaseGone("public")
 }
 
-// Regression: the updates became public if nobody had confirmed the removal, and a revert did not hide them again.
+// Regression: the updates became public if the removal was not confirmed, and a revert did not hide them again.
 func TestReusedNameWhileRemovalIsHeld(t *testing.T) {
 	f := startWithLease(t, 1)
 	f.Clone.Remove(corpFile)
