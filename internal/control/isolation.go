@@ -55,5 +55,5 @@ func (i *Isolation) Problem() problem.Problem {
 	}
 	text := fmt.Sprintf("isolated since %s: no response from the connectivity checks (%s) or from %s; %s %s",
 		i.Since.UTC().Format(time.RFC3339), plain.Count(len(i.Anchors), "anchor"), outside, held, i.Until.UTC().Format(time.RFC3339))
-	return problem.Problem{Code: problem.Isolated, Text: text, Remedy: "check this server's network", Unready: true}
+	return problem.Problem{Code: problem.Isolated, Text: text, Remedy: "check this server's network"}
 }

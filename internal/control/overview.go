@@ -82,6 +82,8 @@ type Incident struct {
 	Hides []string `json:"-"`
 	// ReportedBy names the member that sees the incident, if this server only repeats it.
 	ReportedBy string `json:"reported-by,omitempty"`
+	// NeedsPerson is set if it sends a message even as a notice.
+	NeedsPerson bool `json:"-"`
 	// Recovering is set if its nodes pass their probes again, and only wait for more. No notification starts then.
 	Recovering bool `json:"-"`
 	// Downgraded is set if it is a warning only because the answered nodes pass their probes again. A page stays open then.
@@ -247,3 +249,6 @@ type ZoneView struct {
 	// State is a phrase such as "in sync on 2 secondaries" or "192.0.2.3:53 is 5m behind".
 	State string `json:"state"`
 }
+
+// IsAlarm reports whether the level is warning or critical.
+func (l Level) IsAlarm() bool { return l == LevelCritical || l == LevelWarning }

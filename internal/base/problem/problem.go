@@ -22,12 +22,14 @@ type Problem struct {
 	Zone    string `json:"zone,omitempty"`
 	Text    string `json:"text"`
 	Remedy  string `json:"remedy,omitempty"` // empty if there is none, or if Text quotes an error that has one
-	Unready bool   `json:"unready"`          // it fails /readyz; otherwise it is a warning
+	Unready bool   `json:"unready"`          // it fails /readyz; otherwise it is a warning. Arrange sets it
 	Peer    string `json:"-"`                // the address or URL of the fleet's or etcd's server that it is about, if known
 	Node    string `json:"-"`                // the address or host of the node that it is about, if any
 	File    string `json:"-"`                // the name of the exported file that it is about, if any
 	// Held is true for a change that waits for a confirmation. Its remedy is complete, because it asks for no new edit.
 	Held bool `json:"-"`
+	// StaysReady is true for a mild case of a code that usually fails /readyz.
+	StaysReady bool `json:"-"`
 	// Harmless is true for a secondary that is ahead only in its serials.
 	Harmless bool `json:"-"`
 	// Names lists the DNS names that it is about, if they are known. It has one a line, so that problems stay comparable.
@@ -59,10 +61,12 @@ func Oldest(list []Problem) Problem {
 
 // Arrange groups problems by code, in the order in which the codes first appear, and sorts each group
 // by zone. A group ends with a count after plain.MaxListed problems, unless it has only one more.
+// Each problem gets Unready from its row.
 func Arrange(all []Problem) []Problem {
 	var codes []Code
 	groups := map[Code][]Problem{}
 	for _, p := range all {
+		p.Unready = p.Code.Audience().Unready && !p.StaysReady
 		if groups[p.Code] == nil {
 			codes = append(codes, p.Code)
 		}

@@ -11,7 +11,7 @@ import (
 func TestArrange(t *testing.T) {
 	reasons, warnings := Lines(Arrange([]Problem{
 		{Code: "z", Text: "2 more"},
-		{Code: "a", Text: "down", Remedy: "start it", Unready: true},
+		{Code: NotServing, Text: "down", Remedy: "start it"},
 		{Code: "b", Text: "other"},
 		{Code: "z", Zone: "y.", Text: "y"},
 		{Code: "z", Zone: "x.", Text: "x"},
@@ -22,11 +22,11 @@ func TestArrange(t *testing.T) {
 }
 
 func TestArrangeCapsEachCode(t *testing.T) {
-	for n, last := range map[int]string{plain.MaxListed + 1: "z20.", 50: "30 more problems of this kind (many)"} {
+	for n, last := range map[int]string{plain.MaxListed + 1: "z20.", 50: "30 more problems of this kind (zone-file-broken)"} {
 		var all []Problem
 		for i := range n {
 			zone := fmt.Sprintf("z%02d.", n-1-i)
-			all = append(all, Problem{Code: "many", Zone: zone, Text: zone, Unready: true})
+			all = append(all, Problem{Code: FileBroken, Zone: zone, Text: zone})
 		}
 		reasons, warnings := Lines(Arrange(append(all, Problem{Code: "one", Text: "kept"})))
 		if len(reasons) != plain.MaxListed+1 || reasons[0] != "z00." || reasons[plain.MaxListed] != last || len(warnings) != 1 {

@@ -88,13 +88,13 @@ func (rd *Readiness) ownersProblems(scope problem.Scope) []problem.Problem {
 func (rd *Readiness) serverProblems() (list []problem.Problem) {
 	if err := rd.Health(); err != nil {
 		list = append(list, problem.Problem{
-			Code: problem.NotServing, Text: err.Error(), Remedy: "if this lasts, restart the server", Unready: true,
+			Code: problem.NotServing, Text: err.Error(), Remedy: "if this lasts, restart the server",
 		})
 	}
 	failure, stuck := rd.Process.UpgradeFailure()
 	if stuck {
 		list = append(list, problem.Problem{
-			Code: problem.ResumeFailed, Text: "cannot resume after a failed upgrade", Unready: true,
+			Code: problem.ResumeFailed, Text: "cannot resume after a failed upgrade",
 			Remedy: "repair the cause that the log gives at resume-failed; the server keeps trying",
 		})
 	}
@@ -132,7 +132,7 @@ func (rd *Readiness) missingWithZones() (list []problem.Problem) {
 	for _, apex := range slices.Sorted(maps.Keys(missing)) {
 		name, user := wire.NameString([]byte(apex)), missing[apex]
 		p := problem.Problem{
-			Code: problem.WithZoneMissing, Zone: user, Unready: true,
+			Code: problem.WithZoneMissing, Zone: user,
 			Text: "zone " + name + " is not served here, but zone " + user + " needs it (with=" +
 				name + "): failover names return SERVFAIL",
 			Remedy: `add the missing zone to the "secondary" section`,

@@ -106,7 +106,7 @@ func (s *service) expect(t *testing.T, level control.Level, span time.Duration, 
 	s.mu.Lock()
 	s.incidents = nil
 	if level != control.LevelOK {
-		s.incidents = []control.Incident{{ID: strings.Repeat("x", 300), Kind: s.kind, Level: level, Headline: strings.Repeat(`"<!here>`, 200)}}
+		s.incidents = []control.Incident{{ID: strings.Repeat("x", 300), Kind: s.kind, NeedsPerson: s.kind == control.KindOpened, Level: level, Headline: strings.Repeat(`"<!here>`, 200)}}
 	}
 	s.mu.Unlock()
 	time.Sleep(span)

@@ -79,7 +79,7 @@ func TestEndOfRiskyChangeIsNoAllClear(t *testing.T) {
 // Regression: after the end of an outage, a node that only waited for its damping got a message of its own.
 func TestRecoveryStartsNoMessage(t *testing.T) {
 	tr, now := &tracker{self: "ns1", entries: map[string]*entry{}}, time.Now()
-	failing := control.Incident{ID: "nodes-down", Kind: "nodes-down", Level: control.LevelNotice}
+	failing := control.Incident{ID: "nodes-down", Kind: "nodes-down", Level: control.LevelNotice, NeedsPerson: true}
 	recovering := failing
 	recovering.Recovering = true
 	critical := control.Incident{ID: "primary", Level: control.LevelCritical, Cause: failing.ID}

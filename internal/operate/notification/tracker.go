@@ -402,10 +402,7 @@ func (e *entry) updateWill(self string, peers map[string]claim, v view) {
 	}
 }
 
-func deservesMessage(x *control.Incident) bool {
-	needsPerson := x.Kind == "nodes-down" || x.Kind == "failback" || x.Kind == control.KindOpened
-	return x.Level == control.LevelCritical || x.Level == control.LevelWarning || needsPerson
-}
+func deservesMessage(x *control.Incident) bool { return x.Level.IsAlarm() || x.NeedsPerson }
 
 // uncover makes a root of each critical consequence whose cause gets no message, such as a primary in a drained site.
 func uncover(all []control.Incident) []control.Incident {

@@ -108,6 +108,7 @@ func worstFirst(a, b control.Incident) int {
 // complete adds to an incident what follows from its kind.
 func (k kind) complete(s *survey, x *control.Incident) {
 	x.Runbook = cmp.Or(x.Runbook, k.runbook)
+	x.NeedsPerson = k.needsPerson
 	if k.about == ofThisServer {
 		x.Subjects = []string{s.Server}
 	}

@@ -3,6 +3,7 @@ package overview
 import (
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"geodns/internal/base/lists"
@@ -111,11 +112,12 @@ const (
 
 // kind is what all incidents of one kind have in common.
 type kind struct {
-	// level applies unless facts change it: see chooseLevel. Critical incidents and warnings are sent to all
-	// receivers. Of the rest, only a few are: see deservesMessage in package notification.
-	level   control.Level
-	runbook string // below docs/
-	about   subject
+	// level applies unless facts change it: see chooseLevel. Critical incidents and warnings send a message.
+	level control.Level
+	// needsPerson is set if it also sends a message as a notice.
+	needsPerson bool
+	runbook     string // below docs/
+	about       subject
 	// causes lists the kinds that can explain this one, best first. covers decides whether one does.
 	causes []string
 	// servers, if set, takes the place of the subjects for covers. It returns "" for a fault that is no server's.
@@ -126,7 +128,7 @@ type kind struct {
 	unheard bool
 	// urgent is set if its remedy comes before that of its cause.
 	urgent bool
-	// explains lists the codes of the problems that it accounts for.
+	// explains lists the codes of the problems that it accounts for. kinds adds those whose rows raise it.
 	explains []problem.Code
 	// headline, if set, makes any of those problems an incident. affected says what users notice.
 	headline, affected string
@@ -137,8 +139,19 @@ type kind struct {
 // aboutUsers reports whether the kind is about the sites, nodes or names that users are sent to.
 func (k kind) aboutUsers() bool { return k.about == ofSite || k.about == ofNodes || k.about == ofNames }
 
-// kinds returns the table of all kinds.
-func kinds() map[string]kind {
+// kinds returns the table of all kinds. The caller must not modify it.
+var kinds = sync.OnceValue(func() map[string]kind {
+	table := declareKinds()
+	for _, row := range problem.Table() {
+		if k, isRaised := table[row.Audience.Raises]; isRaised {
+			k.explains = append(k.explains, row.Code)
+			table[row.Audience.Raises] = k
+		}
+	}
+	return table
+})
+
+func declareKinds() map[string]kind {
 	const (
 		critical, warning, planned, notice = control.LevelCritical, control.LevelWarning, control.LevelPlanned, control.LevelNotice
 
@@ -157,13 +170,15 @@ func kinds() map[string]kind {
 	ofOthers := []string{kindDispute, kindPull, kindDrifted, kindNoStandby, kindAtRisk, kindEtcdMember}
 	return map[string]kind{
 		kindNone:     {level: control.LevelOK},
-		kindIsolated: {level: warning, runbook: alone, about: ofThisServer, explains: []problem.Code{problem.Isolated}},
+		kindIsolated: {level: warning, runbook: alone, about: ofThisServer},
 		kindCutOff:   {level: warning, runbook: server, about: ofThisServer, causes: []string{kindIsolated}, hides: ofOthers},
 
-		kindSiteDown:  {level: warning, runbook: lostSite, about: ofSite, causes: networkOr(kindNameDown)},
-		kindNodesDown: {level: notice, runbook: lostSite + "#some-nodes-are-down", about: ofNodes, causes: networkOr(kindNameDown)},
-		kindFlaky:     {level: warning, runbook: "health.md#nodes-that-half-fail", about: ofNodes, causes: networkOr()},
-		kindBusy:      {level: warning, runbook: "health.md#busy-nodes", about: ofNodes, causes: networkOr()},
+		kindSiteDown: {level: warning, runbook: lostSite, about: ofSite, causes: networkOr(kindNameDown)},
+		kindNodesDown: {
+			level: notice, needsPerson: true, runbook: lostSite + "#some-nodes-are-down", about: ofNodes, causes: networkOr(kindNameDown),
+		},
+		kindFlaky: {level: warning, runbook: "health.md#nodes-that-half-fail", about: ofNodes, causes: networkOr()},
+		kindBusy:  {level: warning, runbook: "health.md#busy-nodes", about: ofNodes, causes: networkOr()},
 		kindNameDown: {
 			level: critical, runbook: "runbooks/everything-is-down.md", about: ofNames, causes: networkOr(kindSiteDown), urgent: true,
 			hides: []string{kindBusy},
@@ -172,12 +187,12 @@ func kinds() map[string]kind {
 		kindWriter: {
 			level: critical, runbook: failback + "#no-writer-or-several", causes: []string{kindIsolated}, hides: []string{kindNameDown},
 		},
-		kindFailback:     {level: notice, runbook: failback},
+		kindFailback:     {level: notice, needsPerson: true, runbook: failback},
 		kindSplit:        {level: warning, runbook: failback + "#ipv4-and-ipv6-use-different-steps", about: ofNames, causes: networkOr()},
 		kindOverCapacity: {level: warning, runbook: "steering.md#capacity-spill-and-ramp", causes: []string{kindSiteDown}},
 		kindUnprobed:     {level: warning, runbook: probing},
 		kindUnchecked:    {level: warning, runbook: probing, about: ofThisServer},
-		kindUnsteered:    {level: critical, runbook: general + "#steering-does-not-work", explains: []problem.Code{problem.Unsteered}},
+		kindUnsteered:    {level: critical, runbook: general + "#steering-does-not-work"},
 		kindAliasGone:    {level: critical, runbook: general + "#an-alias-target-is-gone", hides: []string{kindAliasFailing}},
 		kindAliasFailing: {
 			level: warning, patience: 5 * time.Minute, runbook: general + "#an-alias-target-is-gone", causes: networkOr(),
@@ -189,39 +204,37 @@ func kinds() map[string]kind {
 
 		kindCheckEdit: {
 			level: critical, runbook: "health.md#an-edited-check-is-on-trial",
-			explains: []problem.Code{problem.CheckOnTrial, problem.CheckTrialExpired},
 		},
 		kindTLSA: {
-			level: warning, runbook: "health.md#tlsa-records", explains: []problem.Code{problem.TLSAMismatch},
+			level: warning, runbook: "health.md#tlsa-records",
 			headline: "A mail server's certificate matches no TLSA record.", affected: "Yes, if they send mail with DANE.",
 		},
 		kindFaultKept: {
-			level: warning, runbook: "health.md#when-nodes-are-compared", explains: []problem.Code{problem.NodeFaultKept},
+			level: warning, runbook: "health.md#when-nodes-are-compared",
 			headline: "A node counts as up, but clients would get an error there.", affected: "Yes, if they are sent to that node.",
 		},
 		kindExpired: {
-			level: warning, runbook: "health.md#certificates", explains: []problem.Code{problem.CertificateExpired},
+			level: warning, runbook: "health.md#certificates",
 			headline: "A node's certificate has expired.", affected: "Yes, if they verify it, as browsers do, and still get the node.",
 			hides: []string{kindExpiring},
 		},
 		kindExpiring: {
-			level: warning, runbook: "health.md#certificates", explains: []problem.Code{problem.CertificateExpiring},
+			level: warning, runbook: "health.md#certificates",
 			headline: "A node's certificate is about to expire.", affected: "Not yet, unless cert-days= takes the node out.",
 		},
 		kindWithdrawn: {
 			level: planned, runbook: "balancer.md#which-servers-get-clients", about: ofThisServer,
-			explains: []problem.Code{problem.RouteWithdrawn},
 			headline: "This name server is taken out of routing.", affected: "No, while other name servers take its clients.",
 		},
 		kindNoRoute: {
-			level: critical, runbook: "balancer.md#no-server-is-routed", explains: []problem.Code{problem.RouteNone},
+			level: critical, runbook: "balancer.md#no-server-is-routed",
 			headline: "No name server that is heard passes /routez.", affected: "Yes, if anycast or a load balancer follows it.",
 		},
 
 		kindPrimary: {
 			level: critical, runbook: fleet + "#the-primary-is-waiting", about: ofServers,
 			causes: networkOr(kindEtcd, kindSilent, kindAddress), urgent: true,
-			explains: append(staleCodes(), problem.NoPrimary, problem.PrimarySilent, problem.PrimaryWaiting),
+			explains: staleCodes(),
 			hides:    []string{kindPrimary, kindNoStandby, kindAtRisk, kindDrifted, kindDNSSECBogus, kindRisky, kindZoneDiffers},
 		},
 		kindSecondary: {
@@ -269,66 +282,61 @@ func kinds() map[string]kind {
 		},
 		kindNoStandby: {
 			level: warning, runbook: unprotected, causes: networkOr(kindSilent, kindStopped),
-			explains: []problem.Code{problem.PrimaryAlone}, servers: otherServers,
+			servers:  otherServers,
 			headline: "No server can take over from the primary.", affected: "No. But updates would be lost with the primary.",
 		},
 		kindAtRisk: {
-			level: warning, runbook: unprotected, explains: []problem.Code{problem.Unprotected},
+			level: warning, runbook: unprotected,
 			causes: networkOr(kindEtcd, kindEtcdMember, kindSilent, kindAddress, kindRelayed, kindNoStandby, kindPrimary, kindStore,
 				kindStopped),
 			headline: "The fleet is not protected.", affected: "No. But the loss of a server can stop changes.",
 		},
 		kindLost: {
-			level: warning, runbook: fleet + "#acknowledged-updates-are-lost", explains: []problem.Code{problem.UpdatesUnrecovered},
+			level: warning, runbook: fleet + "#acknowledged-updates-are-lost",
 			headline: "Acknowledged updates have been lost.", affected: "Possibly. Those updates are not being served.",
 		},
 		kindExported: {
 			level: warning, runbook: lostPrimary + "#when-the-old-primary-returns",
-			explains: []problem.Code{problem.Exported, problem.MemberExported},
 			headline: "A server had changes that the primary lacks.", affected: "Possibly. Those changes are not being served.",
 		},
 		kindCopySaved: {
 			level: warning, runbook: "replication.md#a-copy-from-another-history",
-			explains: []problem.Code{problem.CopySaved},
 		},
 		kindFileHeld: {
-			level: warning, runbook: lostPrimary + "#promoting-a-secondary", explains: []problem.Code{problem.FileHeld},
+			level: warning, runbook: lostPrimary + "#promoting-a-secondary",
 			headline: "The new primary ignores edits to a zone file.", affected: "No. It serves the former primary's version.",
 		},
 		kindDrifted: {
 			level: warning, runbook: lostPrimary + "#a-member-is-not-ready", causes: []string{kindPull}, servers: driftedServers,
-			explains: []problem.Code{problem.TakeoverConfig, problem.MemberDrifted},
 			headline: "The servers' configurations or zone files differ.", affected: "Possibly, after a change of primary.",
 		},
 		kindPull: {
 			level: warning, runbook: "git.md#when-a-pull-fails", causes: networkOr(),
-			explains: []problem.Code{problem.PullFailed, problem.MemberPullFailed},
 			headline: "geodns pull is failing on this server.",
 			affected: rightsMayRemain, servers: withoutCommits,
 			patience: 5 * time.Minute, // the next runs of the timer may succeed
 		},
 
 		kindDelegationLost: {
-			level: critical, runbook: delegation, patience: control.DelegationPatience, explains: []problem.Code{problem.DelegationLost},
+			level: critical, runbook: delegation, patience: control.DelegationPatience,
 		},
 		kindUnresolvable: {
-			level: critical, runbook: delegation, patience: control.DelegationPatience, explains: []problem.Code{problem.ZoneUnresolvable},
+			level: critical, runbook: delegation, patience: control.DelegationPatience,
 		},
 		kindNameServers: {
-			level: critical, runbook: delegation, patience: control.DelegationPatience, explains: []problem.Code{problem.NameServersFailing},
+			level: critical, runbook: delegation, patience: control.DelegationPatience,
 		},
 		kindDelegationBlind: {
-			level: warning, runbook: delegation, explains: []problem.Code{problem.DelegationUnknown}, causes: networkOr(),
+			level: warning, runbook: delegation, causes: networkOr(),
 			headline: "A delegation can no longer be checked.", affected: "Unknown. An expired domain may go unnoticed.",
 		},
 		kindDelegationWrong: {
 			level: warning, runbook: delegation, patience: control.DelegationPatience,
-			explains: []problem.Code{problem.DelegationForeignServer, problem.DelegationGlueWrong},
 			headline: "A zone's delegation differs from its name servers.", affected: "Some may get outdated answers, or wait longer.",
 		},
 		kindDelegationSilent: {
 			level: warning, runbook: delegation, patience: control.DelegationPatience,
-			explains: []problem.Code{problem.DelegationServerSilent}, servers: failingListedSecondaries,
+			servers:  failingListedSecondaries,
 			causes:   []string{kindNameServers, kindSecondary},
 			headline: "A name server in a delegation does not answer.", affected: "Some wait until their resolver tries another server.",
 		},
@@ -344,30 +352,28 @@ func kinds() map[string]kind {
 		},
 		kindZoneDiffers: {
 			level: warning, runbook: "update.md#when-updates-change-the-files-records", causes: []string{kindRisky, kindNameDown},
-			explains: []problem.Code{problem.RecordsMissing, problem.StandInServed},
 			headline: "A zone does not serve what its file says.", affected: "Yes, unless the updates were intended.",
 		},
 		kindRisky: {
-			level: critical, runbook: general + "#a-change-looks-like-a-mistake", explains: []problem.Code{problem.RiskyChange},
+			level: critical, runbook: general + "#a-change-looks-like-a-mistake",
 			causes: []string{kindNameDown}, urgent: true,
 			headline: "A change that looks like a mistake is being served.", affected: "Yes, unless the change was intended.",
 		},
 		kindOpened: {
-			level: notice, runbook: "access.md#open-or-close-a-zone", explains: []problem.Code{problem.ZoneOpened},
+			level: notice, needsPerson: true, runbook: "access.md#open-or-close-a-zone",
 			headline: "A private zone is now open to everyone.", affected: "Possibly. Anyone can read its records.",
 		},
 		kindRiskyRefused: {
-			level: warning, runbook: general + "#a-change-looks-like-a-mistake", explains: []problem.Code{problem.RiskyRefused},
+			level: warning, runbook: general + "#a-change-looks-like-a-mistake",
 			headline: "An update that looks like a mistake was refused.", affected: "Not by that update.",
 		},
 		kindStore: {
 			level: warning, about: ofThisServer,
-			explains: []problem.Code{problem.StoreFailed, problem.StoreRefusesChanges, problem.StoreLosesState},
 			headline: "This name server cannot write to its store.", affected: "No. But changes may be refused, or lost at a restart.",
 		},
 		kindDisk: {
 			level: warning, runbook: general + "#the-disk-is-almost-full", about: ofThisServer,
-			explains: []problem.Code{problem.DiskNearlyFull}, causes: []string{kindStore},
+			causes:   []string{kindStore},
 			headline: "This name server's disk is almost full.", affected: "No. But changes may be refused, or lost at a restart.",
 		},
 		kindOverload:    {level: warning, runbook: general + "#the-server-is-overloaded", about: ofThisServer},
@@ -382,10 +388,11 @@ func staleCodes() []problem.Code { return []problem.Code{problem.PrimaryLost, pr
 
 // KindRow describes a kind of incident for the manual.
 type KindRow struct {
-	Kind     string
-	Level    control.Level
-	Patience time.Duration
-	Runbook  string
+	Kind        string
+	Level       control.Level
+	NeedsPerson bool
+	Patience    time.Duration
+	Runbook     string
 }
 
 // KindRows returns all kinds, sorted by name.
@@ -393,6 +400,6 @@ func KindRows() []KindRow {
 	table := kinds()
 	return lists.Map(slices.Sorted(maps.Keys(table)), func(name string) KindRow {
 		k := table[name]
-		return KindRow{Kind: name, Level: k.level, Patience: k.patience, Runbook: k.runbook}
+		return KindRow{Kind: name, Level: k.level, NeedsPerson: k.needsPerson, Patience: k.patience, Runbook: k.runbook}
 	})
 }

@@ -254,9 +254,7 @@ func findStoppedServers(s *survey) []control.Incident {
 }
 
 // hasOwnIncident reports whether findMissingPrimary describes a problem.
-func hasOwnIncident(p problem.Problem) bool {
-	return slices.Contains([]problem.Code{problem.NoPrimary, problem.PrimarySilent, problem.PrimaryWaiting}, p.Code)
-}
+func hasOwnIncident(p problem.Problem) bool { return p.Code.Audience().Raises == kindPrimary }
 
 // findMissingPrimary reports why no server accepts changes.
 func findMissingPrimary(s *survey) []control.Incident {

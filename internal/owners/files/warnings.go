@@ -28,7 +28,7 @@ func (ld *Loader) Problems(scope problem.Scope) (list []problem.Problem) {
 	if err := ld.History.Reloads().Err(); err != nil {
 		text := "the last reload failed: " + strings.ReplaceAll(err.Error(), "\n", " ")
 		list = append(list, problem.Problem{
-			Code: problem.ReloadFailed, Text: text, Remedy: "correct that, then run geodns reload", Unready: true,
+			Code: problem.ReloadFailed, Text: text, Remedy: "correct that, then run geodns reload",
 		})
 	}
 	list = append(list, ld.brokenProblems()...)
@@ -81,11 +81,11 @@ func (ld *Loader) brokenProblems() (list []problem.Problem) {
 		if len(z.Findings) > 0 {
 			text += ": " + z.Findings[0].String()
 		}
-		list = append(list, problem.Problem{Code: problem.FileBroken, Zone: z.Name, Text: text, Unready: true, Held: held})
+		list = append(list, problem.Problem{Code: problem.FileBroken, Zone: z.Name, Text: text, Held: held})
 	}
 	if more := len(broken) - len(list); more > 0 {
 		text := fmt.Sprintf("%d more zone files are broken or held", more)
-		list = append(list, problem.Problem{Code: problem.FileBroken, Text: text, Unready: true})
+		list = append(list, problem.Problem{Code: problem.FileBroken, Text: text})
 	}
 	return list
 }

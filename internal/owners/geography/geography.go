@@ -114,7 +114,7 @@ func (g *Data) logWarnings(list []geo.Error) {
 func (g *Data) Problems() (list []problem.Problem) {
 	if err := g.Err(); err != nil {
 		text := "cannot load the configured geolocation data: " + strings.ReplaceAll(err.Error(), "\n", " ")
-		list = append(list, problem.Problem{Code: problem.GeographyLoadFailed, Text: text, Unready: true})
+		list = append(list, problem.Problem{Code: problem.GeographyLoadFailed, Text: text})
 	}
 	for _, w := range g.Warnings(time.Now()) {
 		list = append(list, problem.Problem{Code: problem.GeographyWarning, Text: w.Error()})

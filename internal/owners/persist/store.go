@@ -191,24 +191,24 @@ func (st *Store) SetLimits(cfg *config.Config) {
 
 // Problems lists what is wrong with the store.
 func (st *Store) Problems() (list []problem.Problem) {
-	unready := func(code problem.Code, zone, text, remedy string) {
-		list = append(list, problem.Problem{Code: code, Zone: zone, Text: text, Remedy: remedy, Unready: true})
+	add := func(code problem.Code, zone, text, remedy string) {
+		list = append(list, problem.Problem{Code: code, Zone: zone, Text: text, Remedy: remedy})
 	}
 	if st.Err != nil {
-		unready(problem.StoreOpenFailed, "", st.Err.Error()+"; zones that accept updates return SERVFAIL", st.openRemedy())
+		add(problem.StoreOpenFailed, "", st.Err.Error()+"; zones that accept updates return SERVFAIL", st.openRemedy())
 		return list
 	}
 	for apex, z := range st.zones.Where(func(z zoneState) bool { return z.lost != nil }) {
 		name := wire.NameString([]byte(apex))
 		remedy := st.lostRemedy([]byte(apex), "run geodns zone restore "+name+" (try --dry-run first)")
-		unready(problem.UpdatesLost, name, z.lost.Error(), remedy)
+		add(problem.UpdatesLost, name, z.lost.Error(), remedy)
 	}
 	if st.DB == nil {
 		return list
 	}
 	path := st.Settings.Start.Store
 	if err := st.DB.ReadOnly(); err != nil {
-		unready(problem.StoreReadOnly, "",
+		add(problem.StoreReadOnly, "",
 			fmt.Sprintf("the store %s is read-only: updates are refused, and drains will be lost on restart: %v", path, err),
 			readOnlyRemedy)
 	} else {

@@ -21,7 +21,7 @@ func (st *Store) WriteProblems() (list []problem.Problem) {
 	path := st.Settings.Start.Store
 	if n := st.Publisher.Storage.UnstoredCount(); n > 0 {
 		text := fmt.Sprintf("cannot write %s to the store %s: recent changes will be lost on restart", plain.Count(n, "zone"), path)
-		list = append(list, problem.Problem{Code: problem.StoreFailed, Text: text, Remedy: remedy, Unready: true})
+		list = append(list, problem.Problem{Code: problem.StoreFailed, Text: text, Remedy: remedy})
 	}
 	if f := st.Publisher.Storage.LastWriteFailure(); f != nil && time.Since(f.At) < refusalShown {
 		zone := wire.NameString(f.Apex)

@@ -149,7 +149,7 @@ func (ct *Catalog) produce(force bool, confirmed []byte) {
 	}
 	if err != nil {
 		text := "catalog " + name + " was not updated: " + err.Error()
-		ct.held.Store(&problem.Problem{Code: problem.CatalogUpdateFailed, Zone: name, Text: text, Unready: true})
+		ct.held.Store(&problem.Problem{Code: problem.CatalogUpdateFailed, Zone: name, Text: text})
 		ct.Log.Error("cannot update the generated catalog zone", "event", "catalog-update-failed", "catalog", name, "error", err)
 		z = old
 	} else {

@@ -102,7 +102,7 @@ func (pr *Primary) findRefusal(apex []byte) (theirs uint32, refuses bool) {
 func (pr *Primary) divergedProblems() (list []problem.Problem) {
 	for _, apex := range pr.diverged.apexes() {
 		theirs := pr.diverged.serial(apex)
-		p := problem.Problem{Code: problem.ZoneDiverged, Zone: wire.NameString(apex), Unready: true}
+		p := problem.Problem{Code: problem.ZoneDiverged, Zone: wire.NameString(apex)}
 		if _, err := pr.DivergenceError(apex); err != nil {
 			p.Text = err.Error()
 			list = append(list, p)
@@ -112,7 +112,7 @@ func (pr *Primary) divergedProblems() (list []problem.Problem) {
 				theirs.n, p.Zone)
 			p.Remedy = "unless another server is the primary now, " + pr.divergedRemedy(apex, z.Serial())
 			// A zone whose serial comes from its file usually has the same records under it.
-			p.Unready = !pr.hasFixedSerial(z)
+			p.StaysReady = pr.hasFixedSerial(z)
 			list = append(list, p)
 		}
 	}

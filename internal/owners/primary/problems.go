@@ -15,7 +15,7 @@ func (pr *Primary) Problems(scope problem.Scope) []problem.Problem {
 		list = append(list, *p)
 	}
 	if scope == problem.OnlyUnready {
-		return slices.DeleteFunc(list, func(p problem.Problem) bool { return !p.Unready })
+		return slices.DeleteFunc(list, func(p problem.Problem) bool { return p.StaysReady })
 	}
 	return slices.Concat(list, pr.unnotifiedWarning(), pr.ungrantedDecisions(), pr.aheadWarnings(time.Now()),
 		pr.abandonedWarnings(), pr.equalSerialWarnings(), pr.savedWarnings())

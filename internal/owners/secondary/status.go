@@ -75,13 +75,13 @@ func (sec *Secondary) unserved(states []refresh.State) (list []problem.Problem) 
 			text += ": " + s.LastError
 		}
 		list = append(list, problem.Problem{
-			Code: code, Zone: name, Text: "zone " + name + " " + text, Remedy: refreshRemedy(name), Unready: true,
+			Code: code, Zone: name, Text: "zone " + name + " " + text, Remedy: refreshRemedy(name),
 		})
 	}
 	if more > 0 {
 		text := fmt.Sprintf("%d more secondary zones have expired or have not been transferred yet", more)
 		list = append(list, problem.Problem{
-			Code: problem.MoreZonesUnserved, Text: text, Remedy: "geodns zone status lists them", Unready: true,
+			Code: problem.MoreZonesUnserved, Text: text, Remedy: "geodns zone status lists them",
 		})
 	}
 	return list
@@ -89,7 +89,7 @@ func (sec *Secondary) unserved(states []refresh.State) (list []problem.Problem) 
 
 // awaitedZones describes a new member that lacks the members' catalog. It does not name that zone, which no user has made.
 func (sec *Secondary) awaitedZones(catalog, failure string) problem.Problem {
-	p := problem.Problem{Code: problem.NotTransferred, Zone: catalog, Text: "this server has not received the fleet's zones", Unready: true}
+	p := problem.Problem{Code: problem.NotTransferred, Zone: catalog, Text: "this server has not received the fleet's zones"}
 	switch {
 	case sec.Settings.Role().Term == 0:
 		p.Text += ", because there is no primary yet" // that problem has the remedy
@@ -109,7 +109,7 @@ func (sec *Secondary) catalogProblems() (list []problem.Problem) {
 		name := wire.NameString([]byte(apex))
 		if c.held != nil {
 			text := "catalog " + name + " was not updated: " + c.held.Error() + c.describeDropped()
-			list = append(list, problem.Problem{Code: problem.CatalogApplyFailed, Zone: name, Text: text, Unready: true})
+			list = append(list, problem.Problem{Code: problem.CatalogApplyFailed, Zone: name, Text: text})
 		}
 		list = append(list, c.skipped[:]...)
 	}

@@ -165,12 +165,12 @@ func (c *Current) Problems() (list []problem.Problem) {
 		return nil
 	}
 	cfg := *c.uses.Load()
-	unready := len(cfg.Listen) > 0 // DNS does not depend on the API
+	onlyForAPI := len(cfg.Listen) == 0 // DNS does not depend on the API
 	if text := c.refused.Load(); text != nil {
-		list = append(list, problem.Problem{Code: problem.TLSReloadFailed, Text: *text, Remedy: "then run geodns reload", Unready: unready})
+		list = append(list, problem.Problem{Code: problem.TLSReloadFailed, Text: *text, Remedy: "then run geodns reload", StaysReady: onlyForAPI})
 	}
 	if now := time.Now(); now.After(cert.Leaf.NotAfter) || now.Before(cert.Leaf.NotBefore) {
-		list = append(list, problem.Problem{Code: problem.TLSInvalid, Text: "TLS: " + Validity(cfg, cert, now), Unready: unready})
+		list = append(list, problem.Problem{Code: problem.TLSInvalid, Text: "TLS: " + Validity(cfg, cert, now), StaysReady: onlyForAPI})
 	}
 	return list
 }

@@ -1,6 +1,7 @@
 package pages
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"strings"
@@ -26,6 +27,14 @@ geodns status -o json | jq -r '.problems[].code'
 If a problem has ~"unready": true~ in the JSON output, the server's HTTP check ~/readyz~ fails. All other problems are
 warnings.
 
+The column "reported by" says how you learn of a problem without reading the status:
+
+- "status only" sends no [message](notifications.md).
+- "~/readyz~" fails that check, and sends a warning. A certificate that only the API uses does neither. Nor does
+  ~zone-diverged~ for an equal serial that comes from the zone's file.
+- A name such as ~store~ is a [kind of incident](incidents.md#all-kinds), whose level decides who gets a message.
+  With "possibly", that incident begins only if the fault does harm or lasts.
+
 ~geodns status~ prints a remedy with each problem. A problem ends with its cause, and a zone that you have removed raises
 none, apart from a warning about the removal itself. For a problem that geodns remembers, the last column says what ends
 it. The column is empty if the problem only describes the present state.
@@ -39,9 +48,9 @@ func TestProblemReference(t *testing.T) {
 	for _, row := range problem.Table() {
 		if row.Area != area {
 			area = row.Area
-			fmt.Fprintf(&want, "\n## %s\n\n| code | meaning | what ends it |\n|---|---|---|\n", area)
+			fmt.Fprintf(&want, "\n## %s\n\n| code | meaning | reported by | what ends it |\n|---|---|---|---|\n", area)
 		}
-		fmt.Fprintf(&want, "| `%s` | %s | %s |\n", row.Code, row.Meaning, row.Ends)
+		fmt.Fprintf(&want, "| `%s` | %s | %s | %s |\n", row.Code, row.Meaning, describeAudience(row.Audience), row.Ends)
 	}
 	const page = "docs/problems.md"
 	if suite.Writes() {
@@ -50,4 +59,18 @@ func TestProblemReference(t *testing.T) {
 	if markdown.Read(t, page, strings.NewReplacer()) != want.String() {
 		t.Errorf("%s differs from the table in package problem; run make generate", page)
 	}
+}
+
+func describeAudience(a problem.Audience) string {
+	var ways []string
+	if a.Unready {
+		ways = append(ways, "`/readyz`")
+	}
+	if a.Raises != "" {
+		ways = append(ways, "`"+a.Raises+"`")
+	}
+	if a.LeftTo != "" {
+		ways = append(ways, "possibly `"+a.LeftTo+"`")
+	}
+	return cmp.Or(strings.Join(ways, ", "), "status only")
 }

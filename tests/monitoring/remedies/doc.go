@@ -18,7 +18,7 @@
 // the cause in another way, such as by removing the zone. Mark a case "quick" only if it has one server and waits for
 // no timer.
 //
-// A case that edits a file fails unless its code is in base/problem/edits.go. TestRemediesWithGit follows such remedies
+// A case that edits a file fails unless its row in base/problem/codes.go says so. TestRemediesWithGit follows such remedies
 // on the guide's fleet, which must still pull afterwards.
 //
 // "make remedies REMEDY=store" runs the cases whose code matches. Three cases wait ten minutes for their problem. A

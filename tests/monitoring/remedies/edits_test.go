@@ -49,10 +49,10 @@ func (l *lab) checkEdits() {
 		}
 		before, now := s.before, s.readEditable()
 		if now.config != before.config && !slices.ContainsFunc(s.reported, problem.Code.EditsConfig) {
-			l.Errorf("the remedy of %s edits the configuration of %s, want its code in problem.editsConfig", s.reported, s.Name)
+			l.Errorf("the remedy of %s edits the configuration of %s, want editsConfig in its row", s.reported, s.Name)
 		}
 		if now.zones != before.zones && !slices.ContainsFunc(s.reported, problem.Code.EditsZones) {
-			l.Errorf("the remedy of %s edits a zone file of %s, want its code in problem.editsZones", s.reported, s.Name)
+			l.Errorf("the remedy of %s edits a zone file of %s, want editsZones in its row", s.reported, s.Name)
 		}
 	}
 }

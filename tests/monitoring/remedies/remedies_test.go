@@ -13,7 +13,9 @@ import (
 	"testing"
 	"time"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/base/problem"
+	"geodns/internal/control"
 	"geodns/tests/harness"
 	"geodns/tests/harness/suite"
 )
@@ -94,10 +96,19 @@ func (s *server) problem(code problem.Code) (problem.Problem, error) {
 	status, err := s.status()
 	for _, p := range status.Problems {
 		if p.Code == code {
-			return p, nil
+			return p, checkAudience(code, status.Incidents)
 		}
 	}
 	return problem.Problem{}, cmp.Or(err, fmt.Errorf("%w among %s", errNotReported, describe(status.Problems)))
+}
+
+// checkAudience returns an error unless the status has the incident that the code's row promises.
+func checkAudience(code problem.Code, incidents []control.Incident) error {
+	got := lists.Map(incidents, func(x control.Incident) string { return x.Kind })
+	if want := code.Audience().Raises; want != "" && !slices.Contains(got, want) {
+		return fmt.Errorf("the incidents are %q, want %s among them", got, want)
+	}
+	return nil
 }
 
 // says checks that the report advises what the case does next, where that is not a command.
