@@ -91,6 +91,8 @@ type FleetServer struct {
 	Geography    string        `json:"geography"`
 	Isolated     bool          `json:"isolated"`
 	Down         int           `json:"targets-down"`
+	// NodesDown counts machines, however many names and checks each has. It is only set in an Overview, and if it is known.
+	NodesDown *int `json:"nodes-down,omitempty"`
 }
 
 // Values of FleetServer.Serials.

@@ -75,3 +75,18 @@ func EmptyPart(name string) string { return name + emptyMark }
 
 // CutEmptyPart is the reverse of EmptyPart. ok is false for any other part.
 func CutEmptyPart(part string) (name string, ok bool) { return strings.CutSuffix(part, emptyMark) }
+
+// IsHidden reports whether an incident whose messages have named some parts may only be out of sight.
+func IsHidden(id string, reported []string, all []Incident) bool {
+	return slices.ContainsFunc(all, func(x Incident) bool {
+		sharesPart := slices.ContainsFunc(reported, func(name string) bool { return slices.Contains(x.Failed, name) })
+		hidesAllNames := strings.HasPrefix(id, "name-down:") && slices.Contains(x.Hides, "name-down")
+		return (slices.Contains(x.Hides, id) || hidesAllNames) && (sharesPart || !ListsHiddenParts(&x, id))
+	})
+}
+
+// ListsHiddenParts reports whether x names all that it hides of another incident. The failed nodes of all sites
+// share one ID, and a lost site must not keep those of another site open.
+func ListsHiddenParts(x *Incident, id string) bool {
+	return x.Kind == "site-down" && id == "nodes-down" && !x.FailedTruncated
+}

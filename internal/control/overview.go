@@ -122,6 +122,9 @@ type Event struct {
 	Site    string `json:"site,omitempty"` // the ID of the affected site
 }
 
+// ByIncident is the Event.By of the start, change or end of an incident. Such an event has no Subject.
+const ByIncident = "incident"
+
 // NameServers describes whether the name servers serve the same zone versions.
 type NameServers struct {
 	Level   Level    `json:"level"`

@@ -264,6 +264,7 @@ func (d *instance) serve(ctx context.Context) error {
 	d.member.Start(alive, &d.work.WaitGroup)
 	d.work.Go(func() { d.admin.Notifications.Run(alive) })
 	d.work.Go(func() { d.admin.Incidents.ShareCritical(alive) })
+	d.work.Go(func() { d.admin.Incidents.LogIncidents(alive, d.Log) })
 	d.work.Go(func() { d.admin.Delegations.Run(alive) })
 	d.awaitOtherServer(alive)
 	d.runWhen(func() bool { return d.member.AwaitBuiltIn(alive) }, d.startOver)

@@ -3,17 +3,19 @@ package admin
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"net/netip"
 	"strings"
 	"time"
 
 	"geodns/internal/control"
+	"geodns/internal/operate/incidentlog"
 	"geodns/internal/operate/overview"
 	"geodns/internal/steer/world"
 )
 
-// IncidentFinder finds the incidents for the status, the page and the notifications. It includes the critical incidents of
-// the other servers.
+// IncidentFinder finds the incidents for the status, the page, the log and the notifications. It includes the critical
+// incidents of the other servers.
 type IncidentFinder struct {
 	Started time.Time
 	World   *world.Current
@@ -103,4 +105,12 @@ func (fi *IncidentFinder) findForSender(thorough bool) []control.Incident {
 	all := fi.findIncidents(fi.prompt.readStatus(), thorough)
 	fi.critical.noteSurvey(all)
 	return all
+}
+
+// LogIncidents logs when incidents begin, change and end, until ctx is done.
+func (fi *IncidentFinder) LogIncidents(ctx context.Context, log *slog.Logger) {
+	incidentlog.Run(ctx, incidentlog.Uses{
+		Log: log, Stopping: fi.status.Stopping, LastChange: fi.surveyor.Journal.LastChange,
+		Incidents: func() []control.Incident { return fi.findIncidents(fi.prompt.readStatus(), false) },
+	})
 }

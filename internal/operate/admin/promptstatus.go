@@ -14,8 +14,8 @@ const (
 	statusStallsAfter = time.Minute
 )
 
-// promptStatus reads the status for the notifications, which must not wait for a disk. Many owners read files for their
-// part of the status, or hold a lock while they write one.
+// promptStatus reads the status for the notifications and the log, which must not wait for a disk. Many owners read files
+// for their part of the status, or hold a lock while they write one.
 type promptStatus struct {
 	readAll func() control.Status
 	// refresh updates the facts that are always in memory.

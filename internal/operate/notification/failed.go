@@ -41,7 +41,7 @@ func failuresOf(all []control.Incident) failures {
 		}
 		f.truncated[x.ID] = f.truncated[x.ID] || x.FailedTruncated || x.ReportedBy != ""
 		for _, id := range x.Hides {
-			f.truncated[id] = f.truncated[id] || !listsHiddenParts(&x, id)
+			f.truncated[id] = f.truncated[id] || !control.ListsHiddenParts(&x, id)
 		}
 		owner := x.ID
 		if x.Cause != "" {

@@ -2,7 +2,6 @@ package notification
 
 import (
 	"slices"
-	"strings"
 
 	"geodns/internal/control"
 )
@@ -24,21 +23,6 @@ func (c claim) failsToSend() bool { return c.Willing && c.Tries > 0 }
 // dropHearsay leaves out the incidents that other members report themselves, with more detail.
 func (t *tracker) dropHearsay(all []control.Incident) []control.Incident {
 	return slices.DeleteFunc(slices.Clone(all), func(x control.Incident) bool { return x.ReportedBy != "" && !t.standsIn[x.ID] })
-}
-
-// isHidden reports whether an incident whose messages have named some parts may only be out of sight.
-func isHidden(id string, reported []string, all []control.Incident) bool {
-	return slices.ContainsFunc(all, func(x control.Incident) bool {
-		sharesPart := slices.ContainsFunc(reported, func(name string) bool { return slices.Contains(x.Failed, name) })
-		hidesAllNames := strings.HasPrefix(id, "name-down:") && slices.Contains(x.Hides, "name-down")
-		return (slices.Contains(x.Hides, id) || hidesAllNames) && (sharesPart || !listsHiddenParts(&x, id))
-	})
-}
-
-// listsHiddenParts reports whether x names all that it hides of another incident. The failed nodes of all sites
-// share one ID, and a lost site must not keep those of another site open.
-func listsHiddenParts(x *control.Incident, id string) bool {
-	return x.Kind == "site-down" && id == "nodes-down" && !x.FailedTruncated
 }
 
 // mayEnd reports whether this server can tell that an incident is over, once no server sees it. For example, a server

@@ -230,7 +230,7 @@ func (t *tracker) observe(v view) {
 	failed := failuresOf(v.incidents)
 	for id, e := range t.entries {
 		e.incident, e.Sees = own[id]
-		e.hidden = !e.Sees && e.Last.Open && isHidden(id, e.parts.reported(), v.incidents)
+		e.hidden = !e.Sees && e.Last.Open && control.IsHidden(id, e.parts.reported(), v.incidents)
 		e.Sees = e.Sees || e.hidden // so that no other server ends it
 		e.Level = levelOf(&e.incident, v.incidents)
 		e.extent = extentOf(id, v.incidents)

@@ -1,14 +1,9 @@
 package overview
 
 import (
-	"cmp"
 	"context"
 	"log/slog"
-	"net/netip"
-	"os"
-	"os/user"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -24,6 +19,7 @@ type Journal struct {
 	// entries is kept per event, so that a flapping node cannot push out a drain.
 	entries map[string][]entry
 	zones   []string // recently changed, in wire form
+	changed time.Time
 }
 
 const (
@@ -32,15 +28,26 @@ const (
 )
 
 type entry struct {
-	at     time.Time
-	fields map[string]string
+	at       time.Time
+	repeated time.Time // see extendNodeChange
+	fields   map[string]string
 }
+
+// The events of package incidentlog.
+const (
+	EventIncidentStarted = "incident-started"
+	EventIncidentChanged = "incident-changed"
+	EventIncidentEnded   = "incident-ended"
+)
+
+const healthEvent = "node-health-changed"
 
 // wordings describes the log events that are listed as changes. $key stands for a field of the event.
 var wordings = map[string]struct{ subject, text, by string }{
-	"node-health-changed":        {"$address", "$to", "probes"},
-	"vote-overruled":             {"$address", "$voted by vote, though $here from here", "fleet"},
-	"vote-agreed":                {"$address", "$voted, no longer overruled", "fleet"},
+	EventIncidentStarted:         {"", "$msg", control.ByIncident},
+	EventIncidentChanged:         {"", "$msg", control.ByIncident},
+	EventIncidentEnded:           {"", "$msg", control.ByIncident},
+	healthEvent:                  {"$address", "$to", "probes"},
 	"fleet-peer-silent":          {"$peer", "went silent", "fleet"},
 	"fleet-peer-heard":           {"$peer", "connected", "fleet"},
 	"failover-moved":             {"$name", "switched from $from to $to", "$by"},
@@ -95,7 +102,7 @@ func (t *tap) WithAttrs(attrs []slog.Attr) slog.Handler {
 func (t *tap) Handle(ctx context.Context, r slog.Record) error {
 	attrs := slices.AppendSeq(slices.Clip(t.attrs), r.Attrs)
 	if i := slices.IndexFunc(attrs, func(a slog.Attr) bool { return a.Key == "event" }); i >= 0 {
-		t.journal.add(attrs[i].Value.String(), r.Time, attrs)
+		t.journal.add(attrs[i].Value.String(), r.Message, r.Time, attrs)
 	}
 	if !t.Handler.Enabled(ctx, r.Level) {
 		return nil
@@ -103,11 +110,13 @@ func (t *tap) Handle(ctx context.Context, r slog.Record) error {
 	return t.Handler.Handle(ctx, r)
 }
 
-func (j *Journal) add(event string, at time.Time, attrs []slog.Attr) {
-	if _, listed := wordings[event]; !listed && event != commandEvent {
+func (j *Journal) add(event, message string, at time.Time, attrs []slog.Attr) {
+	_, listed := wordings[event]
+	isVote := event == "vote-overruled" || event == "vote-agreed"
+	if !listed && !isVote && event != commandEvent {
 		return
 	}
-	e := entry{at, map[string]string{}}
+	e := entry{at: at, repeated: at, fields: map[string]string{slog.MessageKey: message}}
 	for _, a := range attrs {
 		e.fields[a.Key] = a.Value.String()
 	}
@@ -119,6 +128,9 @@ func (j *Journal) add(event string, at time.Time, attrs []slog.Attr) {
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
+	if event != "server-started" && event != commandEvent {
+		j.changed = at
+	}
 	if j.entries == nil {
 		j.entries = map[string][]entry{}
 	}
@@ -130,36 +142,36 @@ func (j *Journal) add(event string, at time.Time, attrs []slog.Attr) {
 			}
 		}
 	}
-	if event == "vote-agreed" && j.forgetVoteLag(e) {
+	if isVote || (event == healthEvent && j.extendNodeChange(e)) {
 		return
 	}
 	j.entries[event] = last(append(j.entries[event], e), maxEntries)
 }
 
-// maxVoteLag is how long a vote may trail or lead this server's verdict before that is listed as a dispute.
-const maxVoteLag = 30 * time.Second
+// namesFollowWithin is how long after one name of a node the next may get the same verdict, and still be the same change.
+const namesFollowWithin = time.Minute
 
-// forgetVoteLag removes the overruling that an agreement ends, and reports true, if the name servers have only noticed
-// one change of the node at different moments. A server that was really wrong has changed its verdict twice.
-func (j *Journal) forgetVoteLag(agreed entry) bool {
-	sameTarget := func(e entry) bool {
-		return e.fields["address"] == agreed.fields["address"] && e.fields["check"] == agreed.fields["check"]
-	}
-	overrulings := j.entries["vote-overruled"]
-	for i, overruled := range slices.Backward(overrulings) {
-		if !sameTarget(overruled) {
+// extendNodeChange reports whether a verdict only repeats the node's last change for a further name or check.
+func (j *Journal) extendNodeChange(e entry) bool {
+	verdicts := j.entries[healthEvent]
+	for i, earlier := range slices.Backward(verdicts) {
+		if earlier.fields["address"] != e.fields["address"] {
 			continue
 		}
-		// A verdict is logged just before the overruling that it causes.
-		since := overruled.at.Add(-time.Second)
-		ownChanges := len(where(j.entries["node-health-changed"], func(e entry) bool { return e.at.After(since) && sameTarget(e) }))
-		if ownChanges != 1 || agreed.at.Sub(overruled.at) > maxVoteLag {
-			return false
+		repeats := earlier.fields["to"] == e.fields["to"] && e.at.Sub(earlier.repeated) < namesFollowWithin
+		if repeats {
+			verdicts[i].repeated = e.at
 		}
-		j.entries["vote-overruled"] = slices.Delete(overrulings, i, i+1)
-		return true
+		return repeats
 	}
 	return false
+}
+
+// LastChange returns the time of the last change that can begin or end an incident.
+func (j *Journal) LastChange() time.Time {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.changed
 }
 
 // ZoneChanged notes that a new version of a zone is being served.
@@ -187,72 +199,4 @@ func (j *Journal) newest() (list []entry) {
 	j.mu.Unlock()
 	slices.SortFunc(list, func(a, b entry) int { return b.at.Compare(a.at) })
 	return list
-}
-
-// mergeWindow is the time within which equal changes to several subjects are shown as one.
-const mergeWindow = 10 * time.Second
-
-// changes describes the journal's entries, newest first.
-func changes(s *survey) (list []control.Event) {
-	var subjects [][]string
-	for _, e := range s.Journal.newest() {
-		event, merged := describe(s, e), false
-		for i := len(list) - 1; i >= 0 && !merged && list[i].At.Sub(e.at) < mergeWindow; i-- {
-			if merged = list[i].Text == event.Text && list[i].Site == event.Site && list[i].By == event.By; merged {
-				subjects[i] = append(subjects[i], event.Subject)
-			} else if slices.Contains(subjects[i], event.Subject) {
-				break // keep each subject's changes in order
-			}
-		}
-		if !merged {
-			if len(list) == maxEvents {
-				break
-			}
-			list, subjects = append(list, event), append(subjects, []string{event.Subject})
-		}
-	}
-	for i := range list {
-		slices.Sort(subjects[i])
-		list[i].Subject = join(subjects[i])
-	}
-	return list
-}
-
-func describe(s *survey, e entry) control.Event {
-	fill := func(text string) string { return os.Expand(text, func(key string) string { return e.fields[key] }) }
-	w := wordings[e.fields["event"]]
-	out := control.Event{At: e.at, Subject: short(fill(w.subject)), Text: fill(w.text), By: fill(w.by)}
-	if strings.HasPrefix(e.fields["event"], "drain-") {
-		out.Text += (&control.Drain{Owner: e.fields["owner"]}).For()
-	}
-	wentDown := e.fields["event"] == "node-health-changed" && e.fields["to"] == "down"
-	if wentDown || e.fields["event"] == "drain-set" {
-		out.Text = because(out.Text, e.fields["reason"])
-	}
-	if token := e.fields["token"]; token != "" && out.By != "verdict" {
-		out.By = "token " + token
-	} else if uid := e.fields["uid"]; uid != "" && out.By == "command" {
-		out.By = "uid " + uid
-		if u, err := user.LookupId(uid); err == nil {
-			out.By = u.Username
-		}
-	} else if out.By == "verdict" {
-		out.By = "geodns"
-	}
-	a, _ := netip.ParseAddr(out.Subject)
-	if n := cmp.Or(s.byAddr[a], s.byHost[e.fields["address"]]); n != nil {
-		out.Subject, out.Site = n.Name, n.site.ID
-		if wentDown && n.failsWithoutBeingDown() {
-			out.Text = because("failed a check", e.fields["reason"])
-		}
-	} else if x := s.siteNamed(out.Subject, e.fields["zone"]); x != nil {
-		out.Subject, out.Site = x.Name, x.ID
-	}
-	return out
-}
-
-// failsWithoutBeingDown reports whether the verdict "down" would contradict the node's standing.
-func (n *node) failsWithoutBeingDown() bool {
-	servesBrokenName := slices.ContainsFunc(n.names, (*name).isBroken)
-	return n.Standing == control.StandingBusy || n.Standing == control.StandingFlaky || (servesBrokenName && !n.down())
 }

@@ -6,57 +6,40 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"geodns/internal/base/lists"
+	"geodns/internal/control"
 )
 
-// The name servers never notice a change at the same moment. That is not a dispute, and the newest
-// change must be the verdict in force.
-func TestChangesListOnlyRealDisputes(t *testing.T) {
-	type step struct {
-		after             time.Duration
-		event, here, vote string
+// The outage must stay in the list, whatever follows it.
+func TestChangesKeepOutage(t *testing.T) {
+	journal := &Journal{}
+	at := time.Now()
+	log := func(event, message, address, verdict string) {
+		at = at.Add(50 * time.Millisecond)
+		journal.add(event, message, at, []slog.Attr{slog.String("event", event), slog.String("address", address), slog.String("to", verdict)})
 	}
-	const own, overruled, agreed = "node-health-changed", "vote-overruled", "vote-agreed"
-	const atOnce = time.Millisecond
-	for name, tt := range map[string]struct {
-		steps []step
-		want  string // newest first
-	}{
-		"this server sees a stop first": {
-			[]step{{0, own, "down", ""}, {atOnce, overruled, "down", "up"}, {time.Second, agreed, "down", "down"}},
-			"down",
-		},
-		"this server sees a start last": {
-			[]step{{0, overruled, "down", "up"}, {time.Second, own, "up", ""}, {atOnce, agreed, "up", "up"}},
-			"up",
-		},
-		"the others follow much later": {
-			[]step{{0, own, "down", ""}, {atOnce, overruled, "down", "up"}, {time.Minute, agreed, "down", "down"}},
-			"down, no longer overruled; up by vote, though down from here; down",
-		},
-		"this server is briefly wrong": {
-			[]step{{0, own, "down", ""}, {atOnce, overruled, "down", "up"}, {time.Second, own, "up", ""}, {atOnce, agreed, "up", "up"}},
-			"up, no longer overruled; up; up by vote, though down from here; down",
-		},
-		"the others are briefly wrong": {
-			[]step{{0, overruled, "up", "down"}, {time.Second, agreed, "up", "up"}},
-			"up, no longer overruled; down by vote, though up from here",
-		},
-	} {
-		journal, at := &Journal{}, time.Now()
-		for _, s := range tt.steps {
-			at = at.Add(s.after)
-			journal.add(s.event, at, []slog.Attr{
-				slog.String("event", s.event), slog.String("address", "192.0.2.1"),
-				slog.String("to", s.here), slog.String("here", s.here), slog.String("voted", s.vote),
-			})
+	list := func() []string {
+		events := listChanges(&survey{topology: &topology{Input: &Input{Journal: journal}}}, nil)
+		return lists.Map(events, func(e control.Event) string { return strings.TrimSpace(e.Subject + " " + e.Text) })
+	}
+	log(EventIncidentStarted, "London is down.", "", "")
+	for _, verdict := range []string{"down", "up"} {
+		for range 600 { // names
+			for _, event := range []string{healthEvent, "vote-overruled", "vote-agreed"} {
+				log(event, "", "192.0.2.1", verdict)
+			}
 		}
-		var texts []string
-		for _, e := range journal.newest() {
-			texts = append(texts, describe(&survey{topology: &topology{}}, e).Text)
-		}
-		if got := strings.Join(texts, "; "); got != tt.want {
-			t.Errorf("%s: the changes are %q, want %q", name, got, tt.want)
-		}
+	}
+	if got, want := list(), []string{"192.0.2.1 up", "192.0.2.1 down", "London is down."}; !slices.Equal(got, want) {
+		t.Errorf("the changes are %q, want %q", got, want)
+	}
+	for range 600 {
+		log(healthEvent, "", "192.0.2.2", "down")
+		log(healthEvent, "", "192.0.2.2", "up")
+	}
+	if got := list(); !slices.Contains(got, "London is down.") {
+		t.Errorf("after a node has flapped, the changes are %q, want the outage among them", got)
 	}
 }
 

@@ -139,6 +139,9 @@ type kind struct {
 // aboutUsers reports whether the kind is about the sites, nodes or names that users are sent to.
 func (k kind) aboutUsers() bool { return k.about == ofSite || k.about == ofNodes || k.about == ofNames }
 
+// IsAboutNodes reports whether a kind of incident is about sites, nodes or names, and not about name servers or zones.
+func IsAboutNodes(kind string) bool { return kinds()[kind].aboutUsers() }
+
 // kinds returns the table of all kinds. The caller must not modify it.
 var kinds = sync.OnceValue(func() map[string]kind {
 	table := declareKinds()

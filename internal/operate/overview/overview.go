@@ -109,12 +109,11 @@ func Build(in *Input) control.Overview {
 	o.Traffic, o.Flows = in.Meter.report(ids)
 	o.Traffic.Queries = in.Status.Queries.Total
 	addZones(s, &o)
-	o.Changes = append(o.Changes, changes(s)...)
-	slices.SortStableFunc(o.Changes, func(a, b control.Event) int { return b.At.Compare(a.At) })
+	o.Changes = listChanges(s, o.Changes)
 	slices.SortStableFunc(o.Next, func(a, b control.Event) int {
 		return cmp.Or(trueFirst(b.At.IsZero(), a.At.IsZero()), a.At.Compare(b.At))
 	})
-	o.Changes, o.Next = dated(s, o.Changes), dated(s, o.Next)
+	o.Next = dated(s, o.Next)
 	return o
 }
 

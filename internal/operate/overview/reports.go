@@ -32,6 +32,8 @@ type DrainReport struct {
 	Local string `json:"local,omitempty"`
 	// Lagging is set if CachedMillis keeps growing, because a secondary responds but lacks the latest changes.
 	Lagging bool `json:"lagging,omitempty"`
+	// NodesDown counts all nodes that are down there. Only reports of outages have it, and none up to release 1.6.
+	NodesDown int `json:"nodes-down,omitempty"`
 	// NextMillis is the time within which the report is renewed if it still applies, or 0 if that is unknown.
 	NextMillis int64 `json:"next-ms,omitempty"`
 	// At is when the report arrived.
@@ -60,6 +62,7 @@ func localSurvey(in *Input) *survey {
 // It sends no queries.
 func OutageReports(in *Input) map[string]DrainReport {
 	s, reports := localSurvey(in), map[string]DrainReport{}
+	nodesDown := len(where(s.nodes, (*node).down))
 	report := func(down, all []*node, sites ...*site) {
 		e := s.tracer.exposure(all, sites...)
 		reports[outageKey(all)] = DrainReport{
@@ -67,6 +70,7 @@ func OutageReports(in *Input) map[string]DrainReport {
 			CachedMillis: e.expires.Sub(s.Now).Milliseconds(),
 			Serves:       first(s.poll.ownNameServers(e.zones), maxServes),
 			Lagging:      e.lagging,
+			NodesDown:    nodesDown,
 		}
 	}
 	for _, at := range s.failedSites() {

@@ -92,7 +92,7 @@ func addFleet(n *control.NameServers, f *control.Fleet) {
 	n.Details = slices.Insert(n.Details, 0, f.Summary())
 }
 
-// placedFleet returns the fleet with each server at the location of its site.
+// placedFleet returns the fleet with each server at the location of its site, and with its count of failed nodes.
 func placedFleet(s *survey) *control.Fleet {
 	if s.Status.Fleet == nil {
 		return nil
@@ -100,9 +100,33 @@ func placedFleet(s *survey) *control.Fleet {
 	f := *s.Status.Fleet
 	f.Servers = slices.Clone(f.Servers)
 	for i := range f.Servers {
+		f.Servers[i].NodesDown = countNodesDown(s, &f.Servers[i])
 		if x := s.siteNamed(f.Servers[i].Site, ""); x != nil {
 			f.Servers[i].At = x.At
 		}
 	}
 	return &f
+}
+
+// countNodesDown returns how many machines are down as a server sees them, or nil if that is unknown.
+func countNodesDown(s *survey, server *control.FleetServer) *int {
+	switch {
+	case server.Self:
+		return new(len(where(s.nodes, (*node).down)))
+	case !server.Heard:
+		return nil
+	case server.Down == 0:
+		return new(0)
+	}
+	var newest DrainReport
+	for _, byServer := range s.Reports {
+		r := byServer[server.Name]
+		if counts := r.NodesDown > 0 && !r.overdue(s.Now); counts && r.At.After(newest.At) {
+			newest = r
+		}
+	}
+	if newest.NodesDown == 0 && server.Release != s.Status.Version {
+		return nil // that release may not count them
+	}
+	return &newest.NodesDown
 }

@@ -78,7 +78,7 @@ func (h *Handler) snapshot() *snapshot {
 	return &snapshot{
 		view: v,
 		index: h.layout(v, "index", "clock", "verdict", "lost", "changes", "next", "servers",
-			"fleet", "sites", "map", "names", "graphs", "zones"),
+			"sites", "map", "names", "graphs", "zones"),
 		wall: h.layout(v, "wall", "clock", "wall-verdict", "lost", "wall-sites", "wall-map", "wall-foot"),
 		json: lazy(h.snapshots.budget, func() *response { return jsonResponse(http.StatusOK, v.Overview) }),
 	}

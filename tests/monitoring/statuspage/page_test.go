@@ -111,7 +111,7 @@ func showsTheDemo(t *testing.T, b *browser) {
 	b.open(demo.url(""))
 	b.await("h1", `^All sites are up\.$`)
 	b.await("#zones .title small", "^1 zone$")
-	b.await("#fleet tbody td:nth-child(3)", "^1 1, serials agree 1, serials agree$")
+	b.await("#servers tbody td:nth-child(3)", "^1 1, serials agree 1, serials agree$")
 	pose()
 	b.await(".verdict:not(.ok), .others, .tag, .problem", "^$") // every place for a warning
 	b.audit("healthy", light)

@@ -46,7 +46,7 @@ func (b *browser) photograph(name string) {
 	if suite.Writes() && slices.Contains([]string{"healthy", "site-down", "drain", "explain"}, name) {
 		full, err := png.Decode(bytes.NewReader(shoot()))
 		check(b.t, err)
-		height := eval[int](b, `document.querySelector("#fleet:not([hidden]), #names, .explain .more").offsetTop - 8`)
+		height := eval[int](b, `document.querySelector("#names, .explain .more").offsetTop - 8`)
 		var small bytes.Buffer
 		check(b.t, (&png.Encoder{CompressionLevel: png.BestCompression}).Encode(&small, reduce(full, height)))
 		save(picturesDir, small.Bytes())
