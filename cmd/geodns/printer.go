@@ -17,7 +17,9 @@ import (
 type printer struct {
 	w      io.Writer
 	colour bool
-	err    error
+	// width, if set, is the number of columns at which remarks and incidents are wrapped.
+	width int
+	err   error
 	// onRemark, if set, gets the text of each remark.
 	onRemark func(text string)
 }
@@ -104,7 +106,7 @@ func (p *printer) line(code, text string) { p.printf("%s\n", p.paint(code, text)
 
 // remark prints a line that needs the operator's attention.
 func (p *printer) remark(code, text string) {
-	p.printf("%s %s\n", p.paint(code, "!"), text)
+	p.printMarked(code, text)
 	if p.onRemark != nil {
 		p.onRemark(text)
 	}
@@ -112,9 +114,24 @@ func (p *printer) remark(code, text string) {
 
 // remarkWith is like remark, with something to copy on a line of its own.
 func (p *printer) remarkWith(code, text, snippet string) {
-	p.printf("%s %s\n  %s\n", p.paint(code, "!"), text, snippet)
+	p.printMarked(code, text)
+	p.printf("  %s\n", snippet)
 	if p.onRemark != nil {
 		p.onRemark(text + " " + snippet)
+	}
+}
+
+func (p *printer) printMarked(code, text string) {
+	mark := p.paint(code, "!")
+	for _, line := range breakLines(text, p.width-len("! ")) {
+		p.printf("%s %s\n", mark, line)
+		mark = " "
+	}
+}
+
+func (p *printer) printLines(lines []styled) {
+	for _, line := range lines {
+		p.printf("%s\n", line)
 	}
 }
 

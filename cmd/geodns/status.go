@@ -59,7 +59,10 @@ it prints one summary line per update.
 				return r.watch(cmd, all, short)
 			}
 			s, err := r.server.Status(cmd.Context(), all)
-			return r.show(cmd, s, err, func(w *printer) { statusText(w, &s, time.Now(), short) })
+			return r.show(cmd, s, err, func(w *printer) {
+				w.width = measureWidth(w.w)
+				statusText(w, &s, time.Now(), short)
+			})
 		},
 	}
 	r.flags(cmd, readTimeout)
@@ -132,7 +135,7 @@ func (v *view) show(s *control.Status, now time.Time) error {
 	case v.terminal:
 		var b bytes.Buffer
 		b.WriteString(v.clear())
-		statusText(&printer{w: &b, colour: colours(v.out)}, s, now, v.short)
+		statusText(&printer{w: &b, colour: colours(v.out), width: measureWidth(v.out)}, s, now, v.short)
 		_, err := v.out.Write(b.Bytes()) // a single write avoids flicker
 		return err
 	}
@@ -184,40 +187,23 @@ func detailsText(w *printer, s *control.Status, now time.Time) {
 	}
 }
 
-// incidentsText prints the summary that the status page begins with: the worst outage with its
-// advice, then the other headlines, with the advice on the primary and on probes that cannot run, and
-// for each drain whether it is safe to switch off. An incident about the primary does not count as the
-// worst, because it says nothing about the users of a site that was lost with it.
+// incidentsText prints the summary that the status page begins with: the worst outage in full, and so also those about
+// the primary and about probes that cannot run. The others get their headlines, and a drain says whether it is safe to
+// switch off. An incident about the primary does not count as the worst, because it says nothing about the users of a
+// site that was lost with it.
 func incidentsText(w *printer, list []control.Incident) {
 	outages := control.Outages(list)
 	worst := slices.IndexFunc(outages, func(x control.Outage) bool { return x.Kind != control.KindPrimary })
-	for i, x := range outages {
-		w.line(levelColour(x.Level), x.Headline)
-		// Scripts look for advice right below a headline, so only the consequence that it is about comes between.
-		effects, primary := x.Effects(), x.Kind == control.KindPrimary
-		for _, c := range x.Consequences {
-			if c.Kind == control.KindPrimary {
-				w.printf("  - %s\n", c.Headline)
-				effects, primary = slices.DeleteFunc(effects, func(text string) bool { return text == c.Headline }), true
-			}
+	for i, o := range outages {
+		concernsPrimary := isAboutPrimary(o.Incident) || slices.ContainsFunc(o.Consequences, isAboutPrimary)
+		if i != worst && o.Kind != control.KindUnchecked && !concernsPrimary {
+			o.Advice = slices.DeleteFunc(o.Advice, func(a control.Advice) bool { return a.Question != control.SwitchOffQuestion })
+			o.Detail = ""
 		}
-		for _, a := range x.Advice {
-			if i != worst && a.Question != control.SwitchOffQuestion && x.Kind != control.KindUnchecked && !primary {
-				continue
-			}
-			w.printf("%s%s\n", adviceLabel(a.Question), strings.TrimSpace(a.Short+" "+a.Long))
-			for _, command := range a.Commands {
-				w.printf("%s  %s\n", adviceLabel(""), command)
-			}
-		}
-		for _, text := range effects {
-			w.printf("  - %s\n", text)
-		}
+		w.printLines(formatOutage(w, &o, unlimited))
 	}
 	w.printf("\n")
 }
-
-func adviceLabel(question string) string { return fmt.Sprintf("  %-22s ", question) }
 
 func levelColour(level control.Level) string {
 	return cmp.Or(map[control.Level]string{control.LevelOK: green, control.LevelCritical: red}[level], yellow)

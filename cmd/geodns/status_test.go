@@ -25,6 +25,38 @@ func TestLostPrimaryHidesNoAdvice(t *testing.T) {
 	}
 }
 
+func TestEveryFormHasRunbookAndFits(t *testing.T) {
+	prose := strings.Repeat("some words ", 9)
+	commands := []string{
+		"geodns zone rollback example.org. 2027010201", "geodns zone reload example.org --force",
+		"geodns drain lon --for 2h --reason repair", "dig @192.0.2.1 example.org AXFR",
+	}
+	isCopied := func(line string) bool { return strings.Contains(line, "geodns") }
+	for width := minColumns; width <= maxColumns; width++ {
+		for _, short := range []bool{false, true} {
+			var out strings.Builder
+			statusText(&printer{w: &out, width: width}, &control.Status{
+				Incidents: []control.Incident{{
+					Headline: prose, Detail: "Since 02:14 UTC.", Runbook: "a.md",
+					Advice: []control.Advice{{Question: control.TodoQuestion, Long: prose + "run " + strings.Join(commands[:2], ", then ")}},
+				}},
+				Warnings: []string{prose + "run " + strings.Join(commands[2:], " and then ")},
+			}, time.Now(), short)
+			for _, want := range append(commands, "/a.md", "Since 02:14 UTC.") {
+				if !strings.Contains(out.String(), want) {
+					t.Fatalf("with %d columns and short=%t, want %q on one line, got:\n%s", width, short, want, &out)
+				}
+			}
+			for line := range strings.SplitSeq(out.String(), "\n") {
+				isProse := short || strings.Contains(line, "words") // tables are not wrapped
+				if isProse && len(line) > width && !isCopied(line) {
+					t.Fatalf("got the line %q, want at most %d columns", line, width)
+				}
+			}
+		}
+	}
+}
+
 func TestSigningLine(t *testing.T) {
 	type states = map[control.KeyPhase]int
 	now := time.Now()

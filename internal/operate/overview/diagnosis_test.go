@@ -39,6 +39,9 @@ func TestNodesThatAreDownButRespond(t *testing.T) {
 		{all, [2]control.Target{replies(404), replies(421)}, "reply 404 and 421", "Bring back"},
 		{all, [2]control.Target{replies(404), replies(404)}, "sends the address as its Host", "CDN"},
 		{all, [2]control.Target{replies(404), replies(503)}, "Bring back", "host="},
+		{all, [2]control.Target{replies(403), replies(403)}, "exempt the name servers", "from it. If the probes"},
+		{all, [2]control.Target{replies(403), replies(503)}, "Bring back", "exempt"},
+		{oneNode, [2]control.Target{replies(403), replies(403)}, "exempt the name servers", "429"},
 		{oneNode, [2]control.Target{replies(404), replies(404)}, "Repair", "host="},
 		{oneNode, [2]control.Target{expired, expired}, "web1 is down. Its certificate has expired.", "Repair"},
 		{oneNode, [2]control.Target{recovering, recovering}, "Wait.", "Repair"},
@@ -153,4 +156,15 @@ func TestLoweredTTLBlamesNoSecondary(t *testing.T) {
 			t.Errorf("got %s, want %q and no secondary", got, want)
 		}
 	})
+}
+
+func TestSharedNodesAreNamedOnce(t *testing.T) {
+	var records string
+	for i := range 50 {
+		records += fmt.Sprintf("shop%d A 10.0.1.8\nshop%[1]d._steer TXT \"v=steer2; check=http\"\n", i)
+	}
+	got := outageText(t, records, map[string]control.Target{"10.0.1.8": {Verdict: "down", Since: onset(), Reason: "connection refused"}})
+	if want := "and 48 more use 10.0.1.8."; !strings.Contains(got, want) {
+		t.Errorf("got %s\nwant %q", got, want)
+	}
 }

@@ -27,6 +27,8 @@ func isRateLimited(t *control.Target) bool {
 	return !t.OK && t.HTTPStatus == http.StatusTooManyRequests
 }
 
+func isForbidden(t *control.Target) bool { return !t.OK && t.HTTPStatus == http.StatusForbidden }
+
 func isExpired(t *control.Target) bool { return t.Expired }
 
 func isInferior(t *control.Target) bool { return t.Inferior }

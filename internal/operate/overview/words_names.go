@@ -131,18 +131,20 @@ func deadNote(names []*name) string {
 	return ""
 }
 
-// nodesNeeded says which nodes would bring the first names back.
+// nodesNeeded says which nodes would bring the names back. Names with the same nodes share a clause.
 func nodesNeeded(names []*name) string {
-	var uses []string
-	for i, n := range names {
-		if i == 0 || n.Name != names[i-1].Name {
-			uses = append(uses, n.Name+" uses "+join(n.failed))
-		}
-	}
-	if len(uses) == 1 {
+	const maxClauses = 5
+	names = slices.CompactFunc(slices.Clone(names), func(a, b *name) bool { return a.Name == b.Name })
+	groups := groupBy(names, func(n *name) string { return fmt.Sprint(sortedSet(lists.Strings(n.failed))) })
+	slices.SortFunc(groups, func(a, b []*name) int { return strings.Compare(a[0].Name, b[0].Name) })
+	uses := lists.Map(first(groups, maxClauses), func(g []*name) string { return clause(g, "uses", "use") + " " + join(g[0].failed) })
+	if len(groups) == 1 {
 		return "One is enough: " + uses[0] + "."
 	}
-	return "Each name needs one: " + strings.Join(first(uses, maxNames), "; ") + "."
+	if len(groups) > maxClauses {
+		uses = append(uses, "geodns status --long lists the other names")
+	}
+	return "Each name needs one: " + strings.Join(uses, "; ") + "."
 }
 
 // fallbackOfFirst is fallbackOf for the first name. It says which name that is, if the others fare differently.
@@ -253,6 +255,8 @@ func adviseOnDead(s *survey, fix control.Advice, n *name) control.Advice {
 		return renew(where(s.nodes, func(x *node) bool { return slices.Contains(n.failed, x) || (x.down() && x.onlyExpired()) }))
 	case allAre(probedHere(n.failures), isRateLimited):
 		return adviseOnRateLimit()
+	case allAre(probedHere(n.failures), isForbidden):
+		return mentionFloodGuard(fix)
 	case n.recovering():
 		broken := s.recovery.broken()
 		if len(broken) == 0 {

@@ -360,6 +360,10 @@ func adviseOnResponding(fix control.Advice, m *impact) control.Advice {
 		fix.Short = sentences(fix.Short, exempt.Short)
 		fix.Long = sentences(exempt.Long, fix.Long)
 	}
+	isBlocked := func(n *node) bool { return allAre(probedHere(n.failures), isForbidden) }
+	if allAre(nodes, isBlocked) && len(m.dead) == 0 { // adviseOnDead covers dead names
+		fix = mentionFloodGuard(fix)
+	}
 	// A command, such as a failback, may help users sooner than a new certificate.
 	if allAre(nodes, (*node).onlyExpired) && len(fix.Commands) == 0 {
 		return renew(nodes)
@@ -385,6 +389,13 @@ func expiryNote(nodes []*node) string {
 func adviseOnRateLimit() control.Advice {
 	return todo("Exempt the name servers from the rate limit.",
 		"All failed probes got status 429. If visitors get that status too, raise the limit or add capacity.")
+}
+
+// mentionFloodGuard adds one possible cause to the remedy for status 403. Wrong permissions give the same status.
+func mentionFloodGuard(fix control.Advice) control.Advice {
+	const hint = "If the probes passed before, a rate limit may cause their status 403: exempt the name servers from it."
+	fix.Long = sentences(hint, fix.Long)
+	return fix
 }
 
 // renew returns the remedy for nodes whose certificates have expired.

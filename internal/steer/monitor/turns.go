@@ -291,8 +291,6 @@ func (t *target) borrowed(r probe.Result) probe.Result {
 	r.Unfollowed = own.Unfollowed
 	if r.OK {
 		r.Reason = "the node passes the probes of other names"
-	} else if !r.Local {
-		r.Reason = "for another name on this node: " + r.Reason
 	}
 	return r
 }
