@@ -93,6 +93,9 @@ const KindRisky = "risky-change"
 // KindOpened is the Incident.Kind for a private zone that has been opened to everyone.
 const KindOpened = "zone-opened"
 
+// KindDropped is the Incident.Kind for records from dynamic updates that a zone file has deleted.
+const KindDropped = "updates-dropped"
+
 // RollbackRequest is the body of POST /v1/zones/NAME/rollback.
 type RollbackRequest struct {
 	Serial uint32 `json:"serial"`

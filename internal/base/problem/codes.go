@@ -105,7 +105,7 @@ var (
 		"The file is loaded without a conflict, or the zone is removed.")
 	UpdatesUngranted = OfZones.present("updates-ungranted", statusOnly, editsZones,
 		"A zone [still serves dynamic updates](update.md#when-you-revoke-the-last-key) that its file lacks, although no key may update it.")
-	UpdatesDropped = OfZones.remembered("updates-dropped", statusOnly, editsZones,
+	UpdatesDropped = OfZones.remembered("updates-dropped", raises("updates-dropped"), editsZones,
 		"A zone has lost records that came from dynamic updates or from a former primary. The records were not in the zone "+
 			"file, so geodns deleted them when it loaded the file.",
 		"The records are served again, the file is read again, or the zone is removed.")
@@ -264,7 +264,7 @@ var (
 	CopySaved = OfPrimary.remembered("secondary-copy-saved", raises("copy-saved"), editsZones,
 		"A secondary had other records than this server, which has [saved that copy](replication.md#a-copy-from-another-history) as a zone file.",
 		"You run `geodns zone reload ZONE --force` or delete the file, or the version that replaces the copy has the same records.")
-	SecondaryReplaced = OfPrimary.remembered("secondary-version-replaced", statusOnly, editsZones,
+	SecondaryReplaced = OfPrimary.remembered("secondary-version-replaced", raises("copy-replaced"), editsZones,
 		"A secondary had, or may have had, newer changes to a zone than this primary. This primary's version has overwritten those changes.",
 		"You run `geodns zone reload --force`, the zone is removed, another server becomes its primary, or a day passes.")
 	ZoneDiverged = OfPrimary.remembered("zone-diverged", unready, editsZones,

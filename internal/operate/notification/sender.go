@@ -307,8 +307,8 @@ func (m *message) isNewsFor(to config.Receiver, kind string, onlyFell bool) bool
 		return true
 	case onlyFell && m.fires(to):
 		return false // the chat still gets the incident's messages
-	case kind == control.KindOpened:
-		// An opening is an event. A message about its end would read as if the zone were private again.
+	case kind == control.KindOpened, kind == control.KindDropped:
+		// These are events. A message about their end would read as if the zone were private again, or had its records back.
 		return m.Event == eventStarted || len(m.New) > 0
 	}
 	return true

@@ -88,6 +88,10 @@ func covers(s *survey, cause, effect *finding) bool {
 	if cause.Kind == kindCopySaved && effect.Kind == kindZoneFile {
 		return slices.Contains(cause.Explains, problem.FileBroken)
 	}
+	if effect.Kind == kindReplaced {
+		saved := setOf(zonesOfProblems(s.problems.all(problem.CopySaved)))
+		return allAre(s.problems.all(problem.SecondaryReplaced), func(p problem.Problem) bool { return saved[p.Zone] })
+	}
 	if cause.Kind == kindCopySaved {
 		return diverged(s, effect.Subjects[0]) && savesAllCopies(s)
 	}

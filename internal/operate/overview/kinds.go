@@ -53,6 +53,8 @@ const (
 	kindLost       = "updates-unrecovered"
 	kindExported   = "exported"
 	kindCopySaved  = "copy-saved"
+	kindReplaced   = "copy-replaced"
+	kindDropped    = control.KindDropped
 	kindFileHeld   = "file-held"
 	kindDrifted    = "drifted"
 	kindPull       = "pull"
@@ -304,6 +306,17 @@ func declareKinds() map[string]kind {
 		},
 		kindCopySaved: {
 			level: warning, runbook: "replication.md#a-copy-from-another-history",
+		},
+		kindReplaced: {
+			level: warning, runbook: "replication.md#a-copy-from-another-history", causes: []string{kindCopySaved},
+			headline: "The primary has overwritten a secondary's version of a zone.",
+			affected: "Possibly. Changes that only the secondary had are gone.",
+		},
+		// The edit may be intended, so this is no warning.
+		kindDropped: {
+			level: notice, needsPerson: true, runbook: "mistakes.md#undoing-a-mistake",
+			headline: "A zone file has deleted records from dynamic updates or a former primary.",
+			affected: "Yes, unless the edit was intended.",
 		},
 		kindFileHeld: {
 			level: warning, runbook: lostPrimary + "#promoting-a-secondary",

@@ -25,7 +25,11 @@ func TestIncidentReference(t *testing.T) {
 		if row.Patience > 0 {
 			wait = plain.Span(row.Patience)
 		}
-		fmt.Fprintf(&want, "| %s | %s | %s |\n", kind, row.Level, wait)
+		level := string(row.Level)
+		if row.NeedsPerson {
+			level += ", with a message"
+		}
+		fmt.Fprintf(&want, "| %s | %s | %s |\n", kind, level, wait)
 	}
 	text, err := os.ReadFile(page)
 	must(t, err)
