@@ -141,6 +141,7 @@ func (d *instance) prepare() (err error) {
 	if !d.o.Embedded {
 		process.LimitMemory(cfg.Limits.Memory)
 		process.LimitGarbage()
+		process.RelaxTimers()
 		due.Stagger()
 		// The first exec checks run before setUpProcess, which also reports any error.
 		_ = process.KeepCapabilities(math.MaxUint64)
