@@ -20,6 +20,8 @@ import (
 
 	"github.com/miekg/dns"
 	"golang.org/x/sys/unix"
+
+	"geodns/tests/bench/everyday"
 )
 
 const (
@@ -43,7 +45,7 @@ var (
 	signed  = workload{signed: true}
 )
 
-func (w workload) serve(s *side) (*server, error) {
+func (w workload) writeZone(s *side) {
 	text := hosts(askedNames)
 	if w.steered {
 		text = zoneHead + sites + repeat(askedNames, func(i int) string {
@@ -51,6 +53,10 @@ func (w workload) serve(s *side) (*server, error) {
 		})
 	}
 	s.writeZones(1, text)
+}
+
+func (w workload) serve(s *side) (*server, error) {
+	w.writeZone(s)
 	if w.signed {
 		return s.serve(limiting+signing, allSigned(1)[0])
 	}
@@ -93,32 +99,49 @@ type client struct {
 	receive func() ([]byte, error)
 }
 
-func answers(w workload, connect func(address string) (*client, error)) func(*side) (turn, error) {
+// pace is how a turn sends its queries. interval is the mean time between two bursts, or 0 for no pause.
+type pace struct {
+	burst, rounds int
+	interval      time.Duration
+}
+
+type connector func(address string) (*client, error)
+
+func answers(w workload, connect connector) func(*side) (turn, error) {
 	return func(s *side) (turn, error) {
-		queries, err := w.queries()
+		srv, err := w.serve(s)
 		if err != nil {
 			return nil, err
 		}
-		srv, err := w.serve(s)
-		return func() ([]float64, error) {
-			c, err := connect(srv.address)
-			if err != nil {
-				return nil, err
-			}
-			defer c.Close()
-			used, err := srv.cost(func() error { return c.ask(queries, w.verify) })
-			return []float64{us(used) / (rounds * askedNames)}, err
-		}, err
+		return w.askInTurns(srv, connect, pace{burst: burst, rounds: rounds})
 	}
 }
 
-func (c *client) ask(queries [][]byte, verify func([]byte) error) error {
-	_ = c.SetDeadline(time.Now().Add(patience))
-	for sent := 0; sent < rounds*len(queries); sent += burst {
-		if err := c.send(queries[sent%len(queries):][:burst]); err != nil {
+func (w workload) askInTurns(srv *server, connect connector, p pace) (turn, error) {
+	queries, err := w.queries()
+	return func() ([]float64, error) {
+		c, err := connect(srv.address)
+		if err != nil {
+			return nil, err
+		}
+		defer c.Close()
+		used, err := srv.cost(func() error { return c.ask(queries, p, w.verify) })
+		return []float64{us(used) / float64(p.rounds*askedNames)}, err
+	}, err
+}
+
+func (c *client) ask(queries [][]byte, p pace, verify func([]byte) error) error {
+	due := time.Now()
+	_ = c.SetDeadline(due.Add(patience))
+	for sent := 0; sent < p.rounds*len(queries); sent += p.burst {
+		if wait := time.Until(due); wait > 0 {
+			_ = unix.Nanosleep(new(unix.NsecToTimespec(int64(wait))), nil) // time.Sleep would round up to a millisecond
+		}
+		due = due.Add(p.interval)
+		if err := c.send(queries[sent%len(queries):][:p.burst]); err != nil {
 			return err
 		}
-		for range burst {
+		for range p.burst {
 			response, err := c.receive()
 			if err != nil {
 				return err
@@ -129,6 +152,20 @@ func (c *client) ask(queries [][]byte, verify func([]byte) error) error {
 		}
 	}
 	return nil
+}
+
+// singleAnswers includes the cost of waking the server, which is most of the cost at everyday rates.
+func singleAnswers(s *side) (turn, error) {
+	settings, err := everyday.ReadSettings(s.binary)
+	if err != nil {
+		return nil, err
+	}
+	steered.writeZone(s)
+	srv, err := s.serve(settings+limiting+withStore, served(mainZone))
+	if err != nil {
+		return nil, err
+	}
+	return steered.askInTurns(srv, overUDP, pace{burst: 1, rounds: 1, interval: time.Second / everyday.Rate})
 }
 
 // overUDP sends each burst in one system call, from a random network in 127.0.0.0/8.

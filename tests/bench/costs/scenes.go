@@ -53,6 +53,7 @@ var scenes = []scene{
 	{figures: []figure{{"udp-plain", perQuery}}, prepare: answers(plain, overUDP)},
 	{figures: []figure{{"udp-steered", perQuery}}, prepare: answers(steered, overUDP)},
 	{figures: []figure{{"udp-signed", perQuery}}, prepare: answers(signed, overUDP)},
+	{figures: []figure{{"udp-single", perQuery}}, prepare: singleAnswers},
 	{figures: []figure{{"tcp-plain", perQuery}}, prepare: answers(plain, overTCP)},
 	{figures: []figure{{"tcp-steered", perQuery}}, prepare: answers(steered, overTCP)},
 	{figures: []figure{{"tcp-signed", perQuery}}, prepare: answers(signed, overTCP)},

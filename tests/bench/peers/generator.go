@@ -20,7 +20,7 @@ import (
 const (
 	// dnsAt is the offset of the DNS message in a frame.
 	dnsAt = 14 + 20 + 8
-	// burst is the number of queries per system call.
+	// burst is the usual number of queries per system call.
 	burst = 32
 	// delayEvery selects the responses whose delay is recorded.
 	delayEvery = 64
@@ -36,6 +36,7 @@ type generator struct {
 	began  time.Time
 	next   uint16
 	names  int // see drawnNames
+	burst  int // queries per system call
 	sentAt [queryCount]time.Duration
 }
 
@@ -85,7 +86,7 @@ func newGenerator(name string) (*generator, error) {
 
 // run sends the queries in turn for a duration, at up to rate per second.
 func (g *generator) run(queries [][]byte, rate int, duration time.Duration) (t tally) {
-	start, interval := time.Since(g.began), burst*time.Second/time.Duration(rate)
+	start, interval := time.Since(g.began), time.Duration(g.burst)*time.Second/time.Duration(rate)
 	g.receive(start, &tally{}) // left over from the last load
 	t.delays = make([]float64, 0, int(duration/interval)+1)
 	for now, due := start, start; now < start+duration; now = time.Since(g.began) {
@@ -93,9 +94,9 @@ func (g *generator) run(queries [][]byte, rate int, duration time.Duration) (t t
 		for address := range g.queue.Sent {
 			g.free = append(g.free, address)
 		}
-		if now >= due && len(g.free) >= burst {
+		if now >= due && len(g.free) >= g.burst {
 			g.send(queries, now)
-			t.sent += burst
+			t.sent += g.burst
 			// Catching up after a stall would only measure the server's buffer.
 			due = max(due+interval, now-2*interval)
 		}
@@ -105,7 +106,7 @@ func (g *generator) run(queries [][]byte, rate int, duration time.Duration) (t t
 }
 
 func (g *generator) send(queries [][]byte, now time.Duration) {
-	keep := len(g.free) - burst
+	keep := len(g.free) - g.burst
 	for _, address := range g.free[keep:] {
 		f := xdp.Frame{Addr: address, Len: uint32(len(queries[g.next]))}
 		copy(g.queue.Bytes(f), queries[g.next])

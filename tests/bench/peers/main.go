@@ -129,26 +129,26 @@ func run(ctx context.Context, o options) (err error) {
 	return report(results, o.plot)
 }
 
-// report prints the tables, and plots the results for UDP.
+// report prints the tables, and plots the results under overload.
 func report(results []*result, plotFile string) error {
-	var datagrams, streams []*result
+	var byRate, byCPU []*result
 	for _, r := range results {
-		if overStream(r.workload) {
-			streams = append(streams, r)
+		if comparesCPU(r.workload) {
+			byCPU = append(byCPU, r)
 		} else {
-			datagrams = append(datagrams, r)
+			byRate = append(byRate, r)
 		}
 	}
-	if len(streams) > 0 {
-		printStreamTable(os.Stdout, streams)
+	if len(byCPU) > 0 {
+		printCPUTable(os.Stdout, byCPU)
 		fmt.Println()
 	}
-	if len(datagrams) == 0 {
+	if len(byRate) == 0 {
 		return nil
 	}
-	printTable(os.Stdout, datagrams)
+	printTable(os.Stdout, byRate)
 	fmt.Println("plot:", plotFile)
-	return errors.Join(os.MkdirAll(filepath.Dir(plotFile), 0o755), os.WriteFile(plotFile, plot(datagrams), 0o644))
+	return errors.Join(os.MkdirAll(filepath.Dir(plotFile), 0o755), os.WriteFile(plotFile, plot(byRate), 0o644))
 }
 
 // groups splits the results into those that are compared with each other.

@@ -124,3 +124,11 @@ func plot(results []*result) []byte {
 	return fmt.Appendf(nil, "<svg xmlns='http://www.w3.org/2000/svg' width='%d' height='%d' font-family='sans-serif' font-size='13' fill='#222'>\n"+
 		"<rect width='100%%' height='100%%' fill='white'/>\n<text x='12' y='24' font-size='15'>UDP answers per second from one core</text>\n%s</svg>\n", width, y+gap, &bars)
 }
+
+func printCPUTable(out io.Writer, results []*result) {
+	fmt.Fprintf(out, "Answers per second of the server's CPU time, as medians of %d rounds.\n\n", len(results[0].rates))
+	fmt.Fprintf(out, "%-13s  %-11s  %9s  %s\n", "workload", "server", "answers", "ratio")
+	for _, r := range results {
+		fmt.Fprintf(out, "%-13s  %-11s  %9.0f  %s\n", r.workload, r.server, median(r.rates), ratio(results, r))
+	}
+}

@@ -16,6 +16,7 @@ import (
 	"syscall"
 	"time"
 
+	"geodns/tests/bench/everyday"
 	"geodns/tests/harness/thirdparty"
 )
 
@@ -102,7 +103,7 @@ func knotSetup(dir, zone string) setup {
 	}}
 }
 
-func (b *bench) geodnsSetup(server, workload, zone string) setup {
+func (b *bench) geodnsSetup(server, workload, zone string) (setup, error) {
 	config := fmt.Sprintf("listen: [\"%s:53\"]\nworkers: 1\nzones: zones\nstore: geodns.db\ncontrol: control.sock\n", serverIP)
 	if server == geodnsXDP {
 		config += "xdp: {interfaces: [server]}\n"
@@ -139,8 +140,15 @@ func (b *bench) geodnsSetup(server, workload, zone string) setup {
 	if server == geodnsBase {
 		binary = b.base
 	}
+	if workload == single {
+		settings, err := everyday.ReadSettings(binary)
+		if err != nil {
+			return setup{}, err
+		}
+		config += settings
+	}
 	files := map[string]string{"geodns.yaml": config, "zones/" + origin + ".zone": zone}
-	return setup{command: []string{binary, "serve", "--config", "geodns.yaml"}, files: files}
+	return setup{command: []string{binary, "serve", "--config", "geodns.yaml"}, files: files}, nil
 }
 
 // process is a running server, which leads a process group.
@@ -174,7 +182,9 @@ func (b *bench) start(at *place, server, workload string) (*process, error) {
 	case knot:
 		s = knotSetup(dir, zone)
 	default:
-		s = b.geodnsSetup(server, workload, zone)
+		if s, err = b.geodnsSetup(server, workload, zone); err != nil {
+			return nil, err
+		}
 	}
 	err = os.Mkdir(filepath.Join(dir, "zones"), 0o755)
 	if s.peer != nil && err == nil {

@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -95,12 +94,4 @@ func (p *process) cpuTime() (sum time.Duration) {
 		}
 	}
 	return sum
-}
-
-func printStreamTable(out io.Writer, results []*result) {
-	fmt.Fprintf(out, "Answers per second of the server's CPU time, as medians of %d rounds.\n\n", len(results[0].rates))
-	fmt.Fprintf(out, "%-13s  %-11s  %9s  %s\n", "workload", "server", "answers", "ratio")
-	for _, r := range results {
-		fmt.Fprintf(out, "%-13s  %-11s  %9.0f  %s\n", r.workload, r.server, median(r.rates), ratio(results, r))
-	}
 }

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"geodns/tests/bench/everyday"
 )
 
 // bench holds what all runs share.
@@ -57,7 +59,7 @@ func (b *bench) compare(ctx context.Context, group []*result) error {
 		}
 		slices.Reverse(entrants) // so that no server always goes first
 	}
-	if overStream(group[0].workload) {
+	if comparesCPU(group[0].workload) {
 		return nil
 	}
 	for _, e := range entrants {
@@ -74,6 +76,10 @@ func (e *entrant) failed(err error) error {
 // prepare waits until a server is ready, and checks its answers.
 func (b *bench) prepare(ctx context.Context, e *entrant) error {
 	e.lane.generator.names = drawnNames(e.workload)
+	e.lane.generator.burst = burst
+	if e.workload == single {
+		e.lane.generator.burst = 1
+	}
 	ready := func() bool {
 		return b.load(e, 1000, 0, 50*time.Millisecond).positive > 0 && (e.server != geodnsXDP || strings.Contains(e.log(), "xdp-started"))
 	}
@@ -94,7 +100,21 @@ func (b *bench) takeTurn(ctx context.Context, e *entrant) error {
 	if overStream(e.workload) {
 		return b.askOverStream(ctx, e)
 	}
+	if e.workload == single {
+		return b.askSingly(e)
+	}
 	return b.overload(e)
+}
+
+// askSingly gives a server one turn at an everyday rate.
+func (b *bench) askSingly(e *entrant) error {
+	before := e.cpuTime()
+	t := b.load(e, everyday.Rate, 0, time.Second)
+	if t.positive < t.sent*8/10 {
+		return fmt.Errorf("only %d of %d queries got a complete answer", t.positive, t.sent)
+	}
+	e.rates = append(e.rates, float64(t.responses)/(e.cpuTime()-before).Seconds())
+	return nil
 }
 
 // overload gives a server one turn over UDP.

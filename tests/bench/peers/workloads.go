@@ -27,13 +27,17 @@ const (
 	subnets = "subnets" // geo, with a client subnet in each query
 	mapped  = "mapped"  // the same names, with a site for each continent
 	signed  = "signed"  // plain, with DO, from a zone that is signed with ECDSA and NSEC
+	single  = "single"  // plain, one query at a time at everyday.Rate; geodns has the settings of geodns init
 	small   = "small"   // addresses of 1,000 hosts, drawn uniformly
 	large   = "large"   // the same with 10,000,000 hosts
 )
 
 func workloadNames() []string {
-	return []string{plain, geo, subnets, mapped, signed, tcpKept, tcpPipelined, tcpFresh, tlsKept}
+	return []string{plain, geo, subnets, mapped, signed, single, tcpKept, tcpPipelined, tcpFresh, tlsKept}
 }
+
+// comparesCPU reports whether a workload overloads no server, so that its rates are per second of CPU time.
+func comparesCPU(workload string) bool { return workload == single || overStream(workload) }
 
 func steered(workload string) bool {
 	return workload == geo || workload == subnets || workload == mapped
