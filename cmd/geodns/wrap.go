@@ -57,10 +57,11 @@ func breakLines(text string, width int) (lines []string) {
 	return append(lines, text[start:end])
 }
 
+const dots = " ..."
+
 // wrap breaks text into lines that hang below a label, and marks a cut with dots. limit counts lines of maxColumns, so
 // that a narrower terminal shows about as much.
 func wrap(w *printer, colour, label, text string, limit int) (lines []styled) {
-	const dots = " ..."
 	if text = strings.TrimSpace(text); text == "" {
 		return nil
 	}

@@ -149,7 +149,7 @@ var kinds = sync.OnceValue(func() map[string]kind {
 	table := declareKinds()
 	for _, row := range problem.Table() {
 		if k, isRaised := table[row.Audience.Raises]; isRaised {
-			k.explains = append(k.explains, row.Code)
+			k.explains = lists.AppendNew(k.explains, row.Code)
 			table[row.Audience.Raises] = k
 		}
 	}
@@ -324,6 +324,7 @@ func declareKinds() map[string]kind {
 		},
 		kindDrifted: {
 			level: warning, runbook: lostPrimary + "#a-member-is-not-ready", causes: []string{kindPull}, servers: driftedServers,
+			explains: []problem.Code{problem.TakeoverConfig}, // first, because its remedy is more urgent
 			headline: "The servers' configurations or zone files differ.", affected: "Possibly, after a change of primary.",
 		},
 		kindPull: {

@@ -44,7 +44,7 @@ func startCompany(t *testing.T, zones string) *company {
 	c.pager = startAlertmanager(t, c.Address(3, 1))
 	serveHTTP(t, c.pager.Addr+":8065", c.takeMessage)
 	c.AddIPv6()
-	c.declareSites()
+	declareSites(c.Fleet)
 	c.registerDomains()
 	resolver := c.registry.StartResolver(c.Address(9, 3), 5*time.Second)
 	for i, address := range c.Web {
@@ -63,11 +63,11 @@ func startCompany(t *testing.T, zones string) *company {
 }
 
 // declareSites gives the first zone the apex and the two sites that it has in the guide.
-func (c *company) declareSites() {
-	c.Clone.Replace(c.ZoneFile, "policy=all", "policy=nearest")
-	c.Clone.Append(c.ZoneFile, "@ 30 ALIAS www",
-		`lon._site TXT "v=site1; at=51.51,-0.13; net=`+c.Address(1, 0)+`/24; net=`+c.IPv6Of(c.Web[0])+`/128"`,
-		`nyc._site TXT "v=site1; at=40.71,-74.01; net=`+c.Address(2, 0)+`/24; net=`+c.IPv6Of(c.Web[1])+`/128"`)
+func declareSites(f *harness.Fleet) {
+	f.Clone.Replace(f.ZoneFile, "policy=all", "policy=nearest")
+	f.Clone.Append(f.ZoneFile, "@ 30 ALIAS www",
+		`lon._site TXT "v=site1; at=51.51,-0.13; net=`+f.Address(1, 0)+`/24; net=`+f.IPv6Of(f.Web[0])+`/128"`,
+		`nyc._site TXT "v=site1; at=40.71,-74.01; net=`+f.Address(2, 0)+`/24; net=`+f.IPv6Of(f.Web[1])+`/128"`)
 }
 
 func (c *company) registerDomains() {

@@ -32,6 +32,16 @@ func awaitText(t *testing.T, what, want string, read func() string) {
 	}
 }
 
+// oneNodeZone needs the port of its check.
+const oneNodeZone = `$TTL 1
+@ SOA ns1 hostmaster 1 3600 600 1209600 1
+@ NS ns1
+ns1 A 127.0.0.1
+www A 127.0.0.1
+web._check TXT "v=check2; type=tcp; port=%d; rise=1"
+www._steer TXT "v=steer2; policy=all; check=web"
+`
+
 // startLoneServer starts a server with a pager for critical incidents. The only node of www is dead until repair.
 func startLoneServer(t *testing.T, format, url string) (m *harness.Machine, repair func()) {
 	m = harness.NewMachine(t, "ns1", target.Binary)
@@ -39,14 +49,7 @@ func startLoneServer(t *testing.T, format, url string) (m *harness.Machine, repa
 	m.Write("token", secret)
 	m.Set(append(m.LocalSettings(), `listen: ["127.0.0.1:53"]`, "probe-allow: [127.0.0.0/8]",
 		fmt.Sprintf("notifications: {wait: 1s, receivers: [{name: pager, url-file: url, secret-file: token, format: %s, level: critical}]}", format))...)
-	m.Write("zones/example.org.zone", `$TTL 1
-@ SOA ns1 hostmaster 1 3600 600 1209600 1
-@ NS ns1
-ns1 A 127.0.0.1
-www A 127.0.0.1
-web._check TXT "v=check2; type=tcp; port=80; rise=1"
-www._steer TXT "v=steer2; policy=all; check=web"
-`)
+	m.Write("zones/example.org.zone", fmt.Sprintf(oneNodeZone, 80))
 	m.Start()
 	return m, func() { serveHTTP(t, "127.0.0.1:80", func([]byte) {}) }
 }
