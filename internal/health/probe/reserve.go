@@ -7,7 +7,8 @@ import (
 
 // The names on a node share its rate limit. If each in turn spent the admitted request on its redirect, no probe would
 // reach a page for many seconds, and the node would seem to turn everybody away. So a task that is refused after a
-// redirect gets its rota's next probe.
+// redirect gets its rota's next probe. The tasks of CNAMEs, and of the previous check during a trial, have no rota, so
+// they resume only at their next regular turn.
 
 const (
 	// resumeAfter is when a limit of one request a second admits the next.
