@@ -158,6 +158,8 @@ func (f Facts) IsAtRisk() bool {
 }
 
 // mayHoldLostUpdates reports whether the copy may be the only one of updates that this server has acknowledged.
+// A first run looks like a lost store, but a zone or secondary that is added to an existing store has no such updates.
+// After a clean restart, a higher serial alone proves nothing, because a secondary that signs may raise its own.
 func (f Facts) mayHoldLostUpdates() bool {
 	switch {
 	case !f.Dynamic, f.Contents.losesNothing(), f.Standing >= Following:
