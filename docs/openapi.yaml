@@ -181,6 +181,7 @@ components:
               lost: {type: integer, description: How many of them lose their last live node}
               primaries: {type: array, items: {type: string}}
               undrained: {type: array, items: {type: string}, description: Addresses at the site that stay in answers}
+              remaining: {type: array, items: {type: object}, description: Drains that still apply after an undrain; see protocol.md}
               withheld: {type: array, items: {type: string}, description: Why the command has not reached other servers}
               refused: {type: boolean, description: "Nothing changed, because lost is not 0"}
               dry-run: {type: boolean}
@@ -209,3 +210,4 @@ components:
       properties:
         error: {type: string}
         primary: {type: string, description: "With 409, the primary's name in fleet.servers, or its DNS address"}
+        remaining: {type: array, items: {type: object}, description: Drains that still apply after a failed undrain; see protocol.md}

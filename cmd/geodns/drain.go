@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"fmt"
-	"io"
 	"strconv"
 	"strings"
 	"time"
@@ -166,38 +165,14 @@ func parseDuration(text string) (time.Duration, error) {
 	return d, nil
 }
 
-func newUndrain() *cobra.Command {
-	var r remote
-	var o control.UndrainRequest
-	cmd := &cobra.Command{
-		Use:   "undrain SITE|NODE|ADDRESS",
-		Short: "Cancel a drain, so that a site or node gets clients again",
-		Long: `Undrain cancels the active drain of a site or node. If there is none, it
-cancels its active drains for single names (--name), or else any scheduled drains.`,
-		Args: exactly(1, siteOrNodeUsage),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			o.Name = args[0]
-			res, err := r.server.Undrain(cmd.Context(), o)
-			return r.showDrain(cmd, &res, err, true)
-		},
-	}
-	r.flags(cmd, readTimeout)
-	r.networkFlags(cmd)
-	r.followPrimary(cmd)
-	cmd.Flags().Var(zoneFlag{&o.Zone}, "zone", "cancel the drain only in this `ZONE`; default: all zones")
-	cmd.Flags().StringArrayVar(&o.Owners, "name", nil,
-		"cancel only the drain for this DNS `NAME`, such as a drain started with \"geodns drain fra --name www.example.org\" (repeatable)")
-	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false, "only show how the answers would change")
-	return cmd
-}
-
 // showDrain prints the result and returns an error if the command was refused.
 func (r *remote) showDrain(cmd *cobra.Command, res *control.DrainResult, err error, undrain bool) error {
-	return failedIf(res.Refused, r.show(cmd, res, err, func(w *printer) { drainText(w, cmd.ErrOrStderr(), res, undrain, time.Now()) }))
+	return failedIf(res.Refused, r.show(cmd, res, err, func(w *printer) { drainText(w, cmd, res, undrain, time.Now()) }))
 }
 
 // drainText prints the changes to the answers, then the action taken.
-func drainText(w *printer, stderr io.Writer, res *control.DrainResult, undrain bool, now time.Time) {
+func drainText(w *printer, cmd *cobra.Command, res *control.DrainResult, undrain bool, now time.Time) {
+	stderr := cmd.ErrOrStderr()
 	if len(res.Primaries) > 0 {
 		w.printf("this drain is local because this server is a secondary of %s; other servers still answer with %s; "+
 			"to drain it everywhere, run geodns drain on the primary%s\n",
@@ -222,6 +197,10 @@ func drainText(w *printer, stderr io.Writer, res *control.DrainResult, undrain b
 		notef(stderr, "refused (no changes made): %s would have no live nodes left; use --force to drain anyway\n",
 			plain.Count(res.Lost, "name"))
 		return
+	case len(res.Remaining) > 0 && res.DryRun:
+		verb = "not changed; the drain would be cancelled"
+	case len(res.Remaining) > 0:
+		verb = "drain cancelled"
 	case res.DryRun:
 		verb = "not changed; would be " + verb
 	}
@@ -230,13 +209,21 @@ func drainText(w *printer, stderr io.Writer, res *control.DrainResult, undrain b
 		if !undrain {
 			extent += spanText(&d, now, time.Local)
 		}
+		if len(res.Remaining) > 0 {
+			extent += ", but another drain still applies"
+		}
 		w.printf("%s: %s%s\n", drainSubject(&d, res.Places), verb, extent)
 	}
 	if !undrain && len(res.Drains) > 0 && res.Drains[0].Isolated {
 		w.printf("note: this server is isolated; the drain applies only here and ends when connectivity returns\n")
 	}
 	for i := range res.Others {
-		w.printf("note: %s\n", drainLine(&res.Others[i], now, time.Local))
+		if d := &res.Others[i]; !isRemaining(res, d) {
+			w.printf("note: %s\n", drainLine(d, now, time.Local))
+		}
+	}
+	if len(res.Remaining) > 0 {
+		w.printf("%s\n", describeRemaining(cmd, res.Remaining, now))
 	}
 	if !undrain && len(res.Drains) > 0 && res.Drains[0].Until.IsZero() {
 		fmt.Fprintln(stderr, "warning: the drain has no end time: cancel it with geodns undrain")

@@ -41,8 +41,15 @@ func (r *remote) followPrimary(cmd *cobra.Command) {
 
 // localForm returns the command line that was given, with --local.
 func localForm(cmd *cobra.Command, args []string) string {
-	var flags []string
+	return formatCommand(cmd.Root().Name(), cmd, args, append(repeatFlags(cmd), "--local"))
+}
+
+// repeatFlags returns the flags that were given, without the omitted ones.
+func repeatFlags(cmd *cobra.Command, omitted ...string) (flags []string) {
 	cmd.Flags().Visit(func(f *pflag.Flag) {
+		if slices.Contains(omitted, f.Name) {
+			return
+		}
 		values := []string{f.Value.String()}
 		if list, ok := f.Value.(pflag.SliceValue); ok {
 			values = list.GetSlice()
@@ -56,11 +63,15 @@ func localForm(cmd *cobra.Command, args []string) string {
 			}
 		}
 	})
-	flags = append(flags, "--local")
+	return flags
+}
+
+// formatCommand returns a command line that can be pasted into a shell.
+func formatCommand(program string, cmd *cobra.Command, args, flags []string) string {
 	path := strings.Fields(cmd.CommandPath())
 	words := slices.Concat(path[1:], args, flags)
 	if slices.ContainsFunc(args, func(arg string) bool { return strings.HasPrefix(arg, "-") }) {
 		words = slices.Concat(path[1:], flags, []string{"--"}, args)
 	}
-	return control.CLI{Program: path[0]}.Command(words...)
+	return control.CLI{Program: program}.Command(words...)
 }

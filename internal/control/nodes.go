@@ -446,12 +446,25 @@ type DrainResult struct {
 	Primary string `json:"primary,omitempty"`
 	// Undrained lists the addresses that stay in the answers, although they are at the site or may be on the machine.
 	Undrained []string `json:"undrained,omitempty"`
+	// Remaining lists the drains that still apply after an undrain.
+	Remaining []RemainingDrain `json:"remaining,omitempty"`
 	// Withheld lists the secondaries that the command is not replicated to, with reasons.
 	Withheld []string `json:"withheld,omitempty"`
 	// Refused is set if the command was rejected because a name would lose its last live node.
 	Refused  bool   `json:"refused"`
 	DryRun   bool   `json:"dry-run"`
 	Unstored string `json:"unstored"` // why the drain could not be stored, or empty
+}
+
+// RemainingDrain is an active drain that applies to some of the records that an undrain was for.
+type RemainingDrain struct {
+	Drain
+	// InZone is set for drain=yes, which no command cancels.
+	InZone bool `json:"in-zone,omitempty"`
+	// NeedsZone is set if an undrain for all zones could also cancel an unrelated drain.
+	NeedsZone bool `json:"needs-zone,omitempty"`
+	// Forbidden is set if the caller's token may not cancel the drain.
+	Forbidden bool `json:"forbidden,omitempty"`
 }
 
 // MaxChanged limits the names listed in a DrainResult.

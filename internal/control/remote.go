@@ -38,6 +38,8 @@ type Refusal struct {
 	Text   string `json:"error"`
 	// Primary is the server to ask instead, with status 409.
 	Primary string `json:"primary,omitempty"`
+	// Remaining lists the drains that still apply after a failed undrain.
+	Remaining []RemainingDrain `json:"remaining,omitempty"`
 }
 
 func (r *Refusal) Error() string { return r.Text }

@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"net/http"
 	"slices"
-	"strings"
 	"time"
 
 	"geodns/internal/base/plain"
@@ -150,15 +149,19 @@ func (sc *steeringCommands) Undrain(o control.UndrainRequest) (control.DrainResu
 	}
 	r := sc.drainResult(&out, o.DryRun)
 	r.Withheld = append(r.Withheld, roleWarnings(sc.Member, "the cancellation")...)
-	role := sc.Member.Role()
-	if on := overview.LocalDrains(role, drainReports(sc.Fleet))[name]; len(on) > 0 {
-		undrain := strings.Join(append([]string{"geodns undrain", name}, role.LocalFlags()...), " ")
-		text := fmt.Sprintf("%s has a local drain on %s; run %s there", name, strings.Join(on, ", "), undrain)
-		if r.Withheld = append(r.Withheld, text); err != nil {
+	extent := sc.Conditions.FindExtent(o.Zone, name, o.Owners)
+	r.Remaining = sc.findRemaining(extent, out.Drains)
+	if errors.Is(err, conditions.ErrNotDrained) && len(r.Remaining) > 0 {
+		err = nameOtherDrains(name, r.Remaining)
+	}
+	for _, text := range sc.describeLocalDrains(name, extent) {
+		r.Withheld = append(r.Withheld, text)
+		if err != nil {
 			err = fmt.Errorf("%w; %s", err, text)
 		}
 	}
-	return sc.warnOfLostZone(o.Zone, r, err)
+	r, err = sc.warnOfLostZone(o.Zone, r, err)
+	return r, attachRemaining(err, r.Remaining)
 }
 
 func (sc *steeringCommands) drainResult(out *conditions.Drained, dry bool) control.DrainResult {

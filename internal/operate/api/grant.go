@@ -94,10 +94,28 @@ func (g *grant) Undrain(o control.UndrainRequest) (r control.DrainResult, err er
 	}
 	o.Token, o.OwnOnly = g.token.Name, !g.token.Force
 	r, err = g.Backend.Undrain(o)
+	g.restrictRemaining(r.Remaining)
 	if refusal, ok := errors.AsType[*control.Refusal](err); ok {
-		g.logged(refusal)
+		g.restrictRemaining(refusal.Remaining)
+		if refusal.Status != http.StatusBadRequest {
+			g.logged(refusal)
+		}
 	}
 	return r, err
+}
+
+// restrictRemaining marks the drains that the token may not cancel, and hides what only the status would show it.
+func (g *grant) restrictRemaining(list []control.RemainingDrain) {
+	for i := range list {
+		d := &list[i]
+		mayDrain := g.token.MayDrain(d.Name)
+		mayCancel := g.token.Force || d.Token == g.token.Name
+		d.Forbidden = !mayDrain || !mayCancel
+		if !mayDrain && !g.token.Status {
+			d.Reason = ""
+			d.Token = ""
+		}
+	}
 }
 
 func (g *grant) SwitchOff(zone, name string) (r control.SwitchOff, err error) {

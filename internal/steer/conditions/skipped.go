@@ -34,9 +34,8 @@ func (n *change) skippedSteps(p *steer.LiveProgram, r *steer.Rule, chosen string
 			}
 			s.InZone = s.InZone || x.Drainer() == steer.DrainedInZone
 			for _, part := range append(x.Addresses(), x) {
-				units[part.Unit], units[part.Own] = true, true
-				if part.Site != nil {
-					units[p.SiteUnit(part.SiteIndex)] = true
+				for _, unit := range listUnits(p.Program, &part) {
+					units[unit] = true
 				}
 			}
 		}

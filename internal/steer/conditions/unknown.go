@@ -2,6 +2,7 @@ package conditions
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -80,6 +81,9 @@ func (e PrimaryDrainError) Error() string {
 		"run geodns undrain %[1]s on the primary", e.Name, e.Zone)
 }
 
+// ErrNotDrained means that no drain has the given name. A drain with another name may apply: see Extent.
+var ErrNotDrained = errors.New("not drained")
+
 // notDrained returns an error that explains why there is no drain to cancel.
 func (n *change) notDrained(zone, name string) error {
 	if theirs := n.foreign(n.clock).Of(zone, name); len(theirs) > 0 {
@@ -103,7 +107,7 @@ func (n *change) notDrained(zone, name string) error {
 			return fmt.Errorf("%s is drained by drain=yes in zone %s; remove that tag from the zone", name, found[i].Zone)
 		}
 	}
-	return fmt.Errorf("%s is not drained", name)
+	return fmt.Errorf("%s is %w", name, ErrNotDrained)
 }
 
 // suggestions collects the hints for a "failover not found" error.

@@ -354,3 +354,15 @@ func TestCommandFollowsPromotion(t *testing.T) {
 	})
 	s.as("deploy", 0, "drain fra1")
 }
+
+func TestUndrainNamesDrainsOfOthers(t *testing.T) {
+	t.Parallel()
+	s := startAPI(t, "", map[string]string{"shop.example.": shop})
+	s.as("deploy", 0, "drain fra --reason confidential")
+	s.as("deploy", 1, "undrain fra1 --server https://"+s.at, "confidential", "undrain fra --server https://"+s.at)
+	s.as("other", 1, "undrain fra2", "your token may not cancel that drain; run on the primary: geodns undrain fra")
+	status, body := s.request("127.0.0.1", "Bearer secret-other", "POST", "/v1/undrain", `{"name": "fra2"}`)
+	if status != http.StatusBadRequest || strings.Contains(fmt.Sprint(body), "confidential") {
+		t.Errorf("a token without rights to fra got %d and %v, want 400 without the drain's reason", status, body)
+	}
+}

@@ -79,12 +79,13 @@ func TestOpenAPI(t *testing.T) {
 	some, body := []string{""}, []string{"content", "application/json", "schema"}
 	drains := control.DrainResult{Drains: []control.Drain{}, Others: []control.Drain{}, Places: []control.Place{}, Changed: []control.NameChange{}}
 	drains.Primaries, drains.Undrained, drains.Withheld = some, some, some
+	drains.Remaining = []control.RemainingDrain{{}}
 	for where, value := range map[string]any{
 		"/v1/drain post requestBody":       control.DrainRequest{Owners: some},
 		"/v1/undrain post requestBody":     control.UndrainRequest{Owners: some},
 		"/v1/failback post requestBody":    control.FailbackRequest{},
 		"/v1/drain post responses 200":     drains,
-		"/v1/drain post responses 409":     control.Refusal{Primary: "192.0.2.53:53"},
+		"/v1/drain post responses 409":     control.Refusal{Primary: "192.0.2.53:53", Remaining: drains.Remaining},
 		"/v1/failback post responses 200":  control.FailbackResult{Failovers: []control.Failback{}, Withheld: some},
 		"/v1/switch-off get responses 200": control.SwitchOff{Silent: some, SafeWithoutSilent: true, Condition: "x"},
 	} {

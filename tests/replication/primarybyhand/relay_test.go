@@ -90,6 +90,8 @@ func TestCommandsFollowThePrimary(t *testing.T) {
 
 	ns2.MustRun("promote")
 	c.awaitPrimary(ns2, 2)
+	ns3.refuses("undrain 192.0.2.2", "passed to the primary, ns2", "undrain fra --socket "+ns3.Socket)
+	ns3.refuses("undrain 192.0.2.2 --local", "run on the primary: geodns undrain fra\n")
 	ns1.says("undrain fra", "passed to the primary, ns2")
 	c.awaitAnswer("www", bothSites)
 	c.awaitAnswer("db", "192.0.2.18")
@@ -105,6 +107,8 @@ func TestCommandsFollowThePrimary(t *testing.T) {
 		return unless(strings.Contains(out, "undrain fra --local"), out)
 	}, ns2, ns3)
 	ns3.refuses("undrain fra", "local drain on ns3; run geodns undrain fra --local there")
+	ns3.refuses("undrain 192.0.2.2", "local drain on ns3; run geodns undrain fra --local there")
+	ns3.refuses("undrain 192.0.2.2 --local", "undrain fra --local --socket "+ns3.Socket)
 	ns3.MustRun("undrain", "fra", "--local")
 	c.awaitAnswer("www", bothSites)
 
