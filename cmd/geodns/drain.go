@@ -178,9 +178,7 @@ func drainText(w *printer, cmd *cobra.Command, res *control.DrainResult, undrain
 			"to drain it everywhere, run geodns drain on the primary%s\n",
 			strings.Join(res.Primaries, ", "), res.Drains[0].Name, plain.Aside(res.Primary))
 	}
-	for i := range res.Changed {
-		changeText(w, &res.Changed[i])
-	}
+	printChanges(w, res.Changed)
 	w.more(res.ChangedAll-len(res.Changed), "names")
 	if res.ChangedAll == 0 {
 		w.printf("no steered answers are affected\n")
@@ -244,7 +242,7 @@ func drainSubject(d *control.Drain, places []control.Place) string {
 			of = append(of, p.Kind+" of "+p.Zone)
 		}
 	}
-	return d.Name + plain.Aside(strings.Join(of, ", "))
+	return d.Name + plain.Aside(plain.List(of, maxEqualRows))
 }
 
 // spanText formats a drain's start and end. zone is as for timeIn.
@@ -275,24 +273,55 @@ func timeIn(zone *time.Location, t, now time.Time) string {
 	return t.Format(form)
 }
 
-func changeText(w *printer, c *control.NameChange) {
-	line := fmt.Sprintf("%s %s: %s -> %s", c.Before.Name, c.Before.Type, answerText(&c.Before), answerText(&c.After))
-	if n := &c.After; n.Unfiltered {
-		line = fmt.Sprintf("%s %s: no effect, all %d records stay in the answer: %s", n.Name, n.Type, n.Records.All, control.UnfilteredText)
-		w.line(yellow, line+"; edit the zone file instead")
-		return
+// maxEqualRows is the number of names with the same change that still get a row each.
+const maxEqualRows = 5
+
+// changeRow is the effect of a command on a name, without that name.
+type changeRow struct{ colour, recordType, text string }
+
+// printChanges prints a row for each name, but only one for many names with the same change.
+func printChanges(w *printer, changes []control.NameChange) {
+	const examples = 2
+	rows := make([]changeRow, len(changes))
+	names := map[changeRow][]string{}
+	for i := range changes {
+		colour, text := describeChange(&changes[i])
+		rows[i] = changeRow{colour, changes[i].Before.Type, text}
+		names[rows[i]] = append(names[rows[i]], changes[i].Before.Name)
 	}
+	grouped := false
+	for i, row := range rows {
+		subject := changes[i].Before.Name
+		if equal := names[row]; len(equal) > maxEqualRows {
+			if subject != equal[0] {
+				continue
+			}
+			subject = plain.List(equal, examples) + " names,"
+			grouped = true
+		}
+		w.line(row.colour, subject+" "+row.recordType+": "+row.text)
+	}
+	if grouped {
+		w.printf("note: -o json lists the names\n")
+	}
+}
+
+func describeChange(c *control.NameChange) (colour, text string) {
+	if n := &c.After; n.Unfiltered {
+		return yellow, fmt.Sprintf("no effect, all %d records stay in the answer: %s; edit the zone file instead",
+			n.Records.All, control.UnfilteredText)
+	}
+	text = answerText(&c.Before) + " -> " + answerText(&c.After)
 	if c.Lost {
-		w.line(red, line+": no live nodes left"+control.StrandedText(c.After.Stranded))
-		return
+		return red, text + ": no live nodes left" + control.StrandedText(c.After.Stranded)
 	}
 	if f := c.Failover; f != nil && len(f.Answers) == 1 {
-		line = c.Before.Name + " " + c.Before.Type + ": " + movedText(f)
+		text = movedText(f)
 	}
 	if kept := c.After.KeptText(); kept != "" {
-		line += "; " + kept
+		text += "; " + kept
 	}
-	w.printf("%s\n", line)
+	return "", text
 }
 
 // movedText describes how a drain or undrain affects a failover's active step.

@@ -391,3 +391,12 @@ func TestDrainNotPassedOn(t *testing.T) {
 	primary.reconfigure("allow: [127.0.0.1]", "allow: [{peer: 127.0.0.1, strip: true}]")
 	primary.says(`not replicated to secondaries that have "strip: true" set`, "drain", "lon")
 }
+
+func TestDrainGroupsEqualRows(t *testing.T) {
+	s := startWithZones(t, "d", "e", "f", "g", "h", "i")
+	out := s.previews("web2", "www.d.example., www.e.example. and 4 more names, A: 3 of 4", "node of h.example. and 1 more)")
+	if rows := strings.Count(out, " -> "); rows != 1 {
+		t.Errorf("six equal changes got %d rows, want 1:\n%s", rows, out)
+	}
+	s.previews("web2 --zone e.example", "www.e.example. A: 3 of 4")
+}
