@@ -22,7 +22,8 @@ func run(args []string, stdout, stderr io.Writer) int {
 	root.SetOut(stdout)
 	root.SetErr(stderr)
 	if isTerminal(stdout) {
-		root.SetUsageTemplate(wrapFlags(root.UsageTemplate()))
+		width, _ := measureScreen(stdout)
+		fitHelp(root, width)
 	}
 	cmd, err := root.ExecuteC()
 	// geodns serve has put a queue in front of stderr.
@@ -82,12 +83,6 @@ func joinSections(template string) string {
 	const apart = "{{range $group := .Groups}}\n\n{{.Title}}"
 	const joined = "\n\nAvailable Commands:{{range $group := .Groups}}\n {{.Title}}"
 	return strings.Replace(template, apart, joined, 1)
-}
-
-// wrapFlags changes cobra's template so that the flags' descriptions are about as wide as the text above them.
-// It is only for terminals, because grep and scripts expect one line for each flag.
-func wrapFlags(template string) string {
-	return strings.ReplaceAll(template, ".FlagUsages ", ".FlagUsagesWrapped 96 ")
 }
 
 // addSection adds commands that --help lists under one title.

@@ -1,8 +1,11 @@
 package main
 
 import (
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/spf13/cobra"
 )
 
 func TestHelpWrapsFlagsOnlyOnATerminal(t *testing.T) {
@@ -22,5 +25,23 @@ func TestHelpWrapsFlagsOnlyOnATerminal(t *testing.T) {
 	run([]string{"check", "--help"}, &piped, &piped)
 	if line := findLongestLine(piped.String()); len(line) <= limit {
 		t.Errorf("the longest line in a pipe is %q, want each flag on one line", line)
+	}
+}
+
+func TestHelpFitsTheTerminal(t *testing.T) {
+	const width = 80
+	root := newRoot()
+	for _, cmd := range slices.Concat([]*cobra.Command{root}, root.Commands(), runnableBelow(root)) {
+		help := runOnTerminal(t, append(strings.Fields(cmd.CommandPath())[1:], "--help")...)
+		help = strings.ReplaceAll(help, "\r", "")
+		for line := range strings.SplitSeq(help, "\n") {
+			if len(line) > width && !strings.HasPrefix(line, "  geodns ") {
+				t.Errorf("%s --help has the line %q, want at most %d characters", cmd.CommandPath(), line, width)
+			}
+		}
+		joinWords := func(text string) string { return strings.Join(strings.Fields(text), " ") }
+		if !strings.Contains(help, cmd.Example) || !strings.Contains(joinWords(help), joinWords(cmd.Long)) {
+			t.Errorf("%s --help prints\n%swant all of its text, and unchanged examples", cmd.CommandPath(), help)
+		}
 	}
 }
