@@ -37,12 +37,15 @@ type checkFlags struct {
 func newCheck() *cobra.Command {
 	var f checkFlags
 	cmd := &cobra.Command{
-		Use:   "check [ZONEFILE|DIRECTORY...]",
+		Use:   "check [ZONEFILE|DIRECTORY|CONFIG...]",
 		Short: "Check the configuration or individual zone files",
 		Long: `Check parses zone files the same way the server does, then validates each zone and the
-references between zones. With no arguments, it checks the configuration and all its
-zones. If a DIRECTORY has no zone file but a geodns.yaml, it checks that configuration and
-its zones, and needs no secrets.
+references between zones. With no arguments, it checks the installed configuration and all
+its zones. If none is installed, it checks the geodns.yaml in the current directory.
+
+A CONFIG is a .yaml or .yml file. If a DIRECTORY has no zone file but a geodns.yaml, it
+stands for that configuration. Check needs the secrets only of the installed configuration,
+and of one that you give with --config.
 
 On the server, it also reports what would stop a start, such as a listen address that the
 machine lacks, or a port that another program holds. It takes the machine for the server
@@ -52,7 +55,7 @@ store exists. Elsewhere these are only notes, and --no-secrets omits them.
 The exit code is 0 on success, 1 if errors are found, and 78 if the configuration is
 invalid.`,
 		Example: `  geodns check example.org.zone
-  geodns check .               # in your clone
+  geodns check                 # in your clone
   geodns check --user geodns   # on a server, as root`,
 		RunE: f.run,
 	}
@@ -93,7 +96,7 @@ func (f *checkFlags) run(cmd *cobra.Command, files []string) error {
 	if f.revision != "" {
 		report, err = offline.CheckRevision(f.revision, options)
 	} else if len(files) == 0 {
-		report, err = f.checkConfig(cmd, offline.Source{Path: f.config, NoSecrets: f.noSecrets, Etcd: f.etcd, Machine: f.machine(cmd)}, options)
+		report, err = f.checkConfig(cmd, f.chooseConfig(cmd), options)
 	} else {
 		report, err = f.checkPaths(cmd, files, options)
 	}
@@ -118,13 +121,15 @@ func (f *checkFlags) run(cmd *cobra.Command, files []string) error {
 	return failedIf(report.Errors() > 0 || len(report.Gaps) > 0 || failedStrictly, err)
 }
 
-// checkPaths checks zone files, directories of zone files, and clones.
+// checkPaths checks zone files, directories of zone files, configurations, and clones.
 func (f *checkFlags) checkPaths(cmd *cobra.Command, paths []string, o check.Options) (all check.Report, err error) {
 	var zones []string
 	var clones []offline.Source
 	for _, path := range paths {
 		if source, found := offline.FindClone(path, o); found {
 			clones = append(clones, source)
+		} else if isConfigFile(path, o) {
+			clones = append(clones, f.describeConfig(cmd, path))
 		} else {
 			zones = append(zones, path)
 		}
@@ -153,19 +158,6 @@ func (f *checkFlags) checkConfig(cmd *cobra.Command, source offline.Source, o ch
 		warnOfEach(cmd, warnings)
 	}
 	return report, cmp.Or(err, keyErr)
-}
-
-// machine returns what the flags show about this machine.
-func (f *checkFlags) machine(cmd *cobra.Command) offline.Machine {
-	switch {
-	case f.noSecrets:
-		return offline.Elsewhere
-	case cmd.Flags().Changed("user"):
-		return offline.TheServer
-	case f.config == defaultConfig:
-		return offline.Installed
-	}
-	return offline.Possible
 }
 
 // options validates the flags and converts them to check.Options.

@@ -28,11 +28,13 @@ type diffFlags struct {
 func newDiff() *cobra.Command {
 	var f diffFlags
 	cmd := &cobra.Command{
-		Use:   "diff OLD NEW",
+		Use:   "diff [OLD NEW]",
 		Short: "Compare two versions of the zones, and show which clients get another site",
 		Long: `Diff compares two versions of the zones offline. It shows the changed records, the clients
 that get another site, and the fallbacks that change. If the servers will hold the change,
 as when it removes a zone, diff prints the command that confirms it.
+
+With no arguments, diff compares the last commit with your files, and needs no secrets.
 
 OLD and NEW are directories, configurations, or git revisions as REVISION or REVISION:PATH.
 To compare geolocation data, specify two .mmdb files, or one and "builtin", with --config.
@@ -49,12 +51,12 @@ counts Internet users. With "--weight addresses", it counts IPv4 addresses.
 The exit code is 0 without differences, 1 with differences, and 2 for errors. With
 --max-move, it is 1 only if more than that share of the clients move, a private zone becomes
 public, or the input was not fully read. See docs/review.md.`,
-		Example: `  geodns diff HEAD .
+		Example: `  geodns diff
   geodns diff origin/main HEAD --no-secrets --max-move 10% -o markdown
   geodns diff old.mmdb new.mmdb --config geodns.yaml
   geodns diff --export export.txt @ns1.provider.example zones`,
 		Args: func(cmd *cobra.Command, args []string) error {
-			if len(args) > 2 && isServer(args[0]) {
+			if len(args) == 0 || (len(args) > 2 && isServer(args[0])) {
 				return nil
 			}
 			return exactly(2, "specify the old and the new version, such as HEAD .")(cmd, args)
@@ -87,6 +89,13 @@ public, or the input was not fully read. See docs/review.md.`,
 }
 
 func (f *diffFlags) run(cmd *cobra.Command, args []string) error {
+	if len(args) == 0 {
+		if !offline.HasCommit() {
+			return usagef("git finds no commit here to compare with; change to a git repository, or specify the old and the new version")
+		}
+		args = []string{"HEAD", "."}
+		f.source.NoSecrets = true // most clones lack the fleet's key
+	}
 	switch {
 	case isServer(args[0]):
 		return f.compareServer(cmd, args[0], args[1:])

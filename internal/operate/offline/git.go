@@ -154,3 +154,9 @@ func (c *checkout) conceal(err error) error {
 	}
 	return fmt.Errorf("cannot load geolocation data:\n%w", slices.Compact(list))
 }
+
+// HasCommit reports whether the current directory is in a git repository whose HEAD is a commit.
+func HasCommit() bool {
+	_, err := git(nil, "rev-parse", "--verify", "HEAD")
+	return err == nil
+}

@@ -1,0 +1,79 @@
+package main
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"geodns/internal/operate/check"
+	"geodns/internal/operate/offline"
+)
+
+// This file decides which configuration geodns check reads, and how strictly.
+
+const cloneConfig = "geodns.yaml"
+
+// chooseConfig returns the configuration to check if there are no arguments.
+func (f *checkFlags) chooseConfig(cmd *cobra.Command) offline.Source {
+	flagged := offline.Source{Path: f.config, NoSecrets: f.noSecrets, Etcd: f.etcd, Machine: f.machine(cmd)}
+	// A clone must not pass in place of a server's missing configuration.
+	isForServer := cmd.Flags().Changed("user") || f.etcd
+	if isForServer || cmd.Flags().Changed("config") || !isFile(cloneConfig) {
+		return flagged
+	}
+	if _, err := os.Lstat(f.config); errors.Is(err, fs.ErrNotExist) {
+		return f.describeConfig(cmd, cloneConfig)
+	}
+	if f.output == "text" && !f.quiet && !isSameFile(f.config, cloneConfig) {
+		notef(cmd.ErrOrStderr(), "note: checking %s; for this directory, run geodns check %s\n", f.config, cloneConfig)
+	}
+	return flagged
+}
+
+// describeConfig returns how to check a configuration that --config does not name. Only a server has all secrets.
+func (f *checkFlags) describeConfig(cmd *cobra.Command, path string) offline.Source {
+	if cmd.Flags().Changed("user") || isSameFile(path, f.config) {
+		return offline.Source{Path: path, NoSecrets: f.noSecrets, Machine: f.machine(cmd)}
+	}
+	return offline.Source{Path: path, NoSecrets: true, Machine: offline.Elsewhere}
+}
+
+// machine returns what the flags show about this machine.
+func (f *checkFlags) machine(cmd *cobra.Command) offline.Machine {
+	switch {
+	case f.noSecrets:
+		return offline.Elsewhere
+	case cmd.Flags().Changed("user"):
+		return offline.TheServer
+	case f.config == defaultConfig:
+		return offline.Installed
+	}
+	return offline.Possible
+}
+
+// isConfigFile reports whether an argument is a configuration. A valid zone file is none, whatever its name.
+func isConfigFile(path string, o check.Options) bool {
+	if !hasYAMLSuffix(path) || o.Origin != nil || !isFile(path) {
+		return false
+	}
+	asZone, err := offline.Check("", []string{path}, o)
+	return err != nil || asZone.Errors() > 0
+}
+
+func hasYAMLSuffix(path string) bool {
+	return filepath.Ext(path) == ".yaml" || filepath.Ext(path) == ".yml"
+}
+
+func isFile(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.Mode().IsRegular()
+}
+
+func isSameFile(path, other string) bool {
+	a, errA := os.Stat(path)
+	b, errB := os.Stat(other)
+	return errA == nil && errB == nil && os.SameFile(a, b)
+}
