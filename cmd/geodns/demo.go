@@ -51,6 +51,8 @@ shows the path in use.`,
 	return cmd
 }
 
+func findDemoSocket() string { return demo.FindSocket() }
+
 // serveDemo runs one of the demo's name servers. Unlike "geodns serve", it exits on SIGHUP, so closing the
 // terminal stops it.
 func serveDemo(ctx context.Context, s demo.Server) error {

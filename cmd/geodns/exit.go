@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -23,6 +24,9 @@ type usageError struct{ error }
 
 func usagef(format string, args ...any) error { return usageError{fmt.Errorf(format, args...)} }
 
+// flagError is the usageError for a flag that could not be parsed.
+type flagError struct{ error }
+
 // troubleError marks a failure of a command that, like diff(1), keeps exit code 1 for its result.
 type troubleError struct{ error }
 
@@ -39,9 +43,11 @@ func failedIf(failed bool, err error) error {
 	return err
 }
 
-// report prints err, if any, and returns its exit code. With -o json it uses the control socket's
+// report prints err, if any, with its hints, and returns its exit code. With -o json it uses the control socket's
 // error format.
-func report(stderr io.Writer, cmd *cobra.Command, err error) int {
+func report(stderr io.Writer, cmd *cobra.Command, err error, hints ...string) int {
+	output := cmd.Flags().Lookup("output")
+	isJSON := output != nil && output.Value.String() == "json"
 	var invalid config.Errors
 	command := cmd.CommandPath()
 	text, code := fmt.Sprintf("%s: %v", command, err), exitFailure
@@ -49,6 +55,9 @@ func report(stderr io.Writer, cmd *cobra.Command, err error) int {
 	case err == nil:
 		return exitOK
 	case errors.Is(err, errReported):
+		if !isJSON && len(hints) > 0 {
+			fmt.Fprintln(stderr, cleanLines(strings.Join(hints, "\n")))
+		}
 		return exitFailure
 	case errors.As(err, new(usageError)):
 		text, code = fmt.Sprintf("%s: %v; see %s --help", command, err, command), exitUsage
@@ -58,7 +67,8 @@ func report(stderr io.Writer, cmd *cobra.Command, err error) int {
 	if errors.As(err, new(troubleError)) {
 		code = exitUsage
 	}
-	if f := cmd.Flags().Lookup("output"); f != nil && f.Value.String() == "json" {
+	text = strings.Join(append([]string{text}, hints...), "\n")
+	if isJSON {
 		_ = encode(stderr, struct {
 			Error string `json:"error"`
 			Code  int    `json:"code"`

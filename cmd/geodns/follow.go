@@ -56,6 +56,8 @@ func repeatFlags(cmd *cobra.Command, omitted ...string) (flags []string) {
 		}
 		for _, value := range values {
 			switch {
+			case f.Value.Type() != "bool" && f.NoOptDefVal != "": // an optional value must be attached
+				flags = append(flags, "--"+f.Name+"="+value)
 			case f.Value.Type() != "bool":
 				flags = append(flags, "--"+f.Name, value)
 			case value == "true":

@@ -31,3 +31,6 @@ func linuxOnly(name, short string) *cobra.Command {
 
 // loadPulledFiles loads nothing, because only Linux has geodns pull.
 func loadPulledFiles(*cobra.Command, string) bool { return false }
+
+// findDemoSocket finds nothing, because only Linux has geodns demo.
+func findDemoSocket() string { return "" }

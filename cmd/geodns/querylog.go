@@ -144,7 +144,7 @@ func (x *logCommand) logs(args []string, c config.Dnstap) ([]string, error) {
 		return nil, fmt.Errorf("%s sends its query log to a collector at %s; specify the collector's files: geodns log FILE",
 			x.config, c.Socket)
 	case c.File == "":
-		return nil, fmt.Errorf("%s has no query log file; %s, or specify a collector's files",
+		return nil, fmt.Errorf("%s has no query log file; %s, or specify a collector's files; for past incidents, run "+incidentLog,
 			x.config, problem.AnyWorkflow.Apply(`add "dnstap: {file: /var/log/geodns/dnstap}"`))
 	}
 	return []string{c.File}, nil

@@ -30,7 +30,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 	if queue, ok := cmd.ErrOrStderr().(interface{ Flush() }); ok {
 		defer queue.Flush()
 	}
-	return report(cmd.ErrOrStderr(), cmd, err)
+	return report(cmd.ErrOrStderr(), cmd, err, findHints(cmd, args, err)...)
 }
 
 const rootHelp = `Authoritative DNS server that steers traffic
@@ -50,12 +50,14 @@ func newRoot() *cobra.Command {
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		Args:          unknownCommand,
-		RunE: func(*cobra.Command, []string) error {
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			cmd.SetOut(cmd.ErrOrStderr()) // a script that has lost its command must get no output
+			cmd.HelpFunc()(cmd, nil)
 			return usagef("missing command")
 		},
 	}
 	root.SetVersionTemplate("geodns {{.Version}}\n")
-	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usageError{err} })
+	root.SetFlagErrorFunc(rejectFlag)
 	root.SuggestionsMinimumDistance = 2
 	addSection(root, "start", "Set up and run a server:",
 		newDemo(), newInit(), newJoin(), newImport(), newServe(), newUpgrade(), newBackup())
@@ -111,10 +113,18 @@ func unknownCommand(cmd *cobra.Command, args []string) error {
 		return nil
 	}
 	err := fmt.Errorf("unknown command %q", args[0])
-	if near := cmd.SuggestionsFor(args[0]); len(near) > 0 {
-		err = fmt.Errorf("%w, did you mean %s?", err, near[0])
+	if near := correctCommand(cmd, args[0]); near != "" {
+		err = fmt.Errorf("%w, did you mean %s?", err, near)
 	}
 	return usageError{err}
+}
+
+// rejectFlag reports an invalid flag, or the unknown command before it, whose flags are all unknown.
+func rejectFlag(cmd *cobra.Command, err error) error {
+	if args := cmd.Flags().Args(); cmd.HasAvailableSubCommands() && len(args) > 0 {
+		return unknownCommand(cmd, args)
+	}
+	return usageError{flagError{err}}
 }
 
 // exactly returns a validator that requires n arguments. wanted is the error message.

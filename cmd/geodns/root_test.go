@@ -20,7 +20,7 @@ func TestRun(t *testing.T) {
 		stdout string // expected prefix
 		stderr string // expected error output
 	}{
-		{"", exitUsage, "", "geodns: missing command; see geodns --help\n"},
+		{"", exitUsage, "", "Authoritative DNS server"},
 		{"versoin", exitUsage, "", "geodns: unknown command \"versoin\", did you mean version?; see geodns --help\n"},
 		{"flatten", exitUsage, "", "geodns: unknown command \"flatten\"; see geodns --help\n"},
 		{"--colour", exitUsage, "", "geodns: unknown flag: --colour; see geodns --help\n"},

@@ -95,6 +95,16 @@ func connect() (dir string, conn net.Conn, err error) {
 	return "", nil, errors.New("no running demo found; start one with geodns demo, or change to the directory where you ran \"make run\"")
 }
 
+// FindSocket returns the control socket of a running demo, or "" if none is running.
+func FindSocket() string {
+	dir, conn, err := connect()
+	if err != nil {
+		return ""
+	}
+	defer conn.Close()
+	return filepath.Join(dir, controlSocket)
+}
+
 // request sends a command to the running demo; see farm.command.
 func request(name, server string, up bool) (list []node, dir, hidden string, err error) {
 	if list, err = nodesOf(name); err != nil {
