@@ -30,7 +30,8 @@
 //   - udp-*, tcp-*: plain, steered and signed answers, in bursts of 32 (stands for "make bench-peers")
 //   - udp-single: steered answers, one by one at 2,000 a second, with the settings of geodns init
 //   - "flood": a response under overload, which decides how long good clients wait (stands for FloodUDP)
-//   - idle-*: a fleet of three with 300 signed zones (stands for IdleFleet)
+//   - idle-primary, -member: a fleet of three with 300 signed zones (stands for IdleFleet)
+//   - idle-hoster: one server with 600 probed domains, and no receiver
 //   - guide-sent, -written: the IP bytes that the busiest member of the guide's idle fleet sends to the others, and
 //     what its server, etcd and pulls write to a loop device with ext4, including the journal. The traffic to git is
 //     left out

@@ -7,6 +7,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -123,5 +124,28 @@ own._check TXT "v=check1; type=tcp; port=%d; every=1m; fall=1; hold=yes"
 			return srv.awaitAnswer(question{name: name, address: "127.2.1.1"})
 		})
 		return []float64{ms(used)}, err
+	}, err
+}
+
+// idleHoster measures a server without queries or receivers, whose domains share two probed nodes. A turn is long
+// enough to include a survey for incidents.
+func idleHoster(s *side) (turn, error) {
+	const domains = 600
+	web := s.startNode("0.0.0.0", newPort(), answerHTTP)
+	s.write(s.zoneFile("sites.example."), zoneHead+sites+fmt.Sprintf("web._check TXT \"v=check2; type=http; port=%d\"\n", web.port))
+	s.writeZones(domains, zoneHead+`@ 30 ALIAS www
+www A 127.1.0.1
+www A 127.2.0.1
+www._steer TXT "v=steer2; policy=nearest; with=sites.example.; check=web"
+`)
+	srv, err := s.serve(withStore+"dnssec: {resolver: off}\n", served(mainZone))
+	s.sleep(time.Minute) // the first probes
+	return func() ([]float64, error) {
+		before, probed := srv.cpu(), web.accepted.Load()
+		s.sleep(time.Minute)
+		if web.accepted.Load() == probed {
+			return nil, srv.failed(errors.New("no node was probed"))
+		}
+		return []float64{ms(srv.cpu() - before)}, nil
 	}, err
 }

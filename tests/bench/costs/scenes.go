@@ -31,6 +31,7 @@ var scenes = []scene{
 		figures: []figure{{"guide-sent", mbPerDay}, {"guide-written", mbPerDay}, {"guide-requests", thousandsPerDay}},
 		prepare: idleGuideFleet, waits: true,
 	},
+	{figures: []figure{{"idle-hoster", perMinute}}, prepare: idleHoster, waits: true},
 	{figures: []figure{{"probes", perProbe}}, prepare: probes, waits: true},
 	{figures: []figure{{"update-plain", perUpdate}}, prepare: updateInLargeZone("plain"), waits: true},
 	{figures: []figure{{"update-steered", perUpdate}}, prepare: updateInLargeZone("steered"), waits: true},

@@ -22,7 +22,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The configurations use only what release 1.1.0 knows.
+// These settings use only what release 1.1.0 knows.
 const (
 	noStore   = "store: \"\"\n"
 	withStore = "store: geodns.db\n"
