@@ -35,7 +35,7 @@ func TestDocsBeside(t *testing.T) {
 
 func TestLongRunbookPathStaysWhole(t *testing.T) {
 	page := strings.Repeat("long/", 20) + "page.md"
-	lines := runbookLines(&printer{}, page+"#first-step", 2)
+	lines := formatRunbook(&printer{width: maxColumns}, page+"#first-step")
 	if want := packagedDocs + "/" + page; !strings.Contains(string(lines[0]), want) {
 		t.Errorf("the status prints %q, want %s on one line", lines, want)
 	}

@@ -178,7 +178,7 @@ func drainText(w *printer, cmd *cobra.Command, res *control.DrainResult, undrain
 			"to drain it everywhere, run geodns drain on the primary%s\n",
 			strings.Join(res.Primaries, ", "), res.Drains[0].Name, plain.Aside(res.Primary))
 	}
-	printChanges(w, res.Changed)
+	printChanges(w, res.Changed, isTerminal(w.w))
 	w.more(res.ChangedAll-len(res.Changed), "names")
 	if res.ChangedAll == 0 {
 		w.printf("no steered answers are affected\n")
@@ -279,8 +279,9 @@ const maxEqualRows = 5
 // changeRow is the effect of a command on a name, without that name.
 type changeRow struct{ colour, recordType, text string }
 
-// printChanges prints a row for each name, but only one for many names with the same change.
-func printChanges(w *printer, changes []control.NameChange) {
+// printChanges prints a row for each name. On a terminal, many names with the same change share one. In a pipe, grep must
+// find each name.
+func printChanges(w *printer, changes []control.NameChange, onTerminal bool) {
 	const examples = 2
 	rows := make([]changeRow, len(changes))
 	names := map[changeRow][]string{}
@@ -292,7 +293,7 @@ func printChanges(w *printer, changes []control.NameChange) {
 	grouped := false
 	for i, row := range rows {
 		subject := changes[i].Before.Name
-		if equal := names[row]; len(equal) > maxEqualRows {
+		if equal := names[row]; onTerminal && len(equal) > maxEqualRows {
 			if subject != equal[0] {
 				continue
 			}

@@ -392,11 +392,16 @@ func TestDrainNotPassedOn(t *testing.T) {
 	primary.says(`not replicated to secondaries that have "strip: true" set`, "drain", "lon")
 }
 
-func TestDrainGroupsEqualRows(t *testing.T) {
-	s := startWithZones(t, "d", "e", "f", "g", "h", "i")
-	out := s.previews("web2", "www.d.example., www.e.example. and 4 more names, A: 3 of 4", "node of h.example. and 1 more)")
-	if rows := strings.Count(out, " -> "); rows != 1 {
-		t.Errorf("six equal changes got %d rows, want 1:\n%s", rows, out)
+func TestDrainGroupsEqualRowsOnTerminals(t *testing.T) {
+	changes := make([]control.NameChange, 6)
+	for i := range changes {
+		changes[i].Before.Name = fmt.Sprint("www", i)
 	}
-	s.previews("web2 --zone e.example", "www.e.example. A: 3 of 4")
+	for onTerminal, want := range map[bool]int{true: 1, false: len(changes)} {
+		var out strings.Builder
+		printChanges(newPrinter(&out), changes, onTerminal)
+		if rows := strings.Count(out.String(), " -> "); rows != want {
+			t.Errorf("with onTerminal=%t, got %d rows, want %d:\n%s", onTerminal, rows, want, &out)
+		}
+	}
 }

@@ -26,7 +26,7 @@ func fitHelp(root *cobra.Command, width int) {
 		cmd.Long = wrapProse(cmd.Long, width)
 		for _, sub := range cmd.Commands() {
 			indent := "  " + strings.Repeat(" ", sub.NamePadding()) + " "
-			sub.Short = strings.Join(fillLines(sub.Short, width-len(indent)), "\n"+indent)
+			sub.Short = strings.Join(breakLines(sub.Short, width-len(indent)), "\n"+indent)
 		}
 		printHelp(cmd, args)
 	})
@@ -40,18 +40,6 @@ func wrapProse(text string, width int) string {
 		if !slices.ContainsFunc(strings.Split(paragraph, "\n"), isTooWide) {
 			return paragraph
 		}
-		return strings.Join(fillLines(paragraph, width), "\n")
+		return strings.Join(breakLines(strings.ReplaceAll(paragraph, "\n", " "), width), "\n")
 	})
-}
-
-// fillLines distributes the words of a text over lines. It never cuts a word.
-func fillLines(text string, width int) (lines []string) {
-	for word := range strings.FieldsSeq(text) {
-		if last := len(lines) - 1; last >= 0 && len(lines[last])+len(word) < width {
-			lines[last] += " " + word
-		} else {
-			lines = append(lines, word)
-		}
-	}
-	return lines
 }

@@ -162,5 +162,5 @@ func formatHint(purpose, command string) string {
 
 func formatList(title string, items []string) string {
 	const indent = "  "
-	return formatHint(title, strings.Join(fillLines(strings.Join(items, ", "), hintWidth-len(indent)), "\n"+indent))
+	return formatHint(title, strings.Join(breakLines(strings.Join(items, ", "), hintWidth-len(indent)), "\n"+indent))
 }
