@@ -314,7 +314,7 @@ func declareKinds() map[string]kind {
 		},
 		// The edit may be intended, so this is no warning.
 		kindDropped: {
-			level: notice, needsPerson: true, runbook: "mistakes.md#undoing-a-mistake",
+			level: notice, needsPerson: true, runbook: "update.md#when-a-file-deletes-updates",
 			headline: "A zone file has deleted records from dynamic updates or a former primary.",
 			affected: "Yes, unless the edit was intended.",
 		},
