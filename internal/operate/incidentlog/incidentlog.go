@@ -36,12 +36,17 @@ type recorder struct {
 	log     *slog.Logger
 	started time.Time
 	entries map[string]*entry // by ID
+	sawPlan bool              // the previous list had planned work
 }
 
 // entry is an incident that is open in the log, or waits for its first line.
 type entry struct {
 	latest control.Incident
 	began  time.Time
+	// recovers is when its nodes began to pass their probes again, or zero.
+	recovers time.Time
+	// followsPlan is true if it began during or right after planned work. A deploy may undrain a node before its first good probe.
+	followsPlan bool
 	// level has applied since changed. A line is due if it differs from logged.
 	level, logged control.Level
 	changed       time.Time
@@ -49,14 +54,15 @@ type entry struct {
 	worst control.Incident
 }
 
-// record logs the lines that are due, and reports whether others still wait.
-func (r *recorder) record(now time.Time, all []control.Incident) (waits bool) {
+// record logs the lines that are due.
+func (r *recorder) record(now time.Time, all []control.Incident) {
 	own := slices.DeleteFunc(slices.Clone(all), func(x control.Incident) bool { return x.ReportedBy != "" })
 	for _, x := range own {
-		if r.entries[x.ID] == nil && findLevel(&x, own).IsAlarm() {
-			r.entries[x.ID] = &entry{latest: x, began: due.First(x.Since, now)}
+		if r.entries[x.ID] == nil && findLevel(&x, own).IsAlarm() && !onlyRecovers(&x) {
+			r.entries[x.ID] = &entry{latest: x, began: due.First(x.Since, now), followsPlan: r.sawPlan}
 		}
 	}
+	r.sawPlan = slices.ContainsFunc(own, func(x control.Incident) bool { return x.Level == control.LevelPlanned })
 	for _, e := range slices.SortedFunc(maps.Values(r.entries), causesFirst) {
 		e.observe(now, own)
 		if e.level != e.logged && r.hasLasted(e, now) {
@@ -65,10 +71,21 @@ func (r *recorder) record(now time.Time, all []control.Incident) (waits bool) {
 		if e.level == absent && e.logged == absent {
 			delete(r.entries, e.latest.ID)
 		}
-		waits = waits || e.level != e.logged
 	}
-	return waits
 }
+
+// needsCloseWatch reports whether a line waits, or an incident is so young that seconds matter for its duration.
+func (r *recorder) needsCloseWatch(now time.Time) bool {
+	const young = 5 * time.Minute
+	for _, e := range r.entries {
+		if e.level != e.logged || now.Sub(e.began) < young {
+			return true
+		}
+	}
+	return false
+}
+
+func onlyRecovers(x *control.Incident) bool { return x.Recovering && x.Level != control.LevelCritical }
 
 func causesFirst(a, b *entry) int {
 	return cmp.Or(cmp.Compare(a.latest.Cause, b.latest.Cause), cmp.Compare(a.latest.ID, b.latest.ID))
@@ -92,7 +109,12 @@ func (e *entry) observe(now time.Time, all []control.Incident) {
 	} else if e.isOutOfSight(all) {
 		level = e.logged
 	}
-	if e.logged == absent && !level.IsAlarm() {
+	e.recovers = due.First(e.recovers, now)
+	if !e.latest.Recovering {
+		e.recovers = time.Time{}
+	}
+	isHarmless := !level.IsAlarm() || (e.followsPlan && onlyRecovers(&e.latest))
+	if e.logged == absent && isHarmless {
 		level = absent
 	}
 	// An incident that alternates between two levels must still get its first line.
@@ -109,7 +131,8 @@ func (e *entry) isOutOfSight(all []control.Incident) bool {
 }
 
 func (r *recorder) hasLasted(e *entry, now time.Time) bool {
-	if overview.IsAboutNodes(e.latest.Kind) {
+	mayBePlanned := e.followsPlan && e.logged == absent && e.level != control.LevelCritical
+	if overview.IsAboutNodes(e.latest.Kind) && !mayBePlanned {
 		return now.Sub(e.changed) >= nodeWait
 	}
 	return now.Sub(e.changed) >= serverWait && now.Sub(r.started) >= startWait
@@ -129,7 +152,7 @@ func (r *recorder) writeLine(e *entry) {
 	case e.level == absent:
 		event = overview.EventIncidentEnded
 		x = e.worst
-		text = "Ended after " + plain.Span(lasted) + ": " + x.Headline
+		text = "Ended after " + plain.Span(lasted) + plain.Aside(e.describeRecovery()) + ": " + x.Headline
 	default:
 		event = overview.EventIncidentChanged
 		text = "Changed to " + string(x.Level) + " after " + plain.Span(lasted) + ": " + describe(&x)
@@ -138,6 +161,14 @@ func (r *recorder) writeLine(e *entry) {
 	r.log.Warn(text, "event", event, "incident", x.ID, "severity", x.Level, "cause", x.Cause,
 		"since", e.began.UTC().Format(time.RFC3339), "seconds", int(lasted.Seconds()))
 	e.logged = e.level
+}
+
+// describeRecovery tells the fault from the wait for good probes, which damping can make much longer.
+func (e *entry) describeRecovery() string {
+	if e.recovers.IsZero() {
+		return ""
+	}
+	return "probes passed again after " + plain.Span(e.recovers.Sub(e.began))
 }
 
 // describe returns the headline, and whether users are affected.

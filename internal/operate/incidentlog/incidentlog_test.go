@@ -96,6 +96,8 @@ func TestLines(t *testing.T) {
 	hearsay.ReportedBy = "ns1"
 	hiding := newIncident("drill", control.LevelPlanned, "")
 	hiding.Hides = []string{site.ID}
+	returning := site
+	returning.Recovering = true
 	calm := during(100)
 	siteFor40s := []string{"Began (warning): London is down.", "Ended after 40 seconds: London is down."}
 
@@ -118,11 +120,16 @@ func TestLines(t *testing.T) {
 		"a warning becomes minor": {[]phase{calm, during(10, node), during(30, minor), calm}, []string{
 			"Began (warning): web1 is down.", "Changed to notice after 10 seconds: web1 is down.", "Ended after 40 seconds: web1 is down.",
 		}},
-		"a silent server":           {[]phase{calm, during(40, silent), calm}, []string{"Began (warning): ns2 is silent.", "Ended after 40 seconds: ns2 is silent."}},
-		"a failed start":            {[]phase{during(100, noZones)}, []string{"Began (critical): No zone is served."}},
-		"an ordinary start":         {[]phase{during(50, noZones, silent), calm}, nil},
-		"a new zone":                {[]phase{calm, during(10, noZones), calm}, nil},
-		"maintenance":               {[]phase{calm, during(600, switchedOff, drain), calm}, nil},
+		"a silent server":                 {[]phase{calm, during(40, silent), calm}, []string{"Began (warning): ns2 is silent.", "Ended after 40 seconds: ns2 is silent."}},
+		"a failed start":                  {[]phase{during(100, noZones)}, []string{"Began (critical): No zone is served."}},
+		"an ordinary start":               {[]phase{during(50, noZones, silent), calm}, nil},
+		"a new zone":                      {[]phase{calm, during(10, noZones), calm}, nil},
+		"maintenance":                     {[]phase{calm, during(600, switchedOff, drain), calm}, nil},
+		"an undrain right after a deploy": {[]phase{calm, during(60, drain), during(8, site), during(300, returning), calm}, nil},
+		"an undrain of a dead site":       {[]phase{calm, during(60, drain), during(40, site), calm}, siteFor40s},
+		"a slow recovery": {[]phase{calm, during(20, site), during(300, returning), calm}, []string{
+			"Began (warning): London is down.", "Ended after 5 minutes (probes passed again after 20 seconds): London is down.",
+		}},
 		"a notice":                  {[]phase{calm, during(600, minor), calm}, nil},
 		"another server's incident": {[]phase{calm, during(600, hearsay), calm}, nil},
 	} {
@@ -134,8 +141,8 @@ func TestLines(t *testing.T) {
 
 func TestIdleServerSeldomLooks(t *testing.T) {
 	s := server{surveyTakes: 20 * time.Millisecond, unannounced: true}
-	lines := s.play(t, during(3000), during(600, newIncident("disk:ns1", control.LevelWarning, "The disk is full.")))
-	if got := fmt.Sprint(lines); got != "[Began (warning): The disk is full.]" || s.surveys > 120 {
-		t.Errorf("got the lines %s from %d surveys in an hour, want the full disk from at most 120", got, s.surveys)
+	lines := s.play(t, during(3500), during(100, newIncident("disk:ns1", control.LevelWarning, "The disk is full.")))
+	if got := fmt.Sprint(lines); got != "[Began (warning): The disk is full.]" || s.surveys > 200 {
+		t.Errorf("got the lines %s from %d surveys in an hour, want the full disk from at most 200", got, s.surveys)
 	}
 }

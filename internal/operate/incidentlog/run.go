@@ -44,10 +44,9 @@ func Run(ctx context.Context, u Uses) {
 	r := recorder{log: u.Log, started: time.Now(), entries: map[string]*entry{}}
 	surveyed := r.started
 	var cost, tookBefore time.Duration
-	lineWaits := false
 	for due.Rest(ctx, time.Second) && !u.Stopping.Load() {
 		p := whileIdle
-		if lineWaits || surveyed.Before(u.LastChange().Add(changeLasts)) {
+		if r.needsCloseWatch(surveyed) || surveyed.Before(u.LastChange().Add(changeLasts)) {
 			p = afterChange
 		}
 		if time.Since(surveyed) < p.pauseAfter(cost) {
@@ -59,6 +58,6 @@ func Run(ctx context.Context, u Uses) {
 		took := surveyed.Sub(began)
 		cost = min(took, tookBefore) // a single slow survey may only have waited for the disk
 		tookBefore = took
-		lineWaits = r.record(surveyed, incidents)
+		r.record(surveyed, incidents)
 	}
 }

@@ -87,10 +87,11 @@ func (n *night) awaitCalm() {
 
 func (n *night) begin(what string) { n.t.Log(time.Now().UTC().Format(time.TimeOnly), what) }
 
-// deploy restarts each node under a drain, and then edits every zone.
-func (n *night) deploy() {
+// deploy restarts nodes under a drain, and then edits every zone.
+func (n *night) deploy(numbers ...int) {
 	n.begin("a deploy")
-	for i, address := range n.Web {
+	for _, i := range numbers {
+		address := n.Web[i]
 		n.AwaitPrimary().MustRun("drain", address, "--reason", "deploy")
 		time.Sleep(longerThanWait) // the cached answers expire
 		n.stopNodes[i]()
@@ -132,7 +133,7 @@ func TestNightFitsOneScreen(t *testing.T) {
 	awaitIncidentLine(t, witness, "incident-ended fleet-silent:"+primary.Name)
 	n.awaitCalm()
 
-	n.deploy()
+	n.deploy(1)                // a third outage would damp London for minutes
 	time.Sleep(longerThanWait) // for a late line
 	lines := readIncidentLines(witness)
 	if len(lines) > 24 {
@@ -150,7 +151,7 @@ func TestNightFitsOneScreen(t *testing.T) {
 
 func TestPlannedWorkLogsNoIncident(t *testing.T) {
 	n := startNight(t)
-	n.deploy()
+	n.deploy(0, 1)
 	for _, m := range n.Members {
 		n.begin("a reboot of " + m.Name)
 		m.Stop()
