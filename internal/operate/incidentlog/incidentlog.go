@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"geodns/internal/base/due"
-	"geodns/internal/base/plain"
 	"geodns/internal/control"
 	"geodns/internal/operate/overview"
 )
@@ -25,10 +24,7 @@ const (
 	serverWait = 15 * time.Second
 )
 
-// startWait is the time that a server gets to find the others and fetch its zones.
-const startWait = time.Minute
-
-// absent is the level of an incident that the status does not list.
+// absent is the level of an incident that is over, or deserves no line.
 const absent control.Level = ""
 
 // recorder compares each list of incidents with what it has logged. It reads no clock.
@@ -36,17 +32,18 @@ type recorder struct {
 	log     *slog.Logger
 	started time.Time
 	entries map[string]*entry // by ID
-	sawPlan bool              // the previous list had planned work
+	// surveyed is the time of the previous list, and plans has the IDs of its planned work.
+	surveyed     time.Time
+	plans        []string
+	plansChanged time.Time
 }
 
-// entry is an incident that is open in the log, or waits for its first line.
+// entry is an incident that the status lists, or that is open in the log.
 type entry struct {
 	latest control.Incident
 	began  time.Time
 	// recovers is when its nodes began to pass their probes again, or zero.
 	recovers time.Time
-	// followsPlan is true if it began during or right after planned work. A deploy may undrain a node before its first good probe.
-	followsPlan bool
 	// level has applied since changed. A line is due if it differs from logged.
 	level, logged control.Level
 	changed       time.Time
@@ -57,66 +54,108 @@ type entry struct {
 // record logs the lines that are due.
 func (r *recorder) record(now time.Time, all []control.Incident) {
 	own := slices.DeleteFunc(slices.Clone(all), func(x control.Incident) bool { return x.ReportedBy != "" })
+	r.notePlans(now, own)
 	for _, x := range own {
-		if r.entries[x.ID] == nil && findLevel(&x, own).IsAlarm() && !onlyRecovers(&x) {
-			r.entries[x.ID] = &entry{latest: x, began: due.First(x.Since, now), followsPlan: r.sawPlan}
+		if r.entries[x.ID] == nil {
+			// Since can be far older than the incident, as when an edit leaves a name with a node that died last week.
+			r.entries[x.ID] = &entry{latest: x, began: due.Later(due.First(x.Since, now), r.surveyed)}
 		}
 	}
-	r.sawPlan = slices.ContainsFunc(own, func(x control.Incident) bool { return x.Level == control.LevelPlanned })
 	for _, e := range slices.SortedFunc(maps.Values(r.entries), causesFirst) {
-		e.observe(now, own)
+		isListed := e.observe(now, own)
+		switch {
+		case isListed:
+			e.setLevel(now, r.chooseLevel(e, own))
+		case e.isOutOfSight(own):
+			e.setLevel(now, e.logged)
+		default:
+			e.setLevel(now, absent)
+		}
 		if e.level != e.logged && r.hasLasted(e, now) {
 			r.writeLine(e)
 		}
-		if e.level == absent && e.logged == absent {
+		// The age of a drain says nothing about a later fault of its nodes.
+		if e.isQuiet() && (!isListed || overview.IsPlanned(e.latest.Kind)) {
 			delete(r.entries, e.latest.ID)
 		}
 	}
+	r.surveyed = now
 }
+
+func (r *recorder) notePlans(now time.Time, all []control.Incident) {
+	var plans []string
+	for _, x := range all {
+		if overview.IsPlanned(x.Kind) {
+			plans = append(plans, x.ID)
+		}
+	}
+	if slices.Sort(plans); !slices.Equal(plans, r.plans) {
+		r.plans = plans
+		r.plansChanged = now
+	}
+}
+
+// followsPlan reports whether an incident has become a warning just as planned work began or ended. For example, a deploy
+// may undrain a node before its first good probe.
+func (r *recorder) followsPlan(e *entry) bool {
+	rises := e.level == control.LevelWarning && !e.logged.IsAlarm()
+	return rises && e.changed.Sub(r.plansChanged) < changeLasts
+}
+
+// isQuiet reports whether the incident has no line, and none is due.
+func (e *entry) isQuiet() bool { return e.level == absent && e.logged == absent }
 
 // needsCloseWatch reports whether a line waits, or an incident is so young that seconds matter for its duration.
 func (r *recorder) needsCloseWatch(now time.Time) bool {
 	const young = 5 * time.Minute
 	for _, e := range r.entries {
-		if e.level != e.logged || now.Sub(e.began) < young {
+		if e.level != e.logged || (!e.isQuiet() && now.Sub(e.began) < young) {
 			return true
 		}
 	}
 	return false
 }
 
-func onlyRecovers(x *control.Incident) bool { return x.Recovering && x.Level != control.LevelCritical }
-
 func causesFirst(a, b *entry) int {
 	return cmp.Or(cmp.Compare(a.latest.Cause, b.latest.Cause), cmp.Compare(a.latest.ID, b.latest.ID))
 }
 
-// findLevel counts a warning as planned if its cause is, such as a silent name server at a drained site.
-func findLevel(x *control.Incident, all []control.Incident) control.Level {
-	isPlannedCause := func(c control.Incident) bool { return c.ID == x.Cause && c.Level == control.LevelPlanned }
-	if x.Level == control.LevelWarning && slices.ContainsFunc(all, isPlannedCause) {
-		return control.LevelPlanned
+// observe takes the incident's state from a list that has the worst first.
+func (e *entry) observe(now time.Time, all []control.Incident) (isListed bool) {
+	i := slices.IndexFunc(all, func(x control.Incident) bool { return x.ID == e.latest.ID })
+	if i < 0 {
+		return false
 	}
-	return x.Level
-}
-
-// observe takes the entry's level from a list that has the worst incidents first.
-func (e *entry) observe(now time.Time, all []control.Incident) {
-	level := absent
-	if i := slices.IndexFunc(all, func(x control.Incident) bool { return x.ID == e.latest.ID }); i >= 0 {
-		e.latest = all[i]
-		level = findLevel(&e.latest, all)
-	} else if e.isOutOfSight(all) {
-		level = e.logged
-	}
+	e.latest = all[i]
 	e.recovers = due.First(e.recovers, now)
 	if !e.latest.Recovering {
 		e.recovers = time.Time{}
 	}
-	isHarmless := !level.IsAlarm() || (e.followsPlan && onlyRecovers(&e.latest))
-	if e.logged == absent && isHarmless {
-		level = absent
+	return true
+}
+
+// chooseLevel returns the status's level for a listed incident, or absent if the log should not have it.
+func (r *recorder) chooseLevel(e *entry, all []control.Incident) control.Level {
+	x := &e.latest
+	isPlannedCause := func(c control.Incident) bool { return c.ID == x.Cause && c.Level == control.LevelPlanned }
+	switch {
+	case overview.IsPlanned(x.Kind) && !x.Level.IsAlarm():
+		return absent // the drain goes on, but its trouble is over
+	case x.Level == control.LevelCritical, e.logged != absent:
+		return x.Level
+	case x.Level != control.LevelWarning:
+		return absent
+	case slices.ContainsFunc(all, isPlannedCause):
+		return absent // as with a silent name server at a drained site
+	case r.entries[x.Continues] != nil:
+		return absent // the lost site has its own lines
+	case x.Recovering && (e.isQuiet() || r.followsPlan(e)):
+		return absent
 	}
+	return x.Level
+}
+
+func (e *entry) setLevel(now time.Time, level control.Level) {
 	// An incident that alternates between two levels must still get its first line.
 	awaitsFirstLine := e.logged == absent && e.level != absent
 	if level != e.level && !awaitsFirstLine {
@@ -131,50 +170,8 @@ func (e *entry) isOutOfSight(all []control.Incident) bool {
 }
 
 func (r *recorder) hasLasted(e *entry, now time.Time) bool {
-	mayBePlanned := e.followsPlan && e.logged == absent && e.level != control.LevelCritical
-	if overview.IsAboutNodes(e.latest.Kind) && !mayBePlanned {
+	if overview.IsAboutNodes(e.latest.Kind) && !r.followsPlan(e) {
 		return now.Sub(e.changed) >= nodeWait
 	}
-	return now.Sub(e.changed) >= serverWait && now.Sub(r.started) >= startWait
-}
-
-// writeLine always logs a warning, so that a filter which shows the start also shows the end.
-func (r *recorder) writeLine(e *entry) {
-	x := e.latest
-	x.Level = e.level
-	lasted := e.changed.Sub(e.began).Round(time.Second)
-	var event, text string
-	switch {
-	case e.logged == absent:
-		event = overview.EventIncidentStarted
-		text = "Began (" + string(x.Level) + "): " + describe(&x)
-		e.worst = x
-	case e.level == absent:
-		event = overview.EventIncidentEnded
-		x = e.worst
-		text = "Ended after " + plain.Span(lasted) + plain.Aside(e.describeRecovery()) + ": " + x.Headline
-	default:
-		event = overview.EventIncidentChanged
-		text = "Changed to " + string(x.Level) + " after " + plain.Span(lasted) + ": " + describe(&x)
-		e.worst = slices.MinFunc([]control.Incident{e.worst, x}, func(a, b control.Incident) int { return control.WorstFirst(a.Level, b.Level) })
-	}
-	r.log.Warn(text, "event", event, "incident", x.ID, "severity", x.Level, "cause", x.Cause,
-		"since", e.began.UTC().Format(time.RFC3339), "seconds", int(lasted.Seconds()))
-	e.logged = e.level
-}
-
-// describeRecovery tells the fault from the wait for good probes, which damping can make much longer.
-func (e *entry) describeRecovery() string {
-	if e.recovers.IsZero() {
-		return ""
-	}
-	return "probes passed again after " + plain.Span(e.recovers.Sub(e.began))
-}
-
-// describe returns the headline, and whether users are affected.
-func describe(x *control.Incident) string {
-	if a := x.Answer(control.UsersQuestion); a != nil {
-		return x.Headline + " " + a.Question + " " + a.Short
-	}
-	return x.Headline
+	return now.Sub(e.changed) >= serverWait && now.Sub(r.started) >= overview.StartupTime
 }

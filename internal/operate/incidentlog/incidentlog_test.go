@@ -98,6 +98,11 @@ func TestLines(t *testing.T) {
 	hiding.Hides = []string{site.ID}
 	returning := site
 	returning.Recovering = true
+	otherDrain := newIncident("drain:web9", control.LevelPlanned, "web9 is drained.")
+	failingDrain := drain
+	failingDrain.Level = warning
+	longDead := site
+	longDead.Since = time.Date(1999, 1, 1, 0, 0, 0, 0, time.UTC)
 	calm := during(100)
 	siteFor40s := []string{"Began (warning): London is down.", "Ended after 40 seconds: London is down."}
 
@@ -130,8 +135,15 @@ func TestLines(t *testing.T) {
 		"a slow recovery": {[]phase{calm, during(20, site), during(300, returning), calm}, []string{
 			"Began (warning): London is down.", "Ended after 5 minutes (probes passed again after 20 seconds): London is down.",
 		}},
-		"a notice":                  {[]phase{calm, during(600, minor), calm}, nil},
-		"another server's incident": {[]phase{calm, during(600, hearsay), calm}, nil},
+		"a short loss beside an old drain": {
+			[]phase{during(100, otherDrain), during(10, site, otherDrain), during(100, otherDrain)},
+			[]string{"Began (warning): London is down.", "Ended after 10 seconds: London is down."},
+		},
+		"a short drain beside a dead node":     {[]phase{during(100, minor), during(6, node, otherDrain), during(100, minor)}, nil},
+		"the drain of a lost site has caches":  {[]phase{calm, during(10, site), during(30, failingDrain), during(100, otherDrain)}, siteFor40s},
+		"an edit leaves only a long-dead node": {[]phase{during(5), during(39, longDead), calm}, siteFor40s},
+		"a notice":                             {[]phase{calm, during(600, minor), calm}, nil},
+		"another server's incident":            {[]phase{calm, during(600, hearsay), calm}, nil},
 	} {
 		if got := new(server).play(t, c.phases...); !slices.Equal(got, c.want) {
 			t.Errorf("%s: got the lines %q, want %q", name, got, c.want)

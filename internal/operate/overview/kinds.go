@@ -144,6 +144,9 @@ func (k kind) aboutUsers() bool { return k.about == ofSite || k.about == ofNodes
 // IsAboutNodes reports whether a kind of incident is about sites, nodes or names, and not about name servers or zones.
 func IsAboutNodes(kind string) bool { return kinds()[kind].aboutUsers() }
 
+// IsPlanned reports whether a kind of incident is planned work, such as a drain.
+func IsPlanned(kind string) bool { return kinds()[kind].level == control.LevelPlanned }
+
 // kinds returns the table of all kinds. The caller must not modify it.
 var kinds = sync.OnceValue(func() map[string]kind {
 	table := declareKinds()

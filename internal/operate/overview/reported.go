@@ -31,11 +31,14 @@ func IncidentReports(all []control.Incident) []IncidentReport {
 	})
 }
 
+// StartupTime is how long a server may take to find the others and fetch its zones.
+const StartupTime = time.Minute
+
 // DropStartup leaves out what a server sees in its first minute only because it has yet to find the others and
 // fetch its zones. That is no news for the fleet.
 func DropStartup(all []control.Incident, uptime time.Duration) []control.Incident {
 	usual := []string{kindZoneDown, kindUnsteered, kindPrimary, kindCutOff, kindNoRoute}
-	return where(all, func(x control.Incident) bool { return uptime >= time.Minute || !slices.Contains(usual, x.Kind) })
+	return where(all, func(x control.Incident) bool { return uptime >= StartupTime || !slices.Contains(usual, x.Kind) })
 }
 
 // addReported adds the other servers' critical incidents, unless they are critical here too.
