@@ -126,9 +126,10 @@ func (f *checkFlags) checkPaths(cmd *cobra.Command, paths []string, o check.Opti
 	var zones []string
 	var clones []offline.Source
 	for _, path := range paths {
+		mayBeConfig := len(paths) == 1 || filepath.Base(path) == cloneConfig // zones/* may match other YAML files
 		if source, found := offline.FindClone(path, o); found {
 			clones = append(clones, source)
-		} else if isConfigFile(path, o) {
+		} else if mayBeConfig && isConfigFile(path, o) {
 			clones = append(clones, f.describeConfig(cmd, path))
 		} else {
 			zones = append(zones, path)

@@ -84,3 +84,8 @@ func TestBareDiffNeedsNoSecrets(t *testing.T) {
 	git("commit -qm first")
 	reviewed(t, "diff", exitOK, "^No differences")
 }
+
+func TestOtherYAMLAmongZonesIsNoConfiguration(t *testing.T) {
+	t.Chdir(zoneFiles(t, map[string]string{"ci.yml": "jobs: []\n", "a.example.zone": checkedTop}))
+	reviewed(t, "check a.example.zone ci.yml", exitFailure, "zone a.example.")
+}

@@ -5,6 +5,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"strings"
@@ -22,8 +23,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 	root.SetOut(stdout)
 	root.SetErr(stderr)
 	if isTerminal(stdout) {
-		width, _ := measureScreen(stdout)
-		fitHelp(root, width)
+		fitHelp(root, cmp.Or(measureWidth(stdout), usualColumns))
 	}
 	cmd, err := root.ExecuteC()
 	// geodns serve has put a queue in front of stderr.

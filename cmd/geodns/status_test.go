@@ -30,8 +30,9 @@ func TestEveryFormHasRunbookAndFits(t *testing.T) {
 	commands := []string{
 		"geodns zone rollback example.org. 2027010201", "geodns zone reload example.org --force",
 		"geodns drain lon --for 2h --reason repair", "dig @192.0.2.1 example.org AXFR",
+		"git -C /srv/dns config core.autocrlf false", "chmod o= /etc/geodns/fleet.key",
 	}
-	isCopied := func(line string) bool { return strings.Contains(line, "geodns") }
+	isCopied := func(line string) bool { return strings.Contains(line, "geodns") || strings.Contains(line, "git -C") }
 	for width := minColumns; width <= maxColumns; width++ {
 		for _, short := range []bool{false, true} {
 			var out strings.Builder

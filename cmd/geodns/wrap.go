@@ -35,10 +35,17 @@ func measureWidth(out io.Writer) int {
 	return min(max(width, minColumns), maxColumns)
 }
 
-// unbreakable matches a word, or a command within a sentence, so that a command or path can be copied. A command has up
-// to three plain words, and then flags with their values, and words such as names and numbers.
-var unbreakable = regexp.MustCompile(`\(?(?:geodns|dig|git|systemctl)(?: [a-z][a-z-]*\b){0,3}` +
-	`(?:[^ ,;]* --?[a-z][^ ,;]*(?: [^ ,;-][^ ,;]*)?|[^ ,;]* (?:[^ ,;]*[0-9/=@+]|[^ ,;]+\.[a-z]|[A-Z]+\b))*[^ ]*|[^ ]+`)
+// These patterns find a command within a sentence. A wrong match only moves a line break.
+const (
+	wordChar   = `[^ ,;]`
+	program    = `(?:\(|[^ ]*bin/)?(?:geodns|dig|git(?: -C [^ ]+)?|systemctl|journalctl|rndc|chmod|chown)`
+	plainWords = `(?: [a-z][a-z-]*\b){0,3}`
+	anyFlag    = `--?[a-zA-Z]` + wordChar + `*(?: '[^']*'| [^ ,;-]` + wordChar + `*)?`
+	operand    = wordChar + `*[0-9/=@+]|` + wordChar + `+\.[a-z]|(?:[A-Z]+|true|false)\b`
+)
+
+// unbreakable matches a command or a word, so that commands and paths can be copied.
+var unbreakable = regexp.MustCompile(program + plainWords + `(?:` + wordChar + `* (?:` + anyFlag + `|` + operand + `))*[^ ]*|[^ ]+`)
 
 // breakLines fills lines of a width. Without a positive width, the text is one line.
 func breakLines(text string, width int) (lines []string) {
