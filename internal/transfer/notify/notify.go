@@ -47,7 +47,7 @@ type Options struct {
 
 const (
 	// NOTIFYs are sent in bursts with a pause between them, which limits the rate to about 12,000
-	// per second.
+	// per second. The timer slack can lower that to 7,000.
 	burst = 64
 	pause = 5 * time.Millisecond
 	// minInterval is the minimum interval between NOTIFYs for one zone and peer. Changes within it are
