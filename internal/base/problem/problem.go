@@ -26,6 +26,8 @@ type Problem struct {
 	Peer    string `json:"-"`                // the address or URL of the fleet's or etcd's server that it is about, if known
 	Node    string `json:"-"`                // the address or host of the node that it is about, if any
 	File    string `json:"-"`                // the name of the exported file that it is about, if any
+	// Serial is the last version that had the records which it reports as lost.
+	Serial uint32 `json:"-"`
 	// Held is true for a change that waits for a confirmation. Its remedy is complete, because it asks for no new edit.
 	Held bool `json:"-"`
 	// StaysReady is true for a mild case of a code that usually fails /readyz.

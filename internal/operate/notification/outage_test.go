@@ -2,6 +2,7 @@ package notification
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -131,5 +132,24 @@ func TestDrainOfLostSiteKeepsPaging(t *testing.T) {
 		if len(alerts) != 1 {
 			t.Errorf("with the cause %s, the critical alerts are %q, want one", cause.ID, alerts)
 		}
+	}
+}
+
+// The next edit ends the problem, but does not bring the records back.
+func TestDroppedUpdatesAreSentAfterTheirEnd(t *testing.T) {
+	tr := &tracker{self: "ns1", entries: map[string]*entry{}}
+	dropped := control.Incident{ID: control.KindDropped, Kind: control.KindDropped, Level: control.LevelNotice, NeedsPerson: true}
+	v := view{now: time.Now(), wait: 30 * time.Second, incidents: []control.Incident{dropped}}
+	var opens []bool
+	for range 300 {
+		if id, r, ok := tr.next(v); ok {
+			tr.done(v.now, id, r, true)
+			opens = append(opens, r.Open)
+		}
+		v.now = v.now.Add(time.Second)
+		v.incidents = nil
+	}
+	if want := []bool{true, false}; !slices.Equal(opens, want) {
+		t.Errorf("the records are open=%v, want %v", opens, want)
 	}
 }

@@ -24,5 +24,18 @@ func (t *tracker) keepUnsent(all []control.Incident) []control.Incident {
 			}
 		}
 	}
-	return all
+	return t.keepDropped(all)
+}
+
+// keepDropped puts back a loss of updates until its message is sent. The next edit ends that incident, but not the loss.
+func (t *tracker) keepDropped(all []control.Incident) []control.Incident {
+	e := t.entries[control.KindDropped]
+	if e == nil || e.root.IsZero() {
+		return all
+	}
+	isSent := e.Last.Open && e.changeAt.IsZero()
+	if isSent || slices.ContainsFunc(all, func(x control.Incident) bool { return x.ID == control.KindDropped }) {
+		return all
+	}
+	return append(slices.Clone(all), e.incident)
 }

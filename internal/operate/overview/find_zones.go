@@ -2,6 +2,7 @@ package overview
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -58,6 +59,9 @@ func problemIncident(kind, headline, affected string, problems []problem.Problem
 func subjectOf(p problem.Problem) string {
 	if p.Code == problem.StoreRefusesChanges { // its zone is only the last that was refused
 		return ""
+	}
+	if p.Code == problem.UpdatesDropped && p.Zone != "" { // a second loss in the zone needs its own message
+		return fmt.Sprintf("%s (serial %d)", short(p.Zone), p.Serial)
 	}
 	return short(cmp.Or(p.Node, p.File, p.Zone))
 }

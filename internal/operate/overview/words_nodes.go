@@ -394,7 +394,11 @@ func adviseOnRateLimit() control.Advice {
 // mentionFloodGuard adds one possible cause to the remedy for status 403. Wrong permissions give the same status.
 func mentionFloodGuard(fix control.Advice) control.Advice {
 	const hint = "If the probes passed before, a rate limit may cause their status 403: exempt the name servers from it."
-	fix.Long = sentences(hint, fix.Long)
+	if len(fix.Commands) > 0 { // the text ends by introducing them
+		fix.Long = sentences(hint, fix.Long)
+	} else {
+		fix.Long = sentences(fix.Long, hint)
+	}
 	return fix
 }
 

@@ -3,6 +3,7 @@ package overview
 import (
 	"cmp"
 	"fmt"
+	"strings"
 	"time"
 
 	"geodns/internal/base/lists"
@@ -27,7 +28,7 @@ func headlineOf(s *survey, kind string) string {
 }
 
 func adviseOnProblem(p problem.Problem) control.Advice {
-	return todo(sentence(cmp.Or(p.Remedy, "fix the cause")), "Reported: "+p.Text+".")
+	return todo(sentence(cmp.Or(p.Remedy, "fix the cause")), "Reported: "+strings.TrimSuffix(p.Text, ".")+".")
 }
 
 func describeUnsteered(st *control.Status, x *control.Incident) {

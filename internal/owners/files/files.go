@@ -64,6 +64,7 @@ type Loader struct {
 // zoneState holds the warnings about a zone that outlast a scan.
 type zoneState struct {
 	conflict, dropped, kept string // from merging the file with dynamic updates
+	droppedFrom             uint32 // the last serial with the dropped records
 	merged                  *mergedRecords
 	ineffective             string // truncated or misnamed steering records
 	opening                 string // what became of the updates when the zone was opened

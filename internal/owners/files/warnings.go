@@ -45,7 +45,7 @@ func (ld *Loader) Problems(scope problem.Scope) (list []problem.Problem) {
 			merges = append(merges, problem.Problem{Code: problem.UpdatesConflict, Zone: name, Text: z.conflict})
 		}
 		if z.dropped != "" && !z.merged.allRestored(served) {
-			merges = append(merges, problem.Problem{Code: problem.UpdatesDropped, Zone: name, Text: z.dropped})
+			merges = append(merges, problem.Problem{Code: problem.UpdatesDropped, Zone: name, Text: z.dropped, Serial: z.droppedFrom})
 		}
 		if z.kept != "" && !z.merged.allDeleted(served) {
 			merges = append(merges, problem.Problem{Code: problem.RecordsKept, Zone: name, Text: z.kept})
@@ -99,7 +99,13 @@ func (ld *Loader) noteRecords(apex []byte, c *publish.Checked) {
 	if len(c.Dropped)+len(c.Kept) > 0 {
 		m = &mergedRecords{c.Dropped, c.Kept}
 	}
-	ld.zones.Edit(apex, func(z *zoneState) { z.merged = m })
+	ld.zones.Edit(apex, func(z *zoneState) {
+		z.merged = m
+		z.droppedFrom = 0
+		if len(c.Dropped) > 0 {
+			z.droppedFrom = c.Before.Serial()
+		}
+	})
 }
 
 // allRestored reports whether z has all dropped records again. m and z may be nil.
