@@ -42,6 +42,8 @@ type recorder struct {
 type entry struct {
 	latest control.Incident
 	began  time.Time
+	// mayBeOlder is true if it was there when this process started, and the status does not say since when.
+	mayBeOlder bool
 	// recovers is when its nodes began to pass their probes again, or zero.
 	recovers time.Time
 	// level has applied since changed. A line is due if it differs from logged.
@@ -58,7 +60,8 @@ func (r *recorder) record(now time.Time, all []control.Incident) {
 	for _, x := range own {
 		if r.entries[x.ID] == nil {
 			// Since can be far older than the incident, as when an edit leaves a name with a node that died last week.
-			r.entries[x.ID] = &entry{latest: x, began: due.Later(due.First(x.Since, now), r.surveyed)}
+			began := due.Later(due.First(x.Since, now), r.surveyed)
+			r.entries[x.ID] = &entry{latest: x, began: began, mayBeOlder: r.surveyed.IsZero() && x.Since.IsZero()}
 		}
 	}
 	for _, e := range slices.SortedFunc(maps.Values(r.entries), causesFirst) {
@@ -72,7 +75,7 @@ func (r *recorder) record(now time.Time, all []control.Incident) {
 			e.setLevel(now, absent)
 		}
 		if e.level != e.logged && r.hasLasted(e, now) {
-			r.writeLine(e)
+			r.writeLine(e, own)
 		}
 		// The age of a drain says nothing about a later fault of its nodes.
 		if e.isQuiet() && (!isListed || overview.IsPlanned(e.latest.Kind)) {

@@ -103,6 +103,10 @@ func TestLines(t *testing.T) {
 	failingDrain.Level = warning
 	longDead := site
 	longDead.Since = time.Date(1999, 1, 1, 0, 0, 0, 0, time.UTC)
+	silent.Subjects = []string{"ns2"}
+	bothSilent := newIncident("fleet-silent:ns2,ns3", warning, "Both are silent.")
+	bothSilent.Subjects = []string{"ns2", "ns3"}
+	bothSilent.Hides = []string{silent.ID}
 	calm := during(100)
 	siteFor40s := []string{"Began (warning): London is down.", "Ended after 40 seconds: London is down."}
 
@@ -115,7 +119,7 @@ func TestLines(t *testing.T) {
 		"it is missing for a moment":  {[]phase{calm, during(20, site), during(1), during(19, site), calm}, siteFor40s},
 		"it is drained, and repaired": {[]phase{calm, during(10, site), during(30, drain), calm}, siteFor40s},
 		"it is hidden":                {[]phase{calm, during(10, site), during(30, hiding), calm}, siteFor40s},
-		"it is lost at the start":     {[]phase{during(40, site), calm}, siteFor40s},
+		"it is lost at the start":     {[]phase{during(40, site), calm}, []string{siteFor40s[0], "Ended after at least 40 seconds: London is down."}},
 		"it gets worse": {[]phase{calm, during(10, site), during(10, worse), during(10, site), calm}, []string{
 			"Began (warning): London is down.",
 			"Changed to critical after 10 seconds: London is lost. Are users affected? Yes.",
@@ -133,7 +137,7 @@ func TestLines(t *testing.T) {
 		"an undrain right after a deploy": {[]phase{calm, during(60, drain), during(8, site), during(300, returning), calm}, nil},
 		"an undrain of a dead site":       {[]phase{calm, during(60, drain), during(40, site), calm}, siteFor40s},
 		"a slow recovery": {[]phase{calm, during(20, site), during(300, returning), calm}, []string{
-			"Began (warning): London is down.", "Ended after 5 minutes (probes passed again after 20 seconds): London is down.",
+			"Began (warning): London is down.", "Ended after 5m20s (probes passed again after 20 seconds): London is down.",
 		}},
 		"a short loss beside an old drain": {
 			[]phase{during(100, otherDrain), during(10, site, otherDrain), during(100, otherDrain)},
@@ -142,8 +146,12 @@ func TestLines(t *testing.T) {
 		"a short drain beside a dead node":     {[]phase{during(100, minor), during(6, node, otherDrain), during(100, minor)}, nil},
 		"the drain of a lost site has caches":  {[]phase{calm, during(10, site), during(30, failingDrain), during(100, otherDrain)}, siteFor40s},
 		"an edit leaves only a long-dead node": {[]phase{during(5), during(39, longDead), calm}, siteFor40s},
-		"a notice":                             {[]phase{calm, during(600, minor), calm}, nil},
-		"another server's incident":            {[]phase{calm, during(600, hearsay), calm}, nil},
+		"one of two servers returns": {[]phase{calm, during(40, silent), during(40, bothSilent), during(40, silent)}, []string{
+			"Began (warning): ns2 is silent.", "Began (warning): Both are silent.",
+			"Ended after 40 seconds: Both are silent. Still open: ns2 is silent.",
+		}},
+		"a notice":                  {[]phase{calm, during(600, minor), calm}, nil},
+		"another server's incident": {[]phase{calm, during(600, hearsay), calm}, nil},
 	} {
 		if got := new(server).play(t, c.phases...); !slices.Equal(got, c.want) {
 			t.Errorf("%s: got the lines %q, want %q", name, got, c.want)
