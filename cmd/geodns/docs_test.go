@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -36,7 +37,7 @@ func TestDocsBeside(t *testing.T) {
 func TestLongRunbookPathStaysWhole(t *testing.T) {
 	page := strings.Repeat("long/", 20) + "page.md"
 	lines := formatRunbook(&printer{width: maxColumns}, page+"#first-step")
-	if want := packagedDocs + "/" + page; !strings.Contains(string(lines[0]), want) {
+	if want := packagedDocs + "/" + page; !strings.Contains(fmt.Sprint(lines), want) {
 		t.Errorf("the status prints %q, want %s on one line", lines, want)
 	}
 }

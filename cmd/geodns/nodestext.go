@@ -27,7 +27,7 @@ func nodesText(w *printer, n *control.Nodes, workflow problem.Workflow, now time
 	for _, d := range n.Drains {
 		switch line := drainLine(&d, now, time.UTC); {
 		case d.Retired:
-			w.printf("note: %s\n", line)
+			w.printLines(wrap(w, "", "note: ", line, unlimited))
 		case d.Unmatched:
 			w.remark(red, line)
 		default:

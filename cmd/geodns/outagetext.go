@@ -79,9 +79,10 @@ func formatRunbook(w *printer, link string) []styled {
 	return formatAnswer(w, "Runbook", text, unlimited)
 }
 
-// formatAnswer puts a text beside its question, or below it on a narrow terminal.
+// formatAnswer puts a text beside its question, or below it if the terminal is too narrow for that, or for a path.
 func formatAnswer(w *printer, question, text string, limit int) []styled {
-	if w.width == 0 || w.width >= usualColumns {
+	firstWord, _, _ := strings.Cut(text, " ")
+	if w.width == 0 || w.width >= max(usualColumns, len(adviceLabel(question)+firstWord)) {
 		return wrap(w, "", adviceLabel(question), text, limit)
 	}
 	return append([]styled{"  " + w.paint("", question)}, wrap(w, "", "    ", text, limit)...)

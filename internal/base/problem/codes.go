@@ -108,7 +108,8 @@ var (
 	UpdatesDropped = OfZones.remembered("updates-dropped", raises("updates-dropped"), editsZones,
 		"A zone has lost records that came from dynamic updates or from a former primary. The records were not in the zone "+
 			"file, so geodns deleted them when it loaded the file.",
-		"The records are served again, the file is read again, or the zone is removed.")
+		"The records are served again, the file is read again, or the zone is removed. A restart, an upgrade or a change of "+
+			"primary ends it too.")
 	RecordsKept = OfZones.remembered("records-kept", statusOnly, editsNothing,
 		"Some of a zone's records are not in the zone file. Either you deleted them from the file, or dynamic updates added "+
 			"them. geodns cannot tell which happened, so it keeps serving the records.",

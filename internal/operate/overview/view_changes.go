@@ -70,6 +70,9 @@ func describe(s *survey, e entry) control.Event {
 	if strings.HasPrefix(e.fields["event"], "drain-") {
 		out.Text += (&control.Drain{Owner: e.fields["owner"]}).For()
 	}
+	if e.fields["event"] == "transferred-drains-changed" {
+		out.Text += ", now: " + cmp.Or(e.fields["names"], "none")
+	}
 	wentDown := e.fields["event"] == healthEvent && e.fields["to"] == "down"
 	if wentDown || e.fields["event"] == "drain-set" {
 		out.Text = because(out.Text, e.fields["reason"])

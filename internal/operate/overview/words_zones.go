@@ -24,10 +24,17 @@ func headlineOf(s *survey, kind string) string {
 	if kind == kindPull && failingPulls(s) != nil {
 		return "geodns pull is failing on " + join(failingPulls(s)) + "."
 	}
+	if kind == kindDropped {
+		zones := lists.Map(zonesOfProblems(s.problems.all(problem.UpdatesDropped)), short)
+		return s.kinds[kind].headline + " Check " + join(zones) + "."
+	}
 	return s.kinds[kind].headline
 }
 
 func adviseOnProblem(p problem.Problem) control.Advice {
+	if p.Code == problem.UpdatesDropped { // its text has the commands
+		p.Remedy = "restore the records if you need them"
+	}
 	return todo(sentence(cmp.Or(p.Remedy, "fix the cause")), "Reported: "+strings.TrimSuffix(p.Text, ".")+".")
 }
 

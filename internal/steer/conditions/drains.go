@@ -9,7 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/base/paged"
+	"geodns/internal/base/plain"
 	"geodns/internal/health"
 	"geodns/internal/steer"
 )
@@ -108,7 +110,9 @@ func (k *WorldKeeper) SetForeign(zone string, list health.Drains) {
 		if len(list) == 0 {
 			delete(transferred, zone)
 		}
-		k.o.Log.Info("drains updated by zone transfer", "event", "transferred-drains-changed", "zone", zone, "drains", len(list))
+		names := lists.Map(list, func(d health.Drain) string { return d.Name })
+		k.o.Log.Info("drains updated by zone transfer", "event", "transferred-drains-changed", "zone", zone, "drains", len(list),
+			"names", plain.List(names, 3))
 		n.transferred = transferred
 		n.setDrains(n.local)
 		return true
