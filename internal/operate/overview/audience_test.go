@@ -21,8 +21,12 @@ func TestProblemsNameKnownKinds(t *testing.T) {
 
 func TestLossOfDataSendsOneMessage(t *testing.T) {
 	for _, codes := range [][]problem.Code{
-		{problem.UpdatesLost}, {problem.UpdatesUnrecovered}, {problem.UpdatesDropped}, {problem.Exported},
-		{problem.SecondaryReplaced}, {problem.SecondaryReplaced, problem.CopySaved},
+		{problem.UpdatesLost},
+		{problem.UpdatesUnrecovered},
+		{problem.UpdatesDropped},
+		{problem.Exported},
+		{problem.SecondaryReplaced},
+		{problem.SecondaryReplaced, problem.CopySaved},
 	} {
 		all := lists.Map(codes, func(c problem.Code) problem.Problem {
 			return problem.Problem{Code: c, Zone: "shop.example.", Text: "lost"}

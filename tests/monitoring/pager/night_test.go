@@ -60,6 +60,9 @@ func startNight(t *testing.T) *night {
 	declareSites(n.Fleet)
 	n.Clone.Replace(n.ZoneFile, "at=51", "name=London; at=51")
 	n.Clone.Replace(n.ZoneFile, "at=40", "name=New York; at=40")
+	for i, address := range n.Web { // otherwise a drain would leave the machine's IPv6 address in the answers
+		n.Clone.Append(n.ZoneFile, fmt.Sprintf(`web%d._node TXT "v=node2; addr=%s; addr=%s"`, i+1, address, n.IPv6Of(address)))
+	}
 	n.Clone.MustShell("for i in $(seq 49); do geodns init customer$i.org; done")
 	n.startNodes(0, 1)
 	n.Start()
