@@ -169,10 +169,11 @@ func NewSite(t testing.TB, prefix, outside, inside string, more ...string) *Site
 	t.Helper()
 	holder := exec.Command("sleep", "1d")
 	holder.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Pdeathsig: syscall.SIGKILL}
-	if err := holder.Start(); err != nil {
+	wait, err := startOnOwnThread(holder)
+	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _, _ = holder.Process.Kill(), holder.Wait() })
+	t.Cleanup(func() { _, _ = holder.Process.Kill(), wait() })
 	s := &Site{t: t, PID: holder.Process.Pid}
 	MustRun(t, "ip", "-batch", s.writeBatch(
 		fmt.Sprintf("link add %s type veth peer name %s netns %d", outside, inside, s.PID),
