@@ -202,7 +202,7 @@ func TestRefusedCatalogHidesOnlyDroppedZones(t *testing.T) {
 		relist("x", "a.")
 		f.suppliers[0].dead = true
 		f.pass(3 * time.Hour)
-		_, warnings := problem.Lines(f.Problems(time.Now()))
+		_, warnings := problem.Lines(problem.Arrange(f.Problems(time.Now())))
 		// The two zones are "a" and the catalog.
 		if got := strings.Join(warnings, "\n"); !strings.Contains(got, "2 zones not refreshed") {
 			f.t.Errorf("the warnings are:\n%s\nwant 2 zones not refreshed", got)
@@ -231,7 +231,7 @@ func TestRefusedCatalogHidesNoLaterError(t *testing.T) {
 		relist("x")
 		f.suppliers[0].dead = true
 		f.pass(3 * time.Hour)
-		_, warnings := problem.Lines(f.Problems(time.Now()))
+		_, warnings := problem.Lines(problem.Arrange(f.Problems(time.Now())))
 		if got := strings.Join(warnings, "\n"); !strings.Contains(got, "1 zone not refreshed") {
 			f.t.Errorf("the warnings are:\n%s\nwant 1 zone not refreshed", got)
 		}
@@ -434,6 +434,6 @@ func TestDrainLimit(t *testing.T) {
 }
 
 func (sec *Secondary) refusedCatalogs() []string {
-	reasons, _ := problem.Lines(sec.catalogProblems())
+	reasons, _ := problem.Lines(problem.Arrange(sec.catalogProblems()))
 	return reasons
 }
