@@ -20,34 +20,38 @@ const (
 
 // FailoverState describes the active step of a failover. It must remain comparable with ==.
 type FailoverState struct {
-	Step string // name as in order=, or "" if none is active yet
+	Step string `json:"Step"` // name as in order=, or "" if none is active yet
 	// Since is when the step became active. By is ByCommand, ByForce or "". Reason is the
 	// operator's reason or the cause of an automatic move. Server is the name server that decided,
 	// or "" for this one.
-	Since              time.Time `json:",omitzero"`
-	By, Reason, Server string    `json:",omitzero"`
+	Since  time.Time `json:"Since,omitzero"`
+	By     string    `json:"By,omitzero"`
+	Reason string    `json:"Reason,omitzero"`
+	Server string    `json:"Server,omitzero"`
 
 	// First is set for the first step in order=. Held is set if the step stays active although it
 	// is not up.
-	First, Held bool `json:",omitzero"`
+	First bool `json:"First,omitzero"`
+	Held  bool `json:"Held,omitzero"`
 	// Unproven is set if a better step is up, but the move to it waits for probes.
 	Unproven bool `json:"-"`
 	// Back is the time of the scheduled failback to a preferred step, or zero if there is none.
-	Back time.Time `json:",omitzero"`
+	Back time.Time `json:"Back,omitzero"`
 	// Plain is set if a server without stored state would choose the same step.
-	Plain bool `json:",omitzero"`
+	Plain bool `json:"Plain,omitzero"`
 	// Role is set if a check has role=writable. Writers lists the writable steps, separated by
 	// commas. Alarm is the time since which there has been no writer or more than one; it is zero
 	// if there is exactly one or nothing is known yet.
-	Role    bool      `json:",omitzero"`
-	Writers string    `json:",omitzero"`
-	Alarm   time.Time `json:",omitzero"`
+	Role    bool      `json:"Role,omitzero"`
+	Writers string    `json:"Writers,omitzero"`
+	Alarm   time.Time `json:"Alarm,omitzero"`
 	// Commands and Turns determine the precedence of a shared decision: see decision.Decision.
-	Commands, Turns uint64 `json:",omitzero"`
+	Commands uint64 `json:"Commands,omitzero"`
+	Turns    uint64 `json:"Turns,omitzero"`
 	// Copy is set on a secondary, and Link is the state of its connection to the primary. Follows
 	// is set if this server does not move the failover automatically. Ahead is set if the primary
 	// has not published the decision yet.
-	Copy           bool          `json:",omitzero"`
+	Copy           bool          `json:"Copy,omitzero"`
 	Link           decision.Link `json:"-"`
 	Follows, Ahead bool          `json:"-"`
 	// ByHand is set if the policy has failover=manual.

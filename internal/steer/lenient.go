@@ -13,7 +13,7 @@ import (
 
 // FallbackPolicy is a previous policy that stays in use because its replacement is invalid.
 type FallbackPolicy struct {
-	Text string
+	Text string `json:"Text"`
 	// With is the version of the with= zone that the policy used, or nil. Later versions may lack
 	// the names that it needs.
 	With *zone.Zone `json:"-"`

@@ -9,9 +9,9 @@ import (
 
 // Unit identifies a site or node across all zones that use it.
 type Unit struct {
-	Zone string // declaring zone, with trailing dot
-	Name string // label
-	Node bool
+	Zone string `json:"Zone"` // declaring zone, with trailing dot
+	Name string `json:"Name"` // label
+	Node bool   `json:"Node"`
 }
 
 // Key returns a hash that identifies u to other name servers, also of other releases.

@@ -13,32 +13,32 @@ import (
 // answers depend on.
 type SavedRule struct {
 	// Rule identifies the rule across zone versions by its types and relative owner name.
-	Rule []byte
+	Rule []byte `json:"Rule"`
 	// Side is the active step, if it differs from the default. Fields that are recomputed after a
 	// restart are omitted.
-	Side FailoverState `json:",omitzero"`
+	Side FailoverState `json:"Side,omitzero"`
 	// At holds the active step's addresses, so that the step can be recognised after a rename.
-	At []byte `json:",omitempty"`
+	At []byte `json:"At,omitempty"`
 	// Up holds the recovery time of each preferred failover step, for failback=DURATION.
-	Up map[string]time.Time `json:",omitempty"`
+	Up map[string]time.Time `json:"Up,omitempty"`
 	// Gone is set if all failover steps were down. Found is when the first of them recovered.
-	Gone  bool      `json:",omitempty"`
-	Found time.Time `json:",omitzero"`
+	Gone  bool      `json:"Gone,omitempty"`
+	Found time.Time `json:"Found,omitzero"`
 	// Removed is when the failover was removed from the zone: see Dormant.
-	Removed time.Time `json:",omitzero"`
+	Removed time.Time `json:"Removed,omitzero"`
 	// Held lists the most recently live records of each type. It is set only while some type has no
 	// live record (see keptSet).
-	Held [3][]byte `json:",omitzero"`
+	Held [3][]byte `json:"Held,omitzero"`
 	// Away lists the sites and records to ramp up when they recover. Back has the recovery times of
 	// those ramping up now.
-	Away []string             `json:",omitempty"`
-	Back map[string]time.Time `json:",omitempty"`
+	Away []string             `json:"Away,omitempty"`
+	Back map[string]time.Time `json:"Back,omitempty"`
 	// Fresh lists new sites and records that have never been live. They are not ramped up.
-	Fresh []string `json:",omitempty"`
+	Fresh []string `json:"Fresh,omitempty"`
 	// Former is the fallback for an invalid policy; its Text is empty if there is none. Lent is the
 	// 1-based index of Former.With in Remembered.Lent.
-	Former FallbackPolicy `json:",omitzero"`
-	Lent   int            `json:",omitempty"`
+	Former FallbackPolicy `json:"Former,omitzero"`
+	Lent   int            `json:"Lent,omitempty"`
 }
 
 // Stored reports whether any part of x must survive a restart.
@@ -120,9 +120,9 @@ func (m *SavedRule) state() *RuleState {
 // Remembered is the stored steering state of all zones.
 type Remembered struct {
 	// Zones holds the state of each zone's policies, by zone name in presentation form.
-	Zones map[string][]SavedRule
+	Zones map[string][]SavedRule `json:"Zones"`
 	// Lent holds old versions of with= zones that fallback policies still need.
-	Lent [][]wire.RR `json:",omitempty"`
+	Lent [][]wire.RR `json:"Lent,omitempty"`
 }
 
 // Remember converts the state of all zones to its stored form.

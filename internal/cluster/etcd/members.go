@@ -11,10 +11,11 @@ import (
 
 // Member is a member of the cluster.
 type Member struct {
-	ID      uint64
-	PeerURL string
+	ID      uint64 `json:"ID"`
+	PeerURL string `json:"PeerURL"`
 	// Learner is true while it has no vote. Started is true once it has run.
-	Learner, Started bool
+	Learner bool `json:"Learner"`
+	Started bool `json:"Started"`
 }
 
 // Members returns the list that a majority agrees on. It tries each server once.

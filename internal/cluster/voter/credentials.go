@@ -27,7 +27,11 @@ type credentials struct {
 }
 
 // PEM holds the credentials for the etcd process.
-type PEM struct{ CAs, Certificate, Key []byte }
+type PEM struct {
+	CAs         []byte `json:"CAs"`
+	Certificate []byte `json:"Certificate"`
+	Key         []byte `json:"Key"`
+}
 
 // ServerName returns the name in the certificates of a cluster's members.
 func ServerName(token string) string { return token + ".etcd.geodns.invalid" }

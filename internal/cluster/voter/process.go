@@ -41,13 +41,16 @@ var Command = []string{"fleet", "etcd-server"}
 
 // Spec is what the process reads from its standard input, as one line of JSON. It is always the same program.
 type Spec struct {
-	Name, Dir, Token string
+	Name  string `json:"Name"`
+	Dir   string `json:"Dir"`
+	Token string `json:"Token"`
 	// Listen and Address are the fleet's.
-	Listen, Address netip.AddrPort
+	Listen  netip.AddrPort `json:"Listen"`
+	Address netip.AddrPort `json:"Address"`
 	// Without data, the process founds a cluster if Founds is set, or joins Members.
-	Founds  bool
-	Members []etcd.Member
-	PEM     PEM
+	Founds  bool          `json:"Founds"`
+	Members []etcd.Member `json:"Members"`
+	PEM     PEM           `json:"PEM"`
 }
 
 // PeerURLs returns where the process listens for the other members, and where they reach it.

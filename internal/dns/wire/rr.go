@@ -5,10 +5,10 @@ import "iter"
 // RR is a resource record of class IN, as used by zones, changesets and transfers. The slices
 // belong to the producer, so a consumer must copy them to retain the record.
 type RR struct {
-	Owner []byte // wire form, lower case
-	Type  Type
-	TTL   uint32 // seconds
-	Data  []byte // RDATA in wire form, with names uncompressed and their case preserved
+	Owner []byte `json:"Owner"` // wire form, lower case
+	Type  Type   `json:"Type"`
+	TTL   uint32 `json:"TTL"`  // seconds
+	Data  []byte `json:"Data"` // RDATA in wire form, with names uncompressed and their case preserved
 }
 
 // MaxTTL is the largest TTL, in seconds. Values with the top bit set are treated as 0 (RFC 2181 8).

@@ -27,8 +27,8 @@ const (
 
 // saved is what survives a restart.
 type saved struct {
-	Since  time.Time
-	Offers []Offer
+	Since  time.Time `json:"Since"`
+	Offers []Offer   `json:"Offers"`
 }
 
 // Save returns the state for New. It returns nil if that has not changed since the last call, or if

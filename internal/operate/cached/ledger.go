@@ -36,30 +36,32 @@ const (
 
 // Key identifies one way in which clients are sent to an address, or to the host of a steered CNAME.
 type Key struct {
-	Addr       netip.Addr `json:",omitzero"`
-	Site       string     `json:",omitempty"`
-	Host       string     `json:",omitempty"`
-	Zone, Name string
-	Type       wire.Type
-	Plain      bool `json:",omitempty"` // no policy steers the name
+	Addr  netip.Addr `json:"Addr,omitzero"`
+	Site  string     `json:"Site,omitempty"`
+	Host  string     `json:"Host,omitempty"`
+	Zone  string     `json:"Zone"`
+	Name  string     `json:"Name"`
+	Type  wire.Type  `json:"Type"`
+	Plain bool       `json:"Plain,omitempty"` // no policy steers the name
 	// Spare is set if the address is not drained, but down or on standby. A name server with other probe
 	// results may hand it out.
-	Spare bool `json:",omitempty"`
+	Spare bool `json:"Spare,omitempty"`
 }
 
 // Offer is a Key that is, or was, in the answers.
 type Offer struct {
 	Key
-	TTL uint32
+	TTL uint32 `json:"TTL"`
 	// Until is the time that the TTL counts down to, or zero.
-	Until time.Time `json:",omitzero"`
+	Until time.Time `json:"Until,omitzero"`
 	// Checked is set if the address passes the name's health checks.
 	Checked bool `json:"-"`
 	// Left is when it left this server's answers, or its TTL was lowered. Expires is when no resolver
 	// has it cached any more. Both are zero for a current offer.
-	Left, Expires time.Time `json:",omitzero"`
+	Left    time.Time `json:"Left,omitzero"`
+	Expires time.Time `json:"Expires,omitzero"`
 	// Open is set while a secondary may still make the offer, and Late names one that is known to lag.
-	Open bool           `json:",omitempty"`
+	Open bool           `json:"Open,omitempty"`
 	Late netip.AddrPort `json:"-"`
 	// ExpiresIfOff is set while only silent secondaries lag. It is what Expires would be if they answered no client.
 	ExpiresIfOff time.Time `json:"-"`

@@ -53,7 +53,7 @@ func (k *WorldKeeper) ShareLoads(f Fleet) {
 // Spilling is the stored state of an overloaded site or node that diverts some of its clients.
 type Spilling struct {
 	steer.Unit
-	Capacity uint64
+	Capacity uint64 `json:"Capacity"`
 	spill.State
 }
 

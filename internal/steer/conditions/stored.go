@@ -15,7 +15,7 @@ type SavedState struct {
 	Drains []health.Drain `json:"-"`
 	// Remembered is the rule state: active steps, held answers and ramps.
 	steer.Remembered
-	Spill []Spilling
+	Spill []Spilling `json:"Spill"`
 }
 
 // Store persists the runtime state across restarts.

@@ -23,16 +23,17 @@ const (
 type State struct {
 	// Share is the fraction of its usual clients that the site or node gets. It ranges from 1/64 to
 	// 1.
-	Share float64
+	Share float64 `json:"Share"`
 	// Rate is the number of answers per second in the last interval.
-	Rate float64
+	Rate float64 `json:"Rate"`
 	// Demand is the estimated answer rate if no clients were sent elsewhere. It is smoothed for
 	// small capacities, where noise would dominate.
-	Demand float64
+	Demand float64 `json:"Demand"`
 	// Grew is set if the last change increased the share. Wait is the number of intervals to back
 	// off after an overshoot, and Waited is how many have passed.
-	Grew         bool
-	Wait, Waited int
+	Grew   bool `json:"Grew"`
+	Wait   int  `json:"Wait"`
+	Waited int  `json:"Waited"`
 }
 
 // Judge returns the state after one interval, given its length and answer rate.
