@@ -88,7 +88,7 @@ func (l zoneList) lacks(name string) bool {
 	}
 }
 
-func (zoneList) Answer(steertxt.Name) (alias.Answer, bool) {
+func (zoneList) Answer(wire.Domain) (alias.Answer, bool) {
 	return alias.Answer{Addrs: []netip.Addr{netip.MustParseAddr(outsideA)}}, true
 }
 
@@ -119,7 +119,7 @@ func TestAliasesEqualOracle(t *testing.T) {
 			c, targets := &zone.Changeset{}, []string(nil)
 			for range rapid.IntRange(1, 2).Draw(t, "targets") {
 				target := strings.ToLower(src.Qname(append(names, owners...)))
-				if name := steertxt.Name(zonefile.Apex(target)); steertxt.ValidTarget(name, target) && !slices.Contains(targets, target) {
+				if name := wire.Domain(zonefile.Apex(target)); steertxt.ValidTarget(name, target) && !slices.Contains(targets, target) {
 					record := strings.TrimSuffix(zonefile.Apex(owner), apex) + steertxt.AliasLabels + apex
 					c.Add = append(c.Add, wire.RR{Owner: []byte(record), Type: wire.TypeTXT, TTL: 77, Data: wire.AppendText(nil, steertxt.AliasText(name))})
 					targets = append(targets, target)

@@ -135,7 +135,7 @@ func (b aliasBuilder) addPoolNode(label string, checks []int) {
 }
 
 // addHost adds the member for a site's or node's host.
-func (b aliasBuilder) addHost(host steertxt.Name, label string, node *item[steertxt.Node], site *item[steertxt.Site], checks []int) {
+func (b aliasBuilder) addHost(host wire.Domain, label string, node *item[steertxt.Node], site *item[steertxt.Site], checks []int) {
 	sum := fnv.New128a()
 	sum.Write([]byte(label + "\x00" + string(host)))
 	x := b.placed(node, site, true)

@@ -147,7 +147,7 @@ func (b *ruleBuilder) readNotes() {
 
 // nodeFor returns the node whose target= comes first on a path, or nil. Of several, it prefers one that the
 // policy names, and then one with a site.
-func (b *ruleBuilder) nodeFor(path []steertxt.Name) *item[steertxt.Node] {
+func (b *ruleBuilder) nodeFor(path []wire.Domain) *item[steertxt.Node] {
 	var nodes []*item[steertxt.Node]
 	for i := 0; i < len(path) && nodes == nil; i++ {
 		if nodes = b.names.own.hosts[path[i]]; nodes == nil {
@@ -266,7 +266,7 @@ func (b *ruleBuilder) moot(rule string) bool {
 }
 
 // CopiedFrom returns the ALIAS target that the policy was copied from, or "".
-func (p Policy) CopiedFrom() steertxt.Name {
+func (p Policy) CopiedFrom() wire.Domain {
 	if p.b.s.copy == nil {
 		return ""
 	}

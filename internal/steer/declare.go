@@ -26,7 +26,7 @@ type declared struct {
 	nets    map[netip.Prefix]*item[steertxt.Site]
 	lengths []int
 	addrs   map[netip.Addr]*item[steertxt.Node]
-	hosts   map[steertxt.Name][]*item[steertxt.Node] // by target=
+	hosts   map[wire.Domain][]*item[steertxt.Node] // by target=
 }
 
 // item is a parsed site, node or check declaration.
@@ -287,7 +287,7 @@ func (d *declared) index(c *compiler, own bool) {
 	}
 	d.lengths = slices.Sorted(maps.Keys(lengths))
 	slices.Reverse(d.lengths)
-	d.hosts = map[steertxt.Name][]*item[steertxt.Node]{}
+	d.hosts = map[wire.Domain][]*item[steertxt.Node]{}
 	for _, n := range sorted(d.nodes) {
 		if host := n.spec.Target; host != "" {
 			d.hosts[host] = append(d.hosts[host], n)

@@ -284,7 +284,7 @@ func TestAliasEqualsOracle(t *testing.T) {
 		s := &m.steer
 		for i := range len(m.sites) {
 			if chance(t, 2) || len(s.CNAMEs) == 0 {
-				s.CNAMEs = append(s.CNAMEs, steertxt.CNAME{Site: siteLabel(i), Target: steertxt.Name(relative(siteLabel(i)+".test")) + "\x00"})
+				s.CNAMEs = append(s.CNAMEs, steertxt.CNAME{Site: siteLabel(i), Target: wire.Domain(relative(siteLabel(i)+".test")) + "\x00"})
 			}
 		}
 		s.Policy = steertxt.PolicyNearest

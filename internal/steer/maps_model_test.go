@@ -100,11 +100,11 @@ func (m *model) mapRecord(a netip.Addr) *steertxt.Map {
 
 // hostOf returns the host of a pool's node. Every other one is in the zone, where it has the address
 // a; the name of an outside host spells a.
-func hostOf(label string, a netip.Addr) steertxt.Name {
+func hostOf(label string, a netip.Addr) wire.Domain {
 	if a.As4()[3]%2 == 0 {
-		return steertxt.Name(relative(label+".example")) + "\x00"
+		return wire.Domain(relative(label+".example")) + "\x00"
 	}
-	return steertxt.Name(relative("h"+strings.ReplaceAll(a.String(), ".", "-")+".test")) + "\x00"
+	return wire.Domain(relative("h"+strings.ReplaceAll(a.String(), ".", "-")+".test")) + "\x00"
 }
 
 // addrOf returns a target's address, or the one that its host spells.
@@ -154,7 +154,7 @@ func TestPoolEqualsOracle(t *testing.T) {
 				a := drawClient(t)
 				compare(t, m, c, 0, a)
 				records, res := c.chooser.Alias(&c.moment, c.rule(t, "www", wire.TypeCNAME), nil)
-				var want steertxt.Name
+				var want wire.Domain
 				if res.Stage == steer.LastResort {
 					want = m.steer.EmptyHost
 				} else if res.Stage.HasOwnRecords() {

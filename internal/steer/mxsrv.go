@@ -239,7 +239,7 @@ func (b *ruleBuilder) host(target []byte, checks []int) host {
 	b.readHost(target)
 	h := host{member: member{site: NoSite, own: noUnit, unit: noUnit, siteUnit: noUnit}}
 	h.alias = &alias{name: wire.NameString(target), records: wire.AppendRecord(nil, target), id: string(target)}
-	sent := sentName{asked: steertxt.Name(wire.AppendLower(nil, target)).Hostname()}
+	sent := sentName{asked: steertxt.Hostname(wire.Domain(wire.AppendLower(nil, target)))}
 	for _, a := range hostNode(b.z, target).Addresses() {
 		h.alias.addresses = append(h.alias.addresses, b.member(a, checks, sent, nil))
 		h.families |= familiesOf(a)

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"geodns/internal/dns/steertxt"
+	"geodns/internal/dns/wire"
 )
 
 // variant identifies a check as a site, node or pool changes it.
@@ -40,9 +41,9 @@ type sentName struct {
 // steeredName returns the steered name as a hostname, or "" for a wildcard or another name that is none. A
 // wildcard ALIAS has no policy of its own to set host= in, so it takes the name of its target.
 func (b *ruleBuilder) steeredName() string {
-	name := steertxt.Name(slices.Concat(b.s.owner, b.z.Apex())).Hostname()
+	name := steertxt.Hostname(wire.Domain(slices.Concat(b.s.owner, b.z.Apex())))
 	if name == "" && b.s.copy != nil {
-		return b.s.copy.From.Hostname()
+		return steertxt.Hostname(b.s.copy.From)
 	}
 	return name
 }

@@ -11,6 +11,7 @@ import (
 	"geodns/internal/base/due"
 	"geodns/internal/dns/alias"
 	"geodns/internal/dns/steertxt"
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/steer"
 )
@@ -31,7 +32,7 @@ type AliasSync struct {
 	mu      sync.Mutex
 	zones   map[string]*expansion // the last expansion of each local zone with aliases, by apex
 	readers zoneSets              // the apexes of the zones that have a name in Outcome.Reads
-	hosts   map[steertxt.Name]*outsideHost
+	hosts   map[wire.Domain]*outsideHost
 	pending map[string]bool  // the zones to expand again
 	failed  map[string]error // the zones whose last changes were not published
 	all     bool             // every zone is pending
@@ -46,19 +47,19 @@ type outsideHost struct {
 func newAliasSync(p *Publisher) *AliasSync {
 	return &AliasSync{
 		p: p, HostsChanged: due.NewSignal(), wake: due.NewSignal(), zones: map[string]*expansion{}, readers: zoneSets{},
-		hosts: map[steertxt.Name]*outsideHost{}, pending: map[string]bool{}, failed: map[string]error{},
+		hosts: map[wire.Domain]*outsideHost{}, pending: map[string]bool{}, failed: map[string]error{},
 	}
 }
 
 // Hosts returns the outside hosts that aliases need.
-func (a *AliasSync) Hosts() []steertxt.Name {
+func (a *AliasSync) Hosts() []wire.Domain {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return slices.Collect(maps.Keys(a.hosts))
 }
 
 // Answer returns what the aliases of a host use. Until SetAnswer, that is what their zones had noted.
-func (a *AliasSync) Answer(host steertxt.Name) (alias.Answer, bool) {
+func (a *AliasSync) Answer(host wire.Domain) (alias.Answer, bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if h := a.hosts[host]; h != nil {
@@ -68,7 +69,7 @@ func (a *AliasSync) Answer(host steertxt.Name) (alias.Answer, bool) {
 }
 
 // SetAnswer makes Run publish new addresses for the aliases of a host.
-func (a *AliasSync) SetAnswer(host steertxt.Name, answer alias.Answer) {
+func (a *AliasSync) SetAnswer(host wire.Domain, answer alias.Answer) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if h := a.hosts[host]; h != nil && !h.Equal(answer) {
@@ -78,7 +79,7 @@ func (a *AliasSync) SetAnswer(host steertxt.Name, answer alias.Answer) {
 }
 
 // Zones returns the apexes of the zones that use a host, sorted.
-func (a *AliasSync) Zones(host steertxt.Name) []string {
+func (a *AliasSync) Zones(host wire.Domain) []string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return slices.Sorted(maps.Keys(a.readers[string(host)]))

@@ -11,7 +11,6 @@ import (
 	"pgregory.net/rapid"
 
 	"geodns/internal/dns/alias"
-	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
@@ -49,7 +48,7 @@ func (s *server) resolves(host string, addrs ...string) {
 	for _, text := range addrs {
 		a.Addrs = append(a.Addrs, netip.MustParseAddr(text))
 	}
-	s.Aliases.SetAnswer(steertxt.Name(zonefile.Apex(host)), a)
+	s.Aliases.SetAnswer(wire.Domain(zonefile.Apex(host)), a)
 	s.follow()
 }
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"geodns/internal/dns/alias"
-	"geodns/internal/dns/steertxt"
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/steer"
 )
@@ -38,7 +38,7 @@ func (x *expansion) Zone(apex []byte) (s alias.Source, ok bool) {
 }
 
 // Answer implements alias.Sources.
-func (x *expansion) Answer(host steertxt.Name) (alias.Answer, bool) {
+func (x *expansion) Answer(host wire.Domain) (alias.Answer, bool) {
 	if x.p.o.Offline {
 		return alias.StandIns(host), true
 	}

@@ -31,7 +31,7 @@ func StateRecords(z *zone.Zone, program *steer.Program, list health.Drains) (rec
 		if d.Owner != "" {
 			// Without must=, an older release would skip the tag and drain every name.
 			owner, _ := zonefile.ParseName(d.Owner, []byte{0})
-			s.Owner, s.Must = steertxt.Name(owner), []string{"name"}
+			s.Owner, s.Must = wire.Domain(owner), []string{"name"}
 		}
 		records = append(records, stateRecord(z, label(d.Name), &s))
 	}

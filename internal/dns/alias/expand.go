@@ -34,20 +34,20 @@ type Outcome struct {
 	// Owners lists the aliases, as the function Owners would after the changes.
 	Owners []string
 	// Outside holds the hosts that must be looked up, and what was used for each.
-	Outside map[steertxt.Name]Answer
+	Outside map[wire.Domain]Answer
 	// Reads holds the names at which a new, changed or removed zone can change the outcome. They include
 	// the hosts in Outside. Zones holds the apexes of the zones that were read.
 	Reads, Zones map[string]bool
 	// Lenders maps each owner that has a policy from another zone to that zone's apex.
-	Lenders map[string]steertxt.Name
+	Lenders map[string]wire.Domain
 }
 
 // Expand returns the records that the aliases of z need. owners is a sorted list that includes Owners(z).
 // last is the previous version, or nil.
 func Expand(z, last *zone.Zone, owners []string, sources Sources) *Outcome {
-	e := &expander{z: z, last: last, sources: sources, followed: map[steertxt.Name]*result{}, out: &Outcome{
-		Changes: &zone.Changeset{}, Outside: map[steertxt.Name]Answer{}, Reads: map[string]bool{}, Zones: map[string]bool{},
-		Lenders: map[string]steertxt.Name{},
+	e := &expander{z: z, last: last, sources: sources, followed: map[wire.Domain]*result{}, out: &Outcome{
+		Changes: &zone.Changeset{}, Outside: map[wire.Domain]Answer{}, Reads: map[string]bool{}, Zones: map[string]bool{},
+		Lenders: map[string]wire.Domain{},
 	}}
 	if last == nil {
 		e.last = z // an export of all records has notes too
@@ -62,9 +62,9 @@ type expander struct {
 	z, last  *zone.Zone
 	sources  Sources
 	out      *Outcome
-	followed map[steertxt.Name]*result
-	cyclic   []steertxt.Name          // the followed hosts that lead into a loop
-	answered map[steertxt.Name]Answer // the outside hosts in the notes of last; nil until needed
+	followed map[wire.Domain]*result
+	cyclic   []wire.Domain          // the followed hosts that lead into a loop
+	answered map[wire.Domain]Answer // the outside hosts in the notes of last; nil until needed
 }
 
 // name is one owner that is being expanded.
@@ -145,7 +145,7 @@ func (n *name) checkOwner() {
 // gather follows the targets.
 func (n *name) gather() (found []steertxt.Found, copies []steertxt.Copy) {
 	var all result
-	seen := map[steertxt.Name]bool{}
+	seen := map[wire.Domain]bool{}
 	for _, data := range n.records {
 		target, problems := steertxt.ParseAlias(data, n.z.Apex())
 		for _, p := range problems {
@@ -174,7 +174,7 @@ func (n *name) gather() (found []steertxt.Found, copies []steertxt.Copy) {
 }
 
 // judge reports what is wrong with a target.
-func (n *name) judge(data []byte, target steertxt.Name, r *result) {
+func (n *name) judge(data []byte, target wire.Domain, r *result) {
 	switch {
 	case r.cycle:
 		n.fail(data, RuleLoop, fmt.Sprintf("the target %s leads into a loop of aliases", target),
@@ -197,7 +197,7 @@ func (n *name) judge(data []byte, target steertxt.Name, r *result) {
 			"write one ALIAS for each host, and a policy for this name")
 	case merged(r.found) != nil || slices.ContainsFunc(r.found, func(f steertxt.Found) bool { return f.Outside }):
 	case n.lacksDot(target):
-		meant := steertxt.Name(append(n.z.Relative([]byte(target)), 0))
+		meant := wire.Domain(append(n.z.Relative([]byte(target)), 0))
 		n.fail(data, RuleInvalid, fmt.Sprintf("the target %s does not exist", target), fmt.Sprintf("end the name with a dot: %s", meant))
 	default:
 		n.warn(data, RuleEmpty, fmt.Sprintf("the target %s has no A or AAAA records in the zones of this server", target),
@@ -206,7 +206,7 @@ func (n *name) judge(data []byte, target steertxt.Name, r *result) {
 }
 
 // lacksDot reports whether a target in this zone looks like an absolute name without its final dot.
-func (n *name) lacksDot(target steertxt.Name) bool {
+func (n *name) lacksDot(target wire.Domain) bool {
 	if !n.z.Contains([]byte(target)) || n.z.Labels() == 0 {
 		return false
 	}
@@ -220,7 +220,7 @@ func (n *name) lacksDot(target steertxt.Name) bool {
 }
 
 // frozen returns what the previous version noted for a target, or else r.
-func (n *name) frozen(target steertxt.Name, r *result) *result {
+func (n *name) frozen(target wire.Domain, r *result) *result {
 	found, copies := Notes(n.last, n.owner)
 	if found = slices.DeleteFunc(found, func(f steertxt.Found) bool { return f.Path[0] != target }); len(found) == 0 {
 		return r
@@ -238,7 +238,7 @@ func (n *name) keep(found []steertxt.Found) {
 	}
 	before, _ := Notes(n.last, n.owner)
 	if before == nil {
-		before = []steertxt.Found{{Path: []steertxt.Name{""}, Addrs: addresses(n.last, n.owner)}}
+		before = []steertxt.Found{{Path: []wire.Domain{""}, Addrs: addresses(n.last, n.owner)}}
 	}
 	heir := -1
 	for i := range found {

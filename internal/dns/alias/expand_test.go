@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
@@ -20,7 +19,7 @@ func (sources) Zone(apex []byte) (Source, bool) {
 	return Source{Private: name == "private.test."}, name == "private.test." || name == "unloaded.test."
 }
 
-func (sources) Answer(host steertxt.Name) (Answer, bool) {
+func (sources) Answer(host wire.Domain) (Answer, bool) {
 	return Answer{Addrs: []netip.Addr{netip.MustParseAddr("198.51.100.1")}}, host.String() == "cdn.test."
 }
 

@@ -45,7 +45,7 @@ type Sources interface {
 	// Zone returns the zone with the given apex.
 	Zone(apex []byte) (s Source, ok bool)
 	// Answer returns the result of looking up an outside host, if there is one.
-	Answer(host steertxt.Name) (a Answer, ok bool)
+	Answer(host wire.Domain) (a Answer, ok bool)
 }
 
 // result is what a name leads to.
@@ -55,11 +55,11 @@ type result struct {
 	// loop is set if the name leads back to one on the way, or too far. cycle is set in the first case.
 	loop, cycle bool
 	// unloaded, private and pool each name a zone or host on the way that could not be followed in full.
-	unloaded, private, pool steertxt.Name
+	unloaded, private, pool wire.Domain
 }
 
 // add adds what a name leads to, when it is reached through from.
-func (r *result) add(from []steertxt.Name, next *result) {
+func (r *result) add(from []wire.Domain, next *result) {
 	for _, f := range next.found {
 		f.Path = slices.Concat(from, f.Path)
 		r.loop = r.loop || len(f.Path) > maxPath
@@ -77,13 +77,13 @@ func (r *result) add(from []steertxt.Name, next *result) {
 }
 
 // endAt returns the result for the last name of a chain, at which f was found.
-func endAt(name steertxt.Name, f steertxt.Found) *result {
-	f.Path = []steertxt.Name{name}
+func endAt(name wire.Domain, f steertxt.Found) *result {
+	f.Path = []wire.Domain{name}
 	return &result{found: []steertxt.Found{f}}
 }
 
 // follow returns what a host leads to. The result is shared.
-func (e *expander) follow(host steertxt.Name) *result {
+func (e *expander) follow(host wire.Domain) *result {
 	if r := e.followed[host]; r != nil {
 		return r
 	}
@@ -112,18 +112,18 @@ func (e *expander) source(host []byte) (s Source, apex []byte) {
 	}
 }
 
-func (e *expander) visit(host steertxt.Name) *result {
+func (e *expander) visit(host wire.Domain) *result {
 	s, apex := e.source([]byte(host))
 	switch {
 	case apex == nil:
 		return e.outside(host)
 	case s.Private:
 		r := endAt(host, steertxt.Found{})
-		r.private = steertxt.Name(apex)
+		r.private = wire.Domain(apex)
 		return r
 	case s.Zone == nil:
 		r := endAt(host, steertxt.Found{Pending: true})
-		r.unloaded = steertxt.Name(apex)
+		r.unloaded = wire.Domain(apex)
 		return r
 	}
 	e.out.Zones[string(apex)] = true
@@ -158,7 +158,7 @@ func (e *expander) visit(host steertxt.Name) *result {
 }
 
 // visitName returns what a host gets from the name that matches it in its zone.
-func (e *expander) visitName(host steertxt.Name, s Source, rel []byte) *result {
+func (e *expander) visitName(host wire.Domain, s Source, rel []byte) *result {
 	z, r := s.Zone, &result{}
 	if target, _, ok := wire.NextRecord(set(z, rel, "", wire.TypeCNAME).Records); ok {
 		r = e.hop(host, target)
@@ -175,11 +175,11 @@ func (e *expander) visitName(host steertxt.Name, s Source, rel []byte) *result {
 		for i := range found {
 			found[i] = steertxt.Found{Path: found[i].Path, Addrs: found[i].Addrs}
 		}
-		r.add([]steertxt.Name{host}, &result{found: found})
+		r.add([]wire.Domain{host}, &result{found: found})
 		r.copies = copies
 	default:
 		for _, target := range targets {
-			r.add([]steertxt.Name{host}, e.follow(target))
+			r.add([]wire.Domain{host}, e.follow(target))
 		}
 		if len(targets) == 1 {
 			r.copies = e.follow(targets[0]).copies
@@ -188,25 +188,25 @@ func (e *expander) visitName(host steertxt.Name, s Source, rel []byte) *result {
 	if own := e.policies(z, rel); own != nil {
 		r.copies = nil
 		for i := range own {
-			r.copies = append(r.copies, steertxt.Copy{From: host, Zone: steertxt.Name(z.Apex()), Policy: own[i].String()})
+			r.copies = append(r.copies, steertxt.Copy{From: host, Zone: wire.Domain(z.Apex()), Policy: own[i].String()})
 		}
 	}
 	return r
 }
 
 // hop follows a CNAME or DNAME.
-func (e *expander) hop(host steertxt.Name, target []byte) *result {
+func (e *expander) hop(host wire.Domain, target []byte) *result {
 	if len(target) > wire.MaxName {
 		return endAt(host, steertxt.Found{})
 	}
-	next := e.follow(steertxt.Name(wire.AppendLower(nil, target)))
+	next := e.follow(wire.Domain(wire.AppendLower(nil, target)))
 	r := &result{copies: next.copies}
-	r.add([]steertxt.Name{host}, next)
+	r.add([]wire.Domain{host}, next)
 	return r
 }
 
 // outside returns the last look-up of a host, or else what the previous version noted of it.
-func (e *expander) outside(host steertxt.Name) *result {
+func (e *expander) outside(host wire.Domain) *result {
 	a, ok := e.sources.Answer(host)
 	if !ok {
 		a = e.noted(host)
@@ -215,9 +215,9 @@ func (e *expander) outside(host steertxt.Name) *result {
 	return endAt(host, steertxt.Found{Addrs: a.Addrs, Outside: true, Pending: a.Pending, Gone: a.Gone})
 }
 
-func (e *expander) noted(host steertxt.Name) Answer {
+func (e *expander) noted(host wire.Domain) Answer {
 	if e.answered == nil {
-		e.answered = map[steertxt.Name]Answer{}
+		e.answered = map[wire.Domain]Answer{}
 		for _, owner := range Owners(e.last) {
 			found, _ := Notes(e.last, []byte(owner))
 			for _, f := range found {

@@ -130,7 +130,7 @@ func Owners(z *zone.Zone) (owners []string) {
 }
 
 // Targets returns the valid targets of an owner, sorted, and their TTL.
-func Targets(z *zone.Zone, owner []byte) (targets []steertxt.Name, ttl uint32) {
+func Targets(z *zone.Zone, owner []byte) (targets []wire.Domain, ttl uint32) {
 	for _, data := range declarations(z, owner) {
 		if target, problems := steertxt.ParseAlias(data, z.Apex()); problems == nil {
 			targets = append(targets, target)

@@ -5,7 +5,7 @@ import (
 	"net/netip"
 	"strings"
 
-	"geodns/internal/dns/steertxt"
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 )
 
@@ -17,7 +17,7 @@ var (
 )
 
 // StandIns returns the addresses that stand for an outside host.
-func StandIns(host steertxt.Name) Answer {
+func StandIns(host wire.Domain) Answer {
 	sum := sha256.Sum256([]byte(host))
 	// The last group has its full length, so that the text of one address is not the start of another's.
 	four := [4]byte{240 | sum[0]&7, sum[1], sum[2], 128 | sum[3]}
@@ -29,8 +29,8 @@ func StandIns(host steertxt.Name) Answer {
 func IsStandIn(a netip.Addr) bool { return standIns4.Contains(a) || standIns6.Contains(a) }
 
 // StandInHosts returns the outside host of each stand-in that z may have. It reads the whole zone.
-func StandInHosts(z *zone.Zone) map[netip.Addr]steertxt.Name {
-	hosts := map[netip.Addr]steertxt.Name{}
+func StandInHosts(z *zone.Zone) map[netip.Addr]wire.Domain {
+	hosts := map[netip.Addr]wire.Domain{}
 	for _, owner := range Owners(z) {
 		found, _ := Notes(z, []byte(owner))
 		for _, f := range found {
@@ -45,7 +45,7 @@ func StandInHosts(z *zone.Zone) map[netip.Addr]steertxt.Name {
 }
 
 // Namer returns what replaces the stand-ins of the hosts in a text with their names.
-func Namer(hosts []steertxt.Name) *strings.Replacer {
+func Namer(hosts []wire.Domain) *strings.Replacer {
 	var pairs []string
 	for _, host := range hosts {
 		for _, a := range StandIns(host).Addrs {

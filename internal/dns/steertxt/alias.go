@@ -22,7 +22,7 @@ const (
 )
 
 // AliasText returns the text of the record for an ALIAS.
-func AliasText(target Name) string { return aliasVersion + "target=" + encode(target.String()) }
+func AliasText(target wire.Domain) string { return aliasVersion + "target=" + encode(target.String()) }
 
 // IsAlias reports whether the RDATA of a TXT record is meant as an ALIAS, valid or not.
 func IsAlias(data []byte) bool {
@@ -41,7 +41,7 @@ func begins(data []byte, version string) bool {
 }
 
 // ParseAlias parses a record for which IsAlias is true. The target is valid only without problems.
-func ParseAlias(data, apex []byte) (target Name, problems []Problem) {
+func ParseAlias(data, apex []byte) (target wire.Domain, problems []Problem) {
 	p := tagsOf(data, apex)
 	for i := 1; i < len(p.all); i++ {
 		switch t := &p.all[i]; {
@@ -60,9 +60,9 @@ func ParseAlias(data, apex []byte) (target Name, problems []Problem) {
 	return target, p.done()
 }
 
-func (p *parser) aliasTarget(t *Tag) Name {
+func (p *parser) aliasTarget(t *Tag) wire.Domain {
 	n, wrong := readName(t.Value, p.origin.Apex)
-	if looksLikeAddr(t.Value) || wrong != "" || !n.isHost() {
+	if looksLikeAddr(t.Value) || wrong != "" || !isHost(n) {
 		p.bad(t, "the target "+quote(t.Value)+" is not a valid hostname", AliasRemedy)
 		return ""
 	}
@@ -73,7 +73,7 @@ func (p *parser) aliasTarget(t *Tag) Name {
 const AliasRemedy = "give a host name alone, such as shop.cdn.example., without a scheme, port or wildcard; for an address, use A or AAAA"
 
 // ValidTarget reports whether an ALIAS may point to n. text is what was written for it.
-func ValidTarget(n Name, text string) bool { return n.isHost() && !looksLikeAddr(text) }
+func ValidTarget(n wire.Domain, text string) bool { return isHost(n) && !looksLikeAddr(text) }
 
 func tagsOf(data, apex []byte) *parser {
 	text, _ := wire.JoinText(data)
@@ -85,7 +85,7 @@ func tagsOf(data, apex []byte) *parser {
 // Found is a note of the addresses that one host gave to an alias.
 type Found struct {
 	// Path leads from the target of the ALIAS, through local CNAMEs and aliases, to the host.
-	Path  []Name
+	Path  []wire.Domain
 	Addrs []netip.Addr
 	// Outside is set if the host is looked up with a resolver.
 	Outside bool
@@ -96,7 +96,7 @@ type Found struct {
 }
 
 // Host returns the last name of the path.
-func (f *Found) Host() Name { return f.Path[len(f.Path)-1] }
+func (f *Found) Host() wire.Domain { return f.Path[len(f.Path)-1] }
 
 // String returns the text of the note.
 func (f *Found) String() string {
@@ -148,7 +148,7 @@ func ParseFound(data []byte) (f Found, ok bool) {
 // Copy is a note of a policy that an alias takes from its target.
 type Copy struct {
 	// From is the name that the policy was written for, and Zone is its apex.
-	From, Zone Name
+	From, Zone wire.Domain
 	Policy     string
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"geodns/internal/base/lists"
+	"geodns/internal/dns/wire"
 )
 
 // field maps a tag to a struct field. read parses the tag. values formats it, returning nothing for
@@ -75,8 +76,8 @@ func eitherField(key string, v *bool, standard, other string) field {
 	}, func() []string { return valueIf(*v, other) }}
 }
 
-func nameField(key string, v *Name) field {
-	return field{key, func(p *parser, t *Tag) { *v, _ = p.name(key, item{t.Value, t.ValueAt}) }, func() []string { return v.value() }}
+func nameField(key string, v *wire.Domain) field {
+	return field{key, func(p *parser, t *Tag) { *v, _ = p.name(key, item{t.Value, t.ValueAt}) }, func() []string { return nameValue(*v) }}
 }
 
 func numberField[T int | uint16 | uint64](key string, v *T, low, high uint64, standard T) field {

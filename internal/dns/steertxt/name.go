@@ -9,13 +9,10 @@ import (
 	"geodns/internal/dns/wire"
 )
 
-// String returns the name in presentation form, with a trailing dot.
-func (n Name) String() string { return wire.NameString([]byte(n)) }
-
-func (n Name) value() []string { return valueIf(n != "", n.String()) }
+func nameValue(n wire.Domain) []string { return valueIf(n != "", n.String()) }
 
 // name parses a domain name. A name without a trailing dot is relative to the apex.
-func (p *parser) name(key string, it item) (Name, bool) {
+func (p *parser) name(key string, it item) (wire.Domain, bool) {
 	n, wrong := readName(it.text, p.origin.Apex)
 	if wrong != "" {
 		remedy := "use a relative name (www) or an absolute name with a trailing dot (www.example.)"
@@ -71,7 +68,7 @@ func (p *parser) hostname(t *Tag) (string, bool) {
 	if !ok {
 		return "", false
 	}
-	if !n.isHost() {
+	if !isHost(n) {
 		p.bad(t, quote(t.Value)+" is not a valid hostname", "use only letters, digits, hyphens and underscores")
 		return "", false
 	}
@@ -79,8 +76,8 @@ func (p *parser) hostname(t *Tag) (string, bool) {
 }
 
 // Hostname returns n as host= would send it, or "" if it is no valid hostname.
-func (n Name) Hostname() string {
-	if !n.isHost() {
+func Hostname(n wire.Domain) string {
+	if !isHost(n) {
 		return ""
 	}
 	return strings.TrimSuffix(n.String(), ".")
@@ -88,14 +85,14 @@ func (n Name) Hostname() string {
 
 // isHost reports whether n contains only hostname characters (RFC 1123 2.1) and cannot be mistaken
 // for an address.
-func (n Name) isHost() bool {
+func isHost(n wire.Domain) bool {
 	text := n.String()
 	return alphanumeric(text, "-_.") && text != "." && !looksLikeAddr(text)
 }
 
 // readName parses a name (RFC 1035 5.1: \X, \DDD, and @ for the apex) into lower-case wire form, or
 // describes the error.
-func readName(text string, apex []byte) (n Name, wrong string) {
+func readName(text string, apex []byte) (n wire.Domain, wrong string) {
 	switch text {
 	case "":
 		return "", "the name is empty"
@@ -158,7 +155,7 @@ func escape(s string) (c byte, n int) {
 }
 
 // finish appends the apex to labels. An empty apex means the root.
-func finish(labels, apex []byte) (Name, string) {
+func finish(labels, apex []byte) (wire.Domain, string) {
 	if len(apex) == 0 {
 		apex = []byte{0}
 	}
@@ -166,5 +163,5 @@ func finish(labels, apex []byte) (Name, string) {
 	if wire.NameLen(full) != len(full) {
 		return "", "the name exceeds 255 bytes"
 	}
-	return Name(wire.AppendLower(nil, full)), ""
+	return wire.Domain(wire.AppendLower(nil, full)), ""
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"net/netip"
 	"strconv"
+
+	"geodns/internal/dns/wire"
 )
 
 // ParseNode parses a _node record. The Node is valid only if none of the problems is an error.
@@ -26,7 +28,7 @@ func ParseNode(text []byte, o Origin) (Node, []Problem) {
 func (n *Node) fields() []field {
 	return append([]field{
 		eachField("addr", &n.Addrs, (*parser).addrTag, netip.Addr.String),
-		{"target", func(p *parser, t *Tag) { n.Target = readTarget(p, t) }, func() []string { return n.Target.value() }},
+		{"target", func(p *parser, t *Tag) { n.Target = readTarget(p, t) }, func() []string { return nameValue(n.Target) }},
 		eachField("probe", &n.Probes, (*parser).addrTag, netip.Addr.String),
 		{"need", nil, func() []string { return valueIf(n.Need > 1, strconv.Itoa(n.Need)) }}, // parsed after all probe= tags
 		switchField("probe-addr", &n.ProbeAddr, n.defaultProbeAddr()),
@@ -42,13 +44,13 @@ func (n *Node) defaultProbeAddr() bool { return len(n.Probes) > 0 && n.Version.d
 
 func (p *parser) addrTag(t *Tag) (netip.Addr, bool) { return p.addr(t.Key, item{t.Value, t.ValueAt}) }
 
-func readTarget(p *parser, t *Tag) Name {
+func readTarget(p *parser, t *Tag) wire.Domain {
 	if looksLikeAddr(t.Value) {
 		p.bad(t, "target="+quote(t.Value)+" is not a valid hostname", "use addr= for an address, and check-port= for a port")
 		return ""
 	}
 	n, ok := p.name(t.Key, item{t.Value, t.ValueAt})
-	if ok && !n.isHost() {
+	if ok && !isHost(n) {
 		p.bad(t, "target="+quote(t.Value)+" is not a valid hostname", "use only letters, digits, hyphens and underscores")
 	}
 	return n

@@ -48,15 +48,15 @@ var parsed = []struct {
 	}},
 	{"v=check1; type=imap; tls=yes", Check{Type: CheckIMAP, Port: 993, TLS: TLSYes, Every: 10 * time.Second, Timeout: 2 * time.Second, Fall: 3, Rise: 2}},
 	{"v=check1; type=dns", Check{
-		Type: CheckDNS, Port: 53, Name: Name(apex), QType: wire.TypeSOA,
+		Type: CheckDNS, Port: 53, Name: wire.Domain(apex), QType: wire.TypeSOA,
 		Every: 10 * time.Second, Timeout: 2 * time.Second, Fall: 3, Rise: 2,
 	}},
 	{"v=check1; type=dns; name=Www; qtype=a; answer=192.0.2.1; answer=192.0.2.2; transport=tcp", Check{
-		Type: CheckDNS, Port: 53, Name: "\x03www" + Name(apex), QType: wire.TypeA, Answers: []string{"192.0.2.1", "192.0.2.2"}, TCP: true,
+		Type: CheckDNS, Port: 53, Name: "\x03www" + wire.Domain(apex), QType: wire.TypeA, Answers: []string{"192.0.2.1", "192.0.2.2"}, TCP: true,
 		Every: 10 * time.Second, Timeout: 2 * time.Second, Fall: 3, Rise: 2,
 	}},
 	{"v=check1; type=dns; qtype=type257; rcode=nxdomain", Check{
-		Type: CheckDNS, Port: 53, Name: Name(apex), QType: 257, Rcode: wire.RcodeNXDomain,
+		Type: CheckDNS, Port: 53, Name: wire.Domain(apex), QType: 257, Rcode: wire.RcodeNXDomain,
 		Every: 10 * time.Second, Timeout: 2 * time.Second, Fall: 3, Rise: 2,
 	}},
 	{"v=check1; type=mysql; use=app; role=writable", Check{
@@ -84,9 +84,9 @@ var parsed = []struct {
 	}},
 	{"v=steer1; policy=nearest; default=nyc; country=cn:TarPit; cname=lon:a.cdn.example.; cname=nyc:b; ttl=60", Steer{
 		Policy: PolicyNearest, Default: "nyc", CountryOverrides: []CountryOverride{{"CN", "tarpit"}},
-		CNAMEs: []CNAME{{"lon", "\x01a\x03cdn\x07example\x00"}, {"nyc", "\x01b" + Name(apex)}}, TTLLow: 60, TTLHigh: 60,
+		CNAMEs: []CNAME{{"lon", "\x01a\x03cdn\x07example\x00"}, {"nyc", "\x01b" + wire.Domain(apex)}}, TTLLow: 60, TTLHigh: 60,
 	}},
-	{"v=steer1; empty=sorry", Steer{Empty: EmptyHost, EmptyHost: "\x05sorry" + Name(apex)}},
+	{"v=steer1; empty=sorry", Steer{Empty: EmptyHost, EmptyHost: "\x05sorry" + wire.Domain(apex)}},
 	{"v=steer1; empty=192.0.2.9, 2001:db8::9; pick=sticky; type=a,AAAA", Steer{
 		Empty: EmptyAddress, EmptyAddrs: addrs("192.0.2.9", "2001:db8::9"), Pick: PickSticky, Types: []wire.Type{wire.TypeA, wire.TypeAAAA},
 	}},

@@ -55,13 +55,13 @@ func drawLabels(t *rapid.T, g *rapid.Generator[string], least int) []string {
 }
 
 // drawName generates a name containing arbitrary octets.
-func drawName(t *rapid.T) Name {
+func drawName(t *rapid.T) wire.Domain {
 	var b []byte
 	for range rapid.IntRange(0, 4).Draw(t, "depth") {
 		label := wire.AppendLower(nil, rapid.SliceOfN(rapid.Byte(), 1, 20).Draw(t, "octets"))
 		b = append(append(b, byte(len(label))), label...)
 	}
-	return Name(append(b, 0))
+	return wire.Domain(append(b, 0))
 }
 
 func drawDuration(t *rapid.T, low, high time.Duration) time.Duration {
@@ -241,7 +241,7 @@ func drawSteer(t *rapid.T) Steer {
 		s.EmptyAddrs = append(drawAddrs(t, 1), netip.MustParseAddr("192.0.2.99"))
 	case EmptyHost:
 		label := drawLabel.Draw(t, "host")
-		s.EmptyHost = Name(string(rune(len(label)+1)) + "h" + label + string(apex))
+		s.EmptyHost = wire.Domain(string(rune(len(label)+1)) + "h" + label + string(apex))
 	}
 	if s.TTLHigh = rapid.Uint32Range(0, wire.MaxTTL).Draw(t, "high"); s.TTLHigh > 0 {
 		s.TTLLow = rapid.Uint32Range(0, s.TTLHigh).Draw(t, "low")

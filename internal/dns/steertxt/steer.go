@@ -101,7 +101,7 @@ func (s *Steer) fields() []field {
 		labelsField("pool", &s.Pool, (*parser).label),
 		{"ttl", func(p *parser, t *Tag) { s.TTLLow, s.TTLHigh = p.ttl(t) }, s.ttlText},
 		durationField("ramp", &s.Ramp, time.Second, day, 0),
-		{"with", func(p *parser, t *Tag) { s.With = p.zone(t) }, func() []string { return s.With.value() }},
+		{"with", func(p *parser, t *Tag) { s.With = p.zone(t) }, func() []string { return nameValue(s.With) }},
 	}
 }
 
@@ -208,7 +208,7 @@ func (p *parser) floor(t *Tag) (f Floor) {
 }
 
 // zone parses a zone name. It is always absolute, because it refers to another zone.
-func (p *parser) zone(t *Tag) Name {
+func (p *parser) zone(t *Tag) wire.Domain {
 	n, wrong := readName(t.Value, nil)
 	switch {
 	case wrong != "" || t.Value == "@":
@@ -239,7 +239,7 @@ func (p *parser) empty(s *Steer, t *Tag) {
 		n, ok := p.name(t.Key, item{t.Value, t.ValueAt})
 		switch {
 		case !ok:
-		case !n.isHost():
+		case !isHost(n):
 			p.bad(t, "empty="+quote(t.Value)+" is not all, none, hold or a valid hostname",
 				"use IP addresses, or a hostname containing only letters, digits, hyphens and underscores")
 		default:
@@ -319,7 +319,7 @@ func (s *Steer) ttlText() []string {
 func (s *Steer) emptyText() []string {
 	switch {
 	case s.Empty == EmptyHost:
-		return s.EmptyHost.value()
+		return nameValue(s.EmptyHost)
 	case s.Empty == EmptyAddress:
 		return joined(lists.Strings(s.EmptyAddrs))
 	case s.Empty != policies[s.Policy].empty:

@@ -63,10 +63,6 @@ type Tag struct {
 // TagList holds a record's tags in text order, including v= and unknown tags.
 type TagList []Tag
 
-// Name is a lower-case domain name in uncompressed wire form, including the root label, or "" if
-// unset.
-type Name string
-
 // Site is a _site record: a data centre.
 type Site struct {
 	DisplayName   string
@@ -90,7 +86,7 @@ type Site struct {
 type Node struct {
 	Version Version
 	Addrs   []netip.Addr // at least one, unless Target is set
-	Target  Name
+	Target  wire.Domain
 	Probes  []netip.Addr // if empty, Addrs are probed
 	// Need is how many of Probes must answer for the node to be up, from 1 to
 	// len(Probes); 0 if there are no Probes.
@@ -181,7 +177,7 @@ type Check struct {
 	TriesTLS bool
 
 	// For dns.
-	Name    Name // query name; defaults to the apex
+	Name    wire.Domain // query name; defaults to the apex
 	QType   wire.Type
 	Rcode   wire.Rcode
 	Answers []string // RDATA in text form; all must be in the answer
@@ -269,7 +265,7 @@ type CountryOverride struct {
 // CNAME is a tag such as cname=lon:a.cdn.example.
 type CNAME struct {
 	Site   string // a label in lower case
-	Target Name
+	Target wire.Domain
 }
 
 // Steer is a _steer record: the steering policy for a name, optionally limited to certain record
@@ -297,7 +293,7 @@ type Steer struct {
 	Empty                  Empty
 	// EmptyAddrs is non-empty if Empty is EmptyAddress. EmptyHost is set if Empty is EmptyHost.
 	EmptyAddrs []netip.Addr
-	EmptyHost  Name
+	EmptyHost  wire.Domain
 	// Default is the site that PolicyNearest uses for clients of unknown location, or "" for all
 	// sites.
 	Default string
@@ -317,7 +313,7 @@ type Steer struct {
 	TTLLow, TTLHigh uint32
 	MaxTTL          uint32
 	Ramp            time.Duration // ramp-up time for a recovered site; 0 disables it
-	With            Name          // fallback zone for sites, nodes and checks
+	With            wire.Domain   // fallback zone for sites, nodes and checks
 	Must            []string
 	Tags            TagList
 }
@@ -330,7 +326,7 @@ type State struct {
 	// Immediate makes the drain apply even if the clock is before From.
 	Immediate bool
 	// Owner limits the drain to one steered name.
-	Owner Name
+	Owner wire.Domain
 	// Token names the API token that set the drain.
 	Token string
 	// Active is the active step of a failover: a lower-case site or node label, or an address in

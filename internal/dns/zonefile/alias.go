@@ -30,7 +30,7 @@ func (p *parser) alias(ttl ttlField, at int) {
 		p.nameFault(t, fault, offset, "the target "+quote(p.text(t)))
 		return
 	}
-	if !steertxt.ValidTarget(steertxt.Name(target), string(p.text(t))) {
+	if !steertxt.ValidTarget(wire.Domain(target), string(p.text(t))) {
 		p.fail(t, 0, RuleAlias, "the target "+quote(p.text(t))+" is not a valid hostname", steertxt.AliasRemedy)
 		return
 	}
@@ -39,7 +39,7 @@ func (p *parser) alias(ttl ttlField, at int) {
 	if !ok {
 		return
 	}
-	data := wire.AppendText(nil, steertxt.AliasText(steertxt.Name(target)))
+	data := wire.AppendText(nil, steertxt.AliasText(wire.Domain(target)))
 	if !p.charge(&toks[0], recordSize+int64(len(data))) {
 		return
 	}

@@ -8,7 +8,7 @@ import (
 	"geodns/internal/change/publish"
 	"geodns/internal/cluster/fleet"
 	"geodns/internal/control"
-	"geodns/internal/dns/steertxt"
+	"geodns/internal/dns/wire"
 	"geodns/internal/operate/forecast"
 	"geodns/internal/operate/summary"
 	"geodns/internal/owners/aliases"
@@ -79,7 +79,7 @@ func (ex *Explainer) explainIn(w *world.World, asked *explain.Query, draw uint64
 	if ex.Fleet != nil {
 		asked.Vote = ex.fleetReader.explainVote
 	}
-	asked.LookedUp = func(host steertxt.Name) (time.Time, string, bool) {
+	asked.LookedUp = func(host wire.Domain) (time.Time, string, bool) {
 		t, ok := ex.Aliases.Target(host)
 		return t.Confirmed, t.Error, ok
 	}

@@ -30,7 +30,7 @@ func (s aliasSources) Zone(apex []byte) (aliases.Source, bool) {
 }
 
 // Answer implements aliases.Sources.
-func (aliasSources) Answer(host steertxt.Name) (aliases.Answer, bool) {
+func (aliasSources) Answer(host wire.Domain) (aliases.Answer, bool) {
 	return aliases.StandIns(host), true
 }
 

@@ -10,7 +10,6 @@ import (
 
 	"github.com/miekg/dns"
 
-	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/geo/place"
@@ -54,9 +53,9 @@ type version struct {
 
 	*workspace
 	members  map[memberKey][]steer.Member
-	shares   map[shareKey][]float64                         // see sharesOf
-	standIns map[*world.Served]map[netip.Addr]steertxt.Name // see withHost
-	rotas    map[rota]map[string]bool                       // see timeTurns
+	shares   map[shareKey][]float64                       // see sharesOf
+	standIns map[*world.Served]map[netip.Addr]wire.Domain // see withHost
+	rotas    map[rota]map[string]bool                     // see timeTurns
 	outages  outages
 	used     dependencies
 	located  bool                 // see Locates
@@ -92,7 +91,7 @@ func New(w *world.World, table func() *place.Table) *Model {
 		World: w, Table: table, Unprobed: func(*steer.Target) bool { return false }, Now: time.Now(),
 		workspace: workspaces.Get().(*workspace), members: map[memberKey][]steer.Member{},
 		shares:   map[shareKey][]float64{},
-		standIns: map[*world.Served]map[netip.Addr]steertxt.Name{},
+		standIns: map[*world.Served]map[netip.Addr]wire.Domain{},
 		outages:  outages{nodes: map[*steer.Program]map[string][]uint32{}},
 	}}
 }

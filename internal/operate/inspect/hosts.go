@@ -5,7 +5,6 @@ import (
 
 	"geodns/internal/base/mistake"
 	"geodns/internal/dns/alias"
-	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/steer"
@@ -43,7 +42,7 @@ func (v *view) hostFlaws(version func(apex []byte) *zone.Zone) []mistake.Flaw {
 
 // aliasFlaws returns the aliases of which no target has an address. One target suffices, because an ALIAS merges them.
 func aliasFlaws(w *world.World, z *zone.Zone) (list []mistake.Flaw) {
-	mayHaveAddress := func(target steertxt.Name) bool { return !w.LacksAddress([]byte(target)) }
+	mayHaveAddress := func(target wire.Domain) bool { return !w.LacksAddress([]byte(target)) }
 	for _, owner := range alias.Owners(z) {
 		if targets, _ := alias.Targets(z, []byte(owner)); targets != nil && !slices.ContainsFunc(targets, mayHaveAddress) {
 			list = append(list, hostFlaw(z, []byte(owner), "the ALIAS target "+targets[0].String()))

@@ -6,7 +6,6 @@ import (
 
 	"geodns/internal/change/publish"
 	"geodns/internal/dns/alias"
-	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/operate/check"
@@ -201,4 +200,4 @@ func (s sources) Zone(apex []byte) (alias.Source, bool) {
 	return alias.Source{Zone: s.view.version(apex), Private: !s.view.access(apex).Covers(s.access)}, true
 }
 
-func (sources) Answer(host steertxt.Name) (alias.Answer, bool) { return alias.StandIns(host), true }
+func (sources) Answer(host wire.Domain) (alias.Answer, bool) { return alias.StandIns(host), true }

@@ -29,7 +29,7 @@ type absences struct {
 	read map[weak.Pointer[zone.Zone]][]absentNote
 	// all is the result for table. Each scrape of the metrics asks for it, and a server may have very many zones.
 	table weak.Pointer[world.Table]
-	all   map[steertxt.Name]absence
+	all   map[wire.Domain]absence
 }
 
 type absentNote struct {
@@ -38,7 +38,7 @@ type absentNote struct {
 }
 
 // in returns the absences by host. The caller may change the map, but not the lists in it.
-func (a *absences) in(w *world.World) map[steertxt.Name]absence {
+func (a *absences) in(w *world.World) map[wire.Domain]absence {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if table := weak.Make(w.Zones); table != a.table {
@@ -48,8 +48,8 @@ func (a *absences) in(w *world.World) map[steertxt.Name]absence {
 	return maps.Clone(a.all)
 }
 
-func (a *absences) collect(zones *world.Table) map[steertxt.Name]absence {
-	all := map[steertxt.Name]absence{}
+func (a *absences) collect(zones *world.Table) map[wire.Domain]absence {
+	all := map[wire.Domain]absence{}
 	read := map[weak.Pointer[zone.Zone]][]absentNote{}
 	for s := range zones.Each {
 		if !alias.Present(s.Zone) {

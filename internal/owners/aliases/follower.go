@@ -19,7 +19,7 @@ import (
 	"geodns/internal/base/guard"
 	"geodns/internal/change/publish"
 	"geodns/internal/dns/alias"
-	"geodns/internal/dns/steertxt"
+	"geodns/internal/dns/wire"
 	"geodns/internal/steer/report"
 	"geodns/internal/steer/world"
 )
@@ -45,7 +45,7 @@ type Follower struct {
 	absences absences
 
 	mu       sync.Mutex
-	targets  map[steertxt.Name]*target
+	targets  map[wire.Domain]*target
 	queue    due.Queue
 	inFlight int
 	finished due.Signal // set after each look-up
@@ -55,7 +55,7 @@ type Follower struct {
 
 // New returns a Follower.
 func New(o Options) *Follower {
-	return &Follower{o: o, loop: due.NewLoop(), targets: map[steertxt.Name]*target{}, finished: due.NewSignal()}
+	return &Follower{o: o, loop: due.NewLoop(), targets: map[wire.Domain]*target{}, finished: due.NewSignal()}
 }
 
 // Run looks up targets and publishes their changes until ctx is done.
@@ -93,7 +93,7 @@ func (f *Follower) adopt() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	old := f.targets
-	f.targets = map[steertxt.Name]*target{}
+	f.targets = map[wire.Domain]*target{}
 	for _, host := range f.o.Zones.Hosts() {
 		t := old[host]
 		if t == nil {
@@ -199,7 +199,7 @@ func (f *Follower) refusal(a netip.Addr) string {
 }
 
 // failsCheck reports whether one of a host's addresses is down in a zone that uses the host.
-func (f *Follower) failsCheck(host steertxt.Name, addrs []netip.Addr) bool {
+func (f *Follower) failsCheck(host wire.Domain, addrs []netip.Addr) bool {
 	w := f.o.World.Load()
 	return slices.ContainsFunc(f.o.Zones.Zones(host), func(apex string) bool {
 		s := w.Zones.Get([]byte(apex))

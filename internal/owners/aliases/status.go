@@ -10,7 +10,6 @@ import (
 	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/internal/control"
-	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 )
 
@@ -21,7 +20,7 @@ const (
 )
 
 // Target returns the state of an outside host, if this server looks it up.
-func (f *Follower) Target(host steertxt.Name) (control.AliasTarget, bool) {
+func (f *Follower) Target(host wire.Domain) (control.AliasTarget, bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if t := f.targets[host]; t != nil {

@@ -8,7 +8,7 @@ import (
 
 	"geodns/internal/base/due"
 	"geodns/internal/dns/alias"
-	"geodns/internal/dns/steertxt"
+	"geodns/internal/dns/wire"
 )
 
 const (
@@ -29,7 +29,7 @@ const (
 
 // target is the state of one outside host. It does no I/O and reads no clock.
 type target struct {
-	host steertxt.Name
+	host wire.Domain
 	next due.Item
 
 	again     bool      // the look-up in flight is out of date

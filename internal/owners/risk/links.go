@@ -85,11 +85,11 @@ func isSteering(z *zone.Zone, name []byte) bool {
 type targetReader struct {
 	z *zone.Zone
 	// parsed has the targets of steering records by their data, because most names of a zone repeat a few policies.
-	parsed map[string][]steertxt.Name
+	parsed map[string][]wire.Domain
 }
 
 func readTargets(z *zone.Zone) *targetReader {
-	return &targetReader{z, map[string][]steertxt.Name{}}
+	return &targetReader{z, map[string][]wire.Domain{}}
 }
 
 // each calls f with each name that an RRset points to, in lower case. f must not keep the name.
@@ -125,25 +125,25 @@ func (r *targetReader) each(owner []byte, s *zone.RRset, f func(target []byte)) 
 
 // steeringTargets returns the names that a steering record refers to. Some may be empty. Errors are ignored,
 // because compiling reports them.
-func steeringTargets(data, apex []byte) []steertxt.Name {
+func steeringTargets(data, apex []byte) []wire.Domain {
 	if steertxt.IsAlias(data) {
 		target, _ := steertxt.ParseAlias(data, apex)
-		return []steertxt.Name{target}
+		return []wire.Domain{target}
 	}
 	text, _ := wire.JoinText(data)
 	origin := steertxt.Origin{Apex: apex, Lenient: true}
 	switch steertxt.KindOf(text) {
 	case "node":
 		node, _ := steertxt.ParseNode(text, origin)
-		return []steertxt.Name{node.Target}
+		return []wire.Domain{node.Target}
 	case "steer":
 		policy, _ := steertxt.ParseSteer(text, origin)
-		targets := []steertxt.Name{policy.EmptyHost}
+		targets := []wire.Domain{policy.EmptyHost}
 		for _, c := range policy.CNAMEs {
 			targets = append(targets, c.Target)
 		}
 		if policy.With != "" {
-			targets = append(targets, steertxt.Name(declarationsOf([]byte(policy.With))))
+			targets = append(targets, wire.Domain(declarationsOf([]byte(policy.With))))
 		}
 		return targets
 	}

@@ -8,6 +8,7 @@ import (
 	"geodns/internal/base/plain"
 	"geodns/internal/dns/alias"
 	"geodns/internal/dns/steertxt"
+	"geodns/internal/dns/wire"
 	"geodns/internal/resolver"
 )
 
@@ -46,7 +47,7 @@ func (e *explainer) aliases() (list []Alias) {
 		if found == nil {
 			continue
 		}
-		a := Alias{Name: steertxt.Name(step.At).String()}
+		a := Alias{Name: wire.Domain(step.At).String()}
 		if copies != nil {
 			a.PolicyFrom = copies[0].From.String()
 		}
@@ -92,7 +93,7 @@ func (e *explainer) aliasHost(f *steertxt.Found) AliasHost {
 }
 
 // nameStandIns shows each of the hosts in place of the addresses that stand for it.
-func (r *Report) nameStandIns(hosts []steertxt.Name) {
+func (r *Report) nameStandIns(hosts []wire.Domain) {
 	if hosts == nil {
 		return
 	}

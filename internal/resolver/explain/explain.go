@@ -7,7 +7,6 @@ import (
 
 	"geodns/internal/base/lists"
 	"geodns/internal/dns/alias"
-	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/geo"
 	"geodns/internal/geo/anycast"
@@ -51,7 +50,7 @@ type explainer struct {
 	// tableMissing is set if a steered answer in a signed zone found no signature.
 	tableMissing bool
 	// standIns lists the outside hosts of aliases that were not looked up.
-	standIns []steertxt.Name
+	standIns []wire.Domain
 }
 
 // ask resolves the query as if it arrived over UDP, and retries as TCP if the response is

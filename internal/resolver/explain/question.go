@@ -14,7 +14,6 @@ import (
 	"geodns/internal/base/plain"
 	"geodns/internal/control"
 	"geodns/internal/dns/dnsclient"
-	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 )
@@ -23,7 +22,7 @@ import (
 type Query struct {
 	// LookedUp, if not nil, returns when an ALIAS target was last confirmed, and its last error. ok is
 	// false if this server does not look it up.
-	LookedUp func(host steertxt.Name) (confirmed time.Time, failure string, ok bool)
+	LookedUp func(host wire.Domain) (confirmed time.Time, failure string, ok bool)
 
 	Name   []byte // wire form
 	Type   wire.Type

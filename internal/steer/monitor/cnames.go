@@ -97,7 +97,7 @@ func (x cnameIndex) chooseHosts(c *cohort) []string {
 	ownZoneOnly := check.Use != "" || len(check.Headers) > 0
 	ranks := map[string]uint64{}
 	for _, r := range x.collectRecords(c.cnamesOf) {
-		host := steertxt.Name(r.owner).Hostname()
+		host := steertxt.Hostname(wire.Domain(r.owner))
 		switch {
 		case host == "", host[0] == '_', ownZoneOnly && r.apex != c.apex:
 		case r.owner == wwwLabel+c.apex:

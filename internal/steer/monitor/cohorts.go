@@ -9,6 +9,7 @@ import (
 
 	"geodns/internal/base/due"
 	"geodns/internal/dns/steertxt"
+	"geodns/internal/dns/wire"
 	"geodns/internal/steer"
 	"geodns/internal/steer/world"
 )
@@ -107,8 +108,8 @@ func (m *Monitor) updateVisits(w *world.World, added map[*cohort]bool) {
 			continue
 		}
 		hosts := cs.cnames.chooseHosts(c)
-		www := steertxt.Name(wwwLabel + c.apex).Hostname()
-		steered := steertxt.Name(c.cnamesOf).Hostname()
+		www := steertxt.Hostname(wire.Domain(wwwLabel + c.apex))
+		steered := steertxt.Hostname(wire.Domain(c.cnamesOf))
 		m.mu.Lock()
 		for _, t := range c.targets {
 			if t.check.Host == steered { // check-host= may give a node another name
@@ -187,7 +188,7 @@ func (s *targetSet) formCohorts(p *steer.LiveProgram, owner []byte) (list []*coh
 	name := slices.Concat(owner, p.Zone().Apex())
 	for r := range p.RulesAt(owner) {
 		b := cohortBuilder{
-			targets: s, program: p, rule: r, name: steertxt.Name(name), host: steertxt.Name(name).Hostname(),
+			targets: s, program: p, rule: r, name: wire.Domain(name), host: steertxt.Hostname(wire.Domain(name)),
 			writer: r.Traits().Writer, byKind: map[cohortKind]*cohort{},
 		}
 		for _, t := range r.TypeList() {
@@ -205,7 +206,7 @@ type cohortBuilder struct {
 	targets *targetSet
 	program *steer.LiveProgram
 	rule    *steer.Rule
-	name    steertxt.Name
+	name    wire.Domain
 	host    string // name as a host name
 	writer  bool
 

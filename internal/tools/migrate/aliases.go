@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"geodns/internal/dns/alias"
-	"geodns/internal/dns/steertxt"
+	"geodns/internal/dns/wire"
 )
 
 // resourceLabel is the subtree of the names that an import adds as targets of aliases.
@@ -31,7 +31,7 @@ func aliasLine(owner []byte, ttl uint32, target, origin []byte) string {
 // a new name with its addresses.
 func (d *declared) flattened(b *strings.Builder, z *Zone, s *Steered, origin []byte) {
 	var addresses []Member
-	written := map[steertxt.Name]bool{}
+	written := map[wire.Domain]bool{}
 	for _, p := range s.Policies {
 		for _, m := range p.members {
 			if m.Host == "" {
@@ -50,11 +50,11 @@ func (d *declared) flattened(b *strings.Builder, z *Zone, s *Steered, origin []b
 }
 
 // localLastResort gives an outside host in empty= a name in the zone, which a policy for addresses needs.
-func (d *declared) localLastResort(b *strings.Builder, z *Zone, s *Steered, host steertxt.Name, origin []byte) steertxt.Name {
+func (d *declared) localLastResort(b *strings.Builder, z *Zone, s *Steered, host wire.Domain, origin []byte) wire.Domain {
 	key := [2]string{string(z.Apex), string(host)}
 	if d.lastResorts[key] == "" {
 		name := d.newResource(z, nameFor(z, s)+"-last")
-		d.lastResorts[key] = steertxt.Name(name)
+		d.lastResorts[key] = wire.Domain(name)
 		fmt.Fprintf(b, "%-23s %d ALIAS %s\n", Relative(name, origin), s.TTL, host)
 	}
 	return d.lastResorts[key]
@@ -66,7 +66,7 @@ func nameFor(z *Zone, s *Steered) string {
 
 // Flattens reports whether an ALIAS can stand for the members of the policies.
 func Flattens(policies []*Policy) bool {
-	targets, addresses := map[steertxt.Name]bool{}, map[bool]int{}
+	targets, addresses := map[wire.Domain]bool{}, map[bool]int{}
 	for _, p := range policies {
 		for _, m := range p.members {
 			targets[m.Host] = true

@@ -12,6 +12,7 @@ import (
 	"geodns/internal/base/guard"
 	"geodns/internal/base/lists"
 	"geodns/internal/dns/steertxt"
+	"geodns/internal/dns/wire"
 )
 
 // declared holds the sites, nodes and maps of all policies. One zone declares them, and the others
@@ -29,7 +30,7 @@ type declared struct {
 	maps   strings.Builder
 	mapped map[string]string // labels of maps, by preferred label and text
 
-	lastResorts map[[2]string]steertxt.Name // by apex and outside host
+	lastResorts map[[2]string]wire.Domain // by apex and outside host
 
 	// resources holds the names of the resources, and firstResources those that have their addresses.
 	resources      map[resourceKey][]byte
@@ -61,7 +62,7 @@ type site struct {
 func declare(im *Import) *declared {
 	d := &declared{
 		im: im, specs: map[*Policy]steertxt.Steer{}, units: map[string]*unit{}, byName: map[string][]*site{},
-		labels: names{}, mapped: map[string]string{}, lastResorts: map[[2]string]steertxt.Name{},
+		labels: names{}, mapped: map[string]string{}, lastResorts: map[[2]string]wire.Domain{},
 		resources: map[resourceKey][]byte{}, firstResources: map[*Policy][]byte{}, groupNodes: map[*Policy]bool{},
 		soleUsers: map[*Policy]*Zone{}, resourceText: map[*Zone]*strings.Builder{},
 	}

@@ -47,7 +47,7 @@ type Group struct {
 // Member is an address, or a host in lower-case wire form.
 type Member struct {
 	Addr netip.Addr
-	Host steertxt.Name
+	Host wire.Domain
 	// Label is the source's name for it, and Comment its comment.
 	Label, Comment string
 	// Weight is used with pick=weighted, and scaled down if it is too large.
@@ -194,7 +194,7 @@ func (d *declared) policies(b *strings.Builder, z *Zone, s *Steered, origin []by
 			spec.TTLLow, spec.TTLHigh = s.MinTTL, s.TTL
 		}
 		if z != d.home && p.declares() {
-			spec.With = steertxt.Name(d.home.Apex)
+			spec.With = wire.Domain(d.home.Apex)
 		}
 		if len(s.Policies) > 1 && spec.Types == nil {
 			spec.Types = []wire.Type{addressType(p.Groups[0].Members[0].Addr)}

@@ -11,7 +11,6 @@ import (
 	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
 	"geodns/internal/dns/alias"
-	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
@@ -115,7 +114,7 @@ func (c *comparison) compareExport(name string) []wire.RR {
 	return lacking
 }
 
-func cnameTo(target steertxt.Name) wire.RR {
+func cnameTo(target wire.Domain) wire.RR {
 	return wire.RR{Type: wire.TypeCNAME, Data: []byte(target)}
 }
 
@@ -124,7 +123,7 @@ func cnameTo(target steertxt.Name) wire.RR {
 func (c *comparison) findSteering(q forecast.Question) (steered bool, targets []wire.RR) {
 	anyone := &forecast.Client{Prefix: netip.PrefixFrom(netip.IPv4Unspecified(), 0)}
 	answer := c.Files.Resolve(q, anyone)
-	return answer.Steered, lists.Map(answer.Choice.Members, func(m steer.Member) wire.RR { return cnameTo(steertxt.Name(m.WireHost())) })
+	return answer.Steered, lists.Map(answer.Choice.Members, func(m steer.Member) wire.RR { return cnameTo(wire.Domain(m.WireHost())) })
 }
 
 // compareDelegation compares the NS records of a child that the files have too. geodns sets its DS records itself.

@@ -22,13 +22,13 @@ import (
 type exports struct {
 	questions questions
 	records   map[string][]wire.RR
-	aliases   map[string][]steertxt.Name
+	aliases   map[string][]wire.Domain
 	// existing has the owners, and all names above them.
 	existing, proxied map[string]bool
 }
 
 func newExports() *exports {
-	return &exports{questions{}, map[string][]wire.RR{}, map[string][]steertxt.Name{}, map[string]bool{}, map[string]bool{}}
+	return &exports{questions{}, map[string][]wire.RR{}, map[string][]wire.Domain{}, map[string]bool{}, map[string]bool{}}
 }
 
 func (e *exports) addRecord(z *zone.Zone, rr *wire.RR, proxied bool) {

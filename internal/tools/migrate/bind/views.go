@@ -265,7 +265,7 @@ func newVersion(z *migrate.Zone, lines map[string]migrate.Pos, file string) vers
 		case wire.TypeA, wire.TypeAAAA:
 			n.ttl, n.members = rr.TTL, append(n.members, migrate.Member{Addr: a})
 		case wire.TypeCNAME:
-			n.ttl, n.members = rr.TTL, append(n.members, migrate.Member{Host: steertxt.Name(wire.AppendLower(nil, rr.Data))})
+			n.ttl, n.members = rr.TTL, append(n.members, migrate.Member{Host: wire.Domain(wire.AppendLower(nil, rr.Data))})
 		default:
 			n.others = append(n.others, fmt.Sprint(rr.Type, " ", string(rr.Data)))
 		}

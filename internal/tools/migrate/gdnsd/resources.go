@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"geodns/internal/dns/steertxt"
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/tools/migrate"
 )
@@ -229,7 +229,7 @@ func (r *resources) set(v *value, share float64, items ...*value) *set {
 		if a, err := netip.ParseAddr(text); err == nil {
 			m.Addr = a.WithZone("")
 		} else if name, err := zonefile.ParseNameLower(text, nil); err == nil {
-			m.Host = steertxt.Name(name)
+			m.Host = wire.Domain(name)
 		} else {
 			r.im.Differs(item.at, "%q is neither an address nor a name that ends with a dot, and was left out", text)
 			continue

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"geodns/internal/dns/steertxt"
+	"geodns/internal/dns/wire"
 	"geodns/internal/tools/migrate"
 )
 
@@ -157,7 +158,7 @@ func (h *health) compareTarget(z *zone, m member) {
 	c := &hc.Config
 	probed, own := cmp.Or(c.IPAddress, c.FullyQualifiedDomainName), m.addr.String()
 	if m.host != "" {
-		own = steertxt.Name(m.host).String()
+		own = wire.Domain(m.host).String()
 	}
 	addr, _ := netip.ParseAddr(probed)
 	if set := z.sets[key{parseName(probed), "A"}]; len(set) == 1 && len(set[0].ResourceRecords) == 1 && m.host == "" {

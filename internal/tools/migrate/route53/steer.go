@@ -153,7 +153,7 @@ func (z *zone) policy(k key, p *plan) *migrate.Policy {
 		}
 		for _, m := range g.members {
 			to.Members = append(to.Members, migrate.Member{
-				Addr: m.addr, Host: steertxt.Name(m.host), Label: m.from.SetIdentifier, Weight: int(math.Ceil(m.weight*scale - 1e-9)),
+				Addr: m.addr, Host: wire.Domain(m.host), Label: m.from.SetIdentifier, Weight: int(math.Ceil(m.weight*scale - 1e-9)),
 				Down: z.health.alwaysDown(m), Overrides: check.overrides[m.check],
 			})
 		}
@@ -179,7 +179,7 @@ func (z *zone) policy(k key, p *plan) *migrate.Policy {
 			s.Empty = steertxt.EmptyHold // the default
 		}
 	case last[0].host != "":
-		s.Empty, s.EmptyHost = steertxt.EmptyHost, steertxt.Name(last[0].host)
+		s.Empty, s.EmptyHost = steertxt.EmptyHost, wire.Domain(last[0].host)
 	default:
 		s.Empty, s.EmptyAddrs = steertxt.EmptyAddress, []netip.Addr{last[0].addr}
 	}
