@@ -23,7 +23,6 @@ import (
 	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
 	"geodns/internal/change/zonedir"
-	"geodns/internal/dns/wire"
 	"geodns/internal/operate/offline"
 	"geodns/internal/operate/review/live"
 )
@@ -159,7 +158,7 @@ func keepZonesOf(v *offline.Version, paths []string) error {
 		if i < 0 {
 			return usagef("%s is not a zone file in %s; specify one directory, or zone files of one directory", path, v.Dir())
 		}
-		v.Model.Zones[wire.NameString(v.Results[i].Apex)] = v.Results[i].Zone
+		v.Model.Zones[v.Results[i].Apex.String()] = v.Results[i].Zone
 	}
 	return nil
 }

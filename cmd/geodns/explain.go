@@ -15,7 +15,6 @@ import (
 	"geodns/internal/base/plain"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/control"
-	"geodns/internal/dns/wire"
 	"geodns/internal/operate/offline"
 	"geodns/internal/operate/summary"
 	"geodns/internal/resolver/explain"
@@ -223,7 +222,7 @@ func (x *explanation) whyNotServed(stderr io.Writer, r *explain.Report) error {
 // printBroken prints the errors and warnings for a zone that failed to load.
 func printBroken(stderr io.Writer, results []zonedir.Result, zone string) {
 	for i := range results {
-		if wire.NameString(results[i].Apex) != zone {
+		if results[i].Apex.String() != zone {
 			continue
 		}
 		for _, f := range results[i].Findings {

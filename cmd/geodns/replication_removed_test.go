@@ -82,7 +82,7 @@ func TestCopyOfRemovedZone(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := store.LoadZone([]byte("\x01x\x07example\x00")); err != nil {
+	if _, err := store.LoadZone("\x01x\x07example\x00"); err != nil {
 		t.Fatal(err)
 	}
 	states, _ := store.Entries()

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 )
 
@@ -43,13 +44,13 @@ const Unserved = "no such zone is served, so the entry has no effect; check the 
 
 // UnservedZones returns the entries in the "zone" section that have no effect. It returns none if
 // catalogs are consumed, because they may add any zone.
-func (c *Config) UnservedZones(served iter.Seq[[]byte]) (list []Zone) {
+func (c *Config) UnservedZones(served iter.Seq[wire.Domain]) (list []Zone) {
 	if len(c.Catalog.Consume) > 0 || len(c.ZoneList) == 0 {
 		return nil
 	}
 	unmatched := map[string]bool{} // by name in wire form
 	for _, z := range c.ZoneList {
-		unmatched[zonefile.Apex(z.Name)] = true
+		unmatched[string(zonefile.Apex(z.Name))] = true
 	}
 	match := func(apex []byte) {
 		delete(unmatched, string(apex))
@@ -63,13 +64,13 @@ func (c *Config) UnservedZones(served iter.Seq[[]byte]) (list []Zone) {
 		match([]byte(zonefile.Apex(c.Secondary[i].Zone)))
 	}
 	for apex := range served {
-		match(apex)
+		match([]byte(apex))
 		if len(unmatched) == 0 {
 			break
 		}
 	}
 	for _, z := range c.ZoneList {
-		if unmatched[zonefile.Apex(z.Name)] {
+		if unmatched[string(zonefile.Apex(z.Name))] {
 			list = append(list, z)
 		}
 	}

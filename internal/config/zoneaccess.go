@@ -58,18 +58,18 @@ func (c *Config) AllTransfers() *Transfer {
 }
 
 // PublicChildren warns of the served zones that lie below a private zone, but have no query-allow.
-func (c *Config) PublicChildren(served iter.Seq[[]byte]) (list []problem.Problem) {
+func (c *Config) PublicChildren(served iter.Seq[wire.Domain]) (list []problem.Problem) {
 	if !slices.ContainsFunc(c.ZoneList, func(z Zone) bool { return z.Private }) {
 		return nil
 	}
 	for apex := range served {
-		name := wire.NameString(apex)
+		name := apex.String()
 		if own := c.SettingsOf(name); own.Private || own.Exempt || name == c.Catalog.Produce || name == c.Fleet.Catalog {
 			continue
 		}
-		for wire.Labels(apex) > 1 { // a private root zone says nothing about the others
-			apex = wire.Parent(apex)
-			if above := c.ZoneOf(wire.NameString(apex)); above != nil && above.Exempt {
+		for wire.Labels([]byte(apex)) > 1 { // a private root zone says nothing about the others
+			apex = apex.Parent()
+			if above := c.ZoneOf(apex.String()); above != nil && above.Exempt {
 				break
 			} else if above != nil && above.Private {
 				list = append(list, problem.Problem{

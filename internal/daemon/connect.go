@@ -75,10 +75,10 @@ func (d *instance) connect() {
 // served implements publish.Options.Served. It runs after each attempt to store a served version.
 func (d *instance) served(z *zone.Zone) {
 	d.journal.ZoneChanged(z.Apex())
-	d.store.Served(z.Apex())
-	d.files.Served(z.Apex())
+	d.store.Served(z.Domain())
+	d.files.Served(z.Domain())
 	d.primary.Served(z)
-	if d.Settings.Secondary(z.Apex()) {
+	if d.Settings.Secondary(z.Domain()) {
 		d.secondary.Served(z)
 		d.primary.CopyServed(z)
 	}

@@ -122,7 +122,7 @@ func FuzzControl(f *testing.F) {
 			t.Fatalf("a control request failed (%v) or caused a panic:\n%s", err, p.log)
 		}
 		p.log.Reset()
-		if _, err := json.Marshal(p.d.admin.Commands.Status(true)); err != nil || p.d.Publisher.Serving([]byte(zonefile.Apex("a.example."))) == nil {
+		if _, err := json.Marshal(p.d.admin.Commands.Status(true)); err != nil || p.d.Publisher.Serving(zonefile.Apex("a.example.")) == nil {
 			t.Fatalf("the request broke the status or the zone: %v", err)
 		}
 		_ = fs.WalkDir(os.DirFS(root), ".", func(name string, e fs.DirEntry, err error) error {

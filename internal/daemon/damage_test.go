@@ -5,6 +5,7 @@ import (
 	"os"
 	"testing"
 
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 )
 
@@ -34,12 +35,12 @@ func TestHistoryAnewAfterDamage(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if _, err := l.store.Zone([]byte(libraryApex)); err == nil {
+	if _, err := l.store.Zone(wire.Domain(libraryApex)); err == nil {
 		t.Fatal("the store can still read the zone that the test damaged")
 	}
 	l.update("a2")
 	l.file(fileText("10", "ns www"))
-	kept, err := l.store.LoadZone([]byte(libraryApex))
+	kept, err := l.store.LoadZone(wire.Domain(libraryApex))
 	if err != nil || !zone.Diff(kept, l.served()).Empty() {
 		t.Errorf("the stored version differs from the served one (%v)", err)
 	}

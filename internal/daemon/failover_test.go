@@ -73,7 +73,7 @@ db._steer TXT "v=steer1; policy=failover; order=one,two; check=db; failback=manu
 		running.Go(func() { m.Run(ctx) })
 		defer running.Wait()
 		defer cancel()
-		p.Publish([]publish.Change{{Apex: z.Apex(), Zone: z, Steering: program}})
+		p.Publish([]publish.Change{{Apex: z.Domain(), Zone: z, Steering: program}})
 		m.AwaitFirstResults(ctx, 3*time.Second)
 		serves := func(when, want string) {
 			t.Helper()

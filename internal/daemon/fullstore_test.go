@@ -67,7 +67,7 @@ func TestKeptAgainAfterFailure(t *testing.T) {
 			l.update("a3")
 			before := l.served()
 			l.restart()
-			kept, err := l.store.LoadZone([]byte(libraryApex))
+			kept, err := l.store.LoadZone(wire.Domain(libraryApex))
 			if err != nil || kept.Serial() != before.Serial() || !zone.Diff(kept, before).Empty() {
 				t.Errorf("the stored version differs from the one that was served (%v)", err)
 			}
@@ -87,7 +87,7 @@ func TestSerialAfterRemovalOnFullDisk(t *testing.T) {
 		t.Fatal("the store had room")
 	}
 	before := l.served()
-	l.Publish([]publish.Change{{Apex: before.Apex()}})
+	l.Publish([]publish.Change{{Apex: before.Domain()}})
 	l.file(manyNames(62, 20_000))
 	if now := l.served(); !wire.NewerSerial(now.Serial(), before.Serial()) {
 		t.Errorf("serial %d is not newer than the earlier %d", now.Serial(), before.Serial())
@@ -157,7 +157,7 @@ func TestDrainOnFullDisk(t *testing.T) {
 	}
 	l.free()
 	l.Storage.Flush()
-	if kept, err := l.store.LoadZone([]byte(libraryApex)); err != nil || !zone.Diff(kept, l.served()).Empty() {
+	if kept, err := l.store.LoadZone(wire.Domain(libraryApex)); err != nil || !zone.Diff(kept, l.served()).Empty() {
 		t.Errorf("the drain was not stored: %v", err)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"geodns/internal/dns/wire"
 	"geodns/internal/server"
 	"geodns/internal/transfer"
 	"geodns/internal/transfer/send"
@@ -84,7 +85,7 @@ type gatedJournal struct {
 }
 
 // Changes implements send.Journal.
-func (j gatedJournal) Changes(apex []byte, from uint32, f func(*send.Change) error) error {
+func (j gatedJournal) Changes(apex wire.Domain, from uint32, f func(*send.Change) error) error {
 	j.gate.inFlight.Add(1)
 	defer j.gate.inFlight.Add(-1)
 	return j.Journal.Changes(apex, from, f)

@@ -24,10 +24,10 @@ const (
 
 // interim holds the serials, by apex, that an instance served while the store was locked.
 type interim struct {
-	own, copies map[string]uint32
+	own, copies map[wire.Domain]uint32
 }
 
-func (i *interim) ownSerials() map[string]uint32 {
+func (i *interim) ownSerials() map[wire.Domain]uint32 {
 	if i == nil {
 		return nil
 	}
@@ -36,16 +36,16 @@ func (i *interim) ownSerials() map[string]uint32 {
 
 // interimOf returns the serials in service. The instance must be paused.
 func interimOf(d *owners.Parts) *interim {
-	i := &interim{own: map[string]uint32{}, copies: map[string]uint32{}}
+	i := &interim{own: map[wire.Domain]uint32{}, copies: map[wire.Domain]uint32{}}
 	for s := range d.World.Load().Zones.Each {
 		if s.Zone == nil {
 			continue
 		}
 		serials := i.own
-		if d.Settings.Secondary(s.Apex()) {
+		if d.Settings.Secondary(s.Domain()) {
 			serials = i.copies
 		}
-		serials[string(s.Apex())] = s.Zone.Serial()
+		serials[s.Domain()] = s.Zone.Serial()
 	}
 	return i
 }
@@ -56,8 +56,8 @@ func (d *instance) refreshInterimCopies() {
 		return
 	}
 	for apex, serial := range d.interim.copies {
-		if z := d.Publisher.Serving([]byte(apex)); z != nil && wire.NewerSerial(serial, z.Serial()) {
-			_ = d.secondary.Refresher().Retransfer([]byte(apex), false) // it only fails if the zone is local now
+		if z := d.Publisher.Serving(apex); z != nil && wire.NewerSerial(serial, z.Serial()) {
+			_ = d.secondary.Refresher().Retransfer(apex, false) // it only fails if the zone is local now
 		}
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"geodns/internal/config"
-	"geodns/internal/dns/wire"
 	"geodns/internal/owners"
 	"geodns/internal/owners/persist"
 	"geodns/internal/owners/primary"
@@ -19,7 +18,7 @@ func TestPassedMarksAreCleared(t *testing.T) {
 	l.file(fileText("20", "ns www"))
 	l.want(20, "ns www")
 	l.Storage.Flush()
-	zone := wire.NameString(l.served().Apex())
+	zone := l.served().Domain()
 	current, err := settings.New(config.Default())
 	if err != nil {
 		t.Fatal(err)

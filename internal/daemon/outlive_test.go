@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"geodns/internal/change/publish"
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/zonestore"
 )
@@ -39,7 +40,7 @@ func TestEditAfterFullDisk(t *testing.T) {
 	l.file(text)
 	before := l.served()
 	l.restart()
-	z, err := l.store.LoadZone([]byte(libraryApex))
+	z, err := l.store.LoadZone(wire.Domain(libraryApex))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,7 +58,7 @@ func TestRollbackThenUpdates(t *testing.T) {
 	l.file(fileText("10", "ns"))
 	first := l.served()
 	l.file(f)
-	if err := l.Edit([]byte(libraryApex), publish.KindRollback, func(cur *zone.Zone) []publish.Version {
+	if err := l.Edit(wire.Domain(libraryApex), publish.KindRollback, func(cur *zone.Zone) []publish.Version {
 		next, c, err := publish.Rollback(cur, zone.Diff(cur, first))
 		if err != nil {
 			t.Fatal(err)
@@ -73,7 +74,7 @@ func TestRollbackThenUpdates(t *testing.T) {
 	l.update("node")
 	l.want(13, "node ns")
 	l.restart()
-	z, err := l.store.LoadZone([]byte(libraryApex))
+	z, err := l.store.LoadZone(wire.Domain(libraryApex))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -118,7 +119,7 @@ func TestRestoredUpdatesStay(t *testing.T) {
 	l.update("a")
 	restored, _, err := publish.WithSerial(l.served(), 20)
 	if err == nil {
-		err = l.store.Forget([]byte(libraryApex)) // simulate corruption
+		err = l.store.Forget(wire.Domain(libraryApex)) // simulate corruption
 	}
 	if err == nil {
 		err = l.Storage.StoreBaseline(zoneFrom(t, fileText("10", "ns")))
@@ -161,7 +162,7 @@ func TestOlderCopyOnFullDisk(t *testing.T) {
 	install(last)
 	l.free()
 	l.Storage.Flush()
-	if z, err := l.store.LoadZone([]byte(libraryApex)); err != nil || z.Serial() != 12 {
+	if z, err := l.store.LoadZone(wire.Domain(libraryApex)); err != nil || z.Serial() != 12 {
 		t.Errorf("12 is served, kept is %v: %v", z.Serial(), err)
 	}
 }

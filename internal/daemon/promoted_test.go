@@ -65,7 +65,7 @@ func promoteAndRestart(t *testing.T, how string, strict bool) {
 	z := x.zones["copied"]
 	x.awaitCopy(z)
 	x.switchList(z, 0)
-	server, apex := x.server.(*inProcess), []byte(zonefile.Apex(z.name))
+	server, apex := x.server.(*inProcess), zonefile.Apex(z.name)
 	// stampedSerial waits until the server has read the files as the primary, and has stamped the zone.
 	stampedSerial := func() uint32 {
 		x.await("the server accepts changes", server.d.member.Writing)

@@ -145,7 +145,7 @@ func (f *nameServers) drains(i int) string {
 
 // serial returns whether a server has the primary's serial.
 func (f *nameServers) serial(i int) string {
-	apex := []byte(zonefile.Apex("a.example."))
+	apex := zonefile.Apex("a.example.")
 	z := f.ns[i].d.Publisher.Serving(apex)
 	return fmt.Sprint(z != nil && z.Serial() == f.ns[0].d.Publisher.Serving(apex).Serial())
 }

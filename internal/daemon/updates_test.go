@@ -90,12 +90,12 @@ func TestMemberLeavesDuringReload(t *testing.T) {
 	x.primary.relist(member)
 	_ = x.control().Retransfer(x.ctx, x.primary.catalog, false)
 	x.await("the member leaves", func() bool {
-		return d.secondary.Follow(nil) == nil && !d.Settings.Secondary([]byte(zonefile.Apex(member)))
+		return d.secondary.Follow(nil) == nil && !d.Settings.Secondary(zonefile.Apex(member))
 	})
 	if x.sendUpdate(member, hostRecord(member, "new", 1), true) {
 		t.Error("the former member accepted an update")
 	}
-	if !d.Settings.IsUnwanted([]byte(zonefile.Apex(member))) {
+	if !d.Settings.IsUnwanted(zonefile.Apex(member)) {
 		t.Error("the former member is not marked")
 	}
 	before := wholeOf(x.transfer(member))

@@ -61,7 +61,7 @@ func (l *library) start() {
 	l.keeper.RecoverDrains(nil, l.drains)
 	l.Publisher = publish.New(l.keeper, publish.Options{
 		Store: l.store, Rules: l, Secondaries: l,
-		Failed: func(_ []byte, what publish.Trouble, err error) {
+		Failed: func(_ wire.Domain, what publish.Trouble, err error) {
 			if what == publish.Refused {
 				l.refused = append(l.refused, err)
 			} else if !l.full {
@@ -71,7 +71,7 @@ func (l *library) start() {
 	})
 }
 
-func (l *library) ZoneSettings([]byte) publish.ZoneSettings {
+func (l *library) ZoneSettings(wire.Domain) publish.ZoneSettings {
 	return publish.ZoneSettings{Updates: l.updates, Strict: l.strict, Sealed: l.sealed, Transferable: true}
 }
 
@@ -79,12 +79,12 @@ func (l *library) Ceiling(z *zone.Zone) publish.Ceiling {
 	return publish.Ceiling{Reached: l.seen != 0 && l.seen == z.Serial()+1}
 }
 
-func (l *library) NewerSerial([]byte) (uint32, bool)    { return l.seen, l.seen != 0 }
-func (*library) Lends(_, _ []byte) bool                 { return true }
-func (*library) HasPrimary([]byte, string) bool         { return false }
-func (*library) DivergenceError([]byte) (uint32, error) { return 0, nil }
-func (*library) Overtook([]byte, uint32, uint32)        {}
-func (*library) Numbered(*zone.Zone)                    {}
+func (l *library) NewerSerial(wire.Domain) (uint32, bool)    { return l.seen, l.seen != 0 }
+func (*library) Lends(_, _ wire.Domain) bool                 { return true }
+func (*library) HasPrimary(wire.Domain, string) bool         { return false }
+func (*library) DivergenceError(wire.Domain) (uint32, error) { return 0, nil }
+func (*library) Overtook(wire.Domain, uint32, uint32)        {}
+func (*library) Numbered(*zone.Zone)                         {}
 
 // setDrains replaces the drains. They outlast a restart.
 func (l *library) setDrains(list health.Drains) {
@@ -114,13 +114,13 @@ func (l *library) file(text string) {
 	if program == nil && len(problems) > 0 {
 		l.t.Fatalf("cannot compile the steering: %v", problems)
 	}
-	l.Publish([]publish.Change{{Apex: z.Apex(), Zone: z, Steering: program, FileHash: source, By: "a.example.zone"}})
+	l.Publish([]publish.Change{{Apex: z.Domain(), Zone: z, Steering: program, FileHash: source, By: "a.example.zone"}})
 	l.Storage.Flush()
 }
 
 const libraryApex = "\x01a\x07example\x00"
 
-func (l *library) served() *zone.Zone { return l.Serving([]byte(libraryApex)) }
+func (l *library) served() *zone.Zone { return l.Serving(wire.Domain(libraryApex)) }
 
 // want checks the zone's serial and which names exist in it.
 func (l *library) want(serial uint32, names string) {
@@ -150,7 +150,7 @@ func (l *library) chain(from *zone.Zone) error {
 	l.t.Helper()
 	l.Storage.Flush()
 	z := from
-	err := l.journal().Changes([]byte(libraryApex), from.Serial(), func(c *send.Change) error {
+	err := l.journal().Changes(wire.Domain(libraryApex), from.Serial(), func(c *send.Change) error {
 		next, err := z.Apply(&zone.Changeset{Del: c.Del, Add: c.Add})
 		z = next
 		return err
@@ -164,7 +164,7 @@ func (l *library) chain(from *zone.Zone) error {
 // update adds a name, as a dynamic update would.
 func (l *library) update(name string) {
 	l.t.Helper()
-	err := l.Edit([]byte(libraryApex), publish.KindUpdate, func(cur *zone.Zone) []publish.Version {
+	err := l.Edit(wire.Domain(libraryApex), publish.KindUpdate, func(cur *zone.Zone) []publish.Version {
 		owner, _ := zonefile.ParseNameLower(name, []byte(libraryApex))
 		next, c, err := publish.Advance(cur, &zone.Changeset{Add: []wire.RR{{Owner: owner, Type: wire.TypeA, TTL: 60, Data: []byte{192, 0, 2, 9}}}})
 		if err != nil {
@@ -184,7 +184,7 @@ func TestBatchBeyondSecondary(t *testing.T) {
 	l.file(fileText("1", "www"))
 	first := l.served()
 	l.seen = 3
-	err := l.Edit([]byte(libraryApex), publish.KindUpdate, func(cur *zone.Zone) (list []publish.Version) {
+	err := l.Edit(wire.Domain(libraryApex), publish.KindUpdate, func(cur *zone.Zone) (list []publish.Version) {
 		for range 3 {
 			next, c, err := publish.Advance(cur, &zone.Changeset{})
 			if err != nil {
@@ -340,7 +340,7 @@ func TestUpdatesAndFile(t *testing.T) {
 	}
 
 	l.restart()
-	z, err := l.store.LoadZone([]byte(libraryApex))
+	z, err := l.store.LoadZone(wire.Domain(libraryApex))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,6 +13,7 @@ import (
 	"geodns/internal/base/limit"
 	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
+	"geodns/internal/dns/wire"
 	"geodns/internal/owners/aliases"
 	"geodns/internal/owners/settings"
 	"geodns/internal/steer/conditions"
@@ -40,45 +41,45 @@ type Parts struct {
 
 // HasZone reports whether this server has a zone, even one that gets SERVFAIL. What an owner still knows about
 // any other zone raises no problem, and counts again if the zone returns.
-func (p *Parts) HasZone(apex []byte) bool { return p.World.Load().Zones.Get(apex) != nil }
+func (p *Parts) HasZone(apex wire.Domain) bool { return p.World.Load().Zones.Named(apex) != nil }
 
 // Notes holds one entry of an owner's state for each zone, by apex. Zero entries take no space. It
 // is safe for concurrent use.
 type Notes[T comparable] struct {
 	mu    sync.Mutex
-	zones map[string]T
+	zones map[wire.Domain]T
 }
 
 // Get returns a zone's entry.
-func (n *Notes[T]) Get(apex []byte) T {
+func (n *Notes[T]) Get(apex wire.Domain) T {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.zones[string(apex)]
+	return n.zones[apex]
 }
 
 // Edit changes a zone's entry, and returns it as it was. edit must not block.
-func (n *Notes[T]) Edit(apex []byte, edit func(*T)) (before T) {
+func (n *Notes[T]) Edit(apex wire.Domain, edit func(*T)) (before T) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.zones == nil {
-		n.zones = map[string]T{}
+		n.zones = map[wire.Domain]T{}
 	}
-	before = n.zones[string(apex)]
+	before = n.zones[apex]
 	entry := before
 	edit(&entry)
 	if entry == *new(T) {
-		delete(n.zones, string(apex))
+		delete(n.zones, apex)
 	} else {
-		n.zones[string(apex)] = entry
+		n.zones[apex] = entry
 	}
 	return before
 }
 
 // Where returns a copy of the entries that match. match must not block.
-func (n *Notes[T]) Where(match func(T) bool) map[string]T {
+func (n *Notes[T]) Where(match func(T) bool) map[wire.Domain]T {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	found := map[string]T{}
+	found := map[wire.Domain]T{}
 	for apex, entry := range n.zones {
 		if match(entry) {
 			found[apex] = entry

@@ -30,7 +30,7 @@ const (
 type aliasOracle struct {
 	*oracle
 	targets [][]string
-	looping []string // the names that led into a loop
+	looping []wire.Domain // the names that led into a loop
 }
 
 // flatten returns the addresses of a name as text. ok is false for a loop.
@@ -70,16 +70,16 @@ func (o *aliasOracle) flatten(name string, depth int) (addrs []string, ok bool) 
 	return slices.Compact(addrs), true
 }
 
-type zoneList map[string]*zone.Zone
+type zoneList map[wire.Domain]*zone.Zone
 
-func (l zoneList) Zone(apex []byte) (alias.Source, bool) {
-	return alias.Source{Zone: l[string(apex)]}, l[string(apex)] != nil
+func (l zoneList) Zone(apex wire.Domain) (alias.Source, bool) {
+	return alias.Source{Zone: l[apex]}, l[apex] != nil
 }
 
 // lacks reports whether a name has neither records nor an ALIAS in its zone.
-func (l zoneList) lacks(name string) bool {
+func (l zoneList) lacks(name wire.Domain) bool {
 	for apex := []byte(name); ; apex = wire.Parent(apex) {
-		if z := l[string(apex)]; z != nil {
+		if z := l[wire.Domain(apex)]; z != nil {
 			_, found := z.Find([]byte(name))
 			return !found && alias.DeclaredAt(z, []byte(name)) == nil
 		} else if len(apex) <= 1 {
@@ -102,7 +102,7 @@ func TestAliasesEqualOracle(t *testing.T) {
 		real := zoneList{}
 		for _, z := range zones {
 			c := compiled(t, z)
-			real[string(c.Apex())] = c
+			real[c.Domain()] = c
 		}
 		var owners, names []string
 		for _, z := range zones {
@@ -119,8 +119,8 @@ func TestAliasesEqualOracle(t *testing.T) {
 			c, targets := &zone.Changeset{}, []string(nil)
 			for range rapid.IntRange(1, 2).Draw(t, "targets") {
 				target := strings.ToLower(src.Qname(append(names, owners...)))
-				if name := wire.Domain(zonefile.Apex(target)); steertxt.ValidTarget(name, target) && !slices.Contains(targets, target) {
-					record := strings.TrimSuffix(zonefile.Apex(owner), apex) + steertxt.AliasLabels + apex
+				if name := zonefile.Apex(target); steertxt.ValidTarget(name, target) && !slices.Contains(targets, target) {
+					record := strings.TrimSuffix(string(zonefile.Apex(owner)), string(apex)) + steertxt.AliasLabels + string(apex)
 					c.Add = append(c.Add, wire.RR{Owner: []byte(record), Type: wire.TypeTXT, TTL: 77, Data: wire.AppendText(nil, steertxt.AliasText(name))})
 					targets = append(targets, target)
 				}
@@ -152,7 +152,7 @@ func TestAliasesEqualOracle(t *testing.T) {
 			if slices.ContainsFunc(o.looping, real.lacks) {
 				continue // a missing name ends the loop, as TestAliasTargetBehindWildcard checks
 			}
-			if rule := broken[zonefile.Apex(owner)]; rule == alias.RuleInvalid || !ok && rule == alias.RuleLoop || len(want) > alias.MaxAddresses {
+			if rule := broken[string(zonefile.Apex(owner))]; rule == alias.RuleInvalid || !ok && rule == alias.RuleLoop || len(want) > alias.MaxAddresses {
 				continue
 			}
 			var got []string

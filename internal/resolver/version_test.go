@@ -57,7 +57,7 @@ func TestZoneVersion(t *testing.T) {
 		atSerial(7, parsed(t, "a.b.example.", "www A 192.0.2.4\n")),
 	)
 	// Add a zone that is configured but unavailable.
-	p.world.Zones = p.world.Zones.With(world.Change{Put: []*world.Served{world.Unavailable([]byte("\x07waiting\x00"))}})
+	p.world.Zones = p.world.Zones.With(world.Change{Put: []*world.Served{world.Unavailable("\x07waiting\x00")}})
 	tests := []struct {
 		name string
 		typ  uint16

@@ -19,6 +19,7 @@ import (
 	"github.com/rogpeppe/go-internal/txtar"
 
 	"geodns/internal/config"
+	"geodns/internal/dns/wire"
 	"geodns/internal/operate/querylog"
 	"geodns/internal/server"
 	"geodns/internal/transfer"
@@ -64,14 +65,14 @@ func (s *samples) checkLog(t *testing.T, log config.Dnstap) {
 		s.respond(bytes.Repeat([]byte{0xff}, 12), netip.IPv6Loopback(), udp, time.Time{}) // publishes the last batch
 	}
 	server.CloseLog(s.Server)
-	logged := map[string]uint64{}
+	logged := map[wire.Domain]uint64{}
 	search := querylog.Search{Warn: func(text string) { t.Errorf("reading the query log gave a warning: %s", text) }, Found: func(e *querylog.Entry) error {
 		for _, p := range []netip.Prefix{e.Source, e.Subnet} {
 			if p.Bits() > log.MaskIPv6 || p.Addr().Is4() && p.Bits() > log.MaskIPv4 {
 				return fmt.Errorf("not masked: %+v", e.Record())
 			}
 		}
-		logged[string(e.Zone)]++
+		logged[wire.Domain(e.Zone)]++
 		return nil
 	}}
 	err := search.Run(t.Context(), []string{log.File})
@@ -80,7 +81,7 @@ func (s *samples) checkLog(t *testing.T, log config.Dnstap) {
 		t.Fatalf("read %d of %d entries: %v", search.Read, c[server.LogEntries], err)
 	}
 	for z := range s.live.Load().Zones.Each {
-		if n := logged[string(z.Apex())]; n > z.QueryCount() || n+c[server.LogDropped] < z.QueryCount() {
+		if n := logged[z.Domain()]; n > z.QueryCount() || n+c[server.LogDropped] < z.QueryCount() {
 			t.Errorf("%q: %d queries were logged, and %d counted", z.Apex(), n, z.QueryCount())
 		}
 	}

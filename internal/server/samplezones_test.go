@@ -86,7 +86,7 @@ func serveSamplesWithPlaces(t testing.TB, limits config.RRL, places geo.Options,
 func newExchanger(k *conditions.WorldKeeper, p *publish.Publisher) *transfer.Exchanger {
 	return transfer.New(transfer.Options{
 		Conditions: k, Rules: trial{p}, Zones: trial{p}, Sender: send.New(nil, steer.Hidden), Log: slog.New(slog.DiscardHandler),
-		Replays: update.NewReplays(), MaxTransfers: 1, Notified: func([]byte, netip.Addr, *uint32) bool { return true },
+		Replays: update.NewReplays(), MaxTransfers: 1, Notified: func(wire.Domain, netip.Addr, *uint32) bool { return true },
 	})
 }
 
@@ -102,15 +102,15 @@ func (trial) WasSentWhole(*zone.Zone, netip.Addr, uint32) bool { return true }
 
 func (trial) BeforeTransfer(*zone.Zone, netip.Addr, string, *uint32) bool { return true }
 
-func (trial) Access(apex []byte) *transfer.Zone {
+func (trial) Access(apex wire.Domain) *transfer.Zone {
 	z := &transfer.Zone{Allow: []transfer.Peer{{Key: "k."}}, Updates: map[string]update.Grants{"k.": {{Steering: true}}}}
-	if wire.NameString(apex) == "vip.example." {
+	if apex.String() == "vip.example." {
 		z.Primaries = []netip.Addr{netip.MustParseAddr("192.0.2.1")}
 	}
 	return z
 }
 
-func (p trial) Update(apex []byte, req *update.Request, _ string, grants update.Grants, done func(wire.Rcode, error)) {
+func (p trial) Update(apex wire.Domain, req *update.Request, _ string, grants update.Grants, done func(wire.Rcode, error)) {
 	next, _, err := update.Do(p.Serving(apex), req, grants)
 	if err != nil {
 		done(wire.RcodeRefused, err)

@@ -77,7 +77,7 @@ func signedWorld(tb testing.TB, more ...string) *world.Current {
 	if program == nil {
 		tb.Fatal(found)
 	}
-	p.Publish([]publish.Change{{Apex: z.Apex(), Zone: z, Steering: program}})
+	p.Publish([]publish.Change{{Apex: z.Domain(), Zone: z, Steering: program}})
 	return h
 }
 

@@ -83,7 +83,7 @@ func (c *compiler) declareCopies(owner []byte) {
 	var all [][]byte
 	for i := range copies[:min(len(copies), maxPolicies)] {
 		text := copies[i].Policy
-		if home := copies[i].Zone; string(home) != string(c.z.Apex()) && c.parse(wire.AppendText(nil, text)).spec.With == "" {
+		if home := copies[i].Zone; home != c.z.Domain() && c.parse(wire.AppendText(nil, text)).spec.With == "" {
 			text += "; with=" + home.String()
 		}
 		all = append(all, wire.AppendText(nil, text))
@@ -97,15 +97,15 @@ func (c *compiler) declareCopies(owner []byte) {
 
 // copiedScope makes a policy from another zone see the declarations that it sees there, and no others.
 func (b *ruleBuilder) copiedScope() bool {
-	home := []byte(b.s.copy.Zone)
+	home := b.s.copy.Zone
 	z := b.withVersion
-	if string(home) != string(b.spec.With) {
+	if home != b.spec.With {
 		z = b.withZone(home)
 	} else {
 		b.names.with = nil
 	}
 	if z == nil {
-		b.problem(RuleWith, "", "zone "+wire.NameString(home)+", whose policy this alias copies, is not served here or not shared",
+		b.problem(RuleWith, "", "zone "+home.String()+", whose policy this alias copies, is not served here or not shared",
 			"add that zone to this server, or give this name its own policy", false)
 		return false
 	}

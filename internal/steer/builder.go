@@ -49,7 +49,7 @@ func (b *ruleBuilder) problemAtValue(rule, tag, value, text, remedy string, warn
 		return
 	}
 	if b.spec.With != "" && notFound(rule) {
-		text += " (also searched " + wire.NameString([]byte(b.spec.With)) + ")"
+		text += " (also searched " + b.spec.With.String() + ")"
 	}
 	b.spend(priceText * len(b.s.data))
 	at := b.spec.Tags.Find(tag, value)

@@ -40,7 +40,7 @@ func (p *Problem) Error() string {
 type Options struct {
 	// With resolves with=. It returns the served zone with the given apex (wire form, lower case),
 	// or nil.
-	With func(apex []byte) *zone.Zone
+	With func(apex wire.Domain) *zone.Zone
 	// WithCache, if not nil, caches what is read from those zones.
 	WithCache *WithCache
 	// Rankings provides the location data.
@@ -119,7 +119,7 @@ func newCompiler(z *zone.Zone, o Options) *compiler {
 		o:         o,
 		p:         &Program{zone: z, origin: strings.ToLower(wire.NameString(z.Apex())), rankings: o.Rankings},
 		with:      map[*zone.Zone]*declared{},
-		withIndex: map[string]int{},
+		withIndex: map[wire.Domain]int{},
 		owned:     map[string][]*Rule{},
 		specs:     map[string]*parsedPolicy{},
 		targets:   map[Target]uint32{},
@@ -139,7 +139,7 @@ type compiler struct {
 	p              *Program
 	own            *declared
 	with           map[*zone.Zone]*declared
-	withIndex      map[string]int // index in Program.with, by apex
+	withIndex      map[wire.Domain]int // index in Program.with, by apex
 	rules          []*Rule
 	owned          map[string][]*Rule       // by owner
 	specs          map[string]*parsedPolicy // by RDATA

@@ -399,19 +399,19 @@ func orMeant[T any](label string, s *scopeOf, of func(*declared) map[string]*ite
 
 // WithOf returns the zone in a policy record's with= tag, ignoring parse errors. The result is
 // empty if there is no such tag.
-func WithOf(rdata, apex []byte) []byte {
+func WithOf(rdata, apex []byte) wire.Domain {
 	text, _ := wire.JoinText(rdata)
 	spec, _ := steertxt.ParseSteer(text, steertxt.Origin{Apex: apex, Lenient: true})
-	return []byte(spec.With)
+	return spec.With
 }
 
 // scope resolves the with= zone.
 func (b *ruleBuilder) scope() bool {
 	b.names = &scopeOf{own: b.own}
-	if b.s.copy == nil || string(b.s.copy.Zone) == string(b.z.Apex()) {
+	if b.s.copy == nil || b.s.copy.Zone == b.z.Domain() {
 		return b.spec.With == "" || b.borrow()
 	}
-	if string(b.spec.With) == string(b.z.Apex()) {
+	if b.spec.With == b.z.Domain() {
 		b.names.with = b.own
 		return b.copiedScope()
 	}
@@ -420,10 +420,10 @@ func (b *ruleBuilder) scope() bool {
 
 // borrow adds the declarations of the with= zone to the scope.
 func (b *ruleBuilder) borrow() bool {
-	apex := []byte(b.spec.With)
+	apex := b.spec.With
 	z := cmp.Or(b.s.with, b.withZone(apex)) // withZone also records the dependency
 	if z == nil {
-		text := "zone " + wire.NameString(apex) + " is not served here"
+		text := "zone " + apex.String() + " is not served here"
 		if b.o.Lenient {
 			text += ", or is not shared with this zone"
 		}
@@ -436,14 +436,14 @@ func (b *ruleBuilder) borrow() bool {
 }
 
 // withZone returns the current version of a with= zone, or nil if it is not served.
-func (c *compiler) withZone(apex []byte) (z *zone.Zone) {
-	i, known := c.withIndex[string(apex)]
+func (c *compiler) withZone(apex wire.Domain) (z *zone.Zone) {
+	i, known := c.withIndex[apex]
 	if !known {
 		if c.o.With != nil {
 			z = c.o.With(apex)
 		}
 		i = len(c.p.with)
-		c.withIndex[string(apex)] = i
+		c.withIndex[apex] = i
 		c.p.with = append(c.p.with, apex)
 		c.p.withs = append(c.p.withs, z)
 		c.withUses = append(c.withUses, 0)

@@ -104,7 +104,7 @@ func (x DrainIndex) concerns(p *Program) bool {
 	if len(x) == 0 || has("") || has(p.origin) {
 		return len(x) > 0
 	}
-	return slices.ContainsFunc(p.with, func(apex []byte) bool { return has(strings.ToLower(wire.NameString(apex))) })
+	return slices.ContainsFunc(p.with, func(apex wire.Domain) bool { return has(strings.ToLower(apex.String())) })
 }
 
 // eachDrained calls f for each unit that has drains.
@@ -124,8 +124,8 @@ func (p *Program) eachDrained(x DrainIndex, f func(unit uint32, d drained)) {
 		call(p.SiteUnit(i), x.ofLabel(p.Sites[i].Zone, p.Sites[i].Name, ""))
 	}
 	// Only drains of addresses, and drains limited to one steered name, need a walk through all rules.
-	limited := x[""].limited || x[p.origin].limited || slices.ContainsFunc(p.with, func(apex []byte) bool {
-		return x[strings.ToLower(wire.NameString(apex))].limited
+	limited := x[""].limited || x[p.origin].limited || slices.ContainsFunc(p.with, func(apex wire.Domain) bool {
+		return x[strings.ToLower(apex.String())].limited
 	})
 	if !limited && len(x[""].addrs)+len(x[p.origin].addrs) == 0 {
 		return

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"geodns/internal/dns/steertxt"
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/geo"
 	"geodns/internal/geo/country"
@@ -302,7 +303,7 @@ func tryEveryTag(t *testing.T, list []setting) {
 	other := zoneOf(t, strings.Replace(top, "example.", "other.test.", 1))
 	compile := func(text string) (c *cluster, warnings []string) {
 		z := zoneOf(t, text)
-		p, problems := steer.Compile(z, steer.Options{Rankings: k, With: func([]byte) *zone.Zone { return other }})
+		p, problems := steer.Compile(z, steer.Options{Rankings: k, With: func(wire.Domain) *zone.Zone { return other }})
 		if p == nil {
 			return nil, nil
 		}

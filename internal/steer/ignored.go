@@ -88,7 +88,7 @@ func (b *ruleBuilder) noteIgnored(rules []*Rule, from int) {
 
 // lacksWithZone reports whether the with= zone is missing, or another zone stands in for it.
 func (b *ruleBuilder) lacksWithZone() bool {
-	return b.spec.With != "" && (b.withVersion == nil || string(b.withVersion.Apex()) != string(b.spec.With))
+	return b.spec.With != "" && (b.withVersion == nil || b.withVersion.Domain() != b.spec.With)
 }
 
 // usesWithZone reports whether a rule uses a declaration from its with= zone.

@@ -81,7 +81,7 @@ func (c *compiler) mayConfine(spec *steertxt.Steer) bool {
 		return false
 	}
 	names := scopeOf{own: c.own}
-	if i, ok := c.withIndex[string(spec.With)]; ok {
+	if i, ok := c.withIndex[spec.With]; ok {
 		names.with = c.with[c.p.withs[i]]
 	}
 	found := names.siteMap(spec.Map)

@@ -165,7 +165,7 @@ func TestBorrowedMap(t *testing.T) {
 m._map TXT "v=map1; order=iad"
 `)
 	z := zoneOf(t, top+"www A 192.0.2.1\nwww A 192.0.2.17\nwww A 192.0.2.33\n"+`www._steer TXT "v=steer1; policy=nearest; map=m; with=infra.test"`+"\n")
-	o := steer.Options{Rankings: k, WithCache: &steer.WithCache{}, With: func([]byte) *zone.Zone { return lender }}
+	o := steer.Options{Rankings: k, WithCache: &steer.WithCache{}, With: func(wire.Domain) *zone.Zone { return lender }}
 	p, _ := steer.Compile(z, o)
 	o.Advise = advice.Check
 	if _, problems := steer.Compile(z, o); problems != nil { // asn=1 is for the other zone's check to report

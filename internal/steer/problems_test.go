@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/steer"
 )
@@ -259,8 +260,8 @@ a._steer TXT "v=steer3"`,
 		},
 	}
 	for _, tt := range tests {
-		o := steer.Options{Rankings: noWorld(t), With: func(apex []byte) *zone.Zone {
-			if string(apex) == "\x05other\x00" {
+		o := steer.Options{Rankings: noWorld(t), With: func(apex wire.Domain) *zone.Zone {
+			if apex == "\x05other\x00" {
 				return other
 			}
 			return nil

@@ -76,7 +76,7 @@ type Program struct {
 	rules    paged.List[*Rule]
 	index    index
 	rankings *Rankings
-	with     [][]byte
+	with     []wire.Domain
 	withs    []*zone.Zone // parallel to with; nil for a zone that was not served
 
 	// compiler holds the state that Revise needs, or is nil. All revisions share it, and queries
@@ -95,7 +95,7 @@ func (p *Program) Zone() *zone.Zone { return p.zone }
 func (p *Program) Rankings() *Rankings { return p.rankings }
 
 // With returns the apexes (wire form) of the zones named in with=, whether or not they are served.
-func (p *Program) With() [][]byte { return p.with }
+func (p *Program) With() []wire.Domain { return p.with }
 
 // CompiledWith returns the version of With()[i] used for compiling, or nil if it was not served.
 func (p *Program) CompiledWith(i int) *zone.Zone { return p.withs[i] }

@@ -52,7 +52,7 @@ func (s *FailoverState) SameDecision(o *FailoverState) bool { return s.decision(
 
 // Record returns the decision as a _state record for owner, or false if there is none to share.
 // self is this server's name. types may be 0 if the owner has only one failover.
-func (s *FailoverState) Record(apex, owner []byte, types TypeSet, self string) (wire.RR, bool) {
+func (s *FailoverState) Record(apex wire.Domain, owner []byte, types TypeSet, self string) (wire.RR, bool) {
 	st := steertxt.State{Active: s.Step, Types: types.Addresses(), Commands: s.Commands, Turns: s.Turns, Force: s.By == ByForce}
 	// Omit the details of the initial decision. A server without a store repeats it on every start,
 	// and the record must not change under the same serial.
@@ -62,7 +62,7 @@ func (s *FailoverState) Record(apex, owner []byte, types TypeSet, self string) (
 		st.Reason = strings.TrimSpace(s.Reason)
 	}
 	rr := wire.RR{
-		Owner: slices.Concat(owner, []byte(StateLabel), apex), Type: wire.TypeTXT, TTL: StateTTL, Data: wire.AppendText(nil, st.String()),
+		Owner: slices.Concat(owner, []byte(StateLabel), []byte(apex)), Type: wire.TypeTXT, TTL: StateTTL, Data: wire.AppendText(nil, st.String()),
 	}
 	return rr, s.Step != "" && s.decision().Counted() && len(rr.Owner) <= wire.MaxName
 }

@@ -122,7 +122,7 @@ func whatCompiles(t *rapid.T, k *steer.Rankings) (rules int) {
 	z := zoneOf(t, text)
 	p, problems := steer.Compile(z, steer.Options{
 		Rankings: k, Lenient: rapid.Bool().Draw(t, "lenient"),
-		With: func([]byte) *zone.Zone { return z },
+		With: func(wire.Domain) *zone.Zone { return z },
 	})
 	failed := slices.ContainsFunc(problems, func(p steer.Problem) bool { return !p.Warning })
 	if failed != (p == nil) {

@@ -3,9 +3,9 @@
 package transfer
 
 import (
-	"bytes"
 	"errors"
 	"slices"
+	"strings"
 
 	"geodns/internal/change/publish"
 	"geodns/internal/change/update"
@@ -19,14 +19,15 @@ import (
 
 // sendDecisions answers an AXFR request for _state.ZONE or for a zone's briefing. It returns false
 // for any other request.
-func (e *Exchanger) sendDecisions(x *server.Exchange, name []byte) bool {
-	apex, ok := bytes.CutPrefix(name, []byte(steer.StateLabel))
+func (e *Exchanger) sendDecisions(x *server.Exchange, name wire.Domain) bool {
+	rest, ok := strings.CutPrefix(string(name), steer.StateLabel)
 	if !ok {
-		apex, ok = bytes.CutPrefix(name, []byte(report.BriefingLabels))
+		rest, ok = strings.CutPrefix(string(name), report.BriefingLabels)
 	}
 	if !ok || x.Query.Type != wire.TypeAXFR || !x.TCP {
 		return false
 	}
+	apex := wire.Domain(rest)
 	// A real zone with that name takes precedence.
 	if e.servedTo(x, name) != nil || e.servedTo(x, apex) == nil {
 		return false
@@ -37,12 +38,12 @@ func (e *Exchanger) sendDecisions(x *server.Exchange, name []byte) bool {
 		serial = s.Zone.Serial()
 	}
 	records := e.o.Conditions.Decisions
-	if bytes.HasPrefix(name, []byte(report.BriefingLabels)) {
-		records = func([]byte) []wire.RR { return briefing(s).Records(apex) }
+	if strings.HasPrefix(string(name), report.BriefingLabels) {
+		records = func(wire.Domain) []wire.RR { return briefing(s).Records(apex) }
 	}
 	if rules := e.o.Rules.Access(apex); !rules.mayReadDecisions(x.From.Addr(), signer(x)) {
 		e.deny(x, name, wire.RcodeRefused, "reading failover decisions requires the primary's key or an entry in transfer.allow")
-	} else if z := report.Zone(name, serial, records(apex)); z == nil {
+	} else if z := report.Zone([]byte(name), serial, records(apex)); z == nil {
 		e.deny(x, name, wire.RcodeServFail, "cannot encode the failover decisions")
 	} else {
 		// This is not a real zone transfer, so it is not counted or logged. The peer logs failures.
@@ -68,7 +69,7 @@ func reportedDecisions(req *update.Request) (records []wire.RR) {
 
 // handleReport handles an update in which a secondary reports its failover decisions. Replays are
 // harmless, because adopting the same decision twice changes nothing.
-func (e *Exchanger) handleReport(x *server.Exchange, apex []byte, rules *Zone, records []wire.RR) {
+func (e *Exchanger) handleReport(x *server.Exchange, apex wire.Domain, rules *Zone, records []wire.RR) {
 	err := errors.New(
 		"_state is reserved for failover decisions, which must be signed with a key listed in transfer.decisions on the primary")
 	if slices.Contains(rules.Deciders, signer(x)) {

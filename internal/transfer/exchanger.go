@@ -3,7 +3,6 @@
 package transfer
 
 import (
-	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -28,7 +27,7 @@ import (
 // Rules holds the permissions of other servers and keys. settings.Current implements it.
 type Rules interface {
 	// Access returns the immutable rules for an apex in lower-case wire form. They are never nil.
-	Access(apex []byte) *Zone
+	Access(apex wire.Domain) *Zone
 	// UpdateRate returns the limit on each key's updates per second.
 	UpdateRate() int
 	// IsMemberKey reports whether a key is that of the servers in fleet.servers.
@@ -48,13 +47,13 @@ type Zones interface {
 	// WasSentWhole reports whether an address has had a transfer of z or an earlier version, and has no known foreign copy with a serial.
 	WasSentWhole(z *zone.Zone, peer netip.Addr, serial uint32) bool
 	// Update applies a request to a zone and calls done with the result, possibly asynchronously.
-	Update(apex []byte, req *update.Request, key string, grants update.Grants, done func(wire.Rcode, error))
+	Update(apex wire.Domain, req *update.Request, key string, grants update.Grants, done func(wire.Rcode, error))
 }
 
 // Keys guards the copies of signed zones. keys.KeyKeeper implements it.
 type Keys interface {
 	// MayTransfer returns an error if the served version could replace a copy that has other keys.
-	MayTransfer(apex []byte, peer netip.Addr, key string, hasCopy bool) error
+	MayTransfer(apex wire.Domain, peer netip.Addr, key string, hasCopy bool) error
 }
 
 // Options configures an Exchanger.
@@ -67,13 +66,13 @@ type Options struct {
 	Members    Members
 	Relay      Relay // may be nil
 	// CatchUp waits until a secondary zone is as new as its primary's. It is needed with Relay.
-	CatchUp func(ctx context.Context, apex []byte) error
+	CatchUp func(ctx context.Context, apex wire.Domain) error
 	// Replays detects duplicate and replayed updates.
 	Replays *update.Replays
 	// Sender serves outgoing zone transfers.
 	Sender *send.Sender
 	// Notified is called when a zone's primary sends NOTIFY. serial is nil if the message had none.
-	Notified func(apex []byte, from netip.Addr, serial *uint32) bool
+	Notified func(apex wire.Domain, from netip.Addr, serial *uint32) bool
 	Log      *slog.Logger
 	// MaxTransfers limits concurrent transfers over TCP.
 	MaxTransfers int
@@ -128,7 +127,7 @@ func New(o Options) *Exchanger { return &Exchanger{o: o, sending: newSlots(o.Max
 
 // Answer implements server.Exchanges.
 func (e *Exchanger) Answer(x *server.Exchange) {
-	apex := bytes.Clone(x.Query.Name.Bytes())
+	apex := wire.Domain(x.Query.Name.Bytes())
 	switch x.Query.Opcode {
 	case wire.OpcodeNotify:
 		e.notify(x, apex)
@@ -141,7 +140,7 @@ func (e *Exchanger) Answer(x *server.Exchange) {
 		}
 		e.update(x, apex)
 	default:
-		if !e.sendToMember(x, apex) && !e.sendDecisions(x, apex) {
+		if !e.sendToMember(x, []byte(apex)) && !e.sendDecisions(x, apex) {
 			e.transfer(x, apex)
 		}
 	}
@@ -166,10 +165,12 @@ func (e *Exchanger) reply(x *server.Exchange, rcode wire.Rcode) {
 }
 
 // served returns the zone with exactly this apex, or nil.
-func (e *Exchanger) served(apex []byte) *world.Served { return e.o.Conditions.World().Zones.Get(apex) }
+func (e *Exchanger) served(apex wire.Domain) *world.Served {
+	return e.o.Conditions.World().Zones.Named(apex)
+}
 
 // transfer answers AXFR and IXFR.
-func (e *Exchanger) transfer(x *server.Exchange, apex []byte) {
+func (e *Exchanger) transfer(x *server.Exchange, apex wire.Domain) {
 	s, rules := e.servedTo(x, apex), e.o.Rules.Access(apex)
 	allowed, strip := rules.Allows(x.From.Addr(), signer(x))
 	switch {
@@ -243,15 +244,15 @@ func (e *Exchanger) withinRate(x *server.Exchange) bool {
 // maxUDP is the maximum size of a UDP response, in octets.
 const maxUDP = 1232
 
-func (e *Exchanger) deny(x *server.Exchange, apex []byte, rcode wire.Rcode, why string) {
+func (e *Exchanger) deny(x *server.Exchange, apex wire.Domain, rcode wire.Rcode, why string) {
 	e.refused(TransferRefused, x, "transfer refused", "transfer-refused", apex, why)
 	e.reply(x, rcode)
 }
 
-func (e *Exchanger) send(x *server.Exchange, apex []byte, req *send.Request) {
+func (e *Exchanger) send(x *server.Exchange, apex wire.Domain, req *send.Request) {
 	out, err := e.o.Sender.Serve(req, x.Send)
 	attrs := []any{
-		"zone", wire.NameString(apex), "peer", x.From.String(), "key", signer(x), "kind", string(out.Kind),
+		"zone", apex.String(), "peer", x.From.String(), "key", signer(x), "kind", string(out.Kind),
 		"serial", out.To, "records", out.Records, "messages", out.Messages, "octets", out.Octets,
 	}
 	if out.Why != "" {
@@ -280,7 +281,7 @@ func (e *Exchanger) send(x *server.Exchange, apex []byte, req *send.Request) {
 }
 
 // notify handles a NOTIFY (RFC 1996).
-func (e *Exchanger) notify(x *server.Exchange, apex []byte) {
+func (e *Exchanger) notify(x *server.Exchange, apex wire.Domain) {
 	rules := e.o.Rules.Access(apex)
 	if len(rules.Primaries) == 0 || !rules.Knows(e.served(apex).Restriction(), x.From.Addr(), signer(x)) {
 		e.count(NotifyRefused)
@@ -324,7 +325,7 @@ var errBeforeTakeover = errors.New("possible replay: the update was signed befor
 	"check the clocks on both sides, then resend the update with a new signature")
 
 // update handles a dynamic update (RFC 2136).
-func (e *Exchanger) update(x *server.Exchange, apex []byte) {
+func (e *Exchanger) update(x *server.Exchange, apex wire.Domain) {
 	s, rules := e.servedTo(x, apex), e.o.Rules.Access(apex)
 	grants := rules.Updates[signer(x)]
 	var req *update.Request
@@ -356,7 +357,7 @@ func (e *Exchanger) update(x *server.Exchange, apex []byte) {
 }
 
 // apply carries out an update from a key that has grants.
-func (e *Exchanger) apply(x *server.Exchange, apex []byte, z *zone.Zone, req *update.Request, grants update.Grants) {
+func (e *Exchanger) apply(x *server.Exchange, apex wire.Domain, z *zone.Zone, req *update.Request, grants update.Grants) {
 	if err := e.checkZoneReferences(x, req); err != nil {
 		e.refuseAndRemember(x, apex, wire.RcodeRefused, err)
 		return
@@ -394,7 +395,7 @@ func (e *Exchanger) apply(x *server.Exchange, apex []byte, z *zone.Zone, req *up
 		e.refuseUpdate(x, apex, rcode, r.err)
 	case errors.Is(r.err, ErrUnconfirmed):
 		e.log(slog.LevelWarn, UpdateFailed, x, "update failed with SERVFAIL, but may still be served", "update-unconfirmed",
-			"zone", wire.NameString(apex), "peer", x.From.String(), "error", r.err, "remedy", "see geodns status, then resend the update")
+			"zone", apex.String(), "peer", x.From.String(), "error", r.err, "remedy", "see geodns status, then resend the update")
 		fallthrough
 	case rcode == wire.RcodeServFail:
 		e.count(UpdateFailed)
@@ -408,14 +409,14 @@ func (e *Exchanger) apply(x *server.Exchange, apex []byte, z *zone.Zone, req *up
 // Otherwise refusals and answers would leak those records. It passes the same rule on for aliases.
 func (e *Exchanger) checkZoneReferences(x *server.Exchange, req *update.Request) error {
 	session := x.Session
-	req.MayBorrow = func(apex []byte) bool {
-		_, sees := session.Sees(apex)
+	req.MayBorrow = func(apex wire.Domain) bool {
+		_, sees := session.Sees([]byte(apex))
 		return sees || e.o.Rules.Access(apex).Shared
 	}
 	for _, apex := range req.With() {
 		if !req.MayBorrow(apex) {
 			return fmt.Errorf("the update uses sites, nodes or checks from another zone (with=%s), but its key has no permission to read "+
-				"them; to let all zones use them, set \"shared: true\" for that zone in geodns.yaml", wire.NameString(apex))
+				"them; to let all zones use them, set \"shared: true\" for that zone in geodns.yaml", apex.String())
 		}
 	}
 	return nil
@@ -428,14 +429,14 @@ func (e *Exchanger) once(x *server.Exchange, do func() wire.Rcode) (wire.Rcode, 
 }
 
 // refuseAndRemember refuses an update so that it cannot be replayed once the cause has gone.
-func (e *Exchanger) refuseAndRemember(x *server.Exchange, apex []byte, rcode wire.Rcode, err error) {
+func (e *Exchanger) refuseAndRemember(x *server.Exchange, apex wire.Domain, rcode wire.Rcode, err error) {
 	if x.Session != nil {
 		e.once(x, func() wire.Rcode { return rcode })
 	}
 	e.refuseUpdate(x, apex, rcode, err)
 }
 
-func (e *Exchanger) refuseUpdate(x *server.Exchange, apex []byte, rcode wire.Rcode, err error) {
+func (e *Exchanger) refuseUpdate(x *server.Exchange, apex wire.Domain, rcode wire.Rcode, err error) {
 	e.refused(UpdateRefused, x, "update refused", "update-refused", apex, err)
 	if risk, ok := errors.AsType[*publish.RiskError](err); ok {
 		x.Reason = "this update " + risk.Summary + "; see geodns status" // the key may not be allowed to read more

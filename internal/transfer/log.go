@@ -61,9 +61,9 @@ func (l *limiter) pass(now time.Time, window time.Duration, most int) (suppresse
 }
 
 // refused counts and logs a refusal.
-func (e *Exchanger) refused(k Kind, x *server.Exchange, message, event string, apex []byte, why any) {
+func (e *Exchanger) refused(k Kind, x *server.Exchange, message, event string, apex wire.Domain, why any) {
 	e.count(k)
-	e.log(slog.LevelInfo, k, x, message, event, "zone", wire.NameString(apex), "peer", x.From.String(), "key", signer(x), "why", why)
+	e.log(slog.LevelInfo, k, x, message, event, "zone", apex.String(), "peer", x.From.String(), "key", signer(x), "why", why)
 }
 
 // signatureRefused is an extra Kind used only to rate-limit log lines. Package server counts these

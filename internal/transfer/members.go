@@ -16,11 +16,11 @@ type Members interface {
 	// EncodedVersions returns the versions of this server's zones.
 	EncodedVersions() []byte
 	// EncodedBaseline returns a zone's merge baseline if it has the given digest, and otherwise nil.
-	EncodedBaseline(apex []byte, digest zone.Digest) []byte
+	EncodedBaseline(apex wire.Domain, digest zone.Digest) []byte
 	// Confirm returns nil once this server has stored what a primary asks for.
 	Confirm(request []byte) error
 	// MayHaveApplied reports whether a former primary may have applied an update that was signed at a Unix time.
-	MayHaveApplied(apex []byte, signed uint64) bool
+	MayHaveApplied(apex wire.Domain, signed uint64) bool
 }
 
 // sendToMember answers a member's AXFR request for versions or a baseline. It returns false for any other request.

@@ -16,7 +16,7 @@ import (
 
 // servedTo returns the zone with exactly this apex, or nil if there is none or it is private and x comes
 // from an outsider.
-func (e *Exchanger) servedTo(x *server.Exchange, apex []byte) *world.Served {
+func (e *Exchanger) servedTo(x *server.Exchange, apex wire.Domain) *world.Served {
 	s := e.served(apex)
 	if !e.o.Rules.Access(apex).Knows(s.Restriction(), x.From.Addr(), signer(x)) {
 		return nil
@@ -25,7 +25,7 @@ func (e *Exchanger) servedTo(x *server.Exchange, apex []byte) *world.Served {
 }
 
 // whyNotServed returns the reason to log when servedTo finds nothing.
-func (e *Exchanger) whyNotServed(apex []byte) string {
+func (e *Exchanger) whyNotServed(apex wire.Domain) string {
 	if e.served(apex) != nil {
 		return "the zone is private, and the peer is not listed in its transfer.allow, updates or query-allow"
 	}
@@ -43,7 +43,7 @@ func (e *Exchanger) foreignMembers(x *server.Exchange, z *zone.Zone, rules *Zone
 		if member == nil {
 			return false
 		}
-		allowed, _ := e.o.Rules.Access(wire.AppendLower(nil, member)).Allows(x.From.Addr(), signer(x))
+		allowed, _ := e.o.Rules.Access(wire.Domain(wire.AppendLower(nil, member))).Allows(x.From.Addr(), signer(x))
 		return !allowed
 	}
 }
@@ -58,7 +58,7 @@ func (e *Exchanger) logMisplaced(x *server.Exchange, z *zone.Zone, req *update.R
 			return // a delegation, perhaps with glue
 		}
 		for child := rr.Name; len(child) > len(z.Apex()); child = wire.Parent(child) {
-			if s := e.served(child); s != nil && !s.Access.IsPublic() {
+			if s := e.served(wire.Domain(child)); s != nil && !s.Access.IsPublic() {
 				e.log(slog.LevelWarn, UpdateDone, x, "an update added a name of a private zone to its parent", "update-misplaced",
 					"zone", wire.NameString(z.Apex()), "name", wire.NameString(rr.Name), "key", signer(x),
 					"remedy", "if the record is private, delete it, and send the update to zone "+wire.NameString(child))

@@ -8,6 +8,8 @@ import (
 
 	bolt "go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
+
+	"geodns/internal/dns/wire"
 )
 
 // Requests that arrive during a transaction are batched into the next transaction, because syncing
@@ -111,7 +113,7 @@ func (s *Store) run(list []*request) []uint64 {
 
 // transact executes requests in one transaction.
 func (s *Store) transact(list []*request) (dead []uint64, err error) {
-	b := &batch{s: s, heads: map[string]*head{}}
+	b := &batch{s: s, heads: map[wire.Domain]*head{}}
 	err = s.write(func(tx *bolt.Tx) error {
 		b.tx = tx
 		for _, r := range list {
@@ -137,7 +139,7 @@ func (s *Store) transact(list []*request) (dead []uint64, err error) {
 type batch struct {
 	s         *Store
 	tx        *bolt.Tx
-	heads     map[string]*head // modified zone heads, by apex
+	heads     map[wire.Domain]*head // modified zone heads, by apex
 	dead      []uint64
 	zoneDelta int    // change in the number of zones
 	notes     []byte // lines for the serials file
@@ -145,8 +147,8 @@ type batch struct {
 }
 
 // head returns a copy of a zone's root entry.
-func (b *batch) head(apex []byte) (head, error) {
-	if h := b.heads[string(apex)]; h != nil {
+func (b *batch) head(apex wire.Domain) (head, error) {
+	if h := b.heads[apex]; h != nil {
 		return *h, nil
 	}
 	h, err := readHead(b.tx, apex)
@@ -160,7 +162,7 @@ func (b *batch) head(apex []byte) (head, error) {
 }
 
 // headOrNew is like head, but returns an empty head if the zone is not stored yet.
-func (b *batch) headOrNew(apex []byte) (head, error) {
+func (b *batch) headOrNew(apex wire.Domain) (head, error) {
 	h, err := b.head(apex)
 	if errors.Is(err, ErrNotFound) {
 		err = nil
@@ -168,7 +170,7 @@ func (b *batch) headOrNew(apex []byte) (head, error) {
 	return h, err
 }
 
-func (b *batch) setHead(apex []byte, h *head) { b.heads[string(apex)] = h }
+func (b *batch) setHead(apex wire.Domain, h *head) { b.heads[apex] = h }
 
 // put fills in a blob's checksum and writes the blob. The caller must reserve the first sealSize
 // bytes for the checksum.
@@ -196,7 +198,7 @@ func (b *batch) delete(bucket string, key []byte) {
 // finish writes the modified heads and the zone count.
 func (b *batch) finish() error {
 	for apex, h := range b.heads {
-		if !b.hasZone([]byte(apex)) {
+		if !b.hasZone(apex) {
 			b.zoneDelta++
 		}
 		if m, ok := b.s.members.Load(apex); ok {
@@ -220,9 +222,9 @@ func (b *batch) finish() error {
 }
 
 // hasZone reports whether the zone exists in the database, as seen by this transaction.
-func (b *batch) hasZone(apex []byte) bool {
+func (b *batch) hasZone(apex wire.Domain) bool {
 	in := b.tx.Bucket([]byte(bucketZones))
-	return in != nil && in.Get(apex) != nil
+	return in != nil && in.Get([]byte(apex)) != nil
 }
 
 // A zone's snapshots and journal are each stored under a generation: a unique ID that is never
@@ -257,7 +259,7 @@ func (s *Store) newGeneration() uint64 {
 
 // hold reads a zone's head and keeps the data that it references from being deleted until release
 // is called.
-func (s *Store) hold(apex []byte) (*head, error) {
+func (s *Store) hold(apex wire.Domain) (*head, error) {
 	// Without the lock, retire could delete a generation after the head is read but before the
 	// reader is counted.
 	s.gens.mu.Lock()

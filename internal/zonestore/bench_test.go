@@ -15,7 +15,7 @@ import (
 const many = 1_000_000
 
 // largeZone returns an SOA followed by n A records.
-func largeZone(apex []byte, serial uint32, n int) Records {
+func largeZone(apex wire.Domain, serial uint32, n int) Records {
 	return func(yield func(*wire.RR) error) error {
 		soa := soaOf(apex, serial)
 		if err := yield(&soa); err != nil {
@@ -87,7 +87,7 @@ func BenchmarkAppend(b *testing.B) {
 			defer s.Close()
 			large := name("large.example.")
 			must(b, s.PutContent(large, Current, Version{Serial: 1}, Hash{}, largeZone(large, 1, 100_000)))
-			apexes := make([][]byte, tt.zones)
+			apexes := make([]wire.Domain, tt.zones)
 			for i := range apexes {
 				apexes[i] = name(fmt.Sprintf("z%d.example.", i))
 				must(b, s.PutContent(apexes[i], Current, Version{Serial: 1}, Hash{}, largeZone(apexes[i], 1, 10)))

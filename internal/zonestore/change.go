@@ -58,18 +58,18 @@ type packed struct {
 
 // pack validates a change and encodes it for storage. If stage is not nil, it is called to store the
 // blobs after the staged ones whenever they reach stageSize.
-func pack(apex []byte, c *Change, stage func(p *packed, size int) error) (*packed, error) {
+func pack(apex wire.Domain, c *Change, stage func(p *packed, size int) error) (*packed, error) {
 	p := &packed{entry: entry{Summary: Summary{From: c.From, Version: c.Version, Source: c.Source, Del: len(c.Del), Add: len(c.Add)}}}
-	if wire.NameLen(apex) != len(apex) {
-		return nil, fmt.Errorf("%q is not a valid zone name", apex)
+	if wire.NameLen([]byte(apex)) != len(apex) {
+		return nil, fmt.Errorf("%q is not a valid zone name", []byte(apex))
 	}
 	if !wire.NewerSerial(c.Serial, c.From) {
 		return nil, faultf(ErrOutOfSequence, "cannot store the change to %s: serial %d is not newer than %d",
-			wire.NameString(apex), c.Serial, c.From)
+			apex.String(), c.Serial, c.From)
 	}
 	if !hasSOA(apex, c.Del, c.From) || !hasSOA(apex, c.Add, c.Serial) {
 		return nil, fmt.Errorf("cannot store the change to %s: it must remove the SOA with serial %d and add one with serial %d",
-			wire.NameString(apex), c.From, c.Serial)
+			apex.String(), c.From, c.Serial)
 	}
 	records := &packer{apex: apex}
 	var blob []byte
@@ -108,9 +108,9 @@ func pack(apex []byte, c *Change, stage func(p *packed, size int) error) (*packe
 }
 
 // hasSOA reports whether list has an SOA with the given serial. The SOA usually comes first.
-func hasSOA(apex []byte, list []wire.RR, serial uint32) bool {
+func hasSOA(apex wire.Domain, list []wire.RR, serial uint32) bool {
 	for i := range list {
-		if rr := &list[i]; rr.Type == wire.TypeSOA && bytes.Equal(rr.Owner, apex) {
+		if rr := &list[i]; rr.Type == wire.TypeSOA && bytes.Equal(rr.Owner, []byte(apex)) {
 			s, ok := wire.SOASerial(rr.Data)
 			return ok && s == serial
 		}
@@ -185,7 +185,7 @@ func readEntry(tx *bolt.Tx, journal, n uint64) (entry, error) {
 }
 
 // unpack decodes the records of a change. Their RDATA shares memory with blobs.
-func unpack(apex []byte, e *entry, blobs [][]byte) (*Change, error) {
+func unpack(apex wire.Domain, e *entry, blobs [][]byte) (*Change, error) {
 	total := 0
 	for _, b := range blobs {
 		total += len(b)

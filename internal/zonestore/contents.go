@@ -30,7 +30,7 @@ type Records func(yield func(*wire.RR) error) error
 // If kind is Current, history restarts at this version, earlier changes are dropped, and a
 // concurrent change to the zone causes ErrChanged. An error or a crash leaves the old snapshot
 // intact.
-func (s *Store) PutContent(apex []byte, kind Kind, v Version, source Hash, each Records) error {
+func (s *Store) PutContent(apex wire.Domain, kind Kind, v Version, source Hash, each Records) error {
 	if kind >= kinds {
 		return fmt.Errorf("internal error: unknown snapshot kind %d", kind)
 	}
@@ -40,7 +40,7 @@ func (s *Store) PutContent(apex []byte, kind Kind, v Version, source Hash, each 
 	}
 	w, err := s.gather(apex, each)
 	if err == nil && w.serial != v.Serial {
-		err = fmt.Errorf("cannot store zone %s: SOA serial is %d, expected %d", wire.NameString(apex), w.serial, v.Serial)
+		err = fmt.Errorf("cannot store zone %s: SOA serial is %d, expected %d", apex.String(), w.serial, v.Serial)
 	}
 	journal := s.newGeneration()
 	if err == nil {
@@ -54,7 +54,7 @@ func (s *Store) PutContent(apex []byte, kind Kind, v Version, source Hash, each 
 			case err != nil:
 				return err
 			case kind == Current && (h.journal != before.journal || h.next != before.next):
-				return faultf(ErrChanged, "zone %s changed while it was being stored; snapshot discarded", wire.NameString(apex))
+				return faultf(ErrChanged, "zone %s changed while it was being stored; snapshot discarded", apex.String())
 			}
 			b.replace(&h, kind, w.finish(b, v, source))
 			if kind == Current {
@@ -65,7 +65,7 @@ func (s *Store) PutContent(apex []byte, kind Kind, v Version, source Hash, each 
 		})
 	}
 	if err == nil {
-		s.logged.Delete(wire.NameString(apex)) // new damage is logged again
+		s.logged.Delete(apex.String()) // new damage is logged again
 	}
 	return w.end(err)
 }
@@ -79,7 +79,7 @@ func (b *batch) replace(h *head, kind Kind, c stored) {
 }
 
 // lookup returns a zone's head, or an empty head if it is missing or corrupt.
-func (s *Store) lookup(apex []byte) (head, error) {
+func (s *Store) lookup(apex wire.Domain) (head, error) {
 	h, err := s.head(apex)
 	switch {
 	case err == nil:
@@ -111,14 +111,14 @@ type snapshotWriter struct {
 
 // gather feeds all records to a new snapshotWriter. The caller must call its end method, even after
 // an error.
-func (s *Store) gather(apex []byte, each Records) (*snapshotWriter, error) {
+func (s *Store) gather(apex wire.Domain, each Records) (*snapshotWriter, error) {
 	w := &snapshotWriter{s: s, gen: s.newGeneration(), packer: packer{apex: apex}}
-	if wire.NameLen(apex) != len(apex) {
-		return w, fmt.Errorf("%q is not a valid zone name", apex)
+	if wire.NameLen([]byte(apex)) != len(apex) {
+		return w, fmt.Errorf("%q is not a valid zone name", []byte(apex))
 	}
 	err := each(w.add)
 	if err == nil && !w.hasSOA {
-		err = fmt.Errorf("cannot store zone %s: it has no SOA", wire.NameString(apex))
+		err = fmt.Errorf("cannot store zone %s: it has no SOA", apex.String())
 	}
 	return w, err
 }
@@ -133,7 +133,7 @@ func (w *snapshotWriter) add(rr *wire.RR) error {
 		w.blob = make([]byte, sealSize, size)
 		w.packer.reset()
 	}
-	if rr.Type == wire.TypeSOA && bytes.Equal(rr.Owner, w.packer.apex) {
+	if rr.Type == wire.TypeSOA && bytes.Equal(rr.Owner, []byte(w.packer.apex)) {
 		if w.serial, w.hasSOA = wire.SOASerial(rr.Data); !w.hasSOA {
 			return fmt.Errorf("zone %s has a malformed SOA record", wire.NameString(rr.Owner))
 		}
@@ -206,7 +206,7 @@ func (w *snapshotWriter) end(err error) error {
 // Content calls rec for each record in a zone's snapshot. The record is valid only during the call.
 // After an error the caller must discard the records received, because they may be incomplete. The
 // error is ErrNotFound if the snapshot doesn't exist.
-func (s *Store) Content(apex []byte, kind Kind, rec func(*wire.RR) error) (Content, error) {
+func (s *Store) Content(apex wire.Domain, kind Kind, rec func(*wire.RR) error) (Content, error) {
 	h, err := s.hold(apex)
 	if err != nil {
 		return Content{}, err
@@ -218,7 +218,7 @@ func (s *Store) Content(apex []byte, kind Kind, rec func(*wire.RR) error) (Conte
 	return s.read(apex, &h.contents[kind], rec)
 }
 
-func (s *Store) read(apex []byte, c *stored, rec func(*wire.RR) error) (Content, error) {
+func (s *Store) read(apex wire.Domain, c *stored, rec func(*wire.RR) error) (Content, error) {
 	if c.Octets >= largeRead {
 		defer s.releasePages()
 	}
@@ -251,19 +251,19 @@ func (s *Store) read(apex []byte, c *stored, rec func(*wire.RR) error) (Content,
 }
 
 // cannotRead wraps a read error with the zone name and the store's path.
-func (s *Store) cannotRead(apex []byte, err error) error {
+func (s *Store) cannotRead(apex wire.Domain, err error) error {
 	switch {
 	case isDamage(err):
 		return s.corruptZone(apex, err)
 	case errors.Is(err, ErrNotFound):
-		return faultf(ErrNotFound, "%s: requested version of zone %s not found", s.path, wire.NameString(apex))
+		return faultf(ErrNotFound, "%s: requested version of zone %s not found", s.path, apex.String())
 	}
-	return fmt.Errorf("cannot read zone %s from %s: %w", wire.NameString(apex), s.path, err)
+	return fmt.Errorf("cannot read zone %s from %s: %w", apex.String(), s.path, err)
 }
 
 // corruptZone returns the error for a corrupt zone, and logs it once per zone.
-func (s *Store) corruptZone(apex []byte, err error) error {
-	name := wire.NameString(apex)
+func (s *Store) corruptZone(apex wire.Domain, err error) error {
+	name := apex.String()
 	if _, logged := s.logged.LoadOrStore(name, true); !logged {
 		s.log.Error("cannot load the latest zone version: store is corrupt", "event", "stored-zone-damaged",
 			"zone", name, "file", s.path, "damage", err.Error())

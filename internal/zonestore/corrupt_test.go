@@ -21,8 +21,8 @@ import (
 // sample is a store file and its expected contents.
 type sample struct {
 	file, serials []byte
-	zones         map[string][]wire.RR // the newest version of each zone that has a snapshot
-	newest        map[string]uint32
+	zones         map[wire.Domain][]wire.RR // the newest version of each zone that has a snapshot
+	newest        map[wire.Domain]uint32
 }
 
 const samplePage = 4096
@@ -35,7 +35,7 @@ func sampleStore(t testing.TB) *sample {
 	path := filepath.Join(t.TempDir(), "geodns.db")
 	s := mustOpen(t, path, &log)
 	s.db.NoSync = true
-	in := &sample{zones: map[string][]wire.RR{}, newest: map[string]uint32{}}
+	in := &sample{zones: map[wire.Domain][]wire.RR{}, newest: map[wire.Domain]uint32{}}
 	for i := range 100 {
 		apex := name(fmt.Sprintf("z%d.example.", i))
 		from, steps := uint32(i+1), uint32(i%7)
@@ -53,14 +53,14 @@ func sampleStore(t testing.TB) *sample {
 				records = append(records, hostOf(apex, from+n))
 			}
 			records[0] = soaOf(apex, from+steps)
-			in.zones[string(apex)] = records
+			in.zones[apex] = records
 		} else {
 			must(t, s.Begin(apex, Version{Serial: from, At: day}, Hash{1}))
 		}
 		for n := range steps {
 			must(t, s.Append(apex, step(apex, from+n, 1)))
 		}
-		in.newest[string(apex)] = from + steps
+		in.newest[apex] = from + steps
 	}
 	fill(t, s)
 	mustClose(t, s)
@@ -101,16 +101,16 @@ func (in *sample) open(t *testing.T, file []byte, what string) (lost int) {
 	}
 	defer mustClose(t, s)
 	for apex, serial := range in.newest {
-		z, err := s.Zone([]byte(apex))
+		z, err := s.Zone(apex)
 		if err != nil || z.Newest.Serial != serial {
-			t.Fatalf("%s: the serial of %s is %d, and was %d: %v", what, wire.NameString([]byte(apex)), z.Newest.Serial, serial, err)
+			t.Fatalf("%s: the serial of %s is %d, and was %d: %v", what, apex.String(), z.Newest.Serial, serial, err)
 		}
 		want := in.zones[apex]
 		if want == nil {
 			continue
 		}
 		got := map[string]bool{}
-		_, err = s.Load([]byte(apex), func(rr *wire.RR) error { got[recordText(rr)] = true; return nil }, func(c *Change) error {
+		_, err = s.Load(apex, func(rr *wire.RR) error { got[recordText(rr)] = true; return nil }, func(c *Change) error {
 			for i := range c.Del {
 				delete(got, recordText(&c.Del[i]))
 			}
@@ -124,7 +124,7 @@ func (in *sample) open(t *testing.T, file []byte, what string) (lost int) {
 			continue
 		}
 		if err != nil || len(got) != len(want) || slices.ContainsFunc(want, func(rr wire.RR) bool { return !got[recordText(&rr)] }) {
-			t.Fatalf("%s: %s has %d records, and had %d: %v", what, wire.NameString([]byte(apex)), len(got), len(want), err)
+			t.Fatalf("%s: %s has %d records, and had %d: %v", what, apex.String(), len(got), len(want), err)
 		}
 	}
 	states, err := s.Entries()

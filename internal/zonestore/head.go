@@ -6,6 +6,8 @@ import (
 	"time"
 
 	bolt "go.etcd.io/bbolt"
+
+	"geodns/internal/dns/wire"
 )
 
 // Origin identifies how a zone version was created.
@@ -186,7 +188,7 @@ func encodeHead(h *head) []byte {
 	for _, n := range []uint64{h.journal, h.first, h.next, h.replay, uint64(h.oldest), uint64(h.octets), uint64(h.behind)} {
 		b = binary.AppendUvarint(b, n)
 	}
-	b = appendText(appendText(appendTime(b, h.removed), h.member.Catalog), h.member.Label)
+	b = appendText(appendText(appendTime(b, h.removed), string(h.member.Catalog)), h.member.Label)
 	b = appendText(appendPrivacy(b, h.privacy), h.included)
 	return append(b, h.newer...)
 }
@@ -218,7 +220,7 @@ func decodeHead(payload []byte) (*head, error) {
 		h.removed = d.time()
 	}
 	if d.err == nil && len(d.rest) > 0 { // fields added in layout 1.4
-		h.member = Member{Catalog: d.text(), Label: d.text()}
+		h.member = Member{Catalog: wire.Domain(d.text()), Label: d.text()}
 	}
 	h.lacksPrivacy = len(d.rest) == 0
 	if d.err == nil && len(d.rest) > 0 { // fields added in layout 1.11
@@ -251,17 +253,17 @@ func putZoneCount(tx *bolt.Tx, n int) error {
 }
 
 // readHead returns a zone's head, or ErrNotFound.
-func readHead(tx *bolt.Tx, apex []byte) (*head, error) {
+func readHead(tx *bolt.Tx, apex wire.Domain) (*head, error) {
 	if b := tx.Bucket([]byte(bucketZones)); b != nil {
-		if blob := b.Get(apex); blob != nil {
-			return openHead(string(apex), blob)
+		if blob := b.Get([]byte(apex)); blob != nil {
+			return openHead(apex, blob)
 		}
 	}
 	return nil, ErrNotFound
 }
 
 // head is like readHead, in a transaction of its own.
-func (s *Store) head(apex []byte) (h *head, err error) {
+func (s *Store) head(apex wire.Domain) (h *head, err error) {
 	err = s.look(func(tx *bolt.Tx) (err error) {
 		h, err = readHead(tx, apex)
 		return err
@@ -269,8 +271,8 @@ func (s *Store) head(apex []byte) (h *head, err error) {
 	return h, err
 }
 
-func openHead(apex string, blob []byte) (*head, error) {
-	payload, err := unseal(bucketZones, apex, blob)
+func openHead(apex wire.Domain, blob []byte) (*head, error) {
+	payload, err := unseal(bucketZones, string(apex), blob)
 	if err != nil {
 		return nil, err
 	}

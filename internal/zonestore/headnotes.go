@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"sync"
 	"time"
+
+	"geodns/internal/dns/wire"
 )
 
 // Privacy is what a server remembers of a zone's query-allow. It is zero for a zone that has never been private there, or was
@@ -56,7 +58,7 @@ type headNotes struct {
 }
 
 // addTo reports whether it has changed h.
-func (n *headNotes) addTo(h *head, apex string) (changed bool) {
+func (n *headNotes) addTo(h *head, apex wire.Domain) (changed bool) {
 	was := *h
 	if p, ok := n.privacy.Load(apex); ok {
 		h.privacy = p.(Privacy)
@@ -67,28 +69,28 @@ func (n *headNotes) addTo(h *head, apex string) (changed bool) {
 	return h.privacy != was.privacy || h.included != was.included
 }
 
-func (n *headNotes) forget(apex []byte) {
-	n.privacy.Delete(string(apex))
-	n.included.Delete(string(apex))
+func (n *headNotes) forget(apex wire.Domain) {
+	n.privacy.Delete(apex)
+	n.included.Delete(apex)
 }
 
 // NotePrivacy sets a zone's Privacy. It does not wait for the disk.
-func (s *Store) NotePrivacy(apex []byte, p Privacy) {
-	if old, _ := s.noted.privacy.Swap(string(apex), p); old != p {
-		s.noted.unsaved.Store(string(apex), nil)
+func (s *Store) NotePrivacy(apex wire.Domain, p Privacy) {
+	if old, _ := s.noted.privacy.Swap(apex, p); old != p {
+		s.noted.unsaved.Store(apex, nil)
 	}
 }
 
 // NoteIncluded is like NotePrivacy for the number of records in each file that a zone includes.
-func (s *Store) NoteIncluded(apex []byte, sizes map[string]int) {
+func (s *Store) NoteIncluded(apex wire.Domain, sizes map[string]int) {
 	text, _ := json.Marshal(sizes) // it cannot fail, and sorts the keys
-	if old, _ := s.noted.included.Swap(string(apex), string(text)); old != string(text) {
-		s.noted.unsaved.Store(string(apex), nil)
+	if old, _ := s.noted.included.Swap(apex, string(text)); old != string(text) {
+		s.noted.unsaved.Store(apex, nil)
 	}
 }
 
 // Included returns the stored argument of NoteIncluded, or nil.
-func (s *Store) Included(apex []byte) (sizes map[string]int) {
+func (s *Store) Included(apex wire.Domain) (sizes map[string]int) {
 	if h, err := s.head(apex); err == nil {
 		_ = json.Unmarshal([]byte(h.included), &sizes) // it fails if there is no note
 	}
@@ -97,12 +99,12 @@ func (s *Store) Included(apex []byte) (sizes map[string]int) {
 
 // SaveNotes writes the changed notes of the stored zones. After a failure, each zone's next write catches up.
 func (s *Store) SaveNotes() error {
-	var stale [][]byte
+	var stale []wire.Domain
 	for key := range s.noted.unsaved.Range {
 		s.noted.unsaved.Delete(key)
-		apex := key.(string)
-		if h, err := s.head([]byte(apex)); err != nil || s.noted.addTo(h, apex) { // the first write may be in flight
-			stale = append(stale, []byte(apex))
+		apex := key.(wire.Domain)
+		if h, err := s.head(apex); err != nil || s.noted.addTo(h, apex) { // the first write may be in flight
+			stale = append(stale, apex)
 		}
 	}
 	if stale == nil {

@@ -15,7 +15,7 @@ import (
 // serial, and ErrNotFound if the zone has not been created by Begin or PutContent.
 //
 // The oldest changes are trimmed to stay within the limits, except those that Load needs. See NeedsCompaction.
-func (s *Store) Append(apex []byte, changes ...*Change) error {
+func (s *Store) Append(apex wire.Domain, changes ...*Change) error {
 	if len(changes) == 1 && len(changes[0].Del)+len(changes[0].Add) >= stagedChange {
 		return s.appendStaged(apex, changes[0])
 	}
@@ -23,7 +23,7 @@ func (s *Store) Append(apex []byte, changes ...*Change) error {
 }
 
 // appendTogether is Append in one transaction.
-func (s *Store) appendTogether(apex []byte, changes ...*Change) error {
+func (s *Store) appendTogether(apex wire.Domain, changes ...*Change) error {
 	list := make([]*packed, len(changes))
 	size := 0
 	for i, c := range changes {
@@ -33,7 +33,7 @@ func (s *Store) appendTogether(apex []byte, changes ...*Change) error {
 		}
 		if i > 0 && c.From != changes[i-1].Serial {
 			return faultf(ErrOutOfSequence, "a change to %s starts at serial %d, but the previous one ends at %d",
-				wire.NameString(apex), c.From, changes[i-1].Serial)
+				apex.String(), c.From, changes[i-1].Serial)
 		}
 		list[i] = p
 		size += int(p.size)
@@ -48,7 +48,7 @@ func (s *Store) appendTogether(apex []byte, changes ...*Change) error {
 	return err
 }
 
-func (b *batch) append(apex []byte, list []*packed) error {
+func (b *batch) append(apex wire.Domain, list []*packed) error {
 	h, err := b.head(apex)
 	switch {
 	case err == nil && !h.known, errors.Is(err, ErrNotFound):
@@ -57,11 +57,11 @@ func (b *batch) append(apex []byte, list []*packed) error {
 		return err
 	case h.tail.Serial != list[0].From:
 		return faultf(ErrOutOfSequence, "cannot store the change to %s: it starts at serial %d, but the stored serial is %d",
-			wire.NameString(apex), list[0].From, h.tail.Serial)
+			apex.String(), list[0].From, h.tail.Serial)
 	}
 	l := b.s.limits(&h)
 	if h.overflowsWith(list, l) {
-		return faultf(ErrJournalFull, "the journal for zone %s is full and needs compaction", wire.NameString(apex))
+		return faultf(ErrJournalFull, "the journal for zone %s is full and needs compaction", apex.String())
 	}
 	for _, p := range list {
 		if !h.has(Current) && p.size > l.octets {
@@ -102,7 +102,7 @@ func (h *head) overflowsWith(list []*packed, l bounds) bool {
 // Begin records a version whose records need not be stored, because they can be read from its
 // source again. It drops the Seed snapshot, if any. Unless v is already the newest stored version,
 // Begin also drops the Current snapshot and restarts history at v.
-func (s *Store) Begin(apex []byte, v Version, source Hash) error {
+func (s *Store) Begin(apex wire.Domain, v Version, source Hash) error {
 	journal := s.newGeneration()
 	return s.commit(perChange, func(b *batch) error {
 		h, err := b.headOrNew(apex)
@@ -122,7 +122,7 @@ func (s *Store) Begin(apex []byte, v Version, source Hash) error {
 }
 
 // SetSource replaces the source hash of a zone's newest version, if its serial matches.
-func (s *Store) SetSource(apex []byte, serial uint32, source Hash) error {
+func (s *Store) SetSource(apex wire.Domain, serial uint32, source Hash) error {
 	return s.commit(perChange, func(b *batch) error {
 		h, err := b.head(apex)
 		if err != nil || !h.known || h.tail.Serial != serial {
@@ -136,7 +136,7 @@ func (s *Store) SetSource(apex []byte, serial uint32, source Hash) error {
 
 // Compact stores a snapshot of the zone, whose serial must be in the journal. Older changes are
 // kept for transfers and history as far as the limits allow. Append may be called concurrently.
-func (s *Store) Compact(apex []byte, each Records) error {
+func (s *Store) Compact(apex wire.Domain, each Records) error {
 	before, err := s.lookup(apex)
 	if err != nil {
 		return err
@@ -150,13 +150,13 @@ func (s *Store) Compact(apex []byte, each Records) error {
 
 // compact installs the records in w as the zone's Current snapshot. It fails if the journal was
 // replaced, because the same serial may then identify different records.
-func (b *batch) compact(apex []byte, w *snapshotWriter, journal uint64) error {
+func (b *batch) compact(apex wire.Domain, w *snapshotWriter, journal uint64) error {
 	h, err := b.head(apex)
 	switch {
 	case err != nil:
 		return err
 	case h.journal != journal:
-		return faultf(ErrChanged, "the history of zone %s was reset during compaction; the stored zone is unchanged", wire.NameString(apex))
+		return faultf(ErrChanged, "the history of zone %s was reset during compaction; the stored zone is unchanged", apex.String())
 	}
 	n, err := findChange(b.tx, &h, w.serial)
 	if err != nil {
@@ -250,7 +250,7 @@ func findChange(tx *bolt.Tx, h *head, from uint32) (uint64, error) {
 // Journal calls f for each change from the given serial to the newest. Changes are streamed, and f
 // may retain them. Those appended during the call are not included. The error is ErrNotFound if the
 // journal does not reach back to the serial.
-func (s *Store) Journal(apex []byte, from uint32, f func(*Change) error) error {
+func (s *Store) Journal(apex wire.Domain, from uint32, f func(*Change) error) error {
 	h, err := s.hold(apex)
 	if err != nil {
 		return err
@@ -269,7 +269,7 @@ func (s *Store) Journal(apex []byte, from uint32, f func(*Change) error) error {
 
 // Load reads a zone's Current snapshot and then the later changes, like Content followed by
 // Journal. The result describes only the snapshot.
-func (s *Store) Load(apex []byte, rec func(*wire.RR) error, change func(*Change) error) (Content, error) {
+func (s *Store) Load(apex wire.Domain, rec func(*wire.RR) error, change func(*Change) error) (Content, error) {
 	h, err := s.hold(apex)
 	if err != nil {
 		return Content{}, err
@@ -289,7 +289,7 @@ func (s *Store) Load(apex []byte, rec func(*wire.RR) error, change func(*Change)
 }
 
 // changes calls f for change n and all later changes. Change n must start at the given serial.
-func (s *Store) changes(apex []byte, h *head, n uint64, from uint32, f func(*Change) error) (err error) {
+func (s *Store) changes(apex wire.Domain, h *head, n uint64, from uint32, f func(*Change) error) (err error) {
 	if h.octets >= largeRead {
 		defer s.releasePages()
 	}
@@ -325,7 +325,7 @@ func (s *Store) changes(apex []byte, h *head, n uint64, from uint32, f func(*Cha
 }
 
 // readAhead reads about blobSize bytes of changes from number n on, in one short transaction.
-func (s *Store) readAhead(apex []byte, h *head, n uint64) (list []*packed, err error) {
+func (s *Store) readAhead(apex wire.Domain, h *head, n uint64) (list []*packed, err error) {
 	err = s.look(func(tx *bolt.Tx) error {
 		if gone, err := trimmed(tx, apex, h.journal, n); gone || err != nil {
 			return errors.Join(err, ErrNotFound)
@@ -363,7 +363,7 @@ func assemble(journal, n uint64, read func(key string) ([]byte, error)) (*packed
 }
 
 // trimmed reports whether change n was dropped after the zone's head was read.
-func trimmed(tx *bolt.Tx, apex []byte, journal, n uint64) (bool, error) {
+func trimmed(tx *bolt.Tx, apex wire.Domain, journal, n uint64) (bool, error) {
 	h, err := readHead(tx, apex)
 	if errors.Is(err, ErrNotFound) {
 		return false, nil
@@ -372,7 +372,7 @@ func trimmed(tx *bolt.Tx, apex []byte, journal, n uint64) (bool, error) {
 }
 
 // History returns summaries of a zone's last n versions, newest first.
-func (s *Store) History(apex []byte, n int) (list []Summary, err error) {
+func (s *Store) History(apex wire.Domain, n int) (list []Summary, err error) {
 	h, err := s.hold(apex)
 	if err != nil {
 		return nil, err

@@ -9,6 +9,7 @@ import (
 	bolt "go.etcd.io/bbolt"
 
 	"geodns/internal/base/limit"
+	"geodns/internal/dns/wire"
 )
 
 // Limits holds the store's size limits. Zero fields select the defaults.
@@ -82,7 +83,7 @@ func (s *Store) limits(h *head) bounds {
 
 // NeedsCompaction reports whether a zone should be compacted because replaying its changes has become too
 // costly. Append starts to fail if the backlog grows to several times this threshold.
-func (s *Store) NeedsCompaction(apex []byte) (bool, error) {
+func (s *Store) NeedsCompaction(apex wire.Domain) (bool, error) {
 	h, err := s.lookup(apex)
 	if !h.has(Current) {
 		return false, err
@@ -145,14 +146,14 @@ func (h *head) historySize() int64 { return h.octets - h.behind }
 // starting with the largest journal. It reports whether any space was freed.
 func (s *Store) shed(need int64) bool {
 	type candidate struct {
-		apex []byte
+		apex wire.Domain
 		h    head
 	}
 	var list []candidate
 	err := s.view(func(tx *bolt.Tx) error {
-		return eachHead(tx, func(apex []byte, h *head, err error) error {
+		return eachHead(tx, func(apex wire.Domain, h *head, err error) error {
 			if err == nil && h.historySize() > 0 && h.first < h.replay {
-				list = append(list, candidate{slices.Clone(apex), *h})
+				list = append(list, candidate{apex, *h})
 			}
 			return nil
 		})
@@ -184,7 +185,7 @@ func (s *Store) shed(need int64) bool {
 const shedHeadroom = 1 << 20
 
 // shedZone drops up to trimBatch of a zone's oldest changes.
-func (s *Store) shedZone(apex []byte) (h head, err error) {
+func (s *Store) shedZone(apex wire.Domain) (h head, err error) {
 	r := &request{do: func(b *batch) (err error) {
 		if h, err = b.head(apex); err != nil {
 			return err

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	bolt "go.etcd.io/bbolt"
+
+	"geodns/internal/dns/wire"
 )
 
 func TestMembers(t *testing.T) {
@@ -21,10 +23,10 @@ func TestMembers(t *testing.T) {
 		must(t, holdsZones(t, s, when))
 	}
 	first, second := Member{"\x03cat\x00", "first"}, Member{"\x03cat\x00", "second"}
-	must(t, s.SetMembers(map[string]Member{string(sampleApex): first}))
+	must(t, s.SetMembers(map[wire.Domain]Member{sampleApex: first}))
 	fillZones(t, s)
 	reopened("set before the zone was stored", first)
-	must(t, s.SetMembers(map[string]Member{string(sampleApex): second}))
+	must(t, s.SetMembers(map[wire.Domain]Member{sampleApex: second}))
 	reopened("changed", second)
 
 	mustClose(t, s)

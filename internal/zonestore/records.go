@@ -28,7 +28,7 @@ const (
 
 // packer encodes the records of one zone, omitting fields that repeat.
 type packer struct {
-	apex  []byte
+	apex  wire.Domain
 	owner []byte // the previous owner, without the apex
 	typ   wire.Type
 	ttl   uint32
@@ -43,8 +43,8 @@ func (p *packer) reset() {
 
 // append packs a record; flags is isAdded or 0.
 func (p *packer) append(to []byte, rr *wire.RR, flags byte) ([]byte, error) {
-	if wire.NameLen(rr.Owner) != len(rr.Owner) || !wire.HasSuffix(rr.Owner, p.apex) {
-		return to, fmt.Errorf("cannot store the record at %q: its owner is not in zone %s", rr.Owner, wire.NameString(p.apex))
+	if wire.NameLen(rr.Owner) != len(rr.Owner) || !wire.HasSuffix(rr.Owner, []byte(p.apex)) {
+		return to, fmt.Errorf("cannot store the record at %q: its owner is not in zone %s", rr.Owner, p.apex.String())
 	}
 	if len(rr.Data) > 0xFFFF {
 		return to, fmt.Errorf("cannot store the %s record at %s: RDATA is too long (%d bytes)",
@@ -92,7 +92,7 @@ func appendOwner(to, before, owner []byte) []byte {
 // unpacker decodes packed records.
 type unpacker struct {
 	decoder
-	apex []byte
+	apex wire.Domain
 	// owner is the previous record's owner, including the apex. Two buffers take turns backing it.
 	owner   []byte
 	buffers [2][wire.MaxName + 1]byte
@@ -165,7 +165,7 @@ func (u *unpacker) nextOwner() error {
 	}
 	next = append(append(next, before[:head]...), middle...)
 	next = append(append(next, before[len(before)-tail:]...), u.apex...)
-	if wire.NameLen(next) != len(next) || !wire.HasSuffix(next, u.apex) {
+	if wire.NameLen(next) != len(next) || !wire.HasSuffix(next, []byte(u.apex)) {
 		return damagef("stored record has an invalid owner")
 	}
 	u.owner = next

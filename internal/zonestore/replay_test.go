@@ -16,7 +16,7 @@ func TestReplayCopiesNameOnce(t *testing.T) {
 	for n := range uint32(changes) {
 		c := step(apex, 1+n, 1) // changes the SOA, and so the apex
 		for typ := wire.Type(1000); n == 0 && typ < 1000+types; typ++ {
-			c.Add = append(c.Add, wire.RR{Owner: apex, Type: typ, TTL: 60, Data: make([]byte, octets)})
+			c.Add = append(c.Add, wire.RR{Owner: []byte(apex), Type: typ, TTL: 60, Data: make([]byte, octets)})
 		}
 		must(t, s.Append(apex, c))
 	}

@@ -22,7 +22,7 @@ type salvageIndex struct {
 	// blobs holds the distinct blobs for each bucket and key.
 	blobs map[string][]piece
 	// noted holds the entries from the serials file.
-	noted map[string]serialEntry
+	noted map[wire.Domain]serialEntry
 }
 
 // piece is the location and checksum of a blob.
@@ -62,7 +62,7 @@ func searchFile(path string) (w *salvageIndex, end func() error, err error) {
 }
 
 // search scans every page of a file for blobs.
-func search(f io.ReaderAt, size int64, all map[string]serialEntry) (*salvageIndex, error) {
+func search(f io.ReaderAt, size int64, all map[wire.Domain]serialEntry) (*salvageIndex, error) {
 	w := &salvageIndex{v: verifier{f: f, size: size}, blobs: map[string][]piece{}, noted: all}
 	if w.v.findPageSize() != nil {
 		w.v.pageSize = int64(os.Getpagesize())
@@ -149,11 +149,11 @@ func (w *salvageIndex) commands() []byte {
 }
 
 // zones returns the names of the zones found in the corrupt store or the serials file.
-func (w *salvageIndex) zones() []string {
-	names := slices.DeleteFunc(slices.Collect(maps.Keys(w.noted)), func(name string) bool { return name == notedCommands })
+func (w *salvageIndex) zones() []wire.Domain {
+	names := slices.DeleteFunc(slices.Collect(maps.Keys(w.noted)), func(name wire.Domain) bool { return name == notedCommands })
 	for name := range w.blobs {
 		if apex, ok := strings.CutPrefix(name, blobKey(bucketZones, nil)); ok {
-			names = append(names, apex)
+			names = append(names, wire.Domain(apex))
 		}
 	}
 	slices.Sort(names)
@@ -162,7 +162,7 @@ func (w *salvageIndex) zones() []string {
 
 // head returns a zone's newest surviving head, updated with any later changes found, or nil if no
 // head survives. sure is true if no newer version can have been lost.
-func (w *salvageIndex) head(apex string) (newest *head, sure bool) {
+func (w *salvageIndex) head(apex wire.Domain) (newest *head, sure bool) {
 	n, known := w.noted[apex]
 	for _, p := range w.blobs[blobKey(bucketZones, []byte(apex))] {
 		h, err := openHead(apex, w.read(p))
@@ -236,7 +236,7 @@ func (s *Store) salvage(w *salvageIndex) (whole, lost int, err error) {
 			whole++
 		} else {
 			lost++
-			if err = s.salvageRecords(w, []byte(apex), h); err != nil {
+			if err = s.salvageRecords(w, apex, h); err != nil {
 				return whole, lost, err
 			}
 			v := Version{Serial: w.highestSerial(apex, h), At: time.Now(), Origin: w.lostOrigin(&found), Note: "the store was corrupt"}
@@ -284,7 +284,7 @@ func (w *salvageIndex) skipGap(h *head) {
 }
 
 // highestSerial returns the newest serial that a zone is known to have had, by its head or by the serials file.
-func (w *salvageIndex) highestSerial(apex string, h *head) uint32 {
+func (w *salvageIndex) highestSerial(apex wire.Domain, h *head) uint32 {
 	if n, ok := w.noted[apex]; ok && (!h.known || wire.NewerSerial(n.serial, h.tail.Serial)) {
 		return n.serial
 	}
@@ -295,7 +295,7 @@ func (w *salvageIndex) highestSerial(apex string, h *head) uint32 {
 const soaKey = ""
 
 // survivingRecords returns the records in the intact blobs of a zone's snapshot, with its intact changes applied.
-func (w *salvageIndex) survivingRecords(apex []byte, h *head) map[string]wire.RR {
+func (w *salvageIndex) survivingRecords(apex wire.Domain, h *head) map[string]wire.RR {
 	records := map[string]wire.RR{}
 	key := func(rr *wire.RR) string {
 		if rr.Type == wire.TypeSOA {
@@ -340,7 +340,7 @@ func (w *salvageIndex) survivingRecords(apex []byte, h *head) map[string]wire.RR
 
 // salvageRecords rebuilds a corrupt zone's Current snapshot from the surviving snapshot and journal
 // blobs.
-func (s *Store) salvageRecords(w *salvageIndex, apex []byte, h *head) error {
+func (s *Store) salvageRecords(w *salvageIndex, apex wire.Domain, h *head) error {
 	records := w.survivingRecords(apex, h)
 	h.contents[Current] = stored{}
 	soa, ok := records[soaKey]
@@ -414,7 +414,7 @@ func (s *Store) copyZone(w *salvageIndex, apex []byte, h *head) error {
 		if timers := w.blob(bucketTimers, apex); timers != nil {
 			b.put(bucketTimers, apex, timers)
 		}
-		b.setHead(apex, h)
+		b.setHead(wire.Domain(apex), h)
 		return nil
 	})
 }

@@ -30,7 +30,7 @@ type serialFile struct {
 	limit  int64 // file size that triggers a rewrite
 	logged bool  // a write error has been logged
 	// unstored holds the serials of versions that were served but could not be stored, by apex.
-	unstored   map[string]serialEntry
+	unstored   map[wire.Domain]serialEntry
 	incomplete bool // some lines could not be written
 }
 
@@ -39,27 +39,27 @@ type serialEntry struct{ serial, sum uint32 }
 
 // notedCommands is the key, used in place of a zone name, for the checksum of the active operator
 // commands.
-const notedCommands = "commands"
+const notedCommands wire.Domain = "commands"
 
 // maxSerials is the maximum number of bytes read from the serials file.
 const maxSerials = 1 << 30
 
-func line(name string, n serialEntry) []byte {
+func line(name wire.Domain, n serialEntry) []byte {
 	b := binary.LittleEndian.AppendUint32(make([]byte, sealSize, 16+len(name)), n.serial)
 	b = append(binary.LittleEndian.AppendUint32(b, n.sum), name...)
 	return append(hex.AppendEncode(nil, sealed("", "", b)), '\n')
 }
 
 // readSerials reads the serials file, skipping corrupt lines.
-func readSerials(path string) (map[string]serialEntry, error) { return readMarked(path, "") }
+func readSerials(path string) (map[wire.Domain]serialEntry, error) { return readMarked(path, "") }
 
 // readMarked is like readSerials, but reads only the lines prefixed with mark.
-func readMarked(path, mark string) (map[string]serialEntry, error) {
+func readMarked(path, mark string) (map[wire.Domain]serialEntry, error) {
 	text, err := readSome(path, maxSerials)
 	if errors.Is(err, fs.ErrNotExist) {
 		err = nil
 	}
-	all := map[string]serialEntry{}
+	all := map[wire.Domain]serialEntry{}
 	for l := range strings.Lines(text) {
 		l, marked := strings.CutPrefix(l, mark)
 		blob, _ := hex.DecodeString(strings.TrimSuffix(l, "\n"))
@@ -67,7 +67,7 @@ func readMarked(path, mark string) (map[string]serialEntry, error) {
 		if !marked || err != nil || len(payload) < 8 {
 			continue
 		}
-		name := string(payload[8:])
+		name := wire.Domain(payload[8:])
 		n := serialEntry{serial: binary.LittleEndian.Uint32(payload), sum: binary.LittleEndian.Uint32(payload[4:])}
 		all[name] = n
 		if n == (serialEntry{}) {
@@ -78,9 +78,9 @@ func readMarked(path, mark string) (map[string]serialEntry, error) {
 }
 
 // Serials returns the newest serial of each zone, by apex, without opening the store.
-func Serials(path string) (map[string]uint32, error) {
+func Serials(path string) (map[wire.Domain]uint32, error) {
 	all, err := readSerials(path + serialsSuffix)
-	newest := make(map[string]uint32, len(all))
+	newest := make(map[wire.Domain]uint32, len(all))
 	for apex, n := range all {
 		newest[apex] = n.serial
 	}
@@ -136,11 +136,11 @@ const (
 )
 
 // NoteUnstored records the serial of a version that is served although it could not be stored.
-func (s *Store) NoteUnstored(apex []byte, serial uint32) error {
+func (s *Store) NoteUnstored(apex wire.Domain, serial uint32) error {
 	f, n := &s.serials, serialEntry{serial: serial, sum: 1} // the zero value would mean "not stored"
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if s.ReadOnly() != nil || f.unstored[string(apex)] == n {
+	if s.ReadOnly() != nil || f.unstored[apex] == n {
 		return nil
 	}
 	// Open the file again, because f.file is nil if the disk was full at startup.
@@ -148,19 +148,19 @@ func (s *Store) NoteUnstored(apex []byte, serial uint32) error {
 	if err != nil {
 		return err
 	}
-	size, err := file.Write(append([]byte("\n"+unstoredMark), line(string(apex), n)...)) // the previous line may be incomplete
+	size, err := file.Write(append([]byte("\n"+unstoredMark), line(apex, n)...)) // the previous line may be incomplete
 	f.size += int64(size)
 	if err = errors.Join(err, file.Sync(), file.Close()); err == nil {
-		f.unstored[string(apex)] = n
+		f.unstored[apex] = n
 	}
 	return err
 }
 
 // Unstored returns the last serial recorded by NoteUnstored, even across a restart.
-func (s *Store) Unstored(apex []byte) (serial uint32, ok bool) {
+func (s *Store) Unstored(apex wire.Domain) (serial uint32, ok bool) {
 	s.serials.mu.Lock()
 	defer s.serials.mu.Unlock()
-	n, ok := s.serials.unstored[string(apex)]
+	n, ok := s.serials.unstored[apex]
 	return n.serial, ok
 }
 
@@ -181,15 +181,15 @@ func (s *Store) currentSerials() (text []byte, err error) {
 		if b := tx.Bucket([]byte(bucketState)); b != nil {
 			text = line(notedCommands, serialEntry{sum: sumOf(b.Get([]byte(keyAll)))})
 		}
-		return eachHead(tx, func(apex []byte, h *head, err error) error {
+		return eachHead(tx, func(apex wire.Domain, h *head, err error) error {
 			if err != nil || !h.known {
 				return err
 			}
-			if !wire.NewerSerial(s.serials.unstored[string(apex)].serial, h.tail.Serial) {
-				delete(s.serials.unstored, string(apex))
+			if !wire.NewerSerial(s.serials.unstored[apex].serial, h.tail.Serial) {
+				delete(s.serials.unstored, apex)
 			}
-			sum := sumOf(tx.Bucket([]byte(bucketZones)).Get(apex))
-			text = append(text, line(string(apex), serialEntry{serial: h.tail.Serial, sum: sum})...)
+			sum := sumOf(tx.Bucket([]byte(bucketZones)).Get([]byte(apex)))
+			text = append(text, line(apex, serialEntry{serial: h.tail.Serial, sum: sum})...)
 			return nil
 		})
 	})

@@ -5,6 +5,8 @@ import (
 	"os"
 
 	bolt "go.etcd.io/bbolt"
+
+	"geodns/internal/dns/wire"
 )
 
 // finishOpen prepares a newly opened store for use. If the disk is full, any necessary writes are
@@ -41,7 +43,7 @@ func (s *Store) finishOpen() {
 // replaced data. last is the highest generation in the file.
 func findOrphans(tx *bolt.Tx) (orphans []uint64, last uint64) {
 	used := map[uint64]bool{}
-	_ = eachHead(tx, func(_ []byte, h *head, err error) error {
+	_ = eachHead(tx, func(_ wire.Domain, h *head, err error) error {
 		if err == nil {
 			for _, gen := range h.generations() {
 				used[gen] = true

@@ -10,7 +10,7 @@ import "geodns/internal/dns/wire"
 const stagedChange = 50_000
 
 // appendStaged is Append for one large change.
-func (s *Store) appendStaged(apex []byte, c *Change) error {
+func (s *Store) appendStaged(apex wire.Domain, c *Change) error {
 	s.staging.Lock()
 	defer s.staging.Unlock()
 	defer s.releasePages()
@@ -29,7 +29,7 @@ func (s *Store) appendStaged(apex []byte, c *Change) error {
 			if err != nil {
 				return err
 			} else if h.journal != before.journal || h.next != before.next {
-				return faultf(ErrOutOfSequence, "zone %s changed while a change to it was being stored", wire.NameString(apex))
+				return faultf(ErrOutOfSequence, "zone %s changed while a change to it was being stored", apex.String())
 			}
 			return do(b)
 		})

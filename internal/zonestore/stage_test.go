@@ -11,7 +11,7 @@ import (
 )
 
 // bulky returns a change of more than two stages.
-func bulky(apex []byte, from uint32) *Change {
+func bulky(apex wire.Domain, from uint32) *Change {
 	c := step(apex, from, 1)
 	for i := range uint32(stagedChange) {
 		rr := hostOf(apex, 1<<24+i)
@@ -33,7 +33,7 @@ func changeBlobs(t *testing.T, s *Store) (list []string, transaction int) {
 	return list, transaction
 }
 
-func storeWithZone(t *testing.T, apex []byte) (*Store, string) {
+func storeWithZone(t *testing.T, apex wire.Domain) (*Store, string) {
 	s, path := openTemp(t)
 	must(t, s.PutContent(apex, Current, Version{Serial: 1, At: day}, Hash{}, small(apex, 1)))
 	return s, path

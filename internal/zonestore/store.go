@@ -270,7 +270,7 @@ func put(tx *bolt.Tx, bucket, key string, payload []byte) error {
 }
 
 // check verifies the stored data and compares it with the serials file.
-func check(tx *bolt.Tx, all map[string]serialEntry) error {
+func check(tx *bolt.Tx, all map[wire.Domain]serialEntry) error {
 	if err := checkLayout(tx); err != nil {
 		return err
 	}
@@ -288,20 +288,20 @@ func check(tx *bolt.Tx, all map[string]serialEntry) error {
 }
 
 // checkZones verifies every zone and checks that no zone is missing or has an outdated serial.
-func checkZones(tx *bolt.Tx, all map[string]serialEntry) error {
+func checkZones(tx *bolt.Tx, all map[wire.Domain]serialEntry) error {
 	n := 0
 	unseen := maps.Clone(all) // the zones in the serials file that have not been found yet
 	delete(unseen, notedCommands)
-	err := eachHead(tx, func(apex []byte, h *head, err error) error {
+	err := eachHead(tx, func(apex wire.Domain, h *head, err error) error {
 		n++
-		if seen := unseen[string(apex)]; err == nil && h.known && wire.NewerSerial(seen.serial, h.tail.Serial) {
+		if seen := unseen[apex]; err == nil && h.known && wire.NewerSerial(seen.serial, h.tail.Serial) {
 			err = damagef("stored serial %d for zone %s is older than the last known serial %d",
-				h.tail.Serial, wire.NameString(apex), seen.serial)
+				h.tail.Serial, apex.String(), seen.serial)
 		}
 		if err == nil {
 			err = checkBlobs(tx, h)
 		}
-		delete(unseen, string(apex))
+		delete(unseen, apex)
 		return err
 	})
 	if err != nil {
@@ -311,7 +311,7 @@ func checkZones(tx *bolt.Tx, all map[string]serialEntry) error {
 		return nil // layout 1.0 has no zones
 	}
 	for apex := range unseen {
-		return damagef("zone %s is missing", wire.NameString([]byte(apex)))
+		return damagef("zone %s is missing", apex.String())
 	}
 	want, err := zoneCount(tx)
 	if err == nil && n != want {

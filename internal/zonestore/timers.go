@@ -33,7 +33,7 @@ const timersWait = 2 * time.Second
 // waitingTimers holds the unwritten timers, by apex.
 type waitingTimers struct {
 	mu      sync.Mutex
-	all     map[string]Timers
+	all     map[wire.Domain]Timers
 	flush   *time.Timer // nil if no flush is scheduled
 	closed  bool
 	flushMu sync.Mutex // serialises flushes
@@ -41,10 +41,10 @@ type waitingTimers struct {
 
 // PutTimers queues a zone's timers. They are written in a batch within two seconds, or by Close.
 // Losing them in a crash costs only one query to the primary.
-func (s *Store) PutTimers(apex []byte, t Timers) error {
+func (s *Store) PutTimers(apex wire.Domain, t Timers) error {
 	if len(t.Primary) > maxField {
 		return fmt.Errorf("primary server name for %s is too long (%d bytes); the limit is %d",
-			wire.NameString(apex), len(t.Primary), maxField)
+			apex.String(), len(t.Primary), maxField)
 	}
 	w := &s.timers
 	w.mu.Lock()
@@ -53,9 +53,9 @@ func (s *Store) PutTimers(apex []byte, t Timers) error {
 		return fmt.Errorf("cannot write %s: store is closed", s.path)
 	}
 	if w.all == nil {
-		w.all = map[string]Timers{}
+		w.all = map[wire.Domain]Timers{}
 	}
-	w.all[string(apex)] = t
+	w.all[apex] = t
 	s.flushLater()
 	return nil
 }
@@ -92,7 +92,7 @@ func (s *Store) FlushTimers() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if err == nil {
-		maps.DeleteFunc(w.all, func(apex string, t Timers) bool {
+		maps.DeleteFunc(w.all, func(apex wire.Domain, t Timers) bool {
 			written, ok := list[apex]
 			return ok && t == written // timers that have changed meanwhile stay queued
 		})
@@ -102,16 +102,16 @@ func (s *Store) FlushTimers() error {
 }
 
 // Timers returns a zone's timers and reports whether it has any.
-func (s *Store) Timers(apex []byte) (t Timers, ok bool, err error) {
+func (s *Store) Timers(apex wire.Domain) (t Timers, ok bool, err error) {
 	w := &s.timers
 	w.mu.Lock()
-	t, ok = w.all[string(apex)]
+	t, ok = w.all[apex]
 	w.mu.Unlock()
 	if ok {
 		return t.truncated(), true, nil
 	}
 	err = s.view(func(tx *bolt.Tx) error {
-		if b := tx.Bucket([]byte(bucketTimers)); b == nil || b.Get(apex) == nil {
+		if b := tx.Bucket([]byte(bucketTimers)); b == nil || b.Get([]byte(apex)) == nil {
 			return nil
 		}
 		payload, err := get(tx, bucketTimers, string(apex))
@@ -144,10 +144,10 @@ func (w *waitingTimers) close() {
 }
 
 // forget drops a zone's queued timers.
-func (w *waitingTimers) forget(apex []byte) {
+func (w *waitingTimers) forget(apex wire.Domain) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	delete(w.all, string(apex))
+	delete(w.all, apex)
 }
 
 func encodeTimers(t Timers) []byte {

@@ -3,7 +3,6 @@ package zonestore
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	bolt "go.etcd.io/bbolt"
@@ -14,7 +13,7 @@ import (
 
 // ZoneInfo describes a stored zone.
 type ZoneInfo struct {
-	Apex []byte // wire form
+	Apex wire.Domain
 	// Newest is the newest version, or zero if only a Seed snapshot is stored. Source is the hash
 	// of the input that produced it.
 	Newest Version
@@ -37,7 +36,7 @@ type ZoneInfo struct {
 // Zones lists the stored zones in no particular order. It logs and skips those with a corrupt head.
 func (s *Store) Zones() (list []ZoneInfo, err error) {
 	err = s.view(func(tx *bolt.Tx) error {
-		return eachHead(tx, func(apex []byte, h *head, err error) error {
+		return eachHead(tx, func(apex wire.Domain, h *head, err error) error {
 			if err != nil {
 				_ = s.corruptZone(apex, err)
 				return nil
@@ -50,7 +49,7 @@ func (s *Store) Zones() (list []ZoneInfo, err error) {
 }
 
 // Zone describes one stored zone, or returns ErrNotFound.
-func (s *Store) Zone(apex []byte) (ZoneInfo, error) {
+func (s *Store) Zone(apex wire.Domain) (ZoneInfo, error) {
 	h, err := s.head(apex)
 	if err != nil {
 		return ZoneInfo{}, s.cannotRead(apex, err)
@@ -59,7 +58,7 @@ func (s *Store) Zone(apex []byte) (ZoneInfo, error) {
 }
 
 // Records returns the number of records in a zone's newest version, or 0 if unknown.
-func (s *Store) Records(apex []byte) (n int, err error) {
+func (s *Store) Records(apex wire.Domain) (n int, err error) {
 	h, err := s.hold(apex)
 	if err != nil {
 		return 0, err
@@ -85,9 +84,9 @@ func (s *Store) Records(apex []byte) (n int, err error) {
 	return n, nil
 }
 
-func (s *Store) info(apex []byte, h *head) ZoneInfo {
+func (s *Store) info(apex wire.Domain, h *head) ZoneInfo {
 	z := ZoneInfo{
-		Apex: slices.Clone(apex), Newest: h.tail, Source: h.source,
+		Apex: apex, Newest: h.tail, Source: h.source,
 		Changes: int(h.next - h.first), Octets: h.octets, Oldest: h.oldest,
 		Removed: h.removed, Member: h.member, Privacy: h.privacy, LacksPrivacy: h.lacksPrivacy,
 	}
@@ -101,25 +100,25 @@ func (s *Store) info(apex []byte, h *head) ZoneInfo {
 }
 
 // eachHead calls f with each zone's head, or with the error from decoding it.
-func eachHead(tx *bolt.Tx, f func(apex []byte, h *head, err error) error) error {
+func eachHead(tx *bolt.Tx, f func(apex wire.Domain, h *head, err error) error) error {
 	b := tx.Bucket([]byte(bucketZones))
 	if b == nil {
 		return nil
 	}
 	return b.ForEach(func(apex, blob []byte) error {
-		h, err := openHead(string(apex), blob)
-		return f(apex, h, err)
+		h, err := openHead(wire.Domain(apex), blob)
+		return f(wire.Domain(apex), h, err)
 	})
 }
 
 // SetRemoved records when zones stopped being served. The zero time marks them as served again.
 // Zones that are not stored are skipped.
-func (s *Store) SetRemoved(at time.Time, apexes ...[]byte) error {
+func (s *Store) SetRemoved(at time.Time, apexes ...wire.Domain) error {
 	return s.editHeads(apexes, func(h *head) { h.removed = at })
 }
 
 // editHeads changes the heads of those zones that are stored.
-func (s *Store) editHeads(apexes [][]byte, edit func(*head)) error {
+func (s *Store) editHeads(apexes []wire.Domain, edit func(*head)) error {
 	return s.commit(len(apexes)*perChange, func(b *batch) error {
 		for _, apex := range apexes {
 			h, err := b.head(apex)
@@ -138,11 +137,11 @@ func (s *Store) editHeads(apexes [][]byte, edit func(*head)) error {
 
 // Forget deletes all of a zone's data except operator commands such as drains. An unknown zone is
 // not an error.
-func (s *Store) Forget(apex []byte) error {
+func (s *Store) Forget(apex wire.Domain) error {
 	s.timers.forget(apex)
-	s.members.Delete(string(apex))
+	s.members.Delete(apex)
 	s.noted.forget(apex)
-	forgotten := line(string(apex), serialEntry{})
+	forgotten := line(apex, serialEntry{})
 	s.appendSerials(forgotten) // record the removal first in case of a crash; repeated below to follow any writes in flight
 	s.serials.sync()
 	return s.commit(perChange, func(b *batch) error {
@@ -152,12 +151,12 @@ func (s *Store) Forget(apex []byte) error {
 			return err
 		}
 		b.dead = append(b.dead, h.generations()...)
-		delete(b.heads, string(apex))
+		delete(b.heads, apex)
 		if b.hasZone(apex) {
 			b.zoneDelta--
 		}
-		b.delete(bucketZones, apex)
-		b.delete(bucketTimers, apex)
+		b.delete(bucketZones, []byte(apex))
+		b.delete(bucketTimers, []byte(apex))
 		return nil
 	})
 }
@@ -182,7 +181,7 @@ func RecordsOf(z *zone.Zone) Records {
 }
 
 // LoadZone builds a zone's newest version from its snapshot and journal.
-func (s *Store) LoadZone(apex []byte) (*zone.Zone, error) {
+func (s *Store) LoadZone(apex wire.Domain) (*zone.Zone, error) {
 	b := zone.NewBuilder()
 	var journal *zone.Batch // one Apply per change would copy a large name each time
 	_, err := s.Load(apex, adder(b), func(c *Change) error {
@@ -207,7 +206,7 @@ func (s *Store) LoadZone(apex []byte) (*zone.Zone, error) {
 }
 
 // ContentZone builds a zone from a snapshot, without replaying the journal.
-func (s *Store) ContentZone(apex []byte, kind Kind) (*zone.Zone, Content, error) {
+func (s *Store) ContentZone(apex wire.Domain, kind Kind) (*zone.Zone, Content, error) {
 	b := zone.NewBuilder()
 	c, err := s.Content(apex, kind, adder(b))
 	if err != nil {
@@ -219,14 +218,14 @@ func (s *Store) ContentZone(apex []byte, kind Kind) (*zone.Zone, Content, error)
 }
 
 // loaded wraps an error from building a zone with the zone name and the store's path.
-func (s *Store) loaded(apex []byte, z *zone.Zone, err error) (*zone.Zone, error) {
+func (s *Store) loaded(apex wire.Domain, z *zone.Zone, err error) (*zone.Zone, error) {
 	if err == nil {
 		return z, nil
 	}
 	if errors.Is(err, ErrNotFound) || isDamage(err) {
 		return nil, err
 	}
-	return nil, fmt.Errorf("%s: stored zone %s is invalid: %w", s.path, wire.NameString(apex), err)
+	return nil, fmt.Errorf("%s: stored zone %s is invalid: %w", s.path, apex.String(), err)
 }
 
 func adder(b *zone.Builder) func(*wire.RR) error {

@@ -33,7 +33,7 @@ const (
 	crashFiller = 5 << 20
 )
 
-func crashZone(i int) []byte { return name(fmt.Sprintf("z%d.example.", i)) }
+func crashZone(i int) wire.Domain { return name(fmt.Sprintf("z%d.example.", i)) }
 
 // atSerial returns the records of zone i at a serial. Each version adds a host and removes the
 // oldest.
@@ -49,7 +49,7 @@ func atSerial(i int, serial uint32) Records {
 		if i > 0 {
 			return err
 		}
-		rr := wire.RR{Owner: apex, Type: 65280, Data: make([]byte, 32<<10)}
+		rr := wire.RR{Owner: []byte(apex), Type: 65280, Data: make([]byte, 32<<10)}
 		for n := 0; n < crashFiller && err == nil; n += len(rr.Data) {
 			rr.TTL = uint32(n)
 			err = yield(&rr)
@@ -294,7 +294,7 @@ func fillDisk(dir string, log *slog.Logger) error {
 
 // appendUntilFull appends changes concurrently until they fail, and returns the last accepted
 // serial.
-func appendUntilFull(s *Store, apex []byte, serial uint32) (uint32, error) {
+func appendUntilFull(s *Store, apex wire.Domain, serial uint32) (uint32, error) {
 	var group sync.WaitGroup
 	var mu sync.Mutex
 	var failed error
@@ -308,7 +308,7 @@ func appendUntilFull(s *Store, apex []byte, serial uint32) (uint32, error) {
 					return
 				}
 				c := step(apex, from, 1)
-				c.Add = append(c.Add, wire.RR{Owner: apex, Type: 65280, TTL: from, Data: make([]byte, 10_000)})
+				c.Add = append(c.Add, wire.RR{Owner: []byte(apex), Type: 65280, TTL: from, Data: make([]byte, 10_000)})
 				err = s.Append(apex, c)
 				mu.Lock()
 				if err == nil {
@@ -325,7 +325,7 @@ func appendUntilFull(s *Store, apex []byte, serial uint32) (uint32, error) {
 }
 
 // holdsSerial returns an error unless the zone is readable and has the given serial.
-func holdsSerial(s *Store, apex []byte, serial uint32) error {
+func holdsSerial(s *Store, apex wire.Domain, serial uint32) error {
 	var soa []byte
 	keep := func(list []wire.RR) {
 		for i := range list {
@@ -339,7 +339,7 @@ func holdsSerial(s *Store, apex []byte, serial uint32) error {
 		return err
 	}
 	if got, _ := wire.SOASerial(soa); got != serial {
-		return fmt.Errorf("%s is at serial %d, not %d", wire.NameString(apex), got, serial)
+		return fmt.Errorf("%s is at serial %d, not %d", apex.String(), got, serial)
 	}
 	return nil
 }

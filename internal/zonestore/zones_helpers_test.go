@@ -15,30 +15,30 @@ import (
 )
 
 // name converts a name without escapes to wire form.
-func name(text string) []byte {
+func name(text string) wire.Domain {
 	var out []byte
 	for _, label := range strings.Split(strings.TrimSuffix(text, "."), ".") {
 		if label != "" {
 			out = append(append(out, byte(len(label))), label...)
 		}
 	}
-	return append(out, 0)
+	return wire.Domain(append(out, 0))
 }
 
-func soaOf(apex []byte, serial uint32) wire.RR {
+func soaOf(apex wire.Domain, serial uint32) wire.RR {
 	data := binary.BigEndian.AppendUint32([]byte{0, 0}, serial)
-	return wire.RR{Owner: apex, Type: wire.TypeSOA, TTL: 3600, Data: append(data, make([]byte, 16)...)}
+	return wire.RR{Owner: []byte(apex), Type: wire.TypeSOA, TTL: 3600, Data: append(data, make([]byte, 16)...)}
 }
 
 // hostOf returns the A record of host number n.
-func hostOf(apex []byte, n uint32) wire.RR {
+func hostOf(apex wire.Domain, n uint32) wire.RR {
 	label := fmt.Sprintf("h%d", n)
 	owner := append(append([]byte{byte(len(label))}, label...), apex...)
 	return wire.RR{Owner: owner, Type: wire.TypeA, TTL: 60, Data: binary.BigEndian.AppendUint32(nil, n)}
 }
 
 // step returns a change that adds an A record and increases the serial by n.
-func step(apex []byte, from, n uint32) *Change {
+func step(apex wire.Domain, from, n uint32) *Change {
 	return &Change{
 		From: from, Version: Version{Serial: from + n, At: day, Origin: FromUpdate, By: "farm."},
 		Del: []wire.RR{soaOf(apex, from)},
@@ -47,8 +47,8 @@ func step(apex []byte, from, n uint32) *Change {
 }
 
 // small returns a zone with a few records.
-func small(apex []byte, serial uint32) Records {
-	ns := wire.RR{Owner: apex, Type: wire.TypeNS, TTL: 300, Data: name("ns1.example.")}
+func small(apex wire.Domain, serial uint32) Records {
+	ns := wire.RR{Owner: []byte(apex), Type: wire.TypeNS, TTL: 300, Data: []byte(name("ns1.example."))}
 	return listed([]wire.RR{soaOf(apex, serial), ns})
 }
 
@@ -74,7 +74,7 @@ func listed(list []wire.RR) Records {
 	}
 }
 
-func contentOf(t testing.TB, s *Store, apex []byte, kind Kind) (c Content, list []wire.RR) {
+func contentOf(t testing.TB, s *Store, apex wire.Domain, kind Kind) (c Content, list []wire.RR) {
 	t.Helper()
 	c, err := s.Content(apex, kind, func(rr *wire.RR) error { list = append(list, copied(rr)); return nil })
 	must(t, err)
@@ -82,7 +82,7 @@ func contentOf(t testing.TB, s *Store, apex []byte, kind Kind) (c Content, list 
 }
 
 // serials returns the sequence of serials in the journal.
-func serials(t testing.TB, s *Store, apex []byte, from uint32) []uint32 {
+func serials(t testing.TB, s *Store, apex wire.Domain, from uint32) []uint32 {
 	t.Helper()
 	list := []uint32{from}
 	must(t, s.Journal(apex, from, func(c *Change) error { list = append(list, c.Serial); return nil }))
@@ -134,7 +134,7 @@ func generationsIn(t testing.TB, s *Store) (there, used map[uint64]bool) {
 				return nil
 			}))
 		}
-		return eachHead(tx, func(_ []byte, h *head, err error) error {
+		return eachHead(tx, func(_ wire.Domain, h *head, err error) error {
 			for _, gen := range h.generations() {
 				used[gen] = true
 			}

@@ -41,7 +41,7 @@ var drawRR = rapid.Custom(func(t *rapid.T) wire.RR {
 	}
 })
 
-func drawRecords(t *rapid.T, apex []byte, serial uint32) []wire.RR {
+func drawRecords(t *rapid.T, apex wire.Domain, serial uint32) []wire.RR {
 	list := []wire.RR{soaOf(apex, serial)}
 	for _, rr := range rapid.SliceOfN(drawRR, 0, 12).Draw(t, "records") {
 		rr.Owner = append(slices.Clone(rr.Owner), apex...)
@@ -56,7 +56,7 @@ func TestZonesModel(t *testing.T) {
 	runs := 0
 	rapid.Check(t, func(rt *rapid.T) {
 		runs++
-		m := &zonesModel{t: t, path: filepath.Join(dir, fmt.Sprint(runs), "geodns.db"), zones: map[string]*modelZone{}}
+		m := &zonesModel{t: t, path: filepath.Join(dir, fmt.Sprint(runs), "geodns.db"), zones: map[wire.Domain]*modelZone{}}
 		m.open()
 		defer func() { mustClose(t, m.s) }()
 		rt.Repeat(map[string]func(*rapid.T){
@@ -64,7 +64,7 @@ func TestZonesModel(t *testing.T) {
 			"forget": func(rt *rapid.T) {
 				apex := m.apex(rt)
 				must(t, m.s.Forget(apex))
-				delete(m.zones, string(apex))
+				delete(m.zones, apex)
 			},
 			"reopen": func(*rapid.T) {
 				mustClose(t, m.s)
@@ -80,7 +80,7 @@ type zonesModel struct {
 	path  string
 	s     *Store
 	log   logged
-	zones map[string]*modelZone
+	zones map[wire.Domain]*modelZone
 }
 
 func (m *zonesModel) open() {
@@ -89,15 +89,15 @@ func (m *zonesModel) open() {
 	m.s.db.NoSync = true
 }
 
-func (m *zonesModel) apex(rt *rapid.T) []byte {
+func (m *zonesModel) apex(rt *rapid.T) wire.Domain {
 	return name(rapid.SampledFrom([]string{".", "a.", "b.a."}).Draw(rt, "zone"))
 }
 
-func (m *zonesModel) zone(apex []byte) *modelZone {
-	if m.zones[string(apex)] == nil {
-		m.zones[string(apex)] = &modelZone{current: -1}
+func (m *zonesModel) zone(apex wire.Domain) *modelZone {
+	if m.zones[apex] == nil {
+		m.zones[apex] = &modelZone{current: -1}
 	}
-	return m.zones[string(apex)]
+	return m.zones[apex]
 }
 
 func (m *zonesModel) putContent(rt *rapid.T) {
@@ -173,7 +173,7 @@ func (m *zonesModel) compare(rt *rapid.T) {
 			continue
 		}
 		kept++
-		m.compareZone([]byte(text), z)
+		m.compareZone(text, z)
 	}
 	if len(infos) != kept {
 		m.t.Errorf("%d zones, not %d", len(infos), kept)
@@ -184,7 +184,7 @@ func (m *zonesModel) compare(rt *rapid.T) {
 	}
 }
 
-func (m *zonesModel) compareZone(apex []byte, z *modelZone) {
+func (m *zonesModel) compareZone(apex wire.Domain, z *modelZone) {
 	t := m.t
 	if z.seed != nil {
 		if _, got := contentOf(t, m.s, apex, Seed); !slices.EqualFunc(got, z.seed, equalRR) {

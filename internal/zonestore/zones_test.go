@@ -65,18 +65,18 @@ func TestContentRefused(t *testing.T) {
 	soa := soaOf(apex, 2)
 	for _, tt := range []struct {
 		name string
-		apex []byte
+		apex wire.Domain
 		kind Kind
 		each Records
 		want string
 	}{
 		{"no SOA", apex, Current, listed(nil), "it has no SOA"},
 		{"SOA of another serial", apex, Current, small(apex, 3), "SOA serial is 3, expected 2"},
-		{"no SOA at all", apex, Current, listed([]wire.RR{{Owner: apex, Type: wire.TypeSOA, Data: []byte{0, 0}}}), "malformed SOA"},
+		{"no SOA at all", apex, Current, listed([]wire.RR{{Owner: []byte(apex), Type: wire.TypeSOA, Data: []byte{0, 0}}}), "malformed SOA"},
 		{"another zone's record", apex, Current, listed([]wire.RR{soa, hostOf(name("example.com."), 1)}), "its owner is not in zone example.org."},
 		{"no name", apex, Current, listed([]wire.RR{{Owner: []byte{9}}}), "its owner is not in zone"},
-		{"large RDATA", apex, Current, listed([]wire.RR{{Owner: apex, Data: make([]byte, 1<<16)}}), "RDATA is too long (65536 bytes)"},
-		{"no zone's name", []byte{3, 'a'}, Current, small(apex, 2), "is not a valid zone name"},
+		{"large RDATA", apex, Current, listed([]wire.RR{{Owner: []byte(apex), Data: make([]byte, 1<<16)}}), "RDATA is too long (65536 bytes)"},
+		{"no zone's name", wire.Domain([]byte{3, 'a'}), Current, small(apex, 2), "is not a valid zone name"},
 		{"no such kind", apex, kinds, small(apex, 2), "internal error: unknown snapshot kind 2"},
 		{"broken off", apex, Current, func(yield func(*wire.RR) error) error {
 			return errors.Join(largeZone(apex, 2, 700_000)(yield), broken)
@@ -148,7 +148,7 @@ func TestLargeChange(t *testing.T) {
 		large.Del = append(large.Del, hostOf(apex, i))
 		large.Add = append(large.Add, hostOf(apex, i+1<<24))
 	}
-	huge := wire.RR{Owner: apex, Type: 65280, TTL: 1, Data: bytes.Repeat([]byte{7}, 0xFFFF)}
+	huge := wire.RR{Owner: []byte(apex), Type: 65280, TTL: 1, Data: bytes.Repeat([]byte{7}, 0xFFFF)}
 	large.Add = append(large.Add, huge, huge)
 	must(t, s.Append(apex, large, step(apex, 2, 1)))
 	s = reopen(t, s, path)
@@ -506,7 +506,7 @@ func TestTotal(t *testing.T) {
 	must(t, s.Begin(apex, Version{Serial: 1}, Hash{}))
 	fat := func(from uint32) *Change {
 		c := step(apex, from, 1)
-		c.Add = append(c.Add, wire.RR{Owner: apex, Type: 65280, Data: make([]byte, 60_000)})
+		c.Add = append(c.Add, wire.RR{Owner: []byte(apex), Type: 65280, Data: make([]byte, 60_000)})
 		return c
 	}
 	n := uint32(1)
@@ -536,7 +536,7 @@ func TestTotal(t *testing.T) {
 func TestRecordsOfMakesNoGarbage(t *testing.T) {
 	const records = 200
 	apex, b := name("example.org."), zone.NewBuilder()
-	b.Add(&wire.RR{Owner: apex, Type: wire.TypeNS, TTL: 60, Data: name("ns.example.net.")})
+	b.Add(&wire.RR{Owner: []byte(apex), Type: wire.TypeNS, TTL: 60, Data: []byte(name("ns.example.net."))})
 	must(t, largeZone(apex, 1, records)(adder(b)))
 	z, err := finish(b)
 	must(t, err)

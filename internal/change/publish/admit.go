@@ -114,7 +114,7 @@ func (p *Publisher) passesDivergence(d *draft, theirs uint32) bool {
 }
 
 // IsBehind reports whether a secondary has a newer serial of a zone, and so ignores its changes.
-func (p *Publisher) IsBehind(apex []byte) bool {
+func (p *Publisher) IsBehind(apex wire.Domain) bool {
 	z := p.Serving(apex)
 	return z != nil && p.NewestSerial(z) != z.Serial()
 }

@@ -30,12 +30,12 @@ type AliasSync struct {
 	syncing sync.Mutex // held during a pass
 
 	mu      sync.Mutex
-	zones   map[string]*expansion // the last expansion of each local zone with aliases, by apex
-	readers zoneSets              // the apexes of the zones that have a name in Outcome.Reads
+	zones   map[wire.Domain]*expansion // the last expansion of each local zone with aliases, by apex
+	readers zoneSets                   // the apexes of the zones that have a name in Outcome.Reads
 	hosts   map[wire.Domain]*outsideHost
-	pending map[string]bool  // the zones to expand again
-	failed  map[string]error // the zones whose last changes were not published
-	all     bool             // every zone is pending
+	pending map[wire.Domain]bool  // the zones to expand again
+	failed  map[wire.Domain]error // the zones whose last changes were not published
+	all     bool                  // every zone is pending
 }
 
 // outsideHost is the answer in use for a host, and the number of zones that use it.
@@ -46,8 +46,8 @@ type outsideHost struct {
 
 func newAliasSync(p *Publisher) *AliasSync {
 	return &AliasSync{
-		p: p, HostsChanged: due.NewSignal(), wake: due.NewSignal(), zones: map[string]*expansion{}, readers: zoneSets{},
-		hosts: map[wire.Domain]*outsideHost{}, pending: map[string]bool{}, failed: map[string]error{},
+		p: p, HostsChanged: due.NewSignal(), wake: due.NewSignal(), zones: map[wire.Domain]*expansion{}, readers: zoneSets{},
+		hosts: map[wire.Domain]*outsideHost{}, pending: map[wire.Domain]bool{}, failed: map[wire.Domain]error{},
 	}
 }
 
@@ -74,22 +74,22 @@ func (a *AliasSync) SetAnswer(host wire.Domain, answer alias.Answer) {
 	defer a.mu.Unlock()
 	if h := a.hosts[host]; h != nil && !h.Equal(answer) {
 		h.Answer = answer
-		a.changed(string(host))
+		a.changed(host)
 	}
 }
 
 // Zones returns the apexes of the zones that use a host, sorted.
-func (a *AliasSync) Zones(host wire.Domain) []string {
+func (a *AliasSync) Zones(host wire.Domain) []wire.Domain {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return slices.Sorted(maps.Keys(a.readers[string(host)]))
+	return slices.Sorted(maps.Keys(a.readers[host]))
 }
 
 // Problems returns what is wrong with the aliases of the served zones, by apex.
-func (a *AliasSync) Problems() map[string][]steer.Problem {
+func (a *AliasSync) Problems() map[wire.Domain][]steer.Problem {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	all := map[string][]steer.Problem{}
+	all := map[wire.Domain][]steer.Problem{}
 	for apex, x := range a.zones {
 		if x.Problems != nil {
 			all[apex] = steer.AliasProblems(x.Problems)
@@ -104,17 +104,17 @@ func (a *AliasSync) Problems() map[string][]steer.Problem {
 }
 
 // changed marks the zones that have read a name. The caller holds a.mu.
-func (a *AliasSync) changed(name string) {
+func (a *AliasSync) changed(name wire.Domain) {
 	if len(a.readers[name]) > 0 {
 		maps.Copy(a.pending, a.readers[name])
 		a.wake.Wake()
 	}
 }
 
-func (a *AliasSync) current(apex []byte) *expansion {
+func (a *AliasSync) current(apex wire.Domain) *expansion {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.zones[string(apex)]
+	return a.zones[apex]
 }
 
 // served takes note of the drafts that have entered the World. The caller holds their zones' locks.
@@ -125,27 +125,27 @@ func (a *AliasSync) served(list []*draft) {
 		if d.aliases == nil && d.sameAddresses {
 			continue // only generated records have changed, and no alias reads those
 		}
-		a.changed(string(d.apex))
-		a.track(string(d.apex), d.aliases)
-		delete(a.failed, string(d.apex))
+		a.changed(d.apex)
+		a.track(d.apex, d.aliases)
+		delete(a.failed, d.apex)
 		if d.aliases != nil {
 			d.aliases.Changes = nil // they would keep the previous version in memory
 		}
 		if d.aliases == nil && alias.Present(d.zone) && a.handles(d.apex) {
-			a.pending[string(d.apex)] = true // it comes from the store
+			a.pending[d.apex] = true // it comes from the store
 			a.wake.Wake()
 		}
 	}
 }
 
-func (a *AliasSync) handles(apex []byte) bool {
+func (a *AliasSync) handles(apex wire.Domain) bool {
 	t := a.p.o.Rules.ZoneSettings(apex)
 	return !t.Copy && !t.Leaving
 }
 
 // track replaces a zone's expansion by x, which may be nil. If a host or zone that x has read has changed since,
 // that change could not be traced to x, so the zone is queued for another expansion. The caller holds a.mu.
-func (a *AliasSync) track(apex string, x *expansion) {
+func (a *AliasSync) track(apex wire.Domain, x *expansion) {
 	old := a.zones[apex]
 	delete(a.zones, apex)
 	if old != nil {
@@ -163,7 +163,7 @@ func (a *AliasSync) track(apex string, x *expansion) {
 	}
 	stale := a.addHosts(x)
 	for name, z := range x.seen {
-		stale = stale || a.p.Serving([]byte(name)) != z
+		stale = stale || a.p.Serving(name) != z
 	}
 	x.seen = nil // or else those versions would stay in memory
 	if stale {
@@ -183,7 +183,7 @@ func (a *AliasSync) addHosts(x *expansion) (stale bool) {
 		} else if h.Pending && !used.Pending {
 			// The host has no answer yet, but this zone has addresses for it from earlier. The other zones can use them too.
 			h.Answer = used
-			a.changed(string(host))
+			a.changed(host)
 		}
 		h.zones++
 		stale = stale || !h.Equal(used)
@@ -234,12 +234,12 @@ func (a *AliasSync) Sync(ctx context.Context) {
 	defer a.syncing.Unlock()
 	a.mu.Lock()
 	pending, all := a.pending, a.all
-	a.pending, a.all = map[string]bool{}, false
+	a.pending, a.all = map[wire.Domain]bool{}, false
 	a.mu.Unlock()
 	if all {
 		for s := range a.p.conditions.World().Zones.Each {
 			if alias.Present(s.Zone) {
-				pending[string(s.Apex())] = true
+				pending[s.Domain()] = true
 			}
 		}
 	}
@@ -247,24 +247,24 @@ func (a *AliasSync) Sync(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		a.sync([]byte(apex))
+		a.sync(apex)
 	}
 }
 
-func (a *AliasSync) sync(apex []byte) {
+func (a *AliasSync) sync(apex wire.Domain) {
 	err := a.p.generate(apex, KindState, func(cur *zone.Zone) *Version {
 		if x := a.expandAgain(cur); x != nil && !x.Changes.Empty() {
 			return &Version{Changes: x.Changes, Note: steertxt.AliasNote, aliases: x}
 		}
 		return nil
 	})
-	if a.noteResult(string(apex), err) {
+	if a.noteResult(apex, err) {
 		a.p.o.Failed(apex, AliasesOutdated, err)
 	}
 }
 
 // noteResult records how a zone's pass ended, and reports whether it has begun to fail.
-func (a *AliasSync) noteResult(apex string, err error) (began bool) {
+func (a *AliasSync) noteResult(apex wire.Domain, err error) (began bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if err == nil || errors.Is(err, ErrNotServed) || errors.Is(err, ErrHeld) { // the end of a hold refreshes all zones
@@ -279,9 +279,9 @@ func (a *AliasSync) noteResult(apex string, err error) (began bool) {
 // expandAgain expands and tracks a served zone. It returns nil if its aliases are another server's job.
 // The caller holds the zone's lock.
 func (a *AliasSync) expandAgain(cur *zone.Zone) (x *expansion) {
-	old := a.current(cur.Apex())
+	old := a.current(cur.Domain())
 	switch {
-	case !a.handles(cur.Apex()):
+	case !a.handles(cur.Domain()):
 	case old != nil:
 		x = a.p.expand(cur, cur, old.Owners, nil)
 	default:
@@ -289,6 +289,6 @@ func (a *AliasSync) expandAgain(cur *zone.Zone) (x *expansion) {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.track(string(cur.Apex()), x)
+	a.track(cur.Domain(), x)
 	return x
 }

@@ -25,7 +25,7 @@ func (s *server) load(files ...string) {
 	var changes []Change
 	for i := 0; i < len(files); i += 2 {
 		z := zoneOf(s.t, files[i], files[i+1])
-		changes = append(changes, Change{Apex: z.Apex(), Zone: z})
+		changes = append(changes, Change{Apex: z.Domain(), Zone: z})
 	}
 	for i, c := range s.Check(changes) {
 		if err := Failure(c.Problems); err != nil {
@@ -48,7 +48,7 @@ func (s *server) resolves(host string, addrs ...string) {
 	for _, text := range addrs {
 		a.Addrs = append(a.Addrs, netip.MustParseAddr(text))
 	}
-	s.Aliases.SetAnswer(wire.Domain(zonefile.Apex(host)), a)
+	s.Aliases.SetAnswer(zonefile.Apex(host), a)
 	s.follow()
 }
 
@@ -56,7 +56,7 @@ func (s *server) resolves(host string, addrs ...string) {
 func (s *server) editTo(origin, text string) error {
 	file := zoneOf(s.t, origin, text)
 	defer s.follow()
-	return s.Edit(file.Apex(), KindUpdate, func(cur *zone.Zone) []Version {
+	return s.Edit(file.Domain(), KindUpdate, func(cur *zone.Zone) []Version {
 		bare, _ := alias.Bare(cur)
 		file, _, _ = WithSerial(file, cur.Serial())
 		c := zone.Diff(bare, file)
@@ -240,7 +240,7 @@ func TestRollbackBringsNoOldAddresses(t *testing.T) {
 	s.load("a.test.", "www ALIAS lb.cloud.example.\nmore TXT x\n")
 	s.resolves("lb.cloud.example.", "198.51.100.2")
 	for _, to := range []int{1, 0, 1} {
-		err := s.Edit(versions[0].Apex(), KindRollback, func(cur *zone.Zone) []Version {
+		err := s.Edit(versions[0].Domain(), KindRollback, func(cur *zone.Zone) []Version {
 			next, changes, err := Rollback(cur, zone.Diff(cur, versions[to]))
 			if err != nil {
 				t.Fatal(err)
@@ -256,12 +256,12 @@ func TestRollbackBringsNoOldAddresses(t *testing.T) {
 // copies makes some zones secondary or private ones.
 type copies struct {
 	standalone
-	apexes  map[string]bool
-	private map[string]*world.Access
+	apexes  map[wire.Domain]bool
+	private map[wire.Domain]*world.Access
 }
 
-func (c copies) ZoneSettings(apex []byte) ZoneSettings {
-	return ZoneSettings{Copy: c.apexes[string(apex)], Access: c.private[string(apex)]}
+func (c copies) ZoneSettings(apex wire.Domain) ZoneSettings {
+	return ZoneSettings{Copy: c.apexes[apex], Access: c.private[apex]}
 }
 
 func TestPromotedServerGoesOnFromTheNotes(t *testing.T) {
@@ -269,7 +269,7 @@ func TestPromotedServerGoesOnFromTheNotes(t *testing.T) {
 	primary.load("a.test.", "www ALIAS lb.cloud.example.\n")
 	primary.resolves("lb.cloud.example.", "198.51.100.1")
 	z := primary.served("a.test.").Zone
-	role := copies{apexes: map[string]bool{string(z.Apex()): true}}
+	role := copies{apexes: map[wire.Domain]bool{z.Domain(): true}}
 	s.o.Rules = role
 	s.Install(z, nil, zonestore.FromTransfer, "", nil)
 	s.load("b.test.", "www ALIAS www.a.test.\n")
@@ -277,7 +277,7 @@ func TestPromotedServerGoesOnFromTheNotes(t *testing.T) {
 		t.Fatalf("the secondary looks up %q, and its own zone has %s", hosts, s.recordsAt("b.test.", "www"))
 	}
 	clear(role.apexes)
-	s.Aliases.sync([]byte(zonefile.Apex("b.test."))) // the zone whose notes lack the outside host comes first
+	s.Aliases.sync(zonefile.Apex("b.test.")) // the zone whose notes lack the outside host comes first
 	if got := s.recordsAt("b.test.", "www"); !strings.HasSuffix(got, "198.51.100.1") {
 		t.Fatalf("during the promotion: %s", got)
 	}
@@ -290,7 +290,7 @@ func TestPromotedServerGoesOnFromTheNotes(t *testing.T) {
 	if got := s.recordsAt("a.test.", "www"); !strings.HasSuffix(got, "198.51.100.2") {
 		t.Errorf("www has %s after the look-up, want 198.51.100.2", got)
 	}
-	role.apexes[string(z.Apex())] = true
+	role.apexes[z.Domain()] = true
 	s.State.Refresh()
 	s.follow()
 	if hosts := s.Aliases.Hosts(); hosts != nil {
@@ -316,7 +316,7 @@ func TestAliasOfAnEmptyLocalTarget(t *testing.T) {
 }
 
 func TestAliasPublishesNothingOfAPrivateZone(t *testing.T) {
-	s, rules := newServer(t), copies{private: map[string]*world.Access{}}
+	s, rules := newServer(t), copies{private: map[wire.Domain]*world.Access{}}
 	s.o.Rules = rules
 	s.load("corp.test.", "db CNAME host\nhost A 10.0.0.1", "a.test.", "www ALIAS db.corp.test.")
 	for _, origin := range []string{"corp.test.", "a.test."} {

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"geodns/internal/dns/alias"
-	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/zonestore"
 )
@@ -41,7 +40,7 @@ func TestNewFailoverWaitsForNoOtherTarget(t *testing.T) {
 
 	s = newServer(t)
 	s.load("a.test.", cloudFirst("cloud,fra", "manual"))
-	s.Aliases.SetAnswer(wire.Domain(zonefile.Apex("lb.cloud.example.")), alias.Answer{Pending: true, Gone: time.Now()})
+	s.Aliases.SetAnswer(zonefile.Apex("lb.cloud.example."), alias.Answer{Pending: true, Gone: time.Now()})
 	s.follow()
 	s.resolves("lb.cloud.example.", "198.51.100.1")
 	s.expect("a.test.", "www", "192.0.2.10") // a target that did not exist has failed

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/steer/world"
 	"geodns/internal/zonestore"
@@ -19,14 +20,14 @@ type Audiences struct {
 	o  *Options
 	st *Storage
 	// ClosedByStart lists the zones that the previous run is known to have served to everyone, and that now have a query-allow.
-	ClosedByStart [][]byte
+	ClosedByStart []wire.Domain
 
-	mu    sync.Mutex                   // is taken last
-	zones map[string]zonestore.Privacy // by apex; only those that are or were private
+	mu    sync.Mutex                        // is taken last
+	zones map[wire.Domain]zonestore.Privacy // by apex; only those that are or were private
 }
 
 func newAudiences(o *Options, st *Storage) *Audiences {
-	au := &Audiences{o: o, st: st, zones: map[string]zonestore.Privacy{}}
+	au := &Audiences{o: o, st: st, zones: map[wire.Domain]zonestore.Privacy{}}
 	if o.Store == nil {
 		return au
 	}
@@ -34,7 +35,7 @@ func newAudiences(o *Options, st *Storage) *Audiences {
 	for i := range stored {
 		z := &stored[i]
 		if z.Privacy != (zonestore.Privacy{}) {
-			au.zones[string(z.Apex)] = z.Privacy
+			au.zones[z.Apex] = z.Privacy
 		}
 		if wasServedPublicly(z) && !o.Rules.ZoneSettings(z.Apex).Access.IsPublic() {
 			au.ClosedByStart = append(au.ClosedByStart, z.Apex)
@@ -49,28 +50,28 @@ func wasServedPublicly(z *zonestore.ZoneInfo) bool {
 }
 
 // Memory returns what is remembered about a zone.
-func (au *Audiences) Memory(apex []byte) zonestore.Privacy {
+func (au *Audiences) Memory(apex wire.Domain) zonestore.Privacy {
 	au.mu.Lock()
 	defer au.mu.Unlock()
-	return au.zones[string(apex)]
+	return au.zones[apex]
 }
 
 // Remembered returns the sorted apexes of the zones that are or were private.
-func (au *Audiences) Remembered() []string {
+func (au *Audiences) Remembered() []wire.Domain {
 	au.mu.Lock()
 	defer au.mu.Unlock()
 	return slices.Sorted(maps.Keys(au.zones))
 }
 
-func (au *Audiences) editMemory(apex []byte, edit func(*zonestore.Privacy)) {
+func (au *Audiences) editMemory(apex wire.Domain, edit func(*zonestore.Privacy)) {
 	au.mu.Lock()
 	defer au.mu.Unlock()
-	m, known := au.zones[string(apex)]
+	m, known := au.zones[apex]
 	edit(&m)
 	if !known && m == (zonestore.Privacy{}) {
 		return
 	}
-	au.zones[string(apex)] = m
+	au.zones[apex] = m
 	if au.o.Store != nil {
 		au.o.Store.NotePrivacy(apex, m)
 	}
@@ -81,7 +82,7 @@ func (au *Audiences) of(z *zone.Zone) audience {
 	if z == nil {
 		return audience{}
 	}
-	m := au.Memory(z.Apex())
+	m := au.Memory(z.Domain())
 	if a := audienceOf(z); a.list != nil && !m.Foreign {
 		return a
 	}
@@ -89,14 +90,14 @@ func (au *Audiences) of(z *zone.Zone) audience {
 }
 
 // IsInherited reports whether a zone's audience comes from another primary, whose configuration may be newer than this server's.
-func (au *Audiences) IsInherited(apex []byte) bool {
+func (au *Audiences) IsInherited(apex wire.Domain) bool {
 	return au.Memory(apex).Inherited && au.o.Rules.ZoneSettings(apex).Member
 }
 
 // TrustConfiguration ends IsInherited for all zones. Their files must then be loaded again.
 func (au *Audiences) TrustConfiguration() {
 	for _, apex := range au.Remembered() {
-		au.editMemory([]byte(apex), func(m *zonestore.Privacy) { m.Inherited = false })
+		au.editMemory(apex, func(m *zonestore.Privacy) { m.Inherited = false })
 	}
 	au.st.SaveNotes()
 }
@@ -136,7 +137,7 @@ func (au *Audiences) noteVersion(d *draft) {
 
 // accessTo returns who may query a zone. before is the entry that s replaces, or nil.
 func (au *Audiences) accessTo(s, before *world.Served) *world.Access {
-	rules := au.o.Rules.ZoneSettings(s.Apex())
+	rules := au.o.Rules.ZoneSettings(s.Domain())
 	switch {
 	case rules.Leaving && before != nil: // its settings have gone before it
 		return rules.Access.Within(before.Access)
@@ -144,7 +145,7 @@ func (au *Audiences) accessTo(s, before *world.Served) *world.Access {
 		return rules.Access
 	case rules.Copy && !rules.FromMembers: // its primary may be a hidden one, which admits nobody
 		return rules.Access
-	case rules.Copy && canCarryStamp(s.Zone) && !au.Memory(s.Apex()).Foreign:
+	case rules.Copy && canCarryStamp(s.Zone) && !au.Memory(s.Domain()).Foreign:
 		return rules.Access.Within(CarriedList(s.Zone))
 	}
 	return rules.Access.Within(au.of(s.Zone).list)
@@ -155,8 +156,8 @@ func (au *Audiences) noteServed(s *world.Served) {
 	if s.Zone == nil {
 		return
 	}
-	rules := au.o.Rules.ZoneSettings(s.Apex())
-	au.editMemory(s.Apex(), func(m *zonestore.Privacy) {
+	rules := au.o.Rules.ZoneSettings(s.Domain())
+	au.editMemory(s.Domain(), func(m *zonestore.Privacy) {
 		if m.Closed && s.Access.IsPublic() {
 			m.Opened = time.Now()
 		}
@@ -184,7 +185,7 @@ type MatchedCopy struct {
 func (p *Publisher) FollowCheckout(copies []MatchedCopy) {
 	changed := false
 	for _, c := range copies {
-		apex := c.Zone.Apex()
+		apex := c.Zone.Domain()
 		list := string(audience{list: c.Access}.encode())
 		if canCarryStamp(c.Zone) || p.Audiences.Memory(apex).List == list {
 			continue

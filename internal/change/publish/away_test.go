@@ -5,6 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"geodns/internal/dns/wire"
 	"geodns/internal/zonestore"
 )
 
@@ -59,9 +60,9 @@ func TestHeldWhileAway(t *testing.T) {
 			s.want("a.example.", "w", "192.0.2.2", "192.0.2.3")
 			switch how {
 			case "expired":
-				s.Publish([]Change{{Apex: z.Apex(), Vacant: true}})
+				s.Publish([]Change{{Apex: z.Domain(), Vacant: true}})
 			case "removed":
-				s.Publish([]Change{{Apex: z.Apex()}})
+				s.Publish([]Change{{Apex: z.Domain()}})
 			}
 			s.put(zoneOf(t, "a.example.", text))
 			s.turn("192.0.2.1", "192.0.2.2", "192.0.2.3")
@@ -88,7 +89,7 @@ func TestFormerWhileAway(t *testing.T) {
 			put(good)
 			put(bad)
 			s.want("a.example.", "db", "192.0.2.2")
-			apex := []byte("\x01a\x07example\x00")
+			apex := wire.Domain("\x01a\x07example\x00")
 			switch how {
 			case "expired":
 				s.Vacate(apex)
@@ -117,9 +118,9 @@ func TestRampWhileAway(t *testing.T) {
 			}
 			switch how {
 			case "expired":
-				s.Publish([]Change{{Apex: z.Apex(), Vacant: true}})
+				s.Publish([]Change{{Apex: z.Domain(), Vacant: true}})
 			case "removed":
-				s.Publish([]Change{{Apex: z.Apex()}})
+				s.Publish([]Change{{Apex: z.Domain()}})
 			}
 			s.put(zoneOf(t, "a.example.", text))
 			if n := len(s.Ramping()); n != 1 {

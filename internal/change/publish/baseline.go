@@ -62,7 +62,7 @@ func (st *Storage) keepBaseline(b *baseline) error {
 		return nil
 	}
 	want := storedBaseline{stored: true, guessed: b.guessed, transferred: b.transferred, rewound: b.rewound, digest: b.Digest()}
-	if st.last(b.Apex()).baseline == want {
+	if st.last(b.Domain()).baseline == want {
 		return nil
 	}
 	var h zonestore.Hash
@@ -74,8 +74,8 @@ func (st *Storage) keepBaseline(b *baseline) error {
 	if b.transferred {
 		v.Origin = zonestore.FromTransfer
 	}
-	defer st.baselineChanged(b.Apex())
-	return st.o.Store.PutContent(b.Apex(), zonestore.Seed, v, h, zonestore.RecordsOf(b.Zone))
+	defer st.baselineChanged(b.Domain())
+	return st.o.Store.PutContent(b.Domain(), zonestore.Seed, v, h, zonestore.RecordsOf(b.Zone))
 }
 
 // StoreBaseline makes file the baseline of a dynamic zone, so that only its later edits are applied.
@@ -118,9 +118,9 @@ func (d *draft) beginUpdates() (err error) {
 
 // baselineFor returns the records from which file is merged into cur.
 func (st *Storage) baselineFor(cur, file *zone.Zone) (before *zone.Zone, guessed bool, err error) {
-	k, stamp := st.last(cur.Apex()), lineage.Of(cur)
+	k, stamp := st.last(cur.Domain()), lineage.Of(cur)
 	if k.baseline.stored {
-		before, _, err = st.o.Store.ContentZone(cur.Apex(), zonestore.Seed)
+		before, _, err = st.o.Store.ContentZone(cur.Domain(), zonestore.Seed)
 		if err != nil || k.ownsBaseline(stamp) || before.Digest() == stamp.Baseline() {
 			return before, false, err
 		}
@@ -199,6 +199,6 @@ func (st *Storage) baselineBeforeRollback(d *draft) (*baseline, error) {
 }
 
 // Rewound reports whether a zone's file still contains edits that were rolled back, here or on a former primary.
-func (st *Storage) Rewound(apex []byte) bool {
+func (st *Storage) Rewound(apex wire.Domain) bool {
 	return lineage.Of(serving(st.conditions, apex)).Rewound || (st.o.Store != nil && st.last(apex).baseline.rewound != 0)
 }

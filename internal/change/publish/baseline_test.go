@@ -40,12 +40,12 @@ func TestMergeAfterPromotion(t *testing.T) {
 		p.Install(z, nil, zonestore.FromTransfer, "AXFR", nil)
 		err = cmp.Or(err, p.Storage.OfferBaseline(parse(tt.after)), p.Storage.OfferFile(parse(tt.file)))
 
-		changes := []Change{{Apex: z.Apex(), Zone: parse(edited), FileHash: 1, Reapply: true}}
+		changes := []Change{{Apex: z.Domain(), Zone: parse(edited), FileHash: 1, Reapply: true}}
 		if kept := p.Check(changes)[0].Kept; len(kept) != tt.kept {
 			t.Errorf("baseline %s: Check warns of %q, want %d records", tt.name, zonefile.Lines(kept, 9), tt.kept)
 		}
 		p.Publish(changes)
-		if c := Difference(p.Serving(z.Apex()), parse(tt.want)); !c.Empty() {
+		if c := Difference(p.Serving(z.Domain()), parse(tt.want)); !c.Empty() {
 			t.Errorf("baseline %s: the merge has %q, want %q instead", tt.name, zonefile.Lines(c.Del, 9), zonefile.Lines(c.Add, 9))
 		}
 		if err != nil {
@@ -75,13 +75,13 @@ func newMember(t *testing.T) *Publisher {
 // The primary offers the baseline that its stamp names, also before the first update.
 func TestPrimaryKeepsItsBaseline(t *testing.T) {
 	p, file := newMember(t), zoneOf(t, "example.", "app A 192.0.2.1\n")
-	p.Publish([]Change{{Apex: file.Apex(), Zone: file, FileHash: 1}})
+	p.Publish([]Change{{Apex: file.Domain(), Zone: file, FileHash: 1}})
 	for _, k := range []Kind{KindSerial, KindFullTransfer, KindUpdate} {
-		err := p.Edit(file.Apex(), k, func(cur *zone.Zone) []Version {
+		err := p.Edit(file.Domain(), k, func(cur *zone.Zone) []Version {
 			next, changes, _ := Advance(cur, &zone.Changeset{})
 			return []Version{{Zone: next, Changes: changes}}
 		})
-		if got := p.Storage.Baseline(file.Apex(), lineage.Of(p.Serving(file.Apex())).Baseline()); err != nil || got == nil {
+		if got := p.Storage.Baseline(file.Domain(), lineage.Of(p.Serving(file.Domain())).Baseline()); err != nil || got == nil {
 			t.Errorf("after a change of kind %d: Baseline = %v, %v; want the file", k, got, err)
 		}
 	}
@@ -90,8 +90,8 @@ func TestPrimaryKeepsItsBaseline(t *testing.T) {
 // loadApp publishes a file in which app has one address, and returns the version.
 func loadApp(t *testing.T, p *Publisher, host uint64) *zone.Zone {
 	file := zoneOf(t, "example.", fmt.Sprintf("app A 192.0.2.%d\n", host))
-	p.Publish([]Change{{Apex: file.Apex(), Zone: file, FileHash: host}})
-	return p.Serving(file.Apex())
+	p.Publish([]Change{{Apex: file.Domain(), Zone: file, FileHash: host}})
+	return p.Serving(file.Domain())
 }
 
 // An edit changes an address from 1 to 2, and is rolled back. Another member then loads that file, and one with 3.
@@ -114,24 +114,24 @@ func TestRollbackAndPromotion(t *testing.T) {
 				return
 			}
 			if !tt.bare && p.Storage.LacksBaseline(z) {
-				_ = p.Storage.OfferBaseline(former.Storage.Baseline(z.Apex(), lineage.Of(z).Baseline()))
+				_ = p.Storage.OfferBaseline(former.Storage.Baseline(z.Domain(), lineage.Of(z).Baseline()))
 			}
 			p.Install(z, nil, zonestore.FromTransfer, "IXFR", nil)
 		}
 		good := loadApp(t, former, 1)
 		rollBack := func(p *Publisher) *zone.Zone {
-			_ = p.Edit(good.Apex(), KindRollback, func(cur *zone.Zone) []Version {
+			_ = p.Edit(good.Domain(), KindRollback, func(cur *zone.Zone) []Version {
 				next, changes, _ := Rollback(cur, zone.Diff(cur, good))
 				return []Version{{Zone: next, Changes: changes}}
 			})
-			return p.Serving(good.Apex())
+			return p.Serving(good.Domain())
 		}
 		if !tt.filesOnly {
-			_ = former.Edit(good.Apex(), KindUpdate, func(cur *zone.Zone) []Version {
+			_ = former.Edit(good.Domain(), KindUpdate, func(cur *zone.Zone) []Version {
 				next, changes, _ := Advance(cur, &zone.Changeset{})
 				return []Version{{Zone: next, Changes: changes}}
 			})
-			good = former.Serving(good.Apex())
+			good = former.Serving(good.Domain())
 		}
 		copyVersion(0, good)
 		copyVersion(1, loadApp(t, former, 2))
@@ -143,7 +143,7 @@ func TestRollbackAndPromotion(t *testing.T) {
 			t.Errorf("%s: the unchanged file adds %q, want the rollback to stay", tt.name, zonefile.Lines(c.Add, 9))
 		}
 		next := zoneOf(t, "example.", "app A 192.0.2.3\n")
-		warned := p.Check([]Change{{Apex: next.Apex(), Zone: next, FileHash: 3}})[0].Kept
+		warned := p.Check([]Change{{Apex: next.Domain(), Zone: next, FileHash: 3}})[0].Kept
 		if kept := Removed(loadApp(t, p, 3), next); len(kept) != len(warned) || len(kept) > 0 != (tt.bare && !tt.filesOnly) {
 			t.Errorf("%s: the next edit keeps %q and warns of %d; want a leftover only after updates without a baseline, and a warning then",
 				tt.name, zonefile.Lines(kept, 9), len(warned))
@@ -157,7 +157,7 @@ func TestOldBaselineWithSerialZero(t *testing.T) {
 	z := loadApp(t, p, 1)
 	p.Storage.Flush()
 	file, _, _ := WithSerial(zoneOf(t, "example.", "deleted A 192.0.2.9\n"), 0)
-	stored := p.o.Store.PutContent(z.Apex(), zonestore.Seed, zonestore.Version{}, zonestore.Hash{}, zonestore.RecordsOf(file))
+	stored := p.o.Store.PutContent(z.Domain(), zonestore.Seed, zonestore.Version{}, zonestore.Hash{}, zonestore.RecordsOf(file))
 	if got, guessed, err := p.Storage.baselineFor(z, file); cmp.Or(stored, err) != nil || guessed || got.Digest() != file.Digest() {
 		t.Errorf("baselineFor: guessed %t, error %v; want the stored records", guessed, cmp.Or(stored, err))
 	}

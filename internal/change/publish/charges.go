@@ -3,6 +3,7 @@ package publish
 import (
 	"net/netip"
 
+	"geodns/internal/dns/wire"
 	"geodns/internal/steer"
 )
 
@@ -14,21 +15,21 @@ type charge struct {
 
 // setCharge updates a zone's budget usage from its program, which may be nil. The caller must hold
 // ps.mu.
-func (ps *Programs) setCharge(apex []byte, program *steer.Program) {
-	old := ps.charges[string(apex)]
+func (ps *Programs) setCharge(apex wire.Domain, program *steer.Program) {
+	old := ps.charges[apex]
 	ps.charged[old.primary] -= old.amount
-	delete(ps.charges, string(apex))
+	delete(ps.charges, apex)
 	if c := (charge{ps.o.Rules.ZoneSettings(apex).Primary, program.Charge()}); c.primary.IsValid() && c.amount > 0 {
-		ps.charges[string(apex)] = c
+		ps.charges[apex] = c
 		ps.charged[c.primary] += c.amount
 	}
 }
 
 // chargedByOthers returns the budget used by other zones from the same primary. The caller must hold
 // ps.mu.
-func (ps *Programs) chargedByOthers(apex []byte) int64 {
+func (ps *Programs) chargedByOthers(apex wire.Domain) int64 {
 	primary := ps.o.Rules.ZoneSettings(apex).Primary
-	if own := ps.charges[string(apex)]; own.primary == primary {
+	if own := ps.charges[apex]; own.primary == primary {
 		return ps.charged[primary] - own.amount
 	}
 	return ps.charged[primary]

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"testing"
 
+	"geodns/internal/dns/wire"
 	"geodns/internal/steer"
 	"geodns/internal/zonestore"
 )
@@ -26,7 +27,7 @@ func TestPrimaryBudget(t *testing.T) {
 			t.Errorf("%s has %d rules, want %d", origin, got, wantRules)
 		}
 	}
-	first := []byte("\x02a1\x00")
+	first := wire.Domain("\x02a1\x00")
 	s.Programs.charged[s.o.Rules.ZoneSettings(first).Primary] = steer.SharedBudget - 200<<10
 	install("a1.", 100, 1)
 	install("a2.", 100, 0)

@@ -64,7 +64,7 @@ func (s *Signer) ForgiveJump(trusted time.Time) bool {
 }
 
 // Resign confirms for all zones that the clock is right, and then calls Sync.
-func (s *Signer) Resign(apex []byte) error {
+func (s *Signer) Resign(apex wire.Domain) error {
 	s.confirmClock(time.Now(), true)
 	return s.Sync(apex)
 }

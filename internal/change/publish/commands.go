@@ -14,7 +14,6 @@ import (
 	"geodns/internal/dns/lineage"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
-	"geodns/internal/dns/zonefile"
 	"geodns/internal/health"
 	"geodns/internal/steer"
 	"geodns/internal/steer/world"
@@ -83,7 +82,7 @@ func (y *StateSync) Changed() {
 	}
 	var list []*world.Served
 	for apex := range apexes {
-		list = append(list, y.p.conditions.World().Zones.Get([]byte(apex)))
+		list = append(list, y.p.conditions.World().Zones.Named(apex))
 	}
 	y.update(slices.Values(list))
 }
@@ -96,18 +95,18 @@ func (y *StateSync) syncMissed(changes []Change, syncs uint64) {
 	}
 	list := make([]*world.Served, len(changes))
 	for i := range changes {
-		list[i] = y.p.conditions.World().Zones.Get(changes[i].Apex)
+		list[i] = y.p.conditions.World().Zones.Named(changes[i].Apex)
 	}
 	y.update(slices.Values(list))
 }
 
 func (y *StateSync) update(zones iter.Seq[*world.Served]) {
-	var list [][]byte
+	var list []wire.Domain
 	for s := range zones {
 		if !y.changesFor(s).Empty() {
-			list = append(list, s.Apex())
-		} else if y.steersLocally(s) && y.Withheld(s.Apex()) != nil {
-			y.stuck.add(s.Apex())
+			list = append(list, s.Domain())
+		} else if y.steersLocally(s) && y.Withheld(s.Domain()) != nil {
+			y.stuck.add(s.Domain())
 		}
 	}
 	for _, apex := range list {
@@ -116,9 +115,9 @@ func (y *StateSync) update(zones iter.Seq[*world.Served]) {
 }
 
 // updateZone reports whether it has brought a zone's _state records up to date.
-func (y *StateSync) updateZone(apex []byte) bool {
+func (y *StateSync) updateZone(apex wire.Domain) bool {
 	err := y.p.generate(apex, KindState, func(*zone.Zone) *Version {
-		if c := y.changesFor(y.p.conditions.World().Zones.Get(apex)); !c.Empty() {
+		if c := y.changesFor(y.p.conditions.World().Zones.Named(apex)); !c.Empty() {
 			return &Version{Changes: c, By: y.authors(c), Note: "commands in force"}
 		}
 		return nil
@@ -136,13 +135,13 @@ func (y *StateSync) updateZone(apex []byte) bool {
 
 // Flush updates the records of some zones without waiting for Run. It returns the zones whose served versions now carry
 // this server's drains and decisions to secondaries.
-func (y *StateSync) Flush(zones []string) (carrying []string) {
+func (y *StateSync) Flush(zones []wire.Domain) (carrying []wire.Domain) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
-	for _, name := range zones {
-		s := y.p.conditions.World().Zones.Get([]byte(zonefile.Apex(name)))
-		if y.canCarry(s) && (y.changesFor(s).Empty() || y.updateZone(s.Apex())) {
-			carrying = append(carrying, name)
+	for _, apex := range zones {
+		s := y.p.conditions.World().Zones.Named(apex)
+		if y.canCarry(s) && (y.changesFor(s).Empty() || y.updateZone(s.Domain())) {
+			carrying = append(carrying, apex)
 		}
 	}
 	return carrying
@@ -153,9 +152,9 @@ func (y *StateSync) canCarry(s *world.Served) bool {
 	if !y.steersLocally(s) {
 		return false
 	}
-	t := y.p.o.Rules.ZoneSettings(s.Apex())
+	t := y.p.o.Rules.ZoneSettings(s.Domain())
 	reachesSecondaries := t.Transferable && !t.Leaving
-	return reachesSecondaries && !y.inherits(s.Zone) && y.Withheld(s.Apex()) == nil
+	return reachesSecondaries && !y.inherits(s.Zone) && y.Withheld(s.Domain()) == nil
 }
 
 // inherits reports whether a zone still has the drains of another primary.
@@ -167,10 +166,10 @@ func (y *StateSync) inherits(z *zone.Zone) bool {
 
 // changesFor returns the changes that bring a served local zone's _state records up to date.
 func (y *StateSync) changesFor(s *world.Served) *zone.Changeset {
-	if s == nil || s.Zone == nil || s.Steering == nil || y.p.o.Rules.ZoneSettings(s.Apex()).Copy {
+	if s == nil || s.Zone == nil || s.Steering == nil || y.p.o.Rules.ZoneSettings(s.Domain()).Copy {
 		return &zone.Changeset{}
 	}
-	c, _ := y.stateChange(s.Zone, s.Steering.Program, y.Withheld(s.Apex()))
+	c, _ := y.stateChange(s.Zone, s.Steering.Program, y.Withheld(s.Domain()))
 	return c
 }
 
@@ -178,11 +177,11 @@ func (y *StateSync) changesFor(s *world.Served) *zone.Changeset {
 // records. If frozen is not nil, they are those of that version.
 func (y *StateSync) stateChange(z *zone.Zone, program *steer.Program, frozen *world.Served) (c *zone.Changeset, want []wire.RR) {
 	have := CommandsOf(z, program)
-	t := y.p.o.Rules.ZoneSettings(z.Apex())
+	t := y.p.o.Rules.ZoneSettings(z.Domain())
 	switch {
 	case dnssec.Presigned(z):
 		// Its signatures would not cover the records.
-	case z == y.p.Serving(z.Apex()) && (t.Leaving || y.inherits(z)):
+	case z == y.p.Serving(z.Domain()) && (t.Leaving || y.inherits(z)):
 		want = have // a copy is leaving during a reload, and a file may inherit its drains
 	case !t.Transferable:
 		// No other server would see the records.
@@ -198,7 +197,7 @@ func (y *StateSync) stateChange(z *zone.Zone, program *steer.Program, frozen *wo
 // addTo updates a draft's _state records to match the current drains and failover decisions.
 func (y *StateSync) addTo(d *draft) error {
 	frozen := y.Withheld(d.apex)
-	if s := y.p.conditions.World().Zones.Get(d.apex); y.steersLocally(s) && y.p.IsBehind(d.apex) {
+	if s := y.p.conditions.World().Zones.Named(d.apex); y.steersLocally(s) && y.p.IsBehind(d.apex) {
 		frozen = s // new state alone must not make a file count as edited, which would pass the secondary
 	}
 	c, state := y.stateChange(d.zone, d.program, frozen)
@@ -246,8 +245,8 @@ func without(list, other []wire.RR) (rest []wire.RR) {
 
 // Withheld returns the served version of a zone if its _state records must stay as they are, because of
 // the secondaries' Ceiling. Otherwise it returns nil.
-func (y *StateSync) Withheld(apex []byte) *world.Served {
-	s := y.p.conditions.World().Zones.Get(apex)
+func (y *StateSync) Withheld(apex wire.Domain) *world.Served {
+	s := y.p.conditions.World().Zones.Named(apex)
 	if s == nil || s.Zone == nil || s.Steering == nil || admit(KindState, situation{ceiling: y.p.o.Secondaries.Ceiling(s.Zone)}) == nil {
 		return nil
 	}

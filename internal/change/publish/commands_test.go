@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"geodns/internal/dns/wire"
 	"geodns/internal/steer/conditions"
 )
 
@@ -11,7 +12,7 @@ import (
 func (s *server) commands() *[]error {
 	var errs []error
 	s.o.Rules = transferable
-	s.Publisher.o.Failed = func(_ []byte, _ Trouble, err error) { errs = append(errs, err) }
+	s.Publisher.o.Failed = func(_ wire.Domain, _ Trouble, err error) { errs = append(errs, err) }
 	return &errs
 }
 

@@ -6,6 +6,7 @@ import (
 	"geodns/internal/dns/alias"
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/lineage"
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonemd"
 )
@@ -13,9 +14,9 @@ import (
 // begin creates a draft for each change, combining the zone file with any updates or rollbacks.
 // contents maps each apex to the resulting zone, for compiling steering across zones. The caller
 // must hold the zones' locks.
-func (p *Publisher) begin(changes []Change) (drafts []*draft, contents map[string]*zone.Zone) {
+func (p *Publisher) begin(changes []Change) (drafts []*draft, contents map[wire.Domain]*zone.Zone) {
 	drafts = make([]*draft, len(changes))
-	contents = make(map[string]*zone.Zone, len(changes))
+	contents = make(map[wire.Domain]*zone.Zone, len(changes))
 	for i := range changes {
 		d := p.draftOf(changes[i])
 		d.edited = d.origin == fromFile
@@ -24,7 +25,7 @@ func (p *Publisher) begin(changes []Change) (drafts []*draft, contents map[strin
 			if d.err = p.readContent(d); d.err == nil {
 				d.err = p.restrictFile(d)
 			}
-			contents[string(d.apex)] = d.zone
+			contents[d.apex] = d.zone
 		}
 	}
 	for _, d := range drafts { // aliases read the other zones
@@ -37,7 +38,7 @@ func (p *Publisher) begin(changes []Change) (drafts []*draft, contents map[strin
 		if d.err == nil && d.rebased { // another signer's signatures may have gone, and made room for the audience
 			d.err = p.restrictFile(d)
 		}
-		contents[string(d.apex)] = d.zone
+		contents[d.apex] = d.zone
 	}
 	return drafts, contents
 }
@@ -88,7 +89,7 @@ func (p *Publisher) readContent(d *draft) (err error) {
 	d.startsAfresh = p.returnsPublic(d)
 	ungranted := d.kept.source.Modified && !d.startsAfresh && p.Storage.HasUngrantedUpdates(d.cur)
 	if d.startsAfresh {
-		p.Storage.ungranted.Delete(string(d.apex))
+		p.Storage.ungranted.Delete(d.apex)
 	}
 	d.rules.Updates = d.rules.Updates || ungranted
 	d.zone = d.file.Zone
@@ -119,7 +120,7 @@ func (p *Publisher) readContent(d *draft) (err error) {
 			d.source.Modified = false
 			d.rules.Updates = false
 			d.zone, nextBaseline = d.file.Zone, nil
-			p.Storage.ungranted.Delete(string(d.apex))
+			p.Storage.ungranted.Delete(d.apex)
 		}
 	}
 	if err == nil && nextBaseline != nil {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"geodns/internal/change/publish"
+	"geodns/internal/dns/wire"
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/world"
 	"geodns/tests/harness/suite"
@@ -17,9 +18,9 @@ func TestChangeAmongMany(t *testing.T) {
 	suite.Slow(t)
 	quickest := func(zones int) time.Duration {
 		p := publish.New(conditions.New(world.NewCurrent(), conditions.Options{}), publish.Options{})
-		apexes := make([][]byte, zones)
+		apexes := make([]wire.Domain, zones)
 		for i := range apexes {
-			apexes[i] = append(binary.BigEndian.AppendUint32([]byte{4}, uint32(i)), 0)
+			apexes[i] = wire.Domain(append(binary.BigEndian.AppendUint32([]byte{4}, uint32(i)), 0))
 		}
 		p.Vacate(apexes...)
 		least := time.Hour

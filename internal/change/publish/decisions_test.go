@@ -33,8 +33,8 @@ func newPair(t *testing.T, f *stored) *pair {
 	return p
 }
 
-func (p *pair) Link([]byte) decision.Link { return p.link }
-func (p *pair) Verify([]byte)             { p.unsettled++ }
+func (p *pair) Link(wire.Domain) decision.Link { return p.link }
+func (p *pair) Verify(wire.Domain)             { p.unsettled++ }
 
 func (p *pair) startPrimary(f *stored) {
 	s := newServerOf(p.t, f)
@@ -50,7 +50,7 @@ func (p *pair) transfer() {
 
 func (p *pair) adopt(records []wire.RR) {
 	p.t.Helper()
-	if err := p.primary.Adopt([]byte(dbApex), records, "ns2"); err != nil {
+	if err := p.primary.Adopt(wire.Domain(dbApex), records, "ns2"); err != nil {
 		p.t.Fatal(err)
 	}
 }
@@ -93,7 +93,7 @@ func TestForceSurvivesGathering(t *testing.T) {
 	p.command(conditions.FailbackOrder{To: "192.0.2.2", Force: true})
 	p.settle()
 	p.primary.want("a.example.", "db", "192.0.2.2")
-	p.adopt(p.secondary.Decisions([]byte(dbApex))) // happens at every startup
+	p.adopt(p.secondary.Decisions(wire.Domain(dbApex))) // happens at every startup
 	p.primary.want("a.example.", "db", "192.0.2.2")
 }
 
@@ -137,7 +137,7 @@ func TestMoveOutranksUpgradedPrimary(t *testing.T) {
 	p.secondary.turn()
 	p.secondary.want("a.example.", "db", "192.0.2.1")
 	p.edit(text)
-	p.adopt(p.secondary.Decisions([]byte(dbApex)))
+	p.adopt(p.secondary.Decisions(wire.Domain(dbApex)))
 	p.primary.want("a.example.", "db", "192.0.2.1")
 }
 

@@ -10,16 +10,16 @@ import (
 )
 
 // zoneSets holds the apexes of the zones that depend on each name. No set is empty.
-type zoneSets map[string]map[string]bool
+type zoneSets map[wire.Domain]map[wire.Domain]bool
 
-func (s zoneSets) add(name, apex string) {
+func (s zoneSets) add(name, apex wire.Domain) {
 	if s[name] == nil {
-		s[name] = map[string]bool{}
+		s[name] = map[wire.Domain]bool{}
 	}
 	s[name][apex] = true
 }
 
-func (s zoneSets) remove(name, apex string) {
+func (s zoneSets) remove(name, apex wire.Domain) {
 	delete(s[name], apex)
 	if len(s[name]) == 0 {
 		delete(s, name)
@@ -28,45 +28,44 @@ func (s zoneSets) remove(name, apex string) {
 
 // withVersion returns the version of a served zone that with= resolves to, or nil. The caller must hold
 // ps.mu.
-func (ps *Programs) withVersion(apex []byte) *zone.Zone {
-	return cmp.Or(ps.withVersions[string(apex)], serving(ps.conditions, apex))
+func (ps *Programs) withVersion(apex wire.Domain) *zone.Zone {
+	return cmp.Or(ps.withVersions[apex], serving(ps.conditions, apex))
 }
 
 // updateWithVersion decides which version of d's zone with= resolves to from now on, and records that in ps.withVersions.
 // If d changes no sites, nodes or checks, the version stays the same, so that the dependent zones need no recompiling.
 // The version is nil if d takes the zone out of service. The caller must hold ps.mu.
 func (ps *Programs) updateWithVersion(d *draft) (version *zone.Zone, unchanged bool) {
-	apex := string(d.apex)
-	if len(ps.dependents[apex]) == 0 || d.changed == nil || steer.Declares(d.zone, d.changed) {
-		delete(ps.withVersions, apex)
+	if len(ps.dependents[d.apex]) == 0 || d.changed == nil || steer.Declares(d.zone, d.changed) {
+		delete(ps.withVersions, d.apex)
 		return d.zone, false
 	}
 	version = ps.withVersion(d.apex)
-	ps.withVersions[apex] = version
+	ps.withVersions[d.apex] = version
 	return version, version != nil
 }
 
 // relink updates ps.dependents when a zone's program is replaced. Either program may be nil. The
 // caller must hold ps.mu.
-func (ps *Programs) relink(apex []byte, old, next *steer.Program) {
+func (ps *Programs) relink(apex wire.Domain, old, next *steer.Program) {
 	if old != nil {
 		for _, with := range old.With() {
-			ps.dependents.remove(string(with), string(apex))
+			ps.dependents.remove(with, apex)
 		}
 	}
 	if next != nil {
 		for _, with := range next.With() {
-			ps.dependents.add(string(with), string(apex))
+			ps.dependents.add(with, apex)
 		}
 	}
 }
 
 // Dependents returns the names of the zones that refer to apex in with=.
-func (ps *Programs) Dependents(apex []byte) (names []string) {
+func (ps *Programs) Dependents(apex wire.Domain) (names []string) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
-	for dependent := range ps.dependents[string(apex)] {
-		names = append(names, wire.NameString([]byte(dependent)))
+	for dependent := range ps.dependents[apex] {
+		names = append(names, dependent.String())
 	}
 	slices.Sort(names)
 	return names
@@ -74,7 +73,7 @@ func (ps *Programs) Dependents(apex []byte) (names []string) {
 
 // lends reports whether the zone "to" may refer to apex in with=. In addition to what the rules
 // allow, it accepts a removed secondary zone that came from one of the referring zone's primaries.
-func (ps *Programs) lends(apex, to []byte) bool {
+func (ps *Programs) lends(apex, to wire.Domain) bool {
 	if ok := ps.o.Rules.Lends(apex, to); ok || ps.o.Store == nil || ps.o.Rules.ZoneSettings(apex).Copy {
 		return ok
 	}

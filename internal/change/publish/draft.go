@@ -20,7 +20,7 @@ const (
 
 // draft is a zone version in the publishing pipeline. Each stage fills in more fields.
 type draft struct {
-	apex   []byte
+	apex   wire.Domain
 	origin draftOrigin
 	// file is the zone file as it was read. It is set only if origin is fromFile.
 	file Change
@@ -81,7 +81,7 @@ type draft struct {
 }
 
 // newDraft begins the successor of the served version.
-func (p *Publisher) newDraft(apex []byte) *draft {
+func (p *Publisher) newDraft(apex wire.Domain) *draft {
 	return &draft{apex: apex, rules: p.o.Rules.ZoneSettings(apex), cur: p.Serving(apex)}
 }
 

@@ -38,7 +38,7 @@ func TestDriftFollowsTheZone(t *testing.T) {
 			return zoneOf(t, origin, strings.Join(lines, "\n")+"\n")
 		}
 		file := draw("file")
-		apex := file.Apex()
+		apex := file.Domain()
 		p.Publish([]Change{{Apex: apex, Zone: file, FileHash: uint64(file.Digest())}})
 		for range rapid.IntRange(1, 4).Draw(t, "steps") {
 			if rapid.Bool().Draw(t, "edit") {
@@ -47,7 +47,7 @@ func TestDriftFollowsTheZone(t *testing.T) {
 			} else {
 				updateTo(t, p, draw("update"))
 			}
-			cached := p.Drifts.All(func([]byte) bool { return false })[string(apex)]
+			cached := p.Drifts.All(func(wire.Domain) bool { return false })[apex]
 			fresh, err := p.Storage.CompareWithFile(p.Serving(apex))
 			if err != nil || driftText(cached) != driftText(fresh.Drift) {
 				t.Fatalf("the cached drift is %s, want %s (%v)", driftText(cached), driftText(fresh.Drift), err)
@@ -100,7 +100,7 @@ func TestVersionsOfSteeringAreRivals(t *testing.T) {
 
 // updateTo sends the update that gives a zone the records of want.
 func updateTo(t *rapid.T, p *Publisher, want *zone.Zone) {
-	err := p.Edit(want.Apex(), KindUpdate, func(cur *zone.Zone) []Version {
+	err := p.Edit(want.Domain(), KindUpdate, func(cur *zone.Zone) []Version {
 		next, changes, _ := Advance(cur, &zone.Changeset{Del: Removed(cur, want), Add: Removed(want, cur)})
 		return []Version{{Zone: next, Changes: changes}}
 	})

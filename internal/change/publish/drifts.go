@@ -25,7 +25,7 @@ type Drifts struct {
 
 	// reviewing is held during All. Updates never wait for it, only for the tracker of their own zone.
 	reviewing sync.Mutex
-	found     map[string]Drift // by apex; none is empty
+	found     map[wire.Domain]Drift // by apex; none is empty
 }
 
 // tracker guards the trackedZone of one apex.
@@ -45,32 +45,32 @@ type trackedZone struct {
 	gone []wire.RR
 }
 
-func newDrifts(st *Storage) *Drifts { return &Drifts{st: st, found: map[string]Drift{}} }
+func newDrifts(st *Storage) *Drifts { return &Drifts{st: st, found: map[wire.Domain]Drift{}} }
 
-func (ds *Drifts) outdate(apex []byte) { ds.outdated.Store(string(apex), true) }
+func (ds *Drifts) outdate(apex wire.Domain) { ds.outdated.Store(apex, true) }
 
 // All returns the drifts that are not empty, by apex. It spends nothing on the zones that are ignored, and leaves them out.
 // The caller must not modify the drifts.
-func (ds *Drifts) All(ignored func(apex []byte) bool) map[string]Drift {
+func (ds *Drifts) All(ignored func(apex wire.Domain) bool) map[wire.Domain]Drift {
 	ds.reviewing.Lock()
 	defer ds.reviewing.Unlock()
 	for key := range ds.outdated.Range {
-		if apex := []byte(key.(string)); !ignored(apex) {
+		if apex := key.(wire.Domain); !ignored(apex) {
 			ds.outdated.Delete(key)
 			ds.review(apex)
 		}
 	}
 	all := maps.Clone(ds.found)
-	maps.DeleteFunc(all, func(apex string, _ Drift) bool { return ignored([]byte(apex)) })
+	maps.DeleteFunc(all, func(apex wire.Domain, _ Drift) bool { return ignored(apex) })
 	return all
 }
 
-func (ds *Drifts) review(apex []byte) {
-	delete(ds.found, string(apex))
+func (ds *Drifts) review(apex wire.Domain) {
+	delete(ds.found, apex)
 	z, rules := serving(ds.st.conditions, apex), ds.st.o.Rules.ZoneSettings(apex)
 	ofMembers := rules.Copy && lineage.Of(z).Term != 0
 	if z == nil || (!rules.Updates && !ofMembers) {
-		ds.trackers.Delete(string(apex))
+		ds.trackers.Delete(apex)
 		return
 	}
 	ds.st.behind.wait(apex) // a file's baseline is stored after its version is served
@@ -79,14 +79,14 @@ func (ds *Drifts) review(apex []byte) {
 			return
 		}
 		if d := (comparison{z, t.inFile}).drift(t.gone, t.noted); !d.Empty() {
-			ds.found[string(apex)] = d
+			ds.found[apex] = d
 		}
 	})
 }
 
 // with calls f with the result of track, under the zone's lock.
 func (ds *Drifts) with(z *zone.Zone, f func(*trackedZone)) {
-	entry, _ := ds.trackers.LoadOrStore(string(z.Apex()), &tracker{})
+	entry, _ := ds.trackers.LoadOrStore(z.Domain(), &tracker{})
 	tr := entry.(*tracker)
 	tr.Lock()
 	defer tr.Unlock()
@@ -99,7 +99,7 @@ func (ds *Drifts) track(t *trackedZone, z *zone.Zone) *trackedZone {
 	if ds.st.o.Store == nil {
 		return nil
 	}
-	kept := ds.st.last(z.Apex())
+	kept := ds.st.last(z.Domain())
 	if kept.lacksUpdates(z) || !kept.hasBaseline(lineage.Of(z)) {
 		return nil
 	}
@@ -196,12 +196,12 @@ func (st *Storage) loadBaseline(z *zone.Zone) (*zone.Zone, error) {
 	if st.o.Store == nil {
 		return z, nil
 	}
-	switch kept := st.last(z.Apex()); {
+	switch kept := st.last(z.Domain()); {
 	case kept.lacksUpdates(z):
 		return z, nil
 	case !kept.hasBaseline(lineage.Of(z)):
 		return nil, ErrNoBaseline
 	}
-	file, _, err := st.o.Store.ContentZone(z.Apex(), zonestore.Seed)
+	file, _, err := st.o.Store.ContentZone(z.Domain(), zonestore.Seed)
 	return file, err
 }

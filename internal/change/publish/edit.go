@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/zonestore"
 )
@@ -21,7 +22,7 @@ type Version struct {
 	// Force skips the Judge.
 	Force bool
 	// MayBorrow, if set, reports whether the version's author may use another zone's steering.
-	MayBorrow func(apex []byte) bool
+	MayBorrow func(apex wire.Domain) bool
 
 	renewal renewal
 	aliases *expansion
@@ -33,7 +34,7 @@ type Version struct {
 //
 // The versions are stored first, unless they can be generated again, and then served atomically. An
 // error means that nothing changed.
-func (p *Publisher) Edit(apex []byte, k Kind, edit func(cur *zone.Zone) []Version) error {
+func (p *Publisher) Edit(apex wire.Domain, k Kind, edit func(cur *zone.Zone) []Version) error {
 	defer p.locks.lock(apex)()
 	d := p.newDraft(apex)
 	if d.cur == nil {
@@ -87,7 +88,7 @@ func (p *Publisher) Edit(apex []byte, k Kind, edit func(cur *zone.Zone) []Versio
 
 // generate is like Edit for one version that this server makes by itself. plan returns it without its Zone and
 // without the change of the SOA, or nil if none is needed.
-func (p *Publisher) generate(apex []byte, k Kind, plan func(cur *zone.Zone) *Version) (failed error) {
+func (p *Publisher) generate(apex wire.Domain, k Kind, plan func(cur *zone.Zone) *Version) (failed error) {
 	err := p.Edit(apex, k, func(cur *zone.Zone) []Version {
 		if v := plan(cur); v != nil {
 			if v.Zone, v.Changes, failed = Advance(cur, cmp.Or(v.Changes, &zone.Changeset{})); failed == nil {

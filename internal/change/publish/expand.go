@@ -14,26 +14,26 @@ import (
 type expansion struct {
 	*alias.Outcome
 	p        *Publisher
-	apex     []byte
-	contents map[string]*zone.Zone // the zones that are published together with this one
+	apex     wire.Domain
+	contents map[wire.Domain]*zone.Zone // the zones that are published together with this one
 	// seen holds the version of each zone that was asked for, or nil if there was none.
-	seen map[string]*zone.Zone
+	seen map[wire.Domain]*zone.Zone
 }
 
 // Zone implements alias.Sources.
-func (x *expansion) Zone(apex []byte) (s alias.Source, ok bool) {
-	served := x.p.conditions.World().Zones.Get(apex)
-	if s.Zone = x.contents[string(apex)]; s.Zone == nil && served != nil {
+func (x *expansion) Zone(apex wire.Domain) (s alias.Source, ok bool) {
+	served := x.p.conditions.World().Zones.Named(apex)
+	if s.Zone = x.contents[apex]; s.Zone == nil && served != nil {
 		s.Zone = served.Zone
 	}
-	x.seen[string(apex)] = s.Zone
+	x.seen[apex] = s.Zone
 	theirs := x.p.o.Rules.ZoneSettings(apex)
 	s.Copy = theirs.Copy
 	access := theirs.Access.Within(served.Restriction())
-	if next := x.contents[string(apex)]; next != nil {
+	if next := x.contents[apex]; next != nil {
 		access = theirs.Access.Within(CarriedList(next))
 	}
-	s.Private = string(apex) != string(x.apex) && !access.Covers(x.p.o.Rules.ZoneSettings(x.apex).Access)
+	s.Private = apex != x.apex && !access.Covers(x.p.o.Rules.ZoneSettings(x.apex).Access)
 	return s, s.Zone != nil || served != nil || s.Copy
 }
 
@@ -50,15 +50,15 @@ func (x *expansion) Answer(host wire.Domain) (alias.Answer, bool) {
 }
 
 // expand works out the records of z's aliases. last is the previous version, or nil.
-func (p *Publisher) expand(z, last *zone.Zone, owners []string, contents map[string]*zone.Zone) *expansion {
-	x := &expansion{p: p, apex: z.Apex(), contents: contents, seen: map[string]*zone.Zone{}}
+func (p *Publisher) expand(z, last *zone.Zone, owners []string, contents map[wire.Domain]*zone.Zone) *expansion {
+	x := &expansion{p: p, apex: z.Domain(), contents: contents, seen: map[wire.Domain]*zone.Zone{}}
 	x.Outcome = alias.Expand(z, last, owners, x)
 	x.contents = nil
 	return x
 }
 
 // expandFile adds the records of its aliases to a version from a file.
-func (p *Publisher) expandFile(d *draft, contents map[string]*zone.Zone) error {
+func (p *Publisher) expandFile(d *draft, contents map[wire.Domain]*zone.Zone) error {
 	if !alias.Present(d.zone) {
 		return nil
 	}
@@ -83,7 +83,7 @@ func (p *Publisher) expandInstalled(d *draft) error {
 
 // CompileFile is like Compile for a zone whose aliases have not been expanded. last is the version that
 // it would replace, or nil.
-func (p *Publisher) CompileFile(z, last *zone.Zone, others map[string]*zone.Zone) (*steer.Program, []steer.Problem) {
+func (p *Publisher) CompileFile(z, last *zone.Zone, others map[wire.Domain]*zone.Zone) (*steer.Program, []steer.Problem) {
 	if !alias.Present(z) {
 		return p.Programs.Compile(z, others)
 	}
@@ -152,10 +152,10 @@ func newErrors(x, before *expansion) []alias.Problem {
 // versions may not see.
 func forbiddenCopies(x, before *expansion, editions []Version) (list []steer.Problem) {
 	for owner, lender := range x.Lenders {
-		forbids := func(e Version) bool { return e.MayBorrow != nil && !e.MayBorrow([]byte(lender)) }
+		forbids := func(e Version) bool { return e.MayBorrow != nil && !e.MayBorrow(lender) }
 		if before.Lenders[owner] != lender && slices.ContainsFunc(editions, forbids) {
 			list = append(list, steer.Problem{
-				Owner: slices.Concat([]byte(owner), x.apex), Rule: steer.RuleWith,
+				Owner: slices.Concat([]byte(owner), []byte(x.apex)), Rule: steer.RuleWith,
 				Text:   fmt.Sprintf("the ALIAS would copy a policy from %s, but the key has no permission to read it", lender),
 				Remedy: `to let all zones use it, set "shared: true" for that zone in geodns.yaml`,
 			})

@@ -80,7 +80,7 @@ func TestActiveSidesOutliveProcess(t *testing.T) {
 	if got := activeSteps(s); len(got) != 1 || !got[0].Since.Equal(reported[0].Since) {
 		t.Errorf("%+v, want it since %v", got, reported[0].Since)
 	}
-	s.Publish([]Change{{Apex: z.Apex(), Vacant: true}})
+	s.Publish([]Change{{Apex: z.Domain(), Vacant: true}})
 	if got := f.sides(s); got != text {
 		t.Errorf("while it can't be served: %s", got)
 	}
@@ -88,11 +88,11 @@ func TestActiveSidesOutliveProcess(t *testing.T) {
 	s.want("a.example.", "db", "192.0.2.2")
 	s.turn("192.0.2.2")
 	s.want("a.example.", "db", "192.0.2.1")
-	s.Publish([]Change{{Apex: z.Apex()}})
+	s.Publish([]Change{{Apex: z.Domain()}})
 	if got := f.sides(s); got != "a.example. db A 192.0.2.1" || len(activeSteps(s)) > 0 {
 		t.Errorf("the removed zone has the stored steps %q and the active ones %v, want only 192.0.2.1 stored", got, activeSteps(s))
 	}
-	s.ForgetSteps(z.Apex())
+	s.ForgetSteps(z.Domain())
 	if got := f.sides(s); got != "" {
 		t.Errorf("permanently removed zone: %s", got)
 	}

@@ -15,7 +15,7 @@ import (
 // names its baseline, which members fetch from each other.
 
 // Inherited reports whether a zone is served, and no file here has contributed to it.
-func (st *Storage) Inherited(apex []byte) bool {
+func (st *Storage) Inherited(apex wire.Domain) bool {
 	if st.o.Store == nil || serving(st.conditions, apex) == nil {
 		return false
 	}
@@ -51,9 +51,9 @@ func (st *Storage) LacksBaseline(z *zone.Zone) bool {
 	if st.o.Store == nil || z == nil {
 		return false
 	}
-	st.behind.wait(z.Apex())
-	k, stamp := st.last(z.Apex()), lineage.Of(z)
-	if k.ownsBaseline(stamp) && !st.o.Rules.ZoneSettings(z.Apex()).Copy {
+	st.behind.wait(z.Domain())
+	k, stamp := st.last(z.Domain()), lineage.Of(z)
+	if k.ownsBaseline(stamp) && !st.o.Rules.ZoneSettings(z.Domain()).Copy {
 		return false
 	}
 	return k.baseline.digest == 0 || k.baseline.digest != stamp.Baseline()
@@ -65,7 +65,7 @@ func (st *Storage) MustGuess(z *zone.Zone) bool {
 }
 
 // Baseline returns a zone's stored baseline if it has the given digest, and otherwise nil.
-func (st *Storage) Baseline(apex []byte, digest zone.Digest) *zone.Zone {
+func (st *Storage) Baseline(apex wire.Domain, digest zone.Digest) *zone.Zone {
 	st.locks.lock(apex)() // waits for the version that names it
 	if st.behind.wait(apex); st.o.Store == nil || st.last(apex).baseline.digest != digest {
 		return nil
@@ -76,16 +76,16 @@ func (st *Storage) Baseline(apex []byte, digest zone.Digest) *zone.Zone {
 
 // FileRecords returns the size of the file that a former primary loaded for z.
 func (st *Storage) FileRecords(z *zone.Zone) int {
-	return CountAuthored(cmp.Or(st.Baseline(z.Apex(), lineage.Of(z).Baseline()), z))
+	return CountAuthored(cmp.Or(st.Baseline(z.Domain(), lineage.Of(z).Baseline()), z))
 }
 
 // OfferBaseline stores another member's baseline: now if the served version names it, or else together with
 // the next version that is installed, if that does.
 func (st *Storage) OfferBaseline(records *zone.Zone) error {
-	apex, b := records.Apex(), &baseline{Zone: records, transferred: true}
+	apex, b := records.Domain(), &baseline{Zone: records, transferred: true}
 	defer st.locks.lock(apex)()
 	if z := serving(st.conditions, apex); lineage.Of(z).Baseline() != b.Digest() {
-		st.offers.Store(string(apex), b)
+		st.offers.Store(apex, b)
 	} else if st.LacksBaseline(z) {
 		return st.keepBaseline(b)
 	}
@@ -94,7 +94,7 @@ func (st *Storage) OfferBaseline(records *zone.Zone) error {
 
 // takeOffer returns the baseline that was offered for z, or nil.
 func (st *Storage) takeOffer(z *zone.Zone) *baseline {
-	if b, ok := st.offers.LoadAndDelete(string(z.Apex())); ok && b.(*baseline).Digest() == lineage.Of(z).Baseline() {
+	if b, ok := st.offers.LoadAndDelete(z.Domain()); ok && b.(*baseline).Digest() == lineage.Of(z).Baseline() {
 		return b.(*baseline)
 	}
 	return nil
@@ -102,8 +102,8 @@ func (st *Storage) takeOffer(z *zone.Zone) *baseline {
 
 // OfferFile makes a file of this checkout the baseline of a copy that matches it and lacks one. A 1.0 primary sends none.
 func (st *Storage) OfferFile(file *zone.Zone) error {
-	defer st.locks.lock(file.Apex())()
-	if z := serving(st.conditions, file.Apex()); st.LacksBaseline(z) && !lineage.Of(z).Rewound && Matches(z, file) {
+	defer st.locks.lock(file.Domain())()
+	if z := serving(st.conditions, file.Domain()); st.LacksBaseline(z) && !lineage.Of(z).Rewound && Matches(z, file) {
 		return st.StoreBaseline(file)
 	}
 	return nil

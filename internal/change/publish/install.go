@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"geodns/internal/dns/lineage"
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/steer"
 	"geodns/internal/zonestore"
@@ -26,8 +27,8 @@ type basis struct {
 func (p *Publisher) install(z *zone.Zone, changes []*zone.Changeset, v zonestore.Version, from basis, report func([]steer.Problem)) {
 	v.Serial = z.Serial()
 	v.At = time.Now()
-	defer p.locks.lock(z.Apex())()
-	d := p.newDraft(z.Apex())
+	defer p.locks.lock(z.Domain())()
+	d := p.newDraft(z.Domain())
 	d.zone = z
 	d.fresh = true
 	d.version = v
@@ -65,14 +66,14 @@ func (p *Publisher) install(z *zone.Zone, changes []*zone.Changeset, v zonestore
 // Restore serves the stored version z unchanged, unless a newer version is waiting to be stored.
 // It keeps any version that has arrived since z was read. Steering problems are passed to report.
 func (p *Publisher) Restore(z *zone.Zone, report func([]steer.Problem)) {
-	defer p.locks.lock(z.Apex())()
-	if p.Serving(z.Apex()) != nil {
+	defer p.locks.lock(z.Domain())()
+	if p.Serving(z.Domain()) != nil {
 		return
 	}
-	if failedWrite := p.Storage.behind.failedWrite(z.Apex()); failedWrite != nil {
+	if failedWrite := p.Storage.behind.failedWrite(z.Domain()); failedWrite != nil {
 		z = failedWrite.zone
 	}
-	p.serveLeniently(&draft{apex: z.Apex(), zone: z, mode: alreadyStored}, report)
+	p.serveLeniently(&draft{apex: z.Domain(), zone: z, mode: alreadyStored}, report)
 }
 
 // serveLeniently serves a version even if its steering has errors.
@@ -84,18 +85,18 @@ func (p *Publisher) serveLeniently(d *draft, report func([]steer.Problem)) {
 }
 
 // Vacate makes zones return SERVFAIL although they may have a version, as when that has expired.
-func (p *Publisher) Vacate(apexes ...[]byte) {
+func (p *Publisher) Vacate(apexes ...wire.Domain) {
 	defer p.locks.lock(apexes...)()
 	p.vacate(apexes)
 }
 
 // Reserve makes zones return SERVFAIL until they have a version. It keeps any version that has arrived meanwhile.
-func (p *Publisher) Reserve(apexes ...[]byte) {
+func (p *Publisher) Reserve(apexes ...wire.Domain) {
 	defer p.locks.lock(apexes...)()
-	p.vacate(slices.DeleteFunc(slices.Clone(apexes), func(apex []byte) bool { return p.Serving(apex) != nil }))
+	p.vacate(slices.DeleteFunc(slices.Clone(apexes), func(apex wire.Domain) bool { return p.Serving(apex) != nil }))
 }
 
-func (p *Publisher) vacate(apexes [][]byte) {
+func (p *Publisher) vacate(apexes []wire.Domain) {
 	list := make([]*draft, len(apexes))
 	for i, apex := range apexes {
 		list[i] = &draft{apex: apex, origin: vacancy}

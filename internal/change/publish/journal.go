@@ -33,10 +33,10 @@ func (st *Storage) Since(z *zone.Zone, serial uint32) (b Branch) {
 	if st.o.Store == nil || z == nil {
 		return UnknownBranch
 	}
-	st.behind.wait(z.Apex())
+	st.behind.wait(z.Domain())
 	b.Names = map[string]bool{}
 	reached := serial == z.Serial()
-	err := st.o.Store.Journal(z.Apex(), serial, func(c *zonestore.Change) error {
+	err := st.o.Store.Journal(z.Domain(), serial, func(c *zonestore.Change) error {
 		changed := Authored(z, slices.Concat(c.Del, c.Add))
 		for i := range changed {
 			b.Names[string(changed[i].Owner)] = true
@@ -63,12 +63,12 @@ func (st *Storage) Since(z *zone.Zone, serial uint32) (b Branch) {
 // UncommittedNames returns the names that files have changed since a zone's file was last known to be in git. It returns nil
 // if the history does not reach that far.
 func (st *Storage) UncommittedNames(z *zone.Zone) (names map[string]bool) {
-	st.behind.wait(z.Apex())
-	info, err := st.o.Store.Zone(z.Apex())
+	st.behind.wait(z.Domain())
+	info, err := st.o.Store.Zone(z.Domain())
 	if err != nil {
 		return nil
 	}
-	err = st.o.Store.Journal(z.Apex(), info.Oldest, func(c *zonestore.Change) error {
+	err = st.o.Store.Journal(z.Domain(), info.Oldest, func(c *zonestore.Change) error {
 		was, is := lineage.Among(c.Del), lineage.Among(c.Add)
 		uncommittedEdit := is.Uncommitted && was.File != is.File
 		if !uncommittedEdit {
@@ -96,7 +96,7 @@ type origin struct{ changed, added zonestore.Origin }
 
 // origins returns the origin of each record in the stored history, keyed by zone.RecordKey. It ignores commands, which
 // only bring earlier records back.
-func (st *Storage) origins(apex []byte, list []wire.RR) (map[string]origin, error) {
+func (st *Storage) origins(apex wire.Domain, list []wire.RR) (map[string]origin, error) {
 	info, err := st.o.Store.Zone(apex)
 	if err != nil || len(list) == 0 {
 		return nil, err
@@ -133,7 +133,7 @@ func (st *Storage) origins(apex []byte, list []wire.RR) (map[string]origin, erro
 }
 
 // oldestOrigin returns FromTransfer if a zone's history begins with a transfer, and otherwise FromFile.
-func (st *Storage) oldestOrigin(apex []byte) zonestore.Origin {
+func (st *Storage) oldestOrigin(apex wire.Domain) zonestore.Origin {
 	if list, _ := st.o.Store.History(apex, math.MaxInt32); len(list) > 0 && list[len(list)-1].Origin == zonestore.FromTransfer {
 		return zonestore.FromTransfer
 	}
@@ -146,14 +146,14 @@ func (st *Storage) Dynamic(z *zone.Zone, list []wire.RR) []wire.RR {
 	if st.o.Store == nil || len(list) == 0 {
 		return nil
 	}
-	seed, _, err := st.o.Store.ContentZone(z.Apex(), zonestore.Seed)
+	seed, _, err := st.o.Store.ContentZone(z.Domain(), zonestore.Seed)
 	if err != nil {
 		seed = z
 	}
 	// After an export, the file and the merge baseline contain dynamic records too. On a promoted
 	// secondary, nothing tells them from the other transferred records.
-	origins, _ := st.origins(z.Apex(), list)
-	oldest, member := st.oldestOrigin(z.Apex()), st.o.Rules.ZoneSettings(z.Apex()).Member
+	origins, _ := st.origins(z.Domain(), list)
+	oldest, member := st.oldestOrigin(z.Domain()), st.o.Rules.ZoneSettings(z.Domain()).Member
 	return slices.DeleteFunc(slices.Clone(list), func(rr wire.RR) bool {
 		from := cmp.Or(origins[zone.RecordKey(&rr)].added, oldest)
 		return has(seed, &rr) && from != zonestore.FromUpdate && (member || from != zonestore.FromTransfer)

@@ -46,7 +46,7 @@ func TestLeadIsKept(t *testing.T) {
 	s.turn("192.0.2.1", "192.0.2.2")
 	s.want("a.example.", "db", "192.0.2.2")
 
-	s.Publish([]Change{{Apex: z.Apex()}})
+	s.Publish([]Change{{Apex: z.Domain()}})
 	clear(s.watch.down)
 	s.put(z)
 	s.want("a.example.", "db", "192.0.2.2")

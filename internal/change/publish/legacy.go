@@ -61,11 +61,11 @@ type journalSummary struct {
 func (st *Storage) readJournal(d *draft) (journalSummary, error) {
 	z := d.file.Zone
 	j := journalSummary{map[string]wire.RR{}, map[string]bool{}, map[uint64]bool{0: true}}
-	info, err := st.o.Store.Zone(z.Apex())
+	info, err := st.o.Store.Zone(z.Domain())
 	if err != nil || info.Oldest == info.Newest.Serial {
 		return j, err
 	}
-	return j, st.o.Store.Journal(z.Apex(), info.Oldest, func(c *zonestore.Change) error {
+	return j, st.o.Store.Journal(z.Domain(), info.Oldest, func(c *zonestore.Change) error {
 		for _, rr := range c.Del {
 			j.changed[string(rr.Owner)] = true
 			delete(j.generated, zone.RecordKey(&rr))

@@ -3,6 +3,8 @@ package publish
 import (
 	"hash/maphash"
 	"sync"
+
+	"geodns/internal/dns/wire"
 )
 
 // stripes is the maximum number of zones that can change concurrently.
@@ -16,10 +18,12 @@ type locks struct {
 
 func newLocks() *locks { return &locks{seed: maphash.MakeSeed()} }
 
-func (l *locks) stripe(apex []byte) uint64 { return maphash.Bytes(l.seed, apex) % stripes }
+func (l *locks) stripe(apex wire.Domain) uint64 {
+	return maphash.String(l.seed, string(apex)) % stripes
+}
 
 // lock acquires the zones' locks in a fixed order to avoid deadlock.
-func (l *locks) lock(apexes ...[]byte) (unlock func()) {
+func (l *locks) lock(apexes ...wire.Domain) (unlock func()) {
 	var wanted [stripes]bool
 	for _, a := range apexes {
 		wanted[l.stripe(a)] = true

@@ -47,7 +47,7 @@ func (p *Publisher) usedSerials(d *draft) (s serials) {
 		s.last = new(d.cur.Serial())
 	} else if d.kept.known {
 		s.last = &d.kept.serial
-	} else if noted, ok := p.o.Serials[string(d.apex)]; ok {
+	} else if noted, ok := p.o.Serials[d.apex]; ok {
 		s.last = &noted
 	}
 	if d.origin == fromFile && dnssec.Presigned(d.zone) {
@@ -95,7 +95,7 @@ func (d *draft) followsTakeover() bool {
 
 // SerialAfterLoss returns the serial for a zone that replaces a lost version. Each term since that of the
 // salvaged version, which may be nil, can have begun with a takeover.
-func (p *Publisher) SerialAfterLoss(apex []byte, lost uint32, salvaged *zone.Zone) uint32 {
+func (p *Publisher) SerialAfterLoss(apex wire.Domain, lost uint32, salvaged *zone.Zone) uint32 {
 	s := serials{last: &lost}
 	if t, was := p.o.Rules.ZoneSettings(apex), lineage.Of(salvaged); !t.Strict && was.Term != 0 && was.Term < t.Term {
 		s.takeovers = uint32(t.Term - was.Term)
@@ -214,7 +214,7 @@ func (d *draft) numberNext(next uint32, readded bool) (err error) {
 // NewestSerial returns the newest serial of a zone that is known to be in use, here or on a
 // secondary.
 func (p *Publisher) NewestSerial(cur *zone.Zone) uint32 {
-	if seen, ok := p.o.Secondaries.NewerSerial(cur.Apex()); ok && wire.NewerSerial(seen, cur.Serial()) {
+	if seen, ok := p.o.Secondaries.NewerSerial(cur.Domain()); ok && wire.NewerSerial(seen, cur.Serial()) {
 		return seen
 	}
 	return cur.Serial()
@@ -312,7 +312,7 @@ func Advance(z *zone.Zone, c *zone.Changeset) (*zone.Zone, *zone.Changeset, erro
 
 // SerialError reports a file that changed without a newer serial.
 type SerialError struct {
-	Apex        []byte
+	Apex        wire.Domain
 	Own, Served uint32 // the file's serial, and that in service
 	// Signed is true if the serial can't be raised because a signature covers it.
 	Signed bool

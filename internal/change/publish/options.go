@@ -3,6 +3,7 @@ package publish
 import (
 	"net/netip"
 
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/steer"
 	"geodns/internal/steer/world"
@@ -51,24 +52,24 @@ type Health interface {
 
 // Rules holds the settings of all zones. settings.Current implements it.
 type Rules interface {
-	ZoneSettings(apex []byte) ZoneSettings
+	ZoneSettings(apex wire.Domain) ZoneSettings
 	// Lends reports whether policies in one zone (to) may use names from another (apex) through
 	// with=. If not, apex is treated as missing.
-	Lends(apex, to []byte) bool
+	Lends(apex, to wire.Domain) bool
 	// HasPrimary reports whether a zone is transferred from an address.
-	HasPrimary(apex []byte, addr string) bool
+	HasPrimary(apex wire.Domain, addr string) bool
 }
 
 // Secondaries tracks the serials on other servers. primary.Primary implements it.
 type Secondaries interface {
 	// NewerSerial returns the newest serial seen on a secondary, if it is newer than ours.
-	NewerSerial(apex []byte) (serial uint32, newer bool)
+	NewerSerial(apex wire.Domain) (serial uint32, newer bool)
 	// Ceiling returns what limits the generated versions after z.
 	Ceiling(z *zone.Zone) Ceiling
 	// DivergenceError returns an error if a secondary's serial may stand for the only copy of dynamic records.
-	DivergenceError(apex []byte) (theirs uint32, err error)
+	DivergenceError(apex wire.Domain) (theirs uint32, err error)
 	// Overtook is called when a file, update or rollback raises the serial above that one.
-	Overtook(apex []byte, theirs, ours uint32)
+	Overtook(apex wire.Domain, theirs, ours uint32)
 	// Numbered is called before a new version from a file is served.
 	Numbered(z *zone.Zone)
 }
@@ -76,14 +77,14 @@ type Secondaries interface {
 // standalone is the default for Rules, Secondaries and Members.
 type standalone struct{}
 
-func (standalone) ZoneSettings([]byte) ZoneSettings       { return ZoneSettings{} }
-func (standalone) Lends(_, _ []byte) bool                 { return true }
-func (standalone) HasPrimary([]byte, string) bool         { return false }
-func (standalone) NewerSerial([]byte) (uint32, bool)      { return 0, false }
-func (standalone) Ceiling(*zone.Zone) Ceiling             { return Ceiling{} }
-func (standalone) DivergenceError([]byte) (uint32, error) { return 0, nil }
-func (standalone) Overtook([]byte, uint32, uint32)        {}
-func (standalone) Numbered(*zone.Zone)                    {}
+func (standalone) ZoneSettings(wire.Domain) ZoneSettings       { return ZoneSettings{} }
+func (standalone) Lends(_, _ wire.Domain) bool                 { return true }
+func (standalone) HasPrimary(wire.Domain, string) bool         { return false }
+func (standalone) NewerSerial(wire.Domain) (uint32, bool)      { return 0, false }
+func (standalone) Ceiling(*zone.Zone) Ceiling                  { return Ceiling{} }
+func (standalone) DivergenceError(wire.Domain) (uint32, error) { return 0, nil }
+func (standalone) Overtook(wire.Domain, uint32, uint32)        {}
+func (standalone) Numbered(*zone.Zone)                         {}
 
 // Options configures a Publisher. A nil field disables its feature.
 type Options struct {
@@ -94,7 +95,7 @@ type Options struct {
 	// Store persists served versions. Serials holds the last served serials by apex, for use when
 	// the store is unavailable.
 	Store   *zonestore.Store
-	Serials map[string]uint32
+	Serials map[wire.Domain]uint32
 	// Rules holds the zones' settings. Without it, every zone is a static zone file.
 	Rules       Rules
 	Secondaries Secondaries
@@ -111,6 +112,6 @@ type Options struct {
 	// its serial to be reused. Gone is called when a zone is no longer served, and Failed on
 	// errors.
 	Served func(z *zone.Zone)
-	Gone   func(apex []byte)
-	Failed func(apex []byte, what Trouble, err error)
+	Gone   func(apex wire.Domain)
+	Failed func(apex wire.Domain, what Trouble, err error)
 }

@@ -22,9 +22,9 @@ type Judge interface {
 	// Review returns a *RiskError, or else a function to call once the change is served.
 	Review(p *Proposal) (served func(), err error)
 	// Replaced is called when a zone changes other than by a reviewed update or by generated records.
-	Replaced(apex []byte)
+	Replaced(apex wire.Domain)
 	// Closed is called when a zone that was served to everyone has become private. It must not publish.
-	Closed(apex []byte)
+	Closed(apex wire.Domain)
 }
 
 // RiskError reports a change that is refused because it looks like a mistake.
@@ -34,14 +34,14 @@ type RiskError struct {
 	// Active is the choice of a failover on which the refusal depends, or "".
 	Active string
 	// Needs lists the other zones whose served versions the refused zone needs. Their files wait with it.
-	Needs []string
+	Needs []wire.Domain
 	// Lasts, if set, reports whether the cause of the refusal is still there.
 	Lasts func() bool
 }
 
 // FileRemedy returns the remedy of a RiskError about a file.
-func FileRemedy(w problem.Workflow, apex []byte) string {
-	return w.Apply("correct the files") + ", or accept the change with " + ConfirmCommand(wire.NameString(apex))
+func FileRemedy(w problem.Workflow, apex wire.Domain) string {
+	return w.Apply("correct the files") + ", or accept the change with " + ConfirmCommand(apex.String())
 }
 
 // ConfirmCommand returns the command that accepts the held change of one zone.
@@ -83,7 +83,7 @@ func (p *Publisher) Candidate(z *zone.Zone) Candidate {
 	return Candidate{z, zones.Get(z.Apex()).Program(), func() *world.Table { return zones }, p.compiler(nil)}
 }
 
-func (p *Publisher) compiler(contents map[string]*zone.Zone) func(*zone.Zone) *steer.Program {
+func (p *Publisher) compiler(contents map[wire.Domain]*zone.Zone) func(*zone.Zone) *steer.Program {
 	return func(z *zone.Zone) *steer.Program {
 		program, _ := p.Programs.Compile(z, contents) // publishing reports the problems
 		return program
@@ -110,7 +110,7 @@ func (p *Publisher) reviewEdit(d *draft, k Kind, editions []Version) (served fun
 }
 
 // reviewFiles sets Risk or Served for each valid file that replaces another version.
-func (p *Publisher) reviewFiles(drafts []*draft, contents map[string]*zone.Zone, list []Checked) {
+func (p *Publisher) reviewFiles(drafts []*draft, contents map[wire.Domain]*zone.Zone, list []Checked) {
 	others := sync.OnceValue(func() *world.Table {
 		var c world.Change
 		for i, d := range drafts {
@@ -143,7 +143,7 @@ func (p *Publisher) reviewFiles(drafts []*draft, contents map[string]*zone.Zone,
 
 // holdNeededZones applies RiskError.Needs.
 func holdNeededZones(drafts []*draft, list []Checked) {
-	neededBy := map[string]*RiskError{}
+	neededBy := map[wire.Domain]*RiskError{}
 	for i := range list {
 		if e, isRisky := errors.AsType[*RiskError](list[i].Risk); isRisky {
 			for _, apex := range e.Needs {
@@ -152,7 +152,7 @@ func holdNeededZones(drafts []*draft, list []Checked) {
 		}
 	}
 	for i, d := range drafts {
-		if e := neededBy[string(d.apex)]; e != nil && list[i].Served != nil {
+		if e := neededBy[d.apex]; e != nil && list[i].Served != nil {
 			list[i].Risk = &RiskError{Harm: "belongs to a held change that " + e.Harm, Summary: e.Summary, Remedy: e.Remedy, Active: e.Active}
 		}
 	}
@@ -161,19 +161,19 @@ func holdNeededZones(drafts []*draft, list []Checked) {
 // buildFormerZones returns the served zones, with the last versions of the drafts that are not served. replaced has
 // replacedBy for each draft, and next has the drafts themselves.
 func (p *Publisher) buildFormerZones(drafts []*draft, replaced []*zone.Zone, next *world.Table) *world.Table {
-	last := map[string]*zone.Zone{}
+	last := map[wire.Domain]*zone.Zone{}
 	for i, d := range drafts {
 		if d.zone != nil && p.Serving(d.apex) == nil {
-			last[string(d.apex)] = cmp.Or(replaced[i], d.zone)
+			last[d.apex] = cmp.Or(replaced[i], d.zone)
 		}
 	}
 	var c world.Change
 	for i, d := range drafts {
-		z := last[string(d.apex)]
+		z := last[d.apex]
 		if z == nil {
 			continue
 		}
-		s := next.Get(d.apex)
+		s := next.Named(d.apex)
 		dependsOnOthers := s.Program().HasFailover() && (len(s.Program().With()) > 0 || alias.Present(z))
 		if replaced[i] != nil || dependsOnOthers {
 			s = p.CompileBeside(z, last)
@@ -184,7 +184,7 @@ func (p *Publisher) buildFormerZones(drafts []*draft, replaced []*zone.Zone, nex
 }
 
 // CompileBeside returns z as it would be served beside other versions of some zones. After an error, it has no steering.
-func (p *Publisher) CompileBeside(z *zone.Zone, others map[string]*zone.Zone) *world.Served {
+func (p *Publisher) CompileBeside(z *zone.Zone, others map[wire.Domain]*zone.Zone) *world.Served {
 	if program, _ := p.CompileFile(z, z, others); program != nil {
 		return world.Steered(program)
 	}

@@ -60,7 +60,7 @@ import (
 // Change describes the new state of one zone.
 type Change struct {
 	// Apex is the lower-case zone name in wire format.
-	Apex []byte
+	Apex wire.Domain
 	// Zone is the new version, or nil if the zone was removed or has no data (see Vacant).
 	Zone *zone.Zone
 	// Steering is the program from Check or Compile, or nil if the zone has no steering.
@@ -116,10 +116,10 @@ func New(k *conditions.WorldKeeper, o Options) *Publisher {
 		o.Served = func(*zone.Zone) {}
 	}
 	if o.Gone == nil {
-		o.Gone = func([]byte) {}
+		o.Gone = func(wire.Domain) {}
 	}
 	if o.Failed == nil {
-		o.Failed = func([]byte, Trouble, error) {}
+		o.Failed = func(wire.Domain, Trouble, error) {}
 	}
 	p := &Publisher{conditions: k, o: o, locks: newLocks()}
 	p.State = &StateSync{p: p, outdated: due.NewSignal()}
@@ -133,8 +133,8 @@ func New(k *conditions.WorldKeeper, o Options) *Publisher {
 	p.Programs = &Programs{
 		conditions: k, o: &p.o, storage: p.Storage, rankings: o.Rankings, audiences: p.Audiences,
 		recompiled: p.Signer.recompiled, swapped: p.Aliases.served,
-		dependents: zoneSets{}, withVersions: map[string]*zone.Zone{},
-		charges: map[string]charge{}, charged: map[netip.AddrPort]int64{},
+		dependents: zoneSets{}, withVersions: map[wire.Domain]*zone.Zone{},
+		charges: map[wire.Domain]charge{}, charged: map[netip.AddrPort]int64{},
 	}
 	return p
 }
@@ -159,7 +159,7 @@ func (p *Publisher) Publish(changes []Change) {
 }
 
 // prepareFile returns d ready for finish. If the file is refused, it returns the draft that stands in for it, or nil.
-func (p *Publisher) prepareFile(d *draft, contents map[string]*zone.Zone) *draft {
+func (p *Publisher) prepareFile(d *draft, contents map[wire.Domain]*zone.Zone) *draft {
 	err := p.settle(d, contents)
 	refused := err != nil && !errors.Is(err, ErrPending)
 	if refused || d.staleSerial != nil {
@@ -184,7 +184,7 @@ func (p *Publisher) prepareFile(d *draft, contents map[string]*zone.Zone) *draft
 // settle compiles a version from a file and adds its _state records and serial. Apart from the serial
 // (see usedSerials), the result depends only on the file, the configuration, the active
 // commands and the store. contents holds the zones that change with it.
-func (p *Publisher) settle(d *draft, contents map[string]*zone.Zone) error {
+func (p *Publisher) settle(d *draft, contents map[wire.Domain]*zone.Zone) error {
 	if d.err != nil {
 		return d.err
 	}
@@ -219,8 +219,8 @@ func (p *Publisher) settle(d *draft, contents map[string]*zone.Zone) error {
 	return d.sign.err
 }
 
-func apexesOf(changes []Change) [][]byte {
-	list := make([][]byte, len(changes))
+func apexesOf(changes []Change) []wire.Domain {
+	list := make([]wire.Domain, len(changes))
 	for i := range changes {
 		list[i] = changes[i].Apex
 	}
@@ -355,23 +355,23 @@ func (p *Publisher) swapAndQueue(list []*draft) (unqueued []*zone.Zone) {
 
 // Serving returns the zone that is served at an apex (wire form, lower case),
 // or nil.
-func (p *Publisher) Serving(apex []byte) *zone.Zone { return serving(p.conditions, apex) }
+func (p *Publisher) Serving(apex wire.Domain) *zone.Zone { return serving(p.conditions, apex) }
 
-func serving(k *conditions.WorldKeeper, apex []byte) *zone.Zone {
-	if s := k.World().Zones.Get(apex); s != nil {
+func serving(k *conditions.WorldKeeper, apex wire.Domain) *zone.Zone {
+	if s := k.World().Zones.Named(apex); s != nil {
 		return s.Zone
 	}
 	return nil
 }
 
 // Settled returns the served version of a zone, after any that is in the making.
-func (p *Publisher) Settled(apex []byte) *zone.Zone {
+func (p *Publisher) Settled(apex wire.Domain) *zone.Zone {
 	defer p.locks.lock(apex)()
 	return p.Serving(apex)
 }
 
 // Newest is like Settled, but returns the stored version of a zone that is out of service.
-func (p *Publisher) Newest(apex []byte) *zone.Zone {
+func (p *Publisher) Newest(apex wire.Domain) *zone.Zone {
 	if z := p.Settled(apex); z != nil {
 		return z
 	}

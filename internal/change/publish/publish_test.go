@@ -164,7 +164,7 @@ func newServerOf(t fataler, store conditions.Store) *server {
 	}
 	s.Publisher = New(s.WorldKeeper, Options{
 		Rankings: steer.NewRankings(func() *geo.Table { return table }), Health: s.watch,
-		Failed: func(apex []byte, _ Trouble, _ error) { s.reported = append(s.reported, wire.NameString(apex)) },
+		Failed: func(apex wire.Domain, _ Trouble, _ error) { s.reported = append(s.reported, apex.String()) },
 	})
 	return s
 }
@@ -181,9 +181,9 @@ func (s *server) drained(names ...string) {
 // put publishes zones atomically.
 func (s *server) put(zones ...*zone.Zone) {
 	s.t.Helper()
-	fresh := map[string]*zone.Zone{}
+	fresh := map[wire.Domain]*zone.Zone{}
 	for _, z := range zones {
-		fresh[string(z.Apex())] = z
+		fresh[z.Domain()] = z
 	}
 	var changes []Change
 	for _, z := range zones {
@@ -193,7 +193,7 @@ func (s *server) put(zones ...*zone.Zone) {
 				s.t.Fatalf("cannot compile the steering of %s: %s", wire.NameString(z.Apex()), problems[i].Error())
 			}
 		}
-		changes = append(changes, Change{Apex: z.Apex(), Zone: z, Steering: p})
+		changes = append(changes, Change{Apex: z.Domain(), Zone: z, Steering: p})
 	}
 	s.Publish(changes)
 }
@@ -267,7 +267,7 @@ func TestRebind(t *testing.T) {
 	if old := s.watch.registry.Len(); old > 6 {
 		t.Errorf("%d slots for 4 targets", old)
 	}
-	s.Publish([]Change{{Apex: s.served("example.").Apex()}})
+	s.Publish([]Change{{Apex: s.served("example.").Domain()}})
 	if n := s.served("example."); n != nil {
 		t.Error("the zone is still served after its removal")
 	}
@@ -327,7 +327,7 @@ func TestDependentCopies(t *testing.T) {
 	})
 	t.Run("the other one meanwhile", func(t *testing.T) {
 		s := newServer(t)
-		for s.locks.stripe(shop.Apex()) == s.locks.stripe(infra.Apex()) {
+		for s.locks.stripe(shop.Domain()) == s.locks.stripe(infra.Domain()) {
 			s = newServer(t) // zones that share a lock would deadlock in the nested install
 		}
 		s.o.Rules = rules(func([]byte) ZoneSettings { return ZoneSettings{Copy: true} })
@@ -550,7 +550,7 @@ func TestSlotsNeverMixed(t *testing.T) {
 			},
 			"remove": func(t *rapid.T) {
 				if z := s.served(rapid.SampledFrom(origins).Draw(t, "zone")); z != nil {
-					s.Publish([]Change{{Apex: z.Apex(), Vacant: rapid.Bool().Draw(t, "vacant")}})
+					s.Publish([]Change{{Apex: z.Domain(), Vacant: rapid.Bool().Draw(t, "vacant")}})
 				}
 			},
 			"verdict": func(t *rapid.T) {
@@ -605,9 +605,9 @@ func TestSlotsNeverMixed(t *testing.T) {
 // rules is a set of Rules that lends everything.
 type rules func(apex []byte) ZoneSettings
 
-func (f rules) ZoneSettings(apex []byte) ZoneSettings { return f(apex) }
-func (rules) Lends(_, _ []byte) bool                  { return true }
-func (rules) HasPrimary([]byte, string) bool          { return false }
+func (f rules) ZoneSettings(apex wire.Domain) ZoneSettings { return f([]byte(apex)) }
+func (rules) Lends(_, _ wire.Domain) bool                  { return true }
+func (rules) HasPrimary(wire.Domain, string) bool          { return false }
 
 var transferable = rules(func([]byte) ZoneSettings { return ZoneSettings{Transferable: true} })
 

@@ -36,7 +36,7 @@ func TestVersion2WaitsForAllMembers(t *testing.T) {
 			served := zoneOf(t, "example.", "www A 192.0.2.1\n"+tt.served)
 			next := zoneOf(t, "example.", "www A 192.0.2.1\n"+tt.next)
 			p := newMember(t)
-			p.Publish([]Change{{Apex: served.Apex(), Zone: served, FileHash: 1}})
+			p.Publish([]Change{{Apex: served.Domain(), Zone: served, FileHash: 1}})
 			p.o.Members = tt.members
 			expect := func(what string, err error) {
 				namesMember := err != nil && strings.Contains(err.Error(), "upgrade geodns on ns3")
@@ -44,8 +44,8 @@ func TestVersion2WaitsForAllMembers(t *testing.T) {
 					t.Errorf("the %s got %v, want a refusal that names ns3: %t", what, err, tt.refused)
 				}
 			}
-			expect("file", p.Check([]Change{{Apex: next.Apex(), Zone: next, FileHash: 2}})[0].Err)
-			expect("update", p.Edit(next.Apex(), KindUpdate, func(cur *zone.Zone) []Version {
+			expect("file", p.Check([]Change{{Apex: next.Domain(), Zone: next, FileHash: 2}})[0].Err)
+			expect("update", p.Edit(next.Domain(), KindUpdate, func(cur *zone.Zone) []Version {
 				z, changes, _ := Advance(cur, &zone.Changeset{Del: Removed(cur, next), Add: Removed(next, cur)})
 				return []Version{{Zone: z, Changes: changes}}
 			}))

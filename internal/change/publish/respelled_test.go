@@ -24,8 +24,8 @@ func TestRespelledFileGetsNewSerial(t *testing.T) {
 			p := New(conditions.New(world.NewCurrent(), conditions.Options{}), Options{Store: store, Rules: settings})
 			defer p.Storage.Close()
 			file := zoneOf(t, "example.", owner+" TXT a\n")
-			p.Publish([]Change{{Apex: file.Apex(), Zone: file, FileHash: 1, Respelled: respelled}})
-			return p.Serving(file.Apex()).Serial()
+			p.Publish([]Change{{Apex: file.Domain(), Zone: file, FileHash: 1, Respelled: respelled}})
+			return p.Serving(file.Domain()).Serial()
 		}
 		want := start(`a.\@`, false) + 1
 		for _, when := range []string{"the upgrade", "a restart"} {

@@ -1,6 +1,9 @@
 package publish
 
-import "geodns/internal/dns/zone"
+import (
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
+)
 
 // A zone's updates normally return with its file. But whoever gives the name of a removed private zone to a public file
 // has never seen those updates, because no commit has them.
@@ -13,12 +16,12 @@ func (p *Publisher) returnsPublic(d *draft) bool {
 
 // wasPrivate reports whether the newest version of a zone, which may be nil, was last served as private.
 func (au *Audiences) wasPrivate(z *zone.Zone) bool {
-	return z != nil && (au.Memory(z.Apex()).Closed || !au.of(z).list.IsPublic())
+	return z != nil && (au.Memory(z.Domain()).Closed || !au.of(z).list.IsPublic())
 }
 
 // MustStayRemoved reports whether the stored version of a zone must not stand in for a refused file. A removed
 // private zone would then count as served, and a public file would be merged into it.
-func (p *Publisher) MustStayRemoved(apex []byte) bool {
+func (p *Publisher) MustStayRemoved(apex wire.Domain) bool {
 	if p.o.Store == nil || !p.Storage.last(apex).removed {
 		return false
 	}

@@ -111,7 +111,7 @@ func (x *twins) edit(origin, text string, secondary bool) {
 	_, problems := b.Programs.Compile(z, nil)
 	switch {
 	case !secondary:
-		err := a.Edit(z.Apex(), KindUpdate, func(*zone.Zone) []Version { return list })
+		err := a.Edit(z.Domain(), KindUpdate, func(*zone.Zone) []Version { return list })
 		if want := Failure(problems); fmt.Sprint(err) != fmt.Sprint(want) {
 			x.Fatalf("%s: got %v, want %v", text, err, want)
 		} else if err != nil {
@@ -195,7 +195,7 @@ func (x *twins) describe(i int) (lines []string) {
 		add("probed", k, arrival)
 	}
 	b.Metered(func(u steer.Unit, limits steer.Limits, _ uint64) { add(u, limits) })
-	add(b.Charge(), b.Drained == nil, w.Clock == 0, s.Places(), s.Ramping(), s.Programs.Dependents(s.served("l.example.").Apex()))
+	add(b.Charge(), b.Drained == nil, w.Clock == 0, s.Places(), s.Ramping(), s.Programs.Dependents(s.served("l.example.").Domain()))
 	if s.Save(); i == 1 {
 		s.SaveAll()
 	}
@@ -265,7 +265,7 @@ func TestRevisionLosesItsBase(t *testing.T) {
 	s.put(zoneOf(t, "z.example.", revisedDeclarations+failovers(0, 40, "")))
 	z := s.served("z.example.").Zone
 	e := toggled(t, z, "n0 A 10.1.200.1")[0]
-	d := &draft{apex: z.Apex(), cur: z, zone: e.Zone}
+	d := &draft{apex: z.Domain(), cur: z, zone: e.Zone}
 	d.addChanged(e.Changes)
 	if err := s.Programs.compileEdited(d); err != nil || !d.program.Revised() {
 		t.Fatalf("no revision: %v", err)

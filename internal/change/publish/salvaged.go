@@ -21,7 +21,7 @@ type Salvaged struct {
 
 // survivor returns the baseline that has survived with the salvaged records, if a file made it.
 func (p *Publisher) survivor(s Salvaged) storedBaseline {
-	info, _ := p.o.Store.Zone(s.Zone.Apex()) // on error, there is none
+	info, _ := p.o.Store.Zone(s.Zone.Domain()) // on error, there is none
 	b := baselineOf(info.Seed)
 	if s.FromFile || b.guessed {
 		return storedBaseline{}
@@ -39,7 +39,7 @@ func (p *Publisher) CompareSalvaged(s Salvaged) (edits, rest *zone.Changeset, er
 	}
 	merged := s.Zone
 	if b := p.survivor(s); b.stored && !b.transferred && b.rewound != s.FileHash {
-		before, _, err := p.o.Store.ContentZone(s.Zone.Apex(), zonestore.Seed)
+		before, _, err := p.o.Store.ContentZone(s.Zone.Domain(), zonestore.Seed)
 		if err == nil {
 			merged, _, _, err = merge(before, s.Zone, s.File)
 		}

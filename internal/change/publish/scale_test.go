@@ -56,7 +56,7 @@ func monitored(t *testing.T, zones ...*zone.Zone) *server {
 func compareUpdates(t *testing.T, small, large *server, origin, text string) {
 	cost := func(s *server) uint64 {
 		return allocated(func() {
-			if err := s.Edit(s.served(origin).Apex(), KindUpdate, func(z *zone.Zone) []Version { return toggled(t, z, text) }); err != nil {
+			if err := s.Edit(s.served(origin).Domain(), KindUpdate, func(z *zone.Zone) []Version { return toggled(t, z, text) }); err != nil {
 				t.Fatal(err)
 			}
 			s.Save()
@@ -123,9 +123,9 @@ func TestVerdictVisitsOnlyItsZone(t *testing.T) {
 // visits is a conditions.Links that records the zones that it is asked about.
 type visits map[string]bool
 
-func (v visits) Link(apex []byte) decision.Link {
-	v[wire.NameString(apex)] = true
+func (v visits) Link(apex wire.Domain) decision.Link {
+	v[apex.String()] = true
 	return decision.Connected
 }
 
-func (visits) Verify([]byte) {}
+func (visits) Verify(wire.Domain) {}

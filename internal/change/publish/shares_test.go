@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"geodns/internal/dns/wire"
 	"geodns/internal/steer"
 )
 
@@ -76,7 +77,7 @@ func TestShares(t *testing.T) {
 	version(strings.ReplaceAll(fileSites, "capacity=900", "capacity=1000"), "")
 	step("more capacity", 950, siteLoad{site: "lon", rate: 95, capacity: 1000, judged: true, spill: 0.2875})
 	step("a falling rate ends the spill", 500, siteLoad{site: "lon", rate: 50, capacity: 1000, judged: true})
-	s.Publish([]Change{{Apex: []byte("\x01a\x07example\x00")}, {Apex: []byte("\x01b\x07example\x00")}})
+	s.Publish([]Change{{Apex: wire.Domain("\x01a\x07example\x00")}, {Apex: wire.Domain("\x01b\x07example\x00")}})
 	step("the zones are removed", 0)
 }
 

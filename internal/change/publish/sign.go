@@ -21,7 +21,7 @@ type Keyring interface {
 	// For returns the keys of a local zone, or nil if it must be served unsigned. last is the version
 	// in service or in the store, or else the file. After an error, a signed zone keeps its last
 	// version. For is called for each version, under the zone's lock.
-	For(apex []byte, last *zone.Zone) (*dnssec.Keys, error)
+	For(apex wire.Domain, last *zone.Zone) (*dnssec.Keys, error)
 }
 
 // Errors of a Keyring that change how a zone is treated.
@@ -67,13 +67,13 @@ func (sp *signPlan) on() bool { return sp.keys != nil || sp.err != nil }
 // outdates reports whether cur needs a successor even if no other record has changed.
 func (sp *signPlan) outdates(cur *zone.Zone) bool { return sp.keys != nil && !sp.keys.Published(cur) }
 
-func (s *Signer) handles(apex []byte) bool {
+func (s *Signer) handles(apex wire.Domain) bool {
 	return s.p.o.Keyring != nil && !s.p.o.Rules.ZoneSettings(apex).Copy
 }
 
 // keysFor returns the keys for the version after last, if they and the clock pass the gates.
 func (s *Signer) keysFor(last *zone.Zone) (*dnssec.Keys, error) {
-	keys, err := s.p.o.Keyring.For(last.Apex(), last)
+	keys, err := s.p.o.Keyring.For(last.Domain(), last)
 	if keys != nil && err == nil {
 		err = cmp.Or(keys.Check(), s.checkClock(last))
 	}
@@ -85,9 +85,9 @@ func (s *Signer) keysFor(last *zone.Zone) (*dnssec.Keys, error) {
 
 // Ready returns an error if a successor of z could not be signed now, although it has to be.
 func (s *Signer) Ready(z *zone.Zone) (err error) {
-	if s.handles(z.Apex()) && dnssec.Managed(z) {
+	if s.handles(z.Domain()) && dnssec.Managed(z) {
 		if _, err = s.keysFor(z); err == nil {
-			s.retryRefused(z.Apex())
+			s.retryRefused(z.Domain())
 		}
 	}
 	return err
@@ -225,7 +225,7 @@ func (d *draft) digestPlaceholder(sealed bool) *zone.Changeset {
 	if !sealed {
 		c.Del = have
 	} else if have == nil {
-		c.Add = []wire.RR{{Owner: d.apex, Type: zonemd.Type, Data: []byte{}}}
+		c.Add = []wire.RR{{Owner: []byte(d.apex), Type: zonemd.Type, Data: []byte{}}}
 	}
 	return c
 }

@@ -33,7 +33,7 @@ import (
 
 const day = 24 * time.Hour
 
-var example = []byte("\x07example\x00")
+var example = wire.Domain("\x07example\x00")
 
 // signingServer is a restartable Publisher with a store. It signs the zone example. and its file is text.
 type signingServer struct {
@@ -65,12 +65,12 @@ func newSigningServer(t testing.TB, settings ZoneSettings, keys *dnssec.Keys, te
 	return s
 }
 
-func (s *signingServer) ZoneSettings([]byte) ZoneSettings { return s.settings }
+func (s *signingServer) ZoneSettings(wire.Domain) ZoneSettings { return s.settings }
 
-func (s *signingServer) For(apex []byte, last *zone.Zone) (*dnssec.Keys, error) {
+func (s *signingServer) For(apex wire.Domain, last *zone.Zone) (*dnssec.Keys, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if string(apex) != string(example) {
+	if apex != example {
 		return nil, nil
 	}
 	if s.standby && dnssec.Presigned(last) {
@@ -91,7 +91,7 @@ func (s *signingServer) start() {
 	s.load("")
 	ctx, cancel := context.WithCancel(context.Background())
 	var work sync.WaitGroup
-	work.Go(func() { s.Signer.Run(ctx, func([]byte) { s.load("") }) })
+	work.Go(func() { s.Signer.Run(ctx, func(wire.Domain) { s.load("") }) })
 	s.stop = func() {
 		cancel()
 		work.Wait()
@@ -340,7 +340,7 @@ func TestFoundKeysReleaseRefusedFile(t *testing.T) {
 func TestNoKeysNoVersion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSigningServer(t, ZoneSettings{}, &dnssec.Keys{}, hostsNamed("a"))
-		if served := s.conditions.World().Zones.Get(example); served == nil || served.Zone != nil {
+		if served := s.conditions.World().Zones.Named(example); served == nil || served.Zone != nil {
 			t.Fatalf("the zone without usable keys is served as %v, want SERVFAIL", served)
 		}
 		s.setKeys(testKeys(1), nil)
@@ -402,7 +402,7 @@ func (h *heldSigner) Sign(r io.Reader, digest []byte, o crypto.SignerOpts) ([]by
 // expectTables checks that every rule has tables for its IPv4 addresses or aliases.
 func (s *signingServer) expectTables() {
 	s.t.Helper()
-	p := s.conditions.World().Zones.Get(example).Program()
+	p := s.conditions.World().Zones.Named(example).Program()
 	for _, r := range p.Rules() {
 		if p.Signatures == nil || p.Signatures.Own(r, steer.V4, uint32(time.Now().Unix())) == nil {
 			s.t.Fatalf("%s has no table", r.SteerName)
@@ -415,7 +415,7 @@ func TestTablesFollowAnotherZone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSigningServer(t, ZoneSettings{}, testKeys(1), hostsNamed("a"))
 		lend := func(text string, with ...Change) {
-			c := Change{Apex: []byte("\x04dict\x00")}
+			c := Change{Apex: wire.Domain("\x04dict\x00")}
 			c.Zone, _, _ = WithSerial(zoneOf(t, "dict.", text), 1+9*uint32(len(with)))
 			c.Steering, _ = s.Programs.Compile(c.Zone, nil)
 			s.Publish(append(with, c))

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
@@ -27,7 +26,7 @@ type Signer struct {
 	alone, passing sync.Mutex
 
 	mu    sync.Mutex // never held while another lock is taken
-	zones map[string]*signedZone
+	zones map[wire.Domain]*signedZone
 	queue due.Queue
 	// checkedAt is when the server started or its clock was last confirmed, and checkedWall is the same time without
 	// the monotonic reading. vouched is true if an operator confirmed it.
@@ -58,19 +57,19 @@ const (
 )
 
 func newSigner(p *Publisher) *Signer {
-	return &Signer{p: p, loop: due.NewLoop(), zones: map[string]*signedZone{}, checkedAt: time.Now(), checkedWall: time.Now().Round(0)}
+	return &Signer{p: p, loop: due.NewLoop(), zones: map[wire.Domain]*signedZone{}, checkedAt: time.Now(), checkedWall: time.Now().Round(0)}
 }
 
 // edit changes a zone's state, and schedules a pass after a delay unless one comes earlier. The delay may be noPass.
-func (s *Signer) edit(apex []byte, delay time.Duration, edit func(*signedZone)) {
+func (s *Signer) edit(apex wire.Domain, delay time.Duration, edit func(*signedZone)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	x := s.zones[string(apex)]
+	x := s.zones[apex]
 	if x == nil {
 		// The steering may have changed while the server was stopped.
-		x = &signedZone{next: due.Item{Value: slices.Clone(apex)}, tables: true}
+		x = &signedZone{next: due.Item{Value: apex}, tables: true}
 		delay = 0
-		s.zones[string(apex)] = x
+		s.zones[apex] = x
 	}
 	edit(x)
 	if at := time.Now().Add(delay); delay >= 0 && (!x.next.Scheduled() || at.Before(x.next.At)) {
@@ -80,7 +79,7 @@ func (s *Signer) edit(apex []byte, delay time.Duration, edit func(*signedZone)) 
 }
 
 // track records the result of a zone's gates, and logs a new error.
-func (s *Signer) track(apex []byte, blocked error) {
+func (s *Signer) track(apex wire.Domain, blocked error) {
 	fault := blocked != nil && !errors.Is(blocked, ErrPending)
 	known := true
 	delay := time.Hour
@@ -98,9 +97,9 @@ func (s *Signer) track(apex []byte, blocked error) {
 }
 
 // retryRefused schedules a pass at once if the zone's file waits for a gate that the caller has found open.
-func (s *Signer) retryRefused(apex []byte) {
+func (s *Signer) retryRefused(apex wire.Domain) {
 	s.mu.Lock()
-	x := s.zones[string(apex)]
+	x := s.zones[apex]
 	waits := x != nil && x.reread && x.blocked != nil
 	s.mu.Unlock()
 	if waits {
@@ -109,32 +108,32 @@ func (s *Signer) retryRefused(apex []byte) {
 }
 
 // unblock forgets the gates of a zone that is not signed.
-func (s *Signer) unblock(apex []byte) {
+func (s *Signer) unblock(apex wire.Domain) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if x := s.zones[string(apex)]; x != nil {
+	if x := s.zones[apex]; x != nil {
 		x.blocked = nil
 	}
 }
 
 // Withdraw takes a zone out of service, for as long as the Keyring returns ErrContradicted.
-func (s *Signer) Withdraw(apex []byte, why error) {
-	s.track(apex, SignError{wire.NameString(apex), why})
+func (s *Signer) Withdraw(apex wire.Domain, why error) {
+	s.track(apex, SignError{apex.String(), why})
 	if s.p.Serving(apex) != nil {
 		s.p.Vacate(apex)
 	}
 }
 
-func (s *Signer) withdrawn(apex []byte) bool {
+func (s *Signer) withdrawn(apex wire.Domain) bool {
 	s.mu.Lock()
-	x := s.zones[string(apex)]
+	x := s.zones[apex]
 	contradicted := x != nil && errors.Is(x.blocked, ErrContradicted)
 	s.mu.Unlock()
 	return contradicted && s.handles(apex)
 }
 
 // noteResult records the result of signing, and logs a new error.
-func (s *Signer) noteResult(apex []byte, err error) {
+func (s *Signer) noteResult(apex wire.Domain, err error) {
 	if errors.Is(err, errNothingToSign) || errors.Is(err, context.Canceled) {
 		return
 	}
@@ -152,16 +151,16 @@ func sameError(a, b error) bool { return a != nil && a.Error() == b.Error() }
 
 // recompiled schedules a check of the tables of z, whose steering has changed without a new version.
 func (s *Signer) recompiled(z *zone.Zone) {
-	if dnssec.Managed(z) && s.handles(z.Apex()) {
-		s.edit(z.Apex(), 0, func(x *signedZone) { x.tables = true })
+	if dnssec.Managed(z) && s.handles(z.Domain()) {
+		s.edit(z.Domain(), 0, func(x *signedZone) { x.tables = true })
 	}
 }
 
 // Refresh makes Run examine zones whose keys have changed, or all zones if none is given.
-func (s *Signer) Refresh(apexes ...[]byte) {
+func (s *Signer) Refresh(apexes ...wire.Domain) {
 	if len(apexes) == 0 {
 		for z := range s.p.conditions.World().Zones.Each {
-			apexes = append(apexes, z.Apex())
+			apexes = append(apexes, z.Domain())
 		}
 	}
 	for _, apex := range apexes {
@@ -173,14 +172,14 @@ func (s *Signer) Refresh(apexes ...[]byte) {
 
 // Sync is like Refresh, but waits until the zone is served with its keys. It does not wait for a first
 // signing in the background.
-func (s *Signer) Sync(apex []byte) error {
+func (s *Signer) Sync(apex wire.Domain) error {
 	defer s.Refresh(apex)
 	_, _, err := s.pass(apex, nil)
 	return err
 }
 
 // Run signs what is due until ctx is done. reread loads a zone's file again.
-func (s *Signer) Run(ctx context.Context, reread func(apex []byte)) {
+func (s *Signer) Run(ctx context.Context, reread func(apex wire.Domain)) {
 	var work sync.WaitGroup
 	defer work.Wait()
 	s.Refresh()
@@ -191,7 +190,7 @@ func (s *Signer) Run(ctx context.Context, reread func(apex []byte)) {
 		if item == nil {
 			return wait
 		}
-		apex := item.Value.([]byte)
+		apex := item.Value.(wire.Domain)
 		again, large, err := s.pass(apex, nil)
 		if err != nil {
 			again = retryInterval
@@ -200,7 +199,7 @@ func (s *Signer) Run(ctx context.Context, reread func(apex []byte)) {
 		if large != nil && !was.pending {
 			work.Go(func() { s.signLarge(ctx, apex, large) })
 		}
-		if was.reread && err == nil && s.p.conditions.World().Zones.Get(apex) != nil {
+		if was.reread && err == nil && s.p.conditions.World().Zones.Named(apex) != nil {
 			reread(apex)
 			s.p.State.Refresh()
 		}
@@ -209,22 +208,22 @@ func (s *Signer) Run(ctx context.Context, reread func(apex []byte)) {
 }
 
 // afterPass schedules a zone's next pass, or forgets a zone that needs none. It returns the zone's state before that.
-func (s *Signer) afterPass(apex []byte, again time.Duration, large bool, err error) (was signedZone) {
+func (s *Signer) afterPass(apex wire.Domain, again time.Duration, large bool, err error) (was signedZone) {
 	s.edit(apex, again, func(x *signedZone) {
 		was = *x
 		x.reread = x.reread && err != nil // without an error, the caller reads the file now
 		x.pending = x.pending || large
 		if again < 0 && !x.next.Scheduled() {
-			delete(s.zones, string(apex))
+			delete(s.zones, apex)
 		}
 	})
 	return was
 }
 
 // servedWithKeys returns a zone's entry in the World, or nil, and the keys for its next version.
-func (s *Signer) servedWithKeys(apex []byte) (served *world.Served, keys *dnssec.Keys, err error) {
+func (s *Signer) servedWithKeys(apex wire.Domain) (served *world.Served, keys *dnssec.Keys, err error) {
 	defer s.p.locks.lock(apex)() // waits for a version that is being published
-	served = s.p.conditions.World().Zones.Get(apex)
+	served = s.p.conditions.World().Zones.Named(apex)
 	if served != nil && served.Zone != nil && s.handles(apex) {
 		keys, err = s.keysFor(served.Zone)
 	}
@@ -234,7 +233,7 @@ func (s *Signer) servedWithKeys(apex []byte) (served *world.Served, keys *dnssec
 // pass publishes a version if signing needs one. again is when the next pass is due, or noPass if the zone needs
 // none. Run ignores it after an error, and retries. large holds the keys of a zone that must be signed in the
 // background, whose result is then passed as prepared.
-func (s *Signer) pass(apex []byte, prepared *zone.Zone) (again time.Duration, large *dnssec.Keys, err error) {
+func (s *Signer) pass(apex wire.Domain, prepared *zone.Zone) (again time.Duration, large *dnssec.Keys, err error) {
 	s.passing.Lock()
 	defer s.passing.Unlock()
 	served, keys, err := s.servedWithKeys(apex)
@@ -268,7 +267,7 @@ func (s *Signer) pass(apex []byte, prepared *zone.Zone) (again time.Duration, la
 }
 
 // passWithoutKeys is the pass for a zone that this server is not to sign. It removes the signatures that were made here.
-func (s *Signer) passWithoutKeys(apex []byte, z *zone.Zone, r renewal) (again time.Duration, err error) {
+func (s *Signer) passWithoutKeys(apex wire.Domain, z *zone.Zone, r renewal) (again time.Duration, err error) {
 	s.edit(apex, noPass, func(x *signedZone) { x.blocked, x.failed = nil, nil })
 	if !z.Signed() {
 		return noPass, nil
@@ -281,7 +280,7 @@ func (s *Signer) passWithoutKeys(apex []byte, z *zone.Zone, r renewal) (again ti
 }
 
 // renew is the pass for a zone that is already signed here.
-func (s *Signer) renew(apex []byte, z *zone.Zone, keys *dnssec.Keys, r renewal) (again time.Duration, err error) {
+func (s *Signer) renew(apex wire.Domain, z *zone.Zone, keys *dnssec.Keys, r renewal) (again time.Duration, err error) {
 	r.tables = s.takeTables(apex, z)
 	r.names, again = dnssec.Due(z, keys, time.Now())
 	if !keys.Published(z) {
@@ -297,7 +296,7 @@ func (s *Signer) renew(apex []byte, z *zone.Zone, keys *dnssec.Keys, r renewal) 
 
 // publishPass publishes the version of a pass, and notes what remains to be done. reread is true if the zone's file must
 // then be read again, because signing here has ended or has replaced another signer.
-func (s *Signer) publishPass(apex []byte, r renewal, note string, reread bool) error {
+func (s *Signer) publishPass(apex wire.Domain, r renewal, note string, reread bool) error {
 	err := s.publish(apex, r, note)
 	if errors.Is(err, errNothingToSign) {
 		err = nil
@@ -313,7 +312,7 @@ func (s *Signer) publishPass(apex []byte, r renewal, note string, reread bool) e
 }
 
 // takeTables reports whether the tables of z must be examined, and clears the mark that asks for that.
-func (s *Signer) takeTables(apex []byte, z *zone.Zone) (examine bool) {
+func (s *Signer) takeTables(apex wire.Domain, z *zone.Zone) (examine bool) {
 	s.edit(apex, noPass, func(x *signedZone) {
 		examine = x.tables && steer.Declared(z)
 		x.tables = false
@@ -322,7 +321,7 @@ func (s *Signer) takeTables(apex []byte, z *zone.Zone) (examine bool) {
 }
 
 // publish makes a version that changes only the serial and what signing adds.
-func (s *Signer) publish(apex []byte, r renewal, note string) error {
+func (s *Signer) publish(apex wire.Domain, r renewal, note string) error {
 	var next uint32
 	err := s.p.generate(apex, KindSignatures, func(cur *zone.Zone) *Version {
 		next = cur.Serial() + 1
@@ -333,7 +332,7 @@ func (s *Signer) publish(apex []byte, r renewal, note string) error {
 			return errNothingToSign
 		}
 		why := fmt.Errorf("a new version would overtake serial %d on a secondary; see geodns status --peers", next)
-		err = SignError{wire.NameString(apex), why}
+		err = SignError{apex.String(), why}
 		s.noteResult(apex, err)
 	}
 	return err
@@ -341,11 +340,11 @@ func (s *Signer) publish(apex []byte, r renewal, note string) error {
 
 // signLarge signs a snapshot without holding the zone's lock, and then catches up with the changes
 // that were served meanwhile.
-func (s *Signer) signLarge(ctx context.Context, apex []byte, keys *dnssec.Keys) {
+func (s *Signer) signLarge(ctx context.Context, apex wire.Domain, keys *dnssec.Keys) {
 	s.alone.Lock()
 	defer s.alone.Unlock()
 	defer s.edit(apex, retryInterval, func(x *signedZone) { x.pending = false })
-	served := s.p.conditions.World().Zones.Get(apex)
+	served := s.p.conditions.World().Zones.Named(apex)
 	if served == nil || served.Zone == nil || ctx.Err() != nil {
 		return
 	}
@@ -369,10 +368,10 @@ type SigningStatus struct {
 }
 
 // Status returns the state of a local or secondary zone.
-func (s *Signer) Status(apex []byte) (st SigningStatus) {
+func (s *Signer) Status(apex wire.Domain) (st SigningStatus) {
 	var x signedZone
 	s.mu.Lock()
-	if state := s.zones[string(apex)]; state != nil {
+	if state := s.zones[apex]; state != nil {
 		x = *state
 	}
 	s.mu.Unlock()

@@ -87,7 +87,7 @@ func (d *draft) isFileAlone() bool { return d.origin == fromFile && !d.source.Mo
 
 // withFile stamps a restored version with its file, so that loading an unchanged file makes no further version.
 func (p *Publisher) withFile(z, file *zone.Zone) (*zone.Zone, error) {
-	s := lineage.Stamp{Writer: p.o.Rules.ZoneSettings(z.Apex()).Writer, File: file.Digest()}
+	s := lineage.Stamp{Writer: p.o.Rules.ZoneSettings(z.Domain()).Writer, File: file.Digest()}
 	if s.Term == 0 || dnssec.Presigned(z) {
 		return z, nil
 	}
@@ -113,12 +113,12 @@ func (p *Publisher) Unclaimed(z *zone.Zone) bool {
 	if z == nil || !canCarryStamp(z) {
 		return false
 	}
-	t, was := p.o.Rules.ZoneSettings(z.Apex()), lineage.Of(z)
+	t, was := p.o.Rules.ZoneSettings(z.Domain()), lineage.Of(z)
 	return was.Role != t.Role && (!t.Strict || t.Updates || was.Term == 0)
 }
 
 // Claim publishes the first version in the current term of a zone that is Unclaimed.
-func (p *Publisher) Claim(apex []byte) error {
+func (p *Publisher) Claim(apex wire.Domain) error {
 	if !p.Unclaimed(p.Serving(apex)) {
 		return nil
 	}

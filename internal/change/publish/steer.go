@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/steer"
 	"geodns/internal/steer/conditions"
@@ -30,8 +31,8 @@ type Programs struct {
 	dependents zoneSets
 	// withVersions holds older zone versions that with= still resolves to, because their sites, nodes and
 	// checks are unchanged.
-	withVersions map[string]*zone.Zone
-	charges      map[string]charge        // by apex
+	withVersions map[wire.Domain]*zone.Zone
+	charges      map[wire.Domain]charge   // by apex
 	charged      map[netip.AddrPort]int64 // totals by primary
 }
 
@@ -54,15 +55,15 @@ func Failure(problems []steer.Problem) error {
 
 // Compile compiles a zone's steering policies. others holds the zones to be published with it, by
 // apex. The program is nil if compilation fails.
-func (ps *Programs) Compile(z *zone.Zone, others map[string]*zone.Zone) (*steer.Program, []steer.Problem) {
+func (ps *Programs) Compile(z *zone.Zone, others map[wire.Domain]*zone.Zone) (*steer.Program, []steer.Problem) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
-	return ps.compile(z, others, nil, ps.o.Rules.ZoneSettings(z.Apex()).Copy)
+	return ps.compile(z, others, nil, ps.o.Rules.ZoneSettings(z.Domain()).Copy)
 }
 
 // compileStrict compiles the steering of a version that differs from its file, and fails on any
 // error.
-func (ps *Programs) compileStrict(d *draft, others map[string]*zone.Zone) error {
+func (ps *Programs) compileStrict(d *draft, others map[wire.Domain]*zone.Zone) error {
 	var problems []steer.Problem
 	d.program, problems = ps.Compile(d.zone, others)
 	return Failure(problems)
@@ -77,8 +78,8 @@ func (ps *Programs) compileLenient(d *draft) (problems []steer.Problem) {
 }
 
 // steer compiles a zone's steering policies, falling back to the previous ones on error.
-func (ps *Programs) steer(z *zone.Zone, others map[string]*zone.Zone, old *steer.Program) (*steer.Program, []steer.Problem) {
-	program, problems := ps.compile(z, others, old, ps.o.Rules.ZoneSettings(z.Apex()).Copy)
+func (ps *Programs) steer(z *zone.Zone, others map[wire.Domain]*zone.Zone, old *steer.Program) (*steer.Program, []steer.Problem) {
+	program, problems := ps.compile(z, others, old, ps.o.Rules.ZoneSettings(z.Domain()).Copy)
 	if Failure(problems) != nil {
 		program, _ = ps.compile(z, others, old, true)
 	}
@@ -87,7 +88,7 @@ func (ps *Programs) steer(z *zone.Zone, others map[string]*zone.Zone, old *steer
 
 // revise is like steer, but recompiles only the policies that a draft's changes affect, if possible.
 func (ps *Programs) revise(d *draft) (*steer.Program, []steer.Problem) {
-	old := ps.conditions.World().Zones.Get(d.apex).Program()
+	old := ps.conditions.World().Zones.Named(d.apex).Program()
 	if old == nil || d.changed == nil {
 		return ps.steer(d.zone, nil, nil)
 	}
@@ -120,11 +121,11 @@ func (ps *Programs) compileEdited(d *draft) error {
 
 // recompile compiles a served zone after a dependency changed. Policies that no longer compile are
 // carried over from old.
-func (ps *Programs) recompile(z *zone.Zone, old *steer.Program, others map[string]*zone.Zone) *steer.Program {
+func (ps *Programs) recompile(z *zone.Zone, old *steer.Program, others map[wire.Domain]*zone.Zone) *steer.Program {
 	program, problems := ps.steer(z, others, old)
 	ps.recompiled(z)
 	if err := Failure(problems); err != nil {
-		ps.o.Failed(z.Apex(), Outdated, err)
+		ps.o.Failed(z.Domain(), Outdated, err)
 	}
 	return program
 }
@@ -132,19 +133,19 @@ func (ps *Programs) recompile(z *zone.Zone, old *steer.Program, others map[strin
 // compile compiles a zone's steering. If lenient is set, invalid policies fall back to old (if not
 // nil), the served program or the state from before a restart. The caller must hold ps.mu.
 func (ps *Programs) compile(
-	z *zone.Zone, others map[string]*zone.Zone, old *steer.Program, lenient bool,
+	z *zone.Zone, others map[wire.Domain]*zone.Zone, old *steer.Program, lenient bool,
 ) (*steer.Program, []steer.Problem) {
 	return steer.Compile(z, ps.options(z, others, old, lenient))
 }
 
-func (ps *Programs) options(z *zone.Zone, others map[string]*zone.Zone, old *steer.Program, lenient bool) steer.Options {
+func (ps *Programs) options(z *zone.Zone, others map[wire.Domain]*zone.Zone, old *steer.Program, lenient bool) steer.Options {
 	o := steer.Options{
 		Rankings: ps.rankings, WithCache: &ps.withCache, Lenient: lenient,
-		Charged: ps.chargedByOthers(z.Apex()), With: func(apex []byte) *zone.Zone {
-			if !ps.lends(apex, z.Apex()) {
+		Charged: ps.chargedByOthers(z.Domain()), With: func(apex wire.Domain) *zone.Zone {
+			if !ps.lends(apex, z.Domain()) {
 				return nil
 			}
-			if z := others[string(apex)]; z != nil {
+			if z := others[apex]; z != nil {
 				return z
 			}
 			if z := ps.withVersion(apex); z != nil {
@@ -154,17 +155,17 @@ func (ps *Programs) options(z *zone.Zone, others map[string]*zone.Zone, old *ste
 			return ps.storage.loadNewest(apex)
 		},
 	}
-	ungranted, _ := ps.storage.lastComparison(z.Apex())
-	o.Dynamic = ps.o.Rules.ZoneSettings(z.Apex()).Updates || ungranted.differs
+	ungranted, _ := ps.storage.lastComparison(z.Domain())
+	o.Dynamic = ps.o.Rules.ZoneSettings(z.Domain()).Updates || ungranted.differs
 	if lenient {
-		o.Last = ps.formers(z.Apex(), old)
+		o.Last = ps.formers(z.Domain(), old)
 	}
 	return o
 }
 
 // formers returns a function that looks up an owner's previous policies in old and ps.conditions,
 // omitting with= zones that are no longer permitted.
-func (ps *Programs) formers(apex []byte, old *steer.Program) func(owner []byte) []steer.FallbackPolicy {
+func (ps *Programs) formers(apex wire.Domain, old *steer.Program) func(owner []byte) []steer.FallbackPolicy {
 	var known func(owner []byte) []steer.FallbackPolicy // loaded lazily, because most zones never need it
 	return func(owner []byte) []steer.FallbackPolicy {
 		if known == nil {
@@ -172,7 +173,7 @@ func (ps *Programs) formers(apex []byte, old *steer.Program) func(owner []byte) 
 		}
 		list := append(old.FallbackPolicies(owner), known(owner)...)
 		for i := range list {
-			if with := list[i].With; with != nil && !ps.lends(with.Apex(), apex) {
+			if with := list[i].With; with != nil && !ps.lends(with.Domain(), apex) {
 				list[i].With = nil
 			}
 		}
@@ -182,17 +183,17 @@ func (ps *Programs) formers(apex []byte, old *steer.Program) func(owner []byte) 
 
 // needsRecompile reports whether a program's inputs have changed since it was compiled, for example
 // because two transfers finished together.
-func (ps *Programs) needsRecompile(program *steer.Program, others map[string]*zone.Zone) bool {
+func (ps *Programs) needsRecompile(program *steer.Program, others map[wire.Domain]*zone.Zone) bool {
 	for i, apex := range program.With() {
-		z := others[string(apex)]
+		z := others[apex]
 		if z == nil {
 			z = ps.withVersion(apex)
 		}
-		if z != program.CompiledWith(i) && ps.lends(apex, program.Zone().Apex()) {
+		if z != program.CompiledWith(i) && ps.lends(apex, program.Zone().Domain()) {
 			return true
 		}
 	}
-	return program.Rankings() != ps.rankings || program.Charge() > max(0, steer.SharedBudget-ps.chargedByOthers(program.Zone().Apex()))
+	return program.Rankings() != ps.rankings || program.Charge() > max(0, steer.SharedBudget-ps.chargedByOthers(program.Zone().Domain()))
 }
 
 // SetRankings recompiles all steering with new geolocation data and publishes the result

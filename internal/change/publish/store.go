@@ -18,7 +18,7 @@ type Storage struct {
 	o          *Options
 	locks      *locks
 	// baselineChanged is called after a zone's baseline has been stored.
-	baselineChanged func(apex []byte)
+	baselineChanged func(apex wire.Domain)
 
 	behind       *writeQueue
 	compacting   sync.WaitGroup
@@ -82,7 +82,7 @@ func (st *Storage) queueWrite(d *draft) bool {
 
 // storedState waits for pending writes and returns a zone's stored state. It retries any failed
 // write, and returns an error if the retry fails.
-func (st *Storage) storedState(apex []byte) (k storedZone, err error) {
+func (st *Storage) storedState(apex wire.Domain) (k storedZone, err error) {
 	if st.o.Store == nil {
 		return k, nil
 	}
@@ -98,7 +98,7 @@ func (st *Storage) storedState(apex []byte) (k storedZone, err error) {
 }
 
 // catchUp waits for a zone's pending writes, and retries the one that failed, if any.
-func (st *Storage) catchUp(apex []byte) (failedWrite *draft, err error) {
+func (st *Storage) catchUp(apex wire.Domain) (failedWrite *draft, err error) {
 	st.behind.wait(apex)
 	if failedWrite = st.behind.failedWrite(apex); failedWrite != nil {
 		err = st.keep(failedWrite)
@@ -221,15 +221,15 @@ func serialIn(list []wire.RR) uint32 {
 
 // compact stores a new snapshot of a zone once many changes have accumulated. Only one compaction
 // runs per zone, because each writes the whole zone.
-func (st *Storage) compact(apex []byte) {
+func (st *Storage) compact(apex wire.Domain) {
 	if due, err := st.o.Store.NeedsCompaction(apex); err != nil || !due {
 		return
 	}
-	if _, busy := st.compacted.LoadOrStore(string(apex), true); busy {
+	if _, busy := st.compacted.LoadOrStore(apex, true); busy {
 		return
 	}
 	st.compacting.Go(func() {
-		defer st.compacted.Delete(string(apex))
+		defer st.compacted.Delete(apex)
 		if z := serving(st.conditions, apex); z != nil {
 			if err := st.o.Store.Compact(apex, zonestore.RecordsOf(z)); err != nil {
 				st.o.Failed(apex, CompactionFailed, err)
@@ -240,7 +240,7 @@ func (st *Storage) compact(apex []byte) {
 
 // loadNewest returns a zone's newest version from the retry queue or the store, or nil. It is for
 // zones that are not currently served.
-func (st *Storage) loadNewest(apex []byte) *zone.Zone {
+func (st *Storage) loadNewest(apex wire.Domain) *zone.Zone {
 	if st.o.Store == nil {
 		return nil
 	}
@@ -262,7 +262,7 @@ type storedZone struct {
 	baseline     storedBaseline
 }
 
-func (st *Storage) last(apex []byte) storedZone {
+func (st *Storage) last(apex wire.Domain) storedZone {
 	info, err := st.o.Store.Zone(apex)
 	if err != nil && !errors.Is(err, zonestore.ErrNotFound) {
 		st.o.Failed(apex, HistoryReadFailed, err)
@@ -274,7 +274,7 @@ func (st *Storage) last(apex []byte) storedZone {
 }
 
 // DiffersFromFile reports whether a zone has changes that did not come from its file.
-func (st *Storage) DiffersFromFile(apex []byte) bool {
+func (st *Storage) DiffersFromFile(apex wire.Domain) bool {
 	return st.o.Store != nil && st.last(apex).source.Modified
 }
 

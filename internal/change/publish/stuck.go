@@ -11,26 +11,26 @@ import (
 // stuckZones is the set of zones whose _state records could not be brought up to date.
 type stuckZones struct {
 	mu     sync.Mutex // taken before the World's lock
-	apexes map[string]bool
+	apexes map[wire.Domain]bool
 }
 
-func (s *stuckZones) add(apex []byte) {
+func (s *stuckZones) add(apex wire.Domain) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.apexes == nil {
-		s.apexes = map[string]bool{}
+		s.apexes = map[wire.Domain]bool{}
 	}
-	s.apexes[string(apex)] = true
+	s.apexes[apex] = true
 }
 
 // StuckDecisions returns, by apex, the failover decisions that zones lack because no new version could be made.
-func (y *StateSync) StuckDecisions() map[string][]wire.RR {
+func (y *StateSync) StuckDecisions() map[wire.Domain][]wire.RR {
 	y.stuck.mu.Lock()
 	defer y.stuck.mu.Unlock()
-	all := map[string][]wire.RR{}
+	all := map[wire.Domain][]wire.RR{}
 	for apex := range y.stuck.apexes {
 		var missing []wire.RR
-		if s := y.p.conditions.World().Zones.Get([]byte(apex)); y.steersLocally(s) {
+		if s := y.p.conditions.World().Zones.Named(apex); y.steersLocally(s) {
 			missing = without(y.p.conditions.ToPublish(s.Program()), CommandsOf(s.Zone, s.Program()))
 		}
 		if len(missing) > 0 {
@@ -44,5 +44,5 @@ func (y *StateSync) StuckDecisions() map[string][]wire.RR {
 
 // steersLocally reports whether s, which may be nil, is a steered zone whose versions are made here.
 func (y *StateSync) steersLocally(s *world.Served) bool {
-	return s != nil && s.Zone != nil && s.Steering != nil && !dnssec.Presigned(s.Zone) && !y.p.o.Rules.ZoneSettings(s.Apex()).Copy
+	return s != nil && s.Zone != nil && s.Steering != nil && !dnssec.Presigned(s.Zone) && !y.p.o.Rules.ZoneSettings(s.Domain()).Copy
 }

@@ -29,7 +29,7 @@ func TestStuckDecisions(t *testing.T) {
 				t.Helper()
 				s.State.All()
 				synctest.Wait()
-				if got := s.State.StuckDecisions()[string(example)]; len(got) != want {
+				if got := s.State.StuckDecisions()[example]; len(got) != want {
 					t.Fatalf("%s: %d decisions are stuck, want %d", name, len(got), want)
 				}
 			}
@@ -57,7 +57,7 @@ func TestAnnouncedDecisionCountsAsPublished(t *testing.T) {
 	p.settle()
 	announce := func(records []wire.RR, want string, reports int) {
 		t.Helper()
-		if err := p.secondary.SetAnnounced([]byte(dbApex), records); err != nil {
+		if err := p.secondary.SetAnnounced(wire.Domain(dbApex), records); err != nil {
 			t.Fatal(err)
 		}
 		p.secondary.want("a.example.", "db", want)
@@ -66,7 +66,7 @@ func TestAnnouncedDecisionCountsAsPublished(t *testing.T) {
 		}
 	}
 	p.command(conditions.FailbackOrder{To: "192.0.2.2"})
-	moved := p.primary.Decisions([]byte(dbApex))
+	moved := p.primary.Decisions(wire.Domain(dbApex))
 	announce(moved, "192.0.2.2", 0)
 	announce(nil, "192.0.2.2", 1) // the next primary may have missed it
 

@@ -3,6 +3,7 @@ package publish
 import (
 	"maps"
 
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/steer"
 	"geodns/internal/steer/world"
@@ -25,16 +26,16 @@ func (ps *Programs) swap(list []*draft) {
 // swapLocked is like swap, with ps.mu held.
 func (ps *Programs) swapLocked(list []*draft) {
 	var c world.Change
-	batch := map[string]*zone.Zone{} // for each zone in list, the version that with= resolves to from now on
-	dependents := map[string]bool{}  // the zones that must be compiled again, because of with=
+	batch := map[wire.Domain]*zone.Zone{} // for each zone in list, the version that with= resolves to from now on
+	dependents := map[wire.Domain]bool{}  // the zones that must be compiled again, because of with=
 	zones := ps.conditions.World().Zones
 	for _, d := range list {
 		ps.audiences.noteVersion(d)
 		version, unchanged := ps.updateWithVersion(d)
-		batch[string(d.apex)] = version
+		batch[d.apex] = version
 		// A zone that leaves service does not affect its dependents, because with= then resolves to its stored version.
 		if d.zone != nil && !unchanged {
-			maps.Copy(dependents, ps.dependents[string(d.apex)])
+			maps.Copy(dependents, ps.dependents[d.apex])
 		}
 		switch {
 		case d.zone != nil: // it is added below, with its program
@@ -46,7 +47,7 @@ func (ps *Programs) swapLocked(list []*draft) {
 	}
 	for apex := range dependents {
 		if _, inBatch := batch[apex]; !inBatch { // the next loop handles those in the batch
-			s := zones.Get([]byte(apex))
+			s := zones.Named(apex)
 			c.Put = append(c.Put, ps.bound(s.Zone, ps.recompile(s.Zone, s.Steering.Program, batch)))
 		}
 	}
@@ -70,7 +71,7 @@ func (ps *Programs) swapLocked(list []*draft) {
 }
 
 // staleProgram reports whether d.program must be compiled again before it is served.
-func (ps *Programs) staleProgram(d *draft, batch map[string]*zone.Zone) bool {
+func (ps *Programs) staleProgram(d *draft, batch map[wire.Domain]*zone.Zone) bool {
 	// This is only a safeguard: each stage that amends d.zone carries the program over. If one did not, its records
 	// would be lost, because the World takes the zone from the program.
 	if d.program.Zone() != d.zone {
@@ -84,18 +85,18 @@ func (ps *Programs) staleProgram(d *draft, batch map[string]*zone.Zone) bool {
 // happens if the served zone is recompiled, or switches between primary and secondary, while d is
 // being stored.
 func (ps *Programs) lostBase(d *draft) bool {
-	s := ps.conditions.World().Zones.Get(d.apex)
+	s := ps.conditions.World().Zones.Named(d.apex)
 	return d.program.Revised() && (d.program.RevisionOf(s.Program()) == nil || s.Steering.Copy != ps.o.Rules.ZoneSettings(d.apex).Copy)
 }
 
 // bound prepares a zone for serving and starts monitoring its probe targets.
 func (ps *Programs) bound(z *zone.Zone, program *steer.Program) *world.Served {
-	ps.setCharge(z.Apex(), program)
+	ps.setCharge(z.Domain(), program)
 	if program == nil {
 		return world.Serve(z)
 	}
 	s := world.Steered(program)
-	s.Steering.Copy = ps.o.Rules.ZoneSettings(z.Apex()).Copy
+	s.Steering.Copy = ps.o.Rules.ZoneSettings(z.Domain()).Copy
 	w := ps.conditions.World()
 	before := w.Zones.Get(z.Apex())
 	arrivals := func() []steer.Arrival {
@@ -126,14 +127,14 @@ func (ps *Programs) serve(c world.Change) {
 	ps.conditions.Serve(c)
 	for _, s := range c.Put {
 		was := before.Get(s.Apex())
-		ps.release(s.Apex(), was, s)
+		ps.release(s.Domain(), was, s)
 		wasPublic := was != nil && was.Zone != nil && was.Access.IsPublic()
 		if wasPublic && !s.Access.IsPublic() && ps.o.Judge != nil {
-			ps.o.Judge.Closed(s.Apex())
+			ps.o.Judge.Closed(s.Domain())
 		}
 	}
 	for _, apex := range c.Remove {
-		ps.release(apex, before.Get(apex), nil)
+		ps.release(apex, before.Named(apex), nil)
 	}
 }
 
@@ -160,7 +161,7 @@ func (ps *Programs) ApplyAccess() {
 
 // release drops the health slots and with= references that a zone no longer needs. Either version
 // may be nil.
-func (ps *Programs) release(apex []byte, old, next *world.Served) {
+func (ps *Programs) release(apex wire.Domain, old, next *world.Served) {
 	was, is := old.Program(), next.Program()
 	if v := is.RevisionOf(was); v != nil {
 		if len(v.Retired) > 0 && next.Steering.Slots != nil {

@@ -24,7 +24,7 @@ func TestCopiesShareAWorld(t *testing.T) {
 		b.Add(&wire.RR{Owner: apex, Type: wire.TypeNS, Data: []byte{0}})
 		z, _ := b.Finish()
 		calls.Go(func() {
-			s.Programs.swap([]*draft{{apex: apex, zone: z, mode: storeBestEffort}})
+			s.Programs.swap([]*draft{{apex: wire.Domain(apex), zone: z, mode: storeBestEffort}})
 			worlds[i] = s.live.Load()
 		})
 	}

@@ -26,7 +26,7 @@ type updatesFound struct {
 // HasUngrantedUpdates reports whether updates make a zone differ from its file, although no key may send more.
 // z is its newest version, or nil.
 func (st *Storage) HasUngrantedUpdates(z *zone.Zone) bool {
-	return z != nil && !st.o.Rules.ZoneSettings(z.Apex()).Updates && st.findUpdates(z).differs
+	return z != nil && !st.o.Rules.ZoneSettings(z.Domain()).Updates && st.findUpdates(z).differs
 }
 
 // HasLastingUpdates reports whether the newest version of a zone differs from its file in more than ACME challenges.
@@ -37,14 +37,14 @@ func (st *Storage) findUpdates(z *zone.Zone) (found updatesFound) {
 	if st.o.Store == nil {
 		return found
 	}
-	kept := st.last(z.Apex())
+	kept := st.last(z.Domain())
 	stamp := lineage.Of(z)
 	fromOutside := kept.source.Inherited() && stamp.Content != lineage.Updated
 	if kept.lacksUpdates(z) || fromOutside {
-		st.ungranted.Delete(string(z.Apex()))
+		st.ungranted.Delete(z.Domain())
 		return found
 	}
-	if last, ok := st.lastComparison(z.Apex()); ok && last.serial == z.Serial() && last.baseline == kept.baseline {
+	if last, ok := st.lastComparison(z.Domain()); ok && last.serial == z.Serial() && last.baseline == kept.baseline {
 		return last
 	}
 	found = updatesFound{serial: z.Serial(), baseline: kept.baseline}
@@ -54,11 +54,11 @@ func (st *Storage) findUpdates(z *zone.Zone) (found updatesFound) {
 		found.differs = !undo.Empty()
 		found.lasting = slices.ContainsFunc(undo.Del, lasts) || slices.ContainsFunc(undo.Add, lasts)
 	} else {
-		rules := st.o.Rules.ZoneSettings(z.Apex())
+		rules := st.o.Rules.ZoneSettings(z.Domain())
 		found.differs = stamp.Content == lineage.Updated && rules.Member
 		found.lasting = found.differs && !rules.Updates // otherwise challenges explain the stamp
 	}
-	st.ungranted.Store(string(z.Apex()), found)
+	st.ungranted.Store(z.Domain(), found)
 	return found
 }
 
@@ -71,8 +71,8 @@ func ShowsUpdates(z *zonestore.ZoneInfo) bool {
 }
 
 // lastComparison returns what findUpdates has last found. It does not read the store.
-func (st *Storage) lastComparison(apex []byte) (found updatesFound, ok bool) {
-	value, _ := st.ungranted.Load(string(apex))
+func (st *Storage) lastComparison(apex wire.Domain) (found updatesFound, ok bool) {
+	value, _ := st.ungranted.Load(apex)
 	found, ok = value.(updatesFound)
 	return found, ok
 }

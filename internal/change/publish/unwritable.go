@@ -1,16 +1,20 @@
 package publish
 
-import "time"
+import (
+	"time"
+
+	"geodns/internal/dns/wire"
+)
 
 // WriteFailure describes a change that was refused because it could not be stored.
 type WriteFailure struct {
-	Apex []byte
+	Apex wire.Domain
 	At   time.Time
 	Err  error
 }
 
 // noteWrite records the result of storing a version that has no other copy.
-func (st *Storage) noteWrite(apex []byte, err error) {
+func (st *Storage) noteWrite(apex wire.Domain, err error) {
 	if err == nil {
 		st.writeFailure.Store(nil)
 	} else {

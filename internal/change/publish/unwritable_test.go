@@ -6,6 +6,7 @@ import (
 	"syscall"
 	"testing"
 
+	"geodns/internal/dns/wire"
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/world"
 	"geodns/internal/zonestore"
@@ -21,7 +22,7 @@ func TestStoredCopyEndsAWriteFailure(t *testing.T) {
 	p := New(conditions.New(world.NewCurrent(), conditions.Options{}), Options{Store: store})
 	defer p.Storage.Close()
 	z := zoneOf(t, "a.example.", "www A 192.0.2.1\n")
-	p.Storage.noteWrite(z.Apex(), syscall.ENOSPC)
+	p.Storage.noteWrite(z.Domain(), syscall.ENOSPC)
 	p.Install(z, nil, zonestore.FromTransfer, "", nil)
 	if got := p.Storage.LastWriteFailure(); got != nil {
 		t.Errorf("LastWriteFailure() = %+v after a copy was stored, want nil", got)
@@ -45,12 +46,12 @@ func TestSteeringSurvivesAnUnstoredSerial(t *testing.T) {
 		if err := Failure(problems); err != nil {
 			t.Fatal(err)
 		}
-		p.Publish([]Change{{Apex: z.Apex(), Zone: z, Steering: program, FileHash: fileHash}})
+		p.Publish([]Change{{Apex: z.Domain(), Zone: z, Steering: program, FileHash: fileHash}})
 		p.Storage.Flush()
 		return live.Load().Zones.Get(z.Apex())
 	}
 	start(1)
-	if err := store.NoteUnstored([]byte(apex), 5); err != nil {
+	if err := store.NoteUnstored(wire.Domain(apex), 5); err != nil {
 		t.Fatal(err)
 	}
 	s := start(2) // only a comment has changed

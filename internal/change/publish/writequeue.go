@@ -1,6 +1,10 @@
 package publish
 
-import "sync"
+import (
+	"sync"
+
+	"geodns/internal/dns/wire"
+)
 
 // writeQueue is the write-behind queue. It stores versions that are already served, then announces
 // them. Each zone's versions are stored in order.
@@ -10,14 +14,14 @@ type writeQueue struct {
 	done *sync.Cond
 	// drafts holds the pending versions by apex; an entry remains while a worker handles the zone.
 	// waiting is the queue of zones, and running is the number of workers.
-	drafts  map[string][]*draft
-	waiting []string
+	drafts  map[wire.Domain][]*draft
+	waiting []wire.Domain
 	running int
 	// failedWrites holds each zone's newest version that could not be stored, by apex.
-	failedWrites map[string]*draft
+	failedWrites map[wire.Domain]*draft
 	// expected holds the apexes of zones with a write about to be queued. Their new version may
 	// already be live.
-	expected map[string]bool
+	expected map[wire.Domain]bool
 }
 
 // maxWriters limits how many zones are stored concurrently. Concurrent writes share the cost of an
@@ -25,7 +29,7 @@ type writeQueue struct {
 const maxWriters = 32
 
 func newWriteQueue(st *Storage) *writeQueue {
-	q := &writeQueue{st: st, drafts: map[string][]*draft{}, failedWrites: map[string]*draft{}, expected: map[string]bool{}}
+	q := &writeQueue{st: st, drafts: map[wire.Domain][]*draft{}, failedWrites: map[wire.Domain]*draft{}, expected: map[wire.Domain]bool{}}
 	q.done = sync.NewCond(&q.mu)
 	return q
 }
@@ -36,13 +40,13 @@ func (q *writeQueue) expect(list []*draft) (done func()) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for _, d := range list {
-		q.expected[string(d.apex)] = true
+		q.expected[d.apex] = true
 	}
 	return func() {
 		q.mu.Lock()
 		defer q.mu.Unlock()
 		for _, d := range list {
-			delete(q.expected, string(d.apex))
+			delete(q.expected, d.apex)
 		}
 		q.done.Broadcast()
 	}
@@ -51,11 +55,10 @@ func (q *writeQueue) expect(list []*draft) (done func()) {
 func (q *writeQueue) add(d *draft) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	key := string(d.apex)
-	if _, busy := q.drafts[key]; !busy {
-		q.waiting = append(q.waiting, key)
+	if _, busy := q.drafts[d.apex]; !busy {
+		q.waiting = append(q.waiting, d.apex)
 	}
-	q.drafts[key] = append(q.drafts[key], d)
+	q.drafts[d.apex] = append(q.drafts[d.apex], d)
 	if q.running < maxWriters {
 		q.running++
 		go q.run()
@@ -95,10 +98,10 @@ func (q *writeQueue) run() {
 }
 
 // wait blocks until a zone has no pending writes.
-func (q *writeQueue) wait(apex []byte) {
+func (q *writeQueue) wait(apex wire.Domain) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for _, busy := q.drafts[string(apex)]; busy || q.expected[string(apex)]; _, busy = q.drafts[string(apex)] {
+	for _, busy := q.drafts[apex]; busy || q.expected[apex]; _, busy = q.drafts[apex] {
 		q.done.Wait()
 	}
 }
@@ -113,19 +116,19 @@ func (q *writeQueue) flush() {
 }
 
 // failedWrite returns a zone's newest version that could not be stored, or nil.
-func (q *writeQueue) failedWrite(apex []byte) *draft {
+func (q *writeQueue) failedWrite(apex wire.Domain) *draft {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.failedWrites[string(apex)]
+	return q.failedWrites[apex]
 }
 
 // recordResult marks a version for retry if its write failed, and clears the mark otherwise.
 func (q *writeQueue) recordResult(d *draft, err error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.failedWrites[string(d.apex)] = d
+	q.failedWrites[d.apex] = d
 	if err == nil {
-		delete(q.failedWrites, string(d.apex))
+		delete(q.failedWrites, d.apex)
 	}
 }
 
@@ -146,20 +149,20 @@ func (st *Storage) Close() {
 }
 
 // WaitStored waits for a zone's pending writes. Call it before sending the zone to another server.
-func (st *Storage) WaitStored(apex []byte) { st.behind.wait(apex) }
+func (st *Storage) WaitStored(apex wire.Domain) { st.behind.wait(apex) }
 
 // UnstoredZones returns the apexes of the zones that UnstoredCount counts.
-func (st *Storage) UnstoredZones() (apexes [][]byte) {
+func (st *Storage) UnstoredZones() (apexes []wire.Domain) {
 	st.behind.mu.Lock()
 	defer st.behind.mu.Unlock()
 	for apex := range st.behind.failedWrites {
-		apexes = append(apexes, []byte(apex))
+		apexes = append(apexes, apex)
 	}
 	return apexes
 }
 
 // Unstored waits for a zone's pending writes, and reports whether the last one failed.
-func (st *Storage) Unstored(apex []byte) bool {
+func (st *Storage) Unstored(apex wire.Domain) bool {
 	st.behind.wait(apex)
 	return st.behind.failedWrite(apex) != nil
 }

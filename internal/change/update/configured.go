@@ -9,7 +9,7 @@ import (
 )
 
 // GrantsOf returns a zone's update permissions by key.
-func GrantsOf(z *config.Zone, apex []byte) (map[string]Grants, error) {
+func GrantsOf(z *config.Zone, apex wire.Domain) (map[string]Grants, error) {
 	all := map[string]Grants{}
 	for _, u := range z.Updates {
 		g := Grant{Steering: u.Steering, ACME: u.ACME}
@@ -17,7 +17,7 @@ func GrantsOf(z *config.Zone, apex []byte) (map[string]Grants, error) {
 			g.Types = []wire.Type{wire.TypeTXT}
 		}
 		for _, text := range u.Names {
-			p, err := ParsePattern(text, apex, zonefile.ParseNameLower)
+			p, err := ParsePattern(text, []byte(apex), zonefile.ParseNameLower)
 			if err != nil {
 				return nil, errors.New("zone." + z.Name + "updates.names: " + err.Error())
 			}

@@ -130,7 +130,7 @@ func (g Grants) allowPrerequisites(z *zone.Zone, list []Record) error {
 }
 
 // With returns the zones named by with= tags in the update's steering records.
-func (r *Request) With() (apexes [][]byte) {
+func (r *Request) With() (apexes []wire.Domain) {
 	for i := range r.Updates {
 		rr := &r.Updates[i]
 		addsTXT := rr.Class == wire.ClassIN && rr.Type == wire.TypeTXT

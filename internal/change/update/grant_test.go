@@ -82,7 +82,7 @@ func TestGrants(t *testing.T) {
 	farm := Grants{{Names: names("*.farm"), Types: []wire.Type{a, txt}}}
 	acme, err := GrantsOf(&config.Zone{Updates: []config.Updates{
 		{Key: "all", ACME: true}, {Key: "farm", ACME: true, Names: []string{"*.farm"}}, {Key: "apex", Names: []string{"_acme-challenge"}},
-	}}, nameOf(t, "example."))
+	}}, wire.Domain(nameOf(t, "example.")))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,7 +1,6 @@
 package update
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"runtime/debug"
@@ -26,11 +25,11 @@ var ErrBusy = fmt.Errorf("more than %d updates are queued for the zone; reduce t
 
 // Edit is a function that changes a zone, such as publish.Publisher.Edit. It calls edit at most
 // once.
-type Edit func(apex []byte, edit func(cur *zone.Zone) []publish.Version) error
+type Edit func(apex wire.Domain, edit func(cur *zone.Zone) []publish.Version) error
 
 // Failed is called when updates fail with SERVFAIL. It is called once per group, with the number of
 // updates and the cause.
-type Failed func(apex []byte, updates int, err error)
+type Failed func(apex wire.Domain, updates int, err error)
 
 // Updater applies each zone's updates in arrival order. Updates that arrive during a write are
 // batched, because storing a batch takes no longer than storing one. Zones do not block each other.
@@ -43,12 +42,12 @@ type Updater struct {
 	most   func() int64 // zone size limit (see zone.Zone.Size)
 
 	mu     sync.Mutex
-	queues map[string]*queue // active queues by apex
+	queues map[wire.Domain]*queue // active queues by apex
 }
 
 // queue holds a zone's pending updates.
 type queue struct {
-	apex    []byte
+	apex    wire.Domain
 	waiting []*job
 	// full is true if an update was rejected since the last batch was taken.
 	full bool
@@ -67,13 +66,13 @@ type job struct {
 
 // NewUpdater returns an Updater that refuses updates that would grow a zone beyond maxSize().
 func NewUpdater(edit Edit, failed Failed, maxSize func() int64) *Updater {
-	return &Updater{edit: edit, failed: failed, most: maxSize, queues: map[string]*queue{}}
+	return &Updater{edit: edit, failed: failed, most: maxSize, queues: map[wire.Domain]*queue{}}
 }
 
 // Submit queues a request for a zone, subject to grants. apex is in lower-case wire form. done is
 // called once and must not block. It receives NOERROR when the change is stored and served (RFC
 // 2136 3.5), SERVFAIL for a server-side failure, or the reason for a refusal.
-func (u *Updater) Submit(apex []byte, req *Request, by string, grants Grants, done func(wire.Rcode, error)) {
+func (u *Updater) Submit(apex wire.Domain, req *Request, by string, grants Grants, done func(wire.Rcode, error)) {
 	first, ok := u.enqueue(apex, &job{req: req, by: by, grants: grants, done: done})
 	if ok {
 		return
@@ -87,13 +86,13 @@ func (u *Updater) Submit(apex []byte, req *Request, by string, grants Grants, do
 
 // enqueue queues a job. If the queue is full, ok is false, and first reports whether this is the
 // first rejection since the last batch was taken.
-func (u *Updater) enqueue(apex []byte, j *job) (first, ok bool) {
+func (u *Updater) enqueue(apex wire.Domain, j *job) (first, ok bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	q := u.queues[string(apex)]
+	q := u.queues[apex]
 	if q == nil {
-		q = &queue{apex: bytes.Clone(apex)}
-		u.queues[string(apex)] = q
+		q = &queue{apex: apex}
+		u.queues[apex] = q
 		go u.run(q)
 	}
 	if len(q.waiting) >= MaxWaiting {
@@ -118,7 +117,7 @@ func (u *Updater) take(q *queue) []*job {
 	defer u.mu.Unlock()
 	q.full = false
 	if len(q.waiting) == 0 {
-		delete(u.queues, string(q.apex))
+		delete(u.queues, q.apex)
 		return nil
 	}
 	n, records := 0, 0
@@ -138,7 +137,7 @@ func (u *Updater) take(q *queue) []*job {
 
 // do applies and answers a batch. If the batch makes the zone's steering invalid or is risky, it is bisected so
 // that only the offending updates are refused.
-func (u *Updater) do(apex []byte, batch []*job) {
+func (u *Updater) do(apex wire.Domain, batch []*job) {
 	err := u.applyBatch(apex, batch)
 	_, steering := errors.AsType[*publish.SteeringError](err)
 	_, risky := errors.AsType[*publish.RiskError](err)
@@ -169,7 +168,7 @@ func (u *Updater) do(apex []byte, batch []*job) {
 // applyBatch applies a batch in one edit. A job's result depends on that edit if the job or an
 // earlier one changed something. For example, a refusal caused by an earlier job's record is void
 // if that record is never stored.
-func (u *Updater) applyBatch(apex []byte, batch []*job) (err error) {
+func (u *Updater) applyBatch(apex wire.Domain, batch []*job) (err error) {
 	for _, j := range batch {
 		j.refusal = nil
 		j.depends = true // in case the edit fails before it reaches the job

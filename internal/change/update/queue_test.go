@@ -34,7 +34,7 @@ type store struct {
 	tried int                 // number of non-empty edits
 }
 
-func (s *store) edit(_ []byte, edit func(*zone.Zone) []publish.Version) error {
+func (s *store) edit(_ wire.Domain, edit func(*zone.Zone) []publish.Version) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.cur == nil {
@@ -73,7 +73,7 @@ func (a *answers) submit(t *testing.T, u *Updater, name string, grants Grants, o
 	t.Helper()
 	a.wg.Add(1)
 	req := requestOf(t, ops...)
-	u.Submit(nameOf(t, "example."), req, "key-"+name, grants, func(rcode wire.Rcode, err error) {
+	u.Submit(wire.Domain(nameOf(t, "example.")), req, "key-"+name, grants, func(rcode wire.Rcode, err error) {
 		defer a.wg.Done()
 		if (rcode == wire.RcodeNoError) != (err == nil) {
 			t.Errorf("%s: RCODE %d with %v", name, rcode, err)
@@ -84,10 +84,10 @@ func (a *answers) submit(t *testing.T, u *Updater, name string, grants Grants, o
 	})
 }
 
-func (a *answers) tell(apex []byte, updates int, err error) {
+func (a *answers) tell(apex wire.Domain, updates int, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.failed = append(a.failed, fmt.Sprintf("%s %d %.20v", wire.NameString(apex), updates, err))
+	a.failed = append(a.failed, fmt.Sprintf("%s %d %.20v", apex.String(), updates, err))
 }
 
 // results returns the results since the last call.
@@ -345,13 +345,13 @@ func TestTooLarge(t *testing.T) {
 	})
 }
 
-func ignoreFailure([]byte, int, error) {}
+func ignoreFailure(wire.Domain, int, error) {}
 
 // Zones do not block each other.
 func TestZonesApart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		z := zoneOf(t)
-		u := NewUpdater(func(_ []byte, edit func(*zone.Zone) []publish.Version) error {
+		u := NewUpdater(func(_ wire.Domain, edit func(*zone.Zone) []publish.Version) error {
 			edit(z)
 			time.Sleep(5 * time.Millisecond)
 			return nil
@@ -360,7 +360,7 @@ func TestZonesApart(t *testing.T) {
 		var wg sync.WaitGroup
 		for i := range 100 {
 			wg.Add(1)
-			u.Submit([]byte{1, byte(i), 0}, requestOf(t, "+ n.example. 60 A 192.0.2.1"), "", all, func(rcode wire.Rcode, err error) {
+			u.Submit(wire.Domain([]byte{1, byte(i), 0}), requestOf(t, "+ n.example. 60 A 192.0.2.1"), "", all, func(rcode wire.Rcode, err error) {
 				defer wg.Done()
 				if err != nil {
 					t.Errorf("the update failed with RCODE %d: %v", rcode, err)
@@ -396,7 +396,7 @@ func BenchmarkUpdater(b *testing.B) {
 					b.Error(err)
 				}
 				answered := make(chan error, 1)
-				u.Submit(apex, req, "key.", all, func(_ wire.Rcode, err error) { answered <- err })
+				u.Submit(wire.Domain(apex), req, "key.", all, func(_ wire.Rcode, err error) { answered <- err })
 				if err := <-answered; err != nil {
 					b.Error(err)
 				}

@@ -30,7 +30,7 @@ type Request struct {
 	Zone                   []byte // wire form, lower case
 	Prerequisites, Updates []Record
 	// MayBorrow is passed on as publish.Version.MayBorrow.
-	MayBorrow func(apex []byte) bool
+	MayBorrow func(apex wire.Domain) bool
 }
 
 // Refusal is the error for a rejected update.

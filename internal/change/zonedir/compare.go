@@ -17,10 +17,10 @@ func (s *scan) refuseRisk(f *file, r *reading) {
 	if r.Zone == nil || s.o.Force {
 		return
 	}
-	if s.KeepZones && f.loaded && string(f.apex) != string(r.Apex) && f.successor() != string(r.Apex) {
+	if s.KeepZones && f.loaded && f.apex != r.Apex && f.successor() != r.Apex {
 		r.Risk = &publish.RiskError{
-			Harm:   "replaces the zone " + wire.NameString(f.apex) + " with " + wire.NameString(r.Apex),
-			Remedy: "correct the file, or accept the change with " + publish.ConfirmCommand(wire.NameString(f.apex)),
+			Harm:   "replaces the zone " + f.apex.String() + " with " + r.Apex.String(),
+			Remedy: "correct the file, or accept the change with " + publish.ConfirmCommand(f.apex.String()),
 		}
 	}
 	if r.Risk != nil {
@@ -39,10 +39,10 @@ func (t *reconciler) limit(away []string, readings []reading) (gone []string, re
 	made := t.defined(away, readings)
 	undecided := t.Undecided != nil && t.Undecided() // before ServedElsewhere, which may change meanwhile
 	loses := func(f *file) bool {
-		if f.apex == nil || !f.loaded || made[string(f.apex)] || made[f.successor()] {
+		if f.apex == "" || !f.loaded || made[f.apex] || made[f.successor()] {
 			return false
 		}
-		return t.ServedElsewhere == nil || !t.ServedElsewhere(string(f.apex))
+		return t.ServedElsewhere == nil || !t.ServedElsewhere(f.apex)
 	}
 	a := t.absenceOf(away, loses, undecided)
 	for _, name := range away {
@@ -66,7 +66,7 @@ func (t *reconciler) limit(away []string, readings []reading) (gone []string, re
 		}
 		f.reported = verdict{what: missing}
 		r := Result{File: filepath.Join(t.path, name), Name: name, Apex: f.apex, Kept: true, Held: true, Shrunk: true, Missing: true}
-		r.problem("shrink-limit", "the zone file for "+wire.NameString(f.apex)+" is missing"+why, remedy)
+		r.problem("shrink-limit", "the zone file for "+f.apex.String()+" is missing"+why, remedy)
 		t.states.note(name, &r)
 		results = append(results, r)
 	}
@@ -102,10 +102,10 @@ func (t *reconciler) absenceOf(away []string, loses func(*file) bool, undecided 
 }
 
 // defined returns the zones for which a file was just read, or is waiting.
-func (t *reconciler) defined(away []string, readings []reading) map[string]bool {
-	made := map[string]bool{}
+func (t *reconciler) defined(away []string, readings []reading) map[wire.Domain]bool {
+	made := map[wire.Domain]bool{}
 	for i := range readings {
-		made[string(readings[i].Apex)] = true
+		made[readings[i].Apex] = true
 	}
 	for name, apex := range t.waiting {
 		made[apex] = made[apex] || !slices.Contains(away, name)
@@ -118,7 +118,7 @@ func (t *reconciler) defined(away []string, readings []reading) map[string]bool 
 func (t *reconciler) whyKept(f *file, user string, a absence) (why, remedy string) {
 	limited := t.ShrinkLimit > 0
 	keptBefore := f.reported.what == missing
-	confirm := "run " + publish.ConfirmCommand(wire.NameString(f.apex))
+	confirm := "run " + publish.ConfirmCommand(f.apex.String())
 	const checkMount = "check that the zones directory is mounted and complete; "
 	switch {
 	case t.HasDS != nil && t.HasDS(f.apex):
@@ -147,7 +147,7 @@ func (t *reconciler) user(f *file, away []string, readings []reading) string {
 		name, own := t.owners[apex]
 		edited := func(r reading) bool { return r.Name == name && r.sum != t.files[name].reported.sum }
 		if _, gone := slices.BinarySearch(away, name); own && !gone && !slices.ContainsFunc(readings, edited) {
-			return wire.NameString([]byte(apex))
+			return apex.String()
 		}
 	}
 	return ""

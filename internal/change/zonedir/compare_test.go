@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"geodns/internal/base/mistake"
+	"geodns/internal/dns/wire"
 )
 
 func TestShrinkLimit(t *testing.T) {
@@ -137,7 +138,7 @@ func TestStatesWhileScanning(t *testing.T) {
 func TestZonesMissing(t *testing.T) {
 	f := newFolder(t)
 	for _, name := range []string{"a", "b", "c"} {
-		f.dir.Expect(name+".test.zone", []byte("\x01"+name+"\x04test\x00"), 0)
+		f.dir.Expect(name+".test.zone", wire.Domain("\x01"+name+"\x04test\x00"), 0)
 	}
 	f.write("a.test.zone", text(1, 1))
 	f.changed("a.test.zone a.test. 1", "b.test.zone b.test. kept shrink-limit", "c.test.zone c.test. kept shrink-limit")

@@ -170,12 +170,12 @@ func isCopy(file string) bool {
 
 // withoutNetwork removes the numbers that end a file's name if they are those of its reverse zone, in
 // either order, and so not the number of a copy.
-func withoutNetwork(file, zone string) string {
-	if !strings.HasSuffix(zone, "\x04arpa\x00") {
+func withoutNetwork(file string, zone wire.Domain) string {
+	if !strings.HasSuffix(string(zone), "\x04arpa\x00") {
 		return file
 	}
 	numbers := func(s string) []string { return strings.FieldsFunc(s, func(c rune) bool { return c < '0' || c > '9' }) }
-	labels := strings.Split(wire.NameString([]byte(zone)), ".")
+	labels := strings.Split(zone.String(), ".")
 	labels = labels[:max(len(labels)-3, 0)] // without in-addr.arpa. or ip6.arpa.
 	name, _ := stem(file)
 	tail := name[len(strings.TrimRight(name, "0123456789-_.")):]

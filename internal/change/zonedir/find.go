@@ -41,11 +41,11 @@ type outline struct {
 func (f *Finder) Files() ([]string, error) { return f.files(nil) }
 
 // Zones returns the zones, in wire form, that the files appear to define. An unreadable directory has none.
-func (f *Finder) Zones() map[string]bool {
+func (f *Finder) Zones() map[wire.Domain]bool {
 	names, _ := f.Files()
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	zones, s := map[string]bool{}, &survey{included: map[string]string{}}
+	zones, s := map[wire.Domain]bool{}, &survey{included: map[string]string{}}
 	for _, name := range names {
 		zones[f.judge(name, new(f.expand(s, name)), false).zone] = true
 	}
@@ -165,9 +165,9 @@ type survey struct {
 // candidate is a file that may be a zone file.
 type candidate struct {
 	name    string
-	soa     bool   // in the file or in its includes
-	implied string // the zone that the name implies; like all zones here, in wire form, or ""
-	zone    string // the zone that it would define
+	soa     bool        // in the file or in its includes
+	implied wire.Domain // the zone that the name implies; like all zones here, in wire form, or ""
+	zone    wire.Domain // the zone that it would define
 	why     passed
 	other   string // the file that takes its place
 }
@@ -198,7 +198,7 @@ func (f *Finder) survey(t tree, known map[string]*file) *survey {
 		}
 	}
 	var found []*candidate
-	best := map[string]*candidate{} // by zone
+	best := map[wire.Domain]*candidate{} // by zone
 	for i, name := range t.files {
 		c := f.judge(name, &outlines[i], s.included[name] != "")
 		was := known[name]
@@ -207,11 +207,11 @@ func (f *Finder) survey(t tree, known map[string]*file) *survey {
 		if served && c.why != fragment && !namedAsCopy {
 			// A damaged file still stands for its zone. Loading it reports the damage.
 			if f.layout.Names[name] == "" && c.zone != c.implied {
-				c.zone = string(was.apex)
+				c.zone = was.apex
 			}
 			c.why = 0
 			c.soa = true
-			c.zone = cmp.Or(c.zone, string(was.apex))
+			c.zone = cmp.Or(c.zone, was.apex)
 		}
 		if c.why == unrelated {
 			continue
@@ -243,9 +243,9 @@ func (f *Finder) survey(t tree, known map[string]*file) *survey {
 }
 
 // below reports whether one of the zones is an ancestor of zone.
-func below(zone string, zones map[string]*candidate) bool {
+func below(zone wire.Domain, zones map[wire.Domain]*candidate) bool {
 	for at := []byte(zone); len(at) > 1; {
-		if at = wire.Parent(at); zones[string(at)] != nil {
+		if at = wire.Parent(at); zones[wire.Domain(at)] != nil {
 			return true
 		}
 	}
@@ -291,9 +291,9 @@ func (f *Finder) expand(s *survey, name string) outline {
 // judge decides whether a file is a zone file, without regard to other files for the same zone.
 func (f *Finder) judge(name string, o *outline, included bool) *candidate {
 	origin, _ := Layout{Names: f.layout.Names, Detect: true}.Origin(name)
-	c := &candidate{name: name, soa: o.SOA, implied: string(origin), zone: string(origin)}
+	c := &candidate{name: name, soa: o.SOA, implied: wire.Domain(origin), zone: wire.Domain(origin)}
 	if o.SOA && f.layout.Names[name] == "" {
-		c.zone = cmp.Or(o.Zone, c.zone)
+		c.zone = cmp.Or(wire.Domain(o.Zone), c.zone)
 	}
 	_, marked := stem(name)
 	namedAfterZone := c.zone != "" && c.zone == c.implied

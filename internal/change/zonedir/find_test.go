@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"geodns/internal/dns/wire"
 )
 
 const bare = "$TTL 60\n@ SOA ns1 hostmaster 1 3600 600 604800 60\n@ NS ns1\nns1 A 192.0.2.53\n"
@@ -155,7 +153,7 @@ func scanned(t *testing.T, d *Dir, o ScanOptions) string {
 		case r.Zone == nil:
 			list = append(list, r.Name+"!")
 		default:
-			list = append(list, r.Name+"="+wire.NameString(r.Apex))
+			list = append(list, r.Name+"="+r.Apex.String())
 		}
 	}
 	return strings.Join(list, " ")

@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"strings"
 
-	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 )
 
@@ -82,7 +81,7 @@ func (f *Finder) surveyIfNeeded(lacksSOA bool) *survey {
 // warning returns what to report about a file, or "".
 func (f *Finder) warning(s *survey, c *candidate) string {
 	const detect = "set `zone-files: detect`"
-	zone := cmp.Or(strings.TrimSuffix(wire.NameString([]byte(c.zone)), "."), `"."`)
+	zone := cmp.Or(strings.TrimSuffix(c.zone.String(), "."), `"."`)
 	if c.zone == "" {
 		zone = cmp.Or(impliedZone(strings.TrimSuffix(c.name, ".signed")), "NAME")
 	}

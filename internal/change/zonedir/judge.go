@@ -69,7 +69,7 @@ func (r *Result) judge(c *publish.Checked) {
 		for i := range c.Problems {
 			p := &c.Problems[i]
 			r.Findings = append(r.Findings, r.Places.Finding(p))
-			if with := string(steer.WithOf(p.Data, r.Apex)); with != "" && with != string(r.Apex) &&
+			if with := steer.WithOf(p.Data, []byte(r.Apex)); with != "" && with != r.Apex &&
 				lacksDeclaration(p) && !slices.Contains(r.Needs, with) {
 				r.Needs = append(r.Needs, with)
 			}

@@ -13,30 +13,30 @@ import (
 const RuleOtherZone = zonefile.RuleOtherZone
 
 // displacedZone returns a file's previous zone if the file now appears to define a different zone
-// by mistake, and nil otherwise. A file may always switch to the zone implied by its name or the
+// by mistake, and "" otherwise. A file may always switch to the zone implied by its name or the
 // configuration (origin). Files that are not named after their zones may also swap zones.
-func (s *scan) displacedZone(name string, origin, apex []byte) []byte {
+func (s *scan) displacedZone(name string, origin, apex wire.Domain) wire.Domain {
 	f := s.files[name]
 	if f == nil || !f.loaded {
-		return nil
+		return ""
 	}
-	if bytes.Equal(apex, f.apex) || bytes.Equal(apex, origin) || f.successor() == string(apex) {
-		return nil
+	if apex == f.apex || apex == origin || f.successor() == apex {
+		return ""
 	}
-	_, known := s.owners[string(apex)]
-	known = known || s.waiting[name] == string(apex)
-	if known && !bytes.Equal(f.apex, origin) {
-		return nil
+	_, known := s.owners[apex]
+	known = known || s.waiting[name] == apex
+	if known && f.apex != origin {
+		return ""
 	}
 	return f.apex
 }
 
 // otherZone returns the error for a file that now defines a different zone.
-func otherZone(soa zonefile.Pos, name string, had, now []byte) zonefile.Finding {
+func otherZone(soa zonefile.Pos, name string, had, now wire.Domain) zonefile.Finding {
 	return zonefile.Finding{
 		Pos: soa, Severity: zonefile.Error, Rule: RuleOtherZone,
-		Message: fmt.Sprintf("the file previously defined zone %s, but now defines %s", wire.NameString(had), wire.NameString(now)),
-		Remedy:  OtherZoneRemedy(name, had, now),
+		Message: fmt.Sprintf("the file previously defined zone %s, but now defines %s", had, now),
+		Remedy:  OtherZoneRemedy(name, []byte(had), []byte(now)),
 	}
 }
 

@@ -19,7 +19,7 @@ func TestPreload(t *testing.T) {
 	f.write("added.example.zone", text(4, 1))
 	f.remove("deleted.example.zone")
 	scan := func() string {
-		f.dir.Expect("moved.example.zone", []byte("\x05moved\x07example\x00"), 0)
+		f.dir.Expect("moved.example.zone", "\x05moved\x07example\x00", 0)
 		return f.scan(ScanOptions{All: true})
 	}
 	got := scan()

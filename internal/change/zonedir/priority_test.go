@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"geodns/internal/dns/wire"
 )
 
 func TestOnlyLongReadsYield(t *testing.T) {
@@ -14,7 +16,7 @@ func TestOnlyLongReadsYield(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	d.Expect("includes", []byte{0}, 100_000)
+	d.Expect("includes", wire.Domain([]byte{0}), 100_000)
 	for names, want := range map[string]bool{"small": false, "small large": true, "includes": true, strings.Repeat("small ", 100): true} {
 		if got := d.takesLong(strings.Fields(names)); got != want {
 			t.Errorf("%s: takes long: %t, want %t", names, got, want)

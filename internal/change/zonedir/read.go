@@ -130,7 +130,7 @@ func (a *attempt) open(name string) {
 		r.problem("file-name", err.Error(),
 			"name the file after its zone, as in example.org.zone, or set the zone's \"file\" key in the configuration")
 	}
-	r.Apex = origin
+	r.Apex = wire.Domain(origin)
 	f, err := os.OpenFile(r.File, OpenFlags, 0)
 	if err != nil {
 		_, gone := os.Lstat(r.File)
@@ -194,7 +194,7 @@ func (a *attempt) compile(f io.Reader, origin []byte, size int64) {
 		names = int64(last.names) // avoids resizing the index
 	}
 	b.Reset(int(names))
-	if last != nil && last.apex != nil && a.Serving != nil {
+	if last != nil && last.apex != "" && a.Serving != nil {
 		b.BuildOn(a.Serving(last.apex))
 	}
 	detect := a.places.named().Detect
@@ -231,10 +231,10 @@ func (a *attempt) compile(f io.Reader, origin []byte, size int64) {
 		r.problem("unreadable", osfile.WithoutPath(err).Error(), "fix the read error and reload")
 		broken = true
 	}
-	if apex := b.Apex(); apex != nil {
+	if apex := b.Domain(); apex != "" {
 		r.Apex = apex
-	} else if r.Apex == nil {
-		r.Apex = stats.Apex
+	} else if r.Apex == "" {
+		r.Apex = wire.Domain(stats.Apex)
 	}
 	if broken && (stats.Records == 0 || stats.Stopped) {
 		return // Skip the remaining checks, which would only report follow-on errors.
@@ -246,7 +246,7 @@ func (a *attempt) compile(f io.Reader, origin []byte, size int64) {
 			report(finding(r.start(), p))
 		}
 	}
-	if had := a.displacedZone(r.Name, origin, r.Apex); had != nil && !broken {
+	if had := a.displacedZone(r.Name, wire.Domain(origin), r.Apex); had != "" && !broken {
 		report(otherZone(soa, r.Name, had, r.Apex))
 		r.Apex = had
 	}

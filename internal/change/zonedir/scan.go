@@ -1,7 +1,6 @@
 package zonedir
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -74,7 +73,7 @@ func (s *scan) readChanged() (there []string, readings []reading, err error) {
 	// Expect may have been called since Preload.
 	readings = slices.DeleteFunc(s.preloaded, func(r reading) bool {
 		f := s.files[r.Name]
-		unexpectedZone := f != nil && !bytes.Equal(f.apex, r.Apex)
+		unexpectedZone := f != nil && f.apex != r.Apex
 		return r.Zone == nil || unexpectedZone
 	})
 	s.preloaded = nil

@@ -12,8 +12,8 @@ import (
 // reconciler is the phase of a scan that assigns zones to the files just read.
 type reconciler struct {
 	*scan
-	freed map[string]string // the file that each detached zone belonged to, by apex
-	held  map[string]file   // state of each file before its zone was detached
+	freed map[wire.Domain]string // the file that each detached zone belonged to, by apex
+	held  map[string]file        // state of each file before its zone was detached
 }
 
 // settle compares the files just read with their previous state and returns the results to report.
@@ -60,7 +60,7 @@ func (t *reconciler) accept(readings []reading) {
 func (t *reconciler) gone() (results []Result) {
 	for apex, name := range t.freed {
 		if _, again := t.owners[apex]; !again {
-			results = append(results, Result{File: filepath.Join(t.path, name), Name: name, Apex: []byte(apex), Gone: true})
+			results = append(results, Result{File: filepath.Join(t.path, name), Name: name, Apex: apex, Gone: true})
 		}
 	}
 	return results
@@ -72,7 +72,7 @@ func (t *reconciler) gone() (results []Result) {
 func (s *scan) rank(r *reading) int {
 	f := s.files[r.Name]
 	rank := 3
-	switch mine := f.apex != nil && bytes.Equal(f.apex, r.Apex); {
+	switch mine := f.apex != "" && f.apex == r.Apex; {
 	case mine && (f.loaded || r.Zone != nil):
 		rank = 0
 	case r.Zone != nil:
@@ -90,9 +90,9 @@ func (s *scan) rank(r *reading) int {
 func (t *reconciler) release(name string) {
 	f := t.files[name]
 	t.held[name] = *f
-	t.freed[string(f.apex)] = name
-	delete(t.owners, string(f.apex))
-	f.apex = nil
+	t.freed[f.apex] = name
+	delete(t.owners, f.apex)
+	f.apex = ""
 	f.loaded = false
 	f.records = 0
 }
@@ -103,7 +103,7 @@ func (t *reconciler) forget(name string) {
 	if f == nil {
 		return
 	}
-	if f.apex != nil {
+	if f.apex != "" {
 		t.release(name)
 	}
 	delete(t.files, name)
@@ -122,9 +122,9 @@ func (t *reconciler) validate(r *reading) {
 	}
 	f.stamps = r.stamps
 	origin, err := t.places.named().Origin(name)
-	f.nameDiffers = err != nil || !bytes.Equal(origin, r.Apex)
+	f.nameDiffers = err != nil || !bytes.Equal(origin, []byte(r.Apex))
 	t.places.set(name, r.deps)
-	if r.Zone != nil && f.loaded && bytes.Equal(r.Apex, f.apex) && f.reported != (verdict{sum: r.sum, what: good}) {
+	if r.Zone != nil && f.loaded && r.Apex == f.apex && f.reported != (verdict{sum: r.sum, what: good}) {
 		t.compare(f, r)
 	} else if r.Zone != nil && !f.loaded && len(r.Stats.Included) > 0 { // a new primary may serve the zone already
 		r.Replaces = 0 // only the includes are judged
@@ -133,11 +133,11 @@ func (t *reconciler) validate(r *reading) {
 	t.refuseRisk(f, r)
 	if r.Zone == nil && f.loaded {
 		r.Apex, r.Kept = f.apex, true
-		if t.ServedElsewhere != nil && t.ServedElsewhere(string(f.apex)) {
+		if t.ServedElsewhere != nil && t.ServedElsewhere(f.apex) {
 			f.records = 0 // the file's last version is no longer served
 		}
 	}
-	if f.apex != nil && !bytes.Equal(f.apex, r.Apex) {
+	if f.apex != "" && f.apex != r.Apex {
 		t.release(name)
 	}
 }
@@ -149,12 +149,12 @@ func (t *reconciler) take(r *reading) bool {
 	f := t.files[name]
 	now := verdict{sum: r.sum, what: good}
 	delete(t.waiting, name)
-	switch other, owned := t.owners[string(r.Apex)]; {
-	case r.Apex == nil:
+	switch other, owned := t.owners[r.Apex]; {
+	case r.Apex == "":
 		now.what = broken
 	case owned && other != name && !t.takeOver(other, r):
 		now.what, now.conflict = taken, other
-		t.waiting[name] = string(r.Apex)
+		t.waiting[name] = r.Apex
 		t.refuse(f, r, other)
 	case r.Shrunk:
 		now.what = shrunk
@@ -163,8 +163,8 @@ func (t *reconciler) take(r *reading) bool {
 	case r.Zone == nil:
 		now.what = broken
 	}
-	if r.Apex != nil {
-		t.owners[string(r.Apex)] = name
+	if r.Apex != "" {
+		t.owners[r.Apex] = name
 		f.apex = r.Apex
 	}
 	if f.reported == now && !t.o.All && !t.o.Again[name] {
@@ -203,13 +203,13 @@ func (t *reconciler) takeOver(owner string, r *reading) bool {
 // zone that it previously defined is still served.
 func (t *reconciler) refuse(f *file, r *reading, other string) {
 	r.problem("zone-twice",
-		"zone "+wire.NameString(r.Apex)+" is already defined by "+filepath.Join(t.path, other),
+		"zone "+r.Apex.String()+" is already defined by "+filepath.Join(t.path, other),
 		"remove one of the two files")
-	r.Zone, r.Apex = nil, nil
+	r.Zone, r.Apex = nil, ""
 	r.Shrunk, r.Kept = false, false
 	r.Held = false
 	had, ok := t.held[r.Name]
-	if _, gone := t.owners[string(had.apex)]; !ok || gone || !had.loaded {
+	if _, gone := t.owners[had.apex]; !ok || gone || !had.loaded {
 		return
 	}
 	r.Apex, r.Kept = had.apex, true

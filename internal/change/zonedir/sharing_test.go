@@ -10,7 +10,7 @@ import (
 // An edited file is built on the served version, so that its other names are neither written nor compared again.
 func TestEditSharesServedVersion(t *testing.T) {
 	f := newFolder(t)
-	f.dir.Serving = func(apex []byte) *zone.Zone { return f.served[wire.NameString(apex)] }
+	f.dir.Serving = func(apex wire.Domain) *zone.Zone { return f.served[apex.String()] }
 	// load returns the memory of a record that no edit touches. A zone may be compacted when it first changes.
 	load := func(serial int) *byte {
 		f.write("a.example.zone", text(serial, 5000))

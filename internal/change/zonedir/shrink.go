@@ -8,7 +8,6 @@ import (
 	"geodns/internal/base/mistake"
 	"geodns/internal/base/plain"
 	"geodns/internal/change/publish"
-	"geodns/internal/dns/wire"
 )
 
 // Sizes only raise a suspicion. A stored size includes generated records, and an included file also shrinks when
@@ -46,7 +45,7 @@ func (s *scan) compare(f *file, r *reading) {
 		return
 	}
 	r.problem("shrink-limit", "the new version would remove "+text,
-		"undo the edit or revert the commit; if it is intended, run "+publish.ConfirmCommand(wire.NameString(r.Apex)))
+		"undo the edit or revert the commit; if it is intended, run "+publish.ConfirmCommand(r.Apex.String()))
 	r.Zone = nil
 	r.Shrunk = true
 	r.Held = true
@@ -55,7 +54,7 @@ func (s *scan) compare(f *file, r *reading) {
 // JudgeSize compares a file with the accepted one, which had at most the given sizes (see zonefile.Stats). It also
 // returns the names that lose records, if it knows them.
 func (d *Dir) JudgeSize(r *Result, records int, included map[string]int) (verdict mistake.Verdict, names []string) {
-	zone := wire.NameString(r.Apex)
+	zone := r.Apex.String()
 	var c mistake.Change
 	c.Before.Sizes = Guarded(Sizes(zone, r.File, max(records, r.Replaces), included))
 	c.After.Sizes = Sizes(zone, r.File, r.Stats.Records, r.Stats.Included)

@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 )
 
@@ -105,8 +104,8 @@ func (s *states) note(name string, r *Result) {
 	}
 	now := time.Now()
 	st := &State{File: r.File, Source: r.Source, Findings: len(r.Findings), First: first(r.Findings)}
-	if r.Apex != nil {
-		st.Zone = wire.NameString(r.Apex)
+	if r.Apex != "" {
+		st.Zone = r.Apex.String()
 	}
 	old := s.byFile[name]
 	if r.Zone != nil {

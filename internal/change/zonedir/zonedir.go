@@ -21,6 +21,7 @@ import (
 	"geodns/internal/base/osfile"
 	"geodns/internal/change/publish"
 	"geodns/internal/config"
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/steer"
@@ -56,19 +57,19 @@ type Dir struct {
 	KeepMissing bool
 	// ServedElsewhere, if not nil, reports whether a zone is served from another source and so needs no
 	// file. apex is in lower-case wire form.
-	ServedElsewhere func(apex string) bool
+	ServedElsewhere func(apex wire.Domain) bool
 	// Undecided, if not nil, reports whether ServedElsewhere may be about to change. Missing files then
 	// keep their zones until a later scan.
 	Undecided func() bool
 	// Dependants, if not nil, returns the apexes of the zones that depend on apex. Removing a zone
 	// requires Force while any dependent zone's file is unchanged.
-	Dependants func(apex []byte) []string
+	Dependants func(apex wire.Domain) []wire.Domain
 	// HasDS, if not nil, reports whether the parent of a zone that is signed here has a DS record.
 	// Removing such a zone requires Force.
-	HasDS func(apex []byte) bool
+	HasDS func(apex wire.Domain) bool
 	// Serving, if not nil, returns the served version of a zone, or nil. The next version shares its unchanged
 	// names. It is called concurrently.
-	Serving func(apex []byte) *zone.Zone
+	Serving func(apex wire.Domain) *zone.Zone
 	// MaxSize limits the expanded size of one file, in octets (see zonefile.Options). It may be
 	// changed between scans.
 	MaxSize int64
@@ -93,12 +94,12 @@ type Dir struct {
 	Finder *Finder
 
 	path      string
-	files     map[string]*file  // by file name
-	owners    map[string]string // the file that defines each zone, by apex
-	waiting   map[string]string // the apex of each file that was rejected as a duplicate, by file name
-	scanned   bool              // a scan has completed
-	size      int64             // the value of MaxSize during the last scan
-	preloaded []reading         // see Preload
+	files     map[string]*file       // by file name
+	owners    map[wire.Domain]string // the file that defines each zone, by apex
+	waiting   map[string]wire.Domain // the apex of each file that was rejected as a duplicate, by file name
+	scanned   bool                   // a scan has completed
+	size      int64                  // the value of MaxSize during the last scan
+	preloaded []reading              // see Preload
 	ended     atomic.Bool
 	git       gitTree
 	states    states
@@ -108,7 +109,7 @@ type Dir struct {
 // file is the tracked state of one zone file.
 type file struct {
 	stamps      []stamp        // metadata of the file and its includes; nil forces a read
-	apex        []byte         // the zone assigned to this file, or nil
+	apex        wire.Domain    // the zone assigned to this file, or ""
 	records     int            // records in the accepted version
 	included    map[string]int // zonefile.Stats.Included of the accepted version
 	measured    bool           // included is known
@@ -143,7 +144,7 @@ const (
 func New(path string) *Dir {
 	return &Dir{
 		ShrinkLimit: DefaultShrinkLimit, MaxSize: DefaultMaxSize, Patience: DefaultPatience, Quiet: DefaultQuiet,
-		Finder: NewFinder(path, Layout{}), path: path, files: map[string]*file{}, owners: map[string]string{}, waiting: map[string]string{},
+		Finder: NewFinder(path, Layout{}), path: path, files: map[string]*file{}, owners: map[wire.Domain]string{}, waiting: map[string]wire.Domain{},
 		places: places{rescanned: due.NewSignal()},
 	}
 }
@@ -160,10 +161,10 @@ func (d *Dir) Configure(cfg *config.Config) {
 // Expect records a file's zone and greatest possible size (0 if unknown) from the previous run, so that the
 // first scan can detect a deleted file or identify a broken file's zone. Call it before the first
 // scan.
-func (d *Dir) Expect(name string, apex []byte, records int) {
-	if d.files[name] == nil && d.owners[string(apex)] == "" {
+func (d *Dir) Expect(name string, apex wire.Domain, records int) {
+	if d.files[name] == nil && d.owners[apex] == "" {
 		d.files[name] = &file{apex: apex, loaded: true, records: records}
-		d.owners[string(apex)] = name
+		d.owners[apex] = name
 	}
 }
 
@@ -174,7 +175,7 @@ func (d *Dir) Adopt(r *Result, dir string) {
 		f.included[filepath.Join(d.path, Within(dir, path))] = records
 	}
 	d.files[r.Name] = f
-	d.owners[string(r.Apex)] = r.Name
+	d.owners[r.Apex] = r.Name
 }
 
 // Result is the outcome of scanning one zone file.
@@ -182,8 +183,8 @@ type Result struct {
 	File string // the path used in findings
 	Name string // the path from the zones directory
 	// Apex is the owner of the file's SOA record. If there is no SOA, it is the zone implied by the
-	// file name and $ORIGIN. It is nil if no zone is assigned to the file.
-	Apex []byte
+	// file name and $ORIGIN. It is "" if no zone is assigned to the file.
+	Apex wire.Domain
 	// Zone is the version loaded from the file, or nil.
 	Zone *zone.Zone
 	// Steering is the program that Accept compiled from the steering records. Places holds the file
@@ -191,7 +192,7 @@ type Result struct {
 	Steering *steer.Program
 	Places   *positions.Places
 	// Needs lists the with= zones of the policies that have problems. Their next version may cure them.
-	Needs []string
+	Needs []wire.Domain
 	// Ineffective repeats the warnings about truncated or misnamed steering records.
 	Ineffective []zonefile.Finding
 	// Source is a hash of the file and its includes. It is stable across processes.
@@ -277,7 +278,7 @@ func (d *Dir) Scan(o ScanOptions) ([]Result, error) {
 	if s.names == nil || o.extends() {
 		d.git.scanned = s.listed.index
 	}
-	t := &reconciler{s, map[string]string{}, map[string]file{}}
+	t := &reconciler{s, map[wire.Domain]string{}, map[string]file{}}
 	away, results := t.limit(missing, readings)
 	for _, name := range away {
 		t.forget(name)

@@ -12,7 +12,6 @@ import (
 
 	"go.uber.org/goleak"
 
-	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 )
 
@@ -99,8 +98,8 @@ func (f *folder) publish(results []Result) string {
 		r := &results[i]
 		words := []string{filepath.Base(r.File)}
 		name := "-"
-		if r.Apex != nil {
-			name = wire.NameString(r.Apex)
+		if r.Apex != "" {
+			name = r.Apex.String()
 		}
 		words = append(words, name)
 		switch {
@@ -114,7 +113,7 @@ func (f *folder) publish(results []Result) string {
 			words = append(words, "kept")
 		default:
 			words = append(words, "broken")
-			if r.Apex != nil {
+			if r.Apex != "" {
 				f.served[name] = nil
 			}
 		}

@@ -53,7 +53,7 @@ type nameServer struct {
 func (n *nameServer) String() string { return fmt.Sprint("ns", n.number+1) }
 
 // Link implements conditions.Links.
-func (n *nameServer) Link([]byte) decision.Link {
+func (n *nameServer) Link(wire.Domain) decision.Link {
 	if n.truth.apartFor(0, n.number) > primaryLostAfter {
 		return decision.Lost
 	}
@@ -61,7 +61,7 @@ func (n *nameServer) Link([]byte) decision.Link {
 }
 
 // Verify implements conditions.Links.
-func (n *nameServer) Verify([]byte) {}
+func (n *nameServer) Verify(wire.Domain) {}
 
 // watchedHealth is a monitor without anchors.
 type watchedHealth struct{ *monitor.Monitor }
@@ -169,7 +169,7 @@ func (c *cluster) serve(n *nameServer, decisions []wire.RR) {
 
 // transfer exchanges decisions between the primary and the secondaries that reach it.
 func (c *cluster) transfer() {
-	primary, apex := c.servers[0], []byte(simulatedApex)
+	primary, apex := c.servers[0], wire.Domain(simulatedApex)
 	for _, n := range c.servers[1:] {
 		if n.truth.apartFor(0, n.number) == 0 {
 			if err := primary.keeper.Adopt(apex, n.keeper.Unreported()[simulatedApex], n.String()); err != nil {
@@ -177,7 +177,7 @@ func (c *cluster) transfer() {
 			}
 			if w := primary.keeper.World(); w != c.publishedFrom {
 				c.publishedFrom = w
-				c.published = primary.keeper.ToPublish(w.Zones.Get(apex).Steering.Program)
+				c.published = primary.keeper.ToPublish(w.Zones.Named(apex).Steering.Program)
 			}
 			var text []byte
 			for _, rr := range c.published {

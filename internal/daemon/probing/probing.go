@@ -18,6 +18,7 @@ import (
 	"geodns/internal/cluster/fleet"
 	"geodns/internal/config"
 	"geodns/internal/dns/steertxt"
+	"geodns/internal/dns/wire"
 	"geodns/internal/health/probe"
 	"geodns/internal/operate/drill"
 	"geodns/internal/owners/settings"
@@ -140,7 +141,9 @@ func (p *Probes) Allowed(a netip.Addr, own bool) string {
 func (p *Probes) Allowlisted(a netip.Addr) bool { return p.uses.Settings.Guard.Allowed(a) }
 
 // Primary implements monitor.Prober.
-func (p *Probes) Primary(apex string) netip.AddrPort { return p.uses.Settings.Zones().Primary(apex) }
+func (p *Probes) Primary(apex string) netip.AddrPort {
+	return p.uses.Settings.Zones().Primary(wire.Domain(apex))
+}
 
 // drilled returns a simulated probe result if a drill covers the target.
 func (p *Probes) drilled(ctx context.Context, k monitor.Key) (r probe.Result, lost bool) {

@@ -37,7 +37,7 @@ type Outcome struct {
 	Outside map[wire.Domain]Answer
 	// Reads holds the names at which a new, changed or removed zone can change the outcome. They include
 	// the hosts in Outside. Zones holds the apexes of the zones that were read.
-	Reads, Zones map[string]bool
+	Reads, Zones map[wire.Domain]bool
 	// Lenders maps each owner that has a policy from another zone to that zone's apex.
 	Lenders map[string]wire.Domain
 }
@@ -46,7 +46,7 @@ type Outcome struct {
 // last is the previous version, or nil.
 func Expand(z, last *zone.Zone, owners []string, sources Sources) *Outcome {
 	e := &expander{z: z, last: last, sources: sources, followed: map[wire.Domain]*result{}, out: &Outcome{
-		Changes: &zone.Changeset{}, Outside: map[wire.Domain]Answer{}, Reads: map[string]bool{}, Zones: map[string]bool{},
+		Changes: &zone.Changeset{}, Outside: map[wire.Domain]Answer{}, Reads: map[wire.Domain]bool{}, Zones: map[wire.Domain]bool{},
 		Lenders: map[string]wire.Domain{},
 	}}
 	if last == nil {
@@ -315,7 +315,7 @@ func (n *name) write(found []steertxt.Found, copies []steertxt.Copy, addrs []net
 	}
 	for _, c := range copies {
 		list = append(list, wire.AppendText(nil, c.String()))
-		if string(c.Zone) != string(n.z.Apex()) {
+		if c.Zone != n.z.Domain() {
 			n.out.Lenders[string(n.owner)] = c.Zone
 		}
 	}

@@ -14,8 +14,8 @@ import (
 // sources has a private zone, a zone that is not loaded, and one outside host with an address.
 type sources struct{}
 
-func (sources) Zone(apex []byte) (Source, bool) {
-	name := wire.NameString(apex)
+func (sources) Zone(apex wire.Domain) (Source, bool) {
+	name := apex.String()
 	return Source{Private: name == "private.test."}, name == "private.test." || name == "unloaded.test."
 }
 

@@ -43,7 +43,7 @@ func (a Answer) Equal(b Answer) bool {
 // Sources provides what targets lead to.
 type Sources interface {
 	// Zone returns the zone with the given apex.
-	Zone(apex []byte) (s Source, ok bool)
+	Zone(apex wire.Domain) (s Source, ok bool)
 	// Answer returns the result of looking up an outside host, if there is one.
 	Answer(host wire.Domain) (a Answer, ok bool)
 }
@@ -97,36 +97,36 @@ func (e *expander) follow(host wire.Domain) *result {
 }
 
 // source returns the zone that is responsible for a host, and notes the names at which one could appear.
-func (e *expander) source(host []byte) (s Source, apex []byte) {
-	for apex = host; ; apex = wire.Parent(apex) {
-		if string(apex) == string(e.z.Apex()) {
+func (e *expander) source(host wire.Domain) (s Source, apex wire.Domain) {
+	for apex = host; ; apex = apex.Parent() {
+		if apex == e.z.Domain() {
 			return Source{Zone: e.z}, apex
 		}
-		e.out.Reads[string(apex)] = true
+		e.out.Reads[apex] = true
 		if s, ok := e.sources.Zone(apex); ok {
 			return s, apex
 		}
 		if len(apex) == 1 {
-			return s, nil
+			return s, ""
 		}
 	}
 }
 
 func (e *expander) visit(host wire.Domain) *result {
-	s, apex := e.source([]byte(host))
+	s, apex := e.source(host)
 	switch {
-	case apex == nil:
+	case apex == "":
 		return e.outside(host)
 	case s.Private:
 		r := endAt(host, steertxt.Found{})
-		r.private = wire.Domain(apex)
+		r.private = apex
 		return r
 	case s.Zone == nil:
 		r := endAt(host, steertxt.Found{Pending: true})
-		r.unloaded = wire.Domain(apex)
+		r.unloaded = apex
 		return r
 	}
-	e.out.Zones[string(apex)] = true
+	e.out.Zones[apex] = true
 	var name wire.Name
 	name.Set([]byte(host))
 	m := s.Zone.Lookup(&name)
@@ -188,7 +188,7 @@ func (e *expander) visitName(host wire.Domain, s Source, rel []byte) *result {
 	if own := e.policies(z, rel); own != nil {
 		r.copies = nil
 		for i := range own {
-			r.copies = append(r.copies, steertxt.Copy{From: host, Zone: wire.Domain(z.Apex()), Policy: own[i].String()})
+			r.copies = append(r.copies, steertxt.Copy{From: host, Zone: z.Domain(), Policy: own[i].String()})
 		}
 	}
 	return r

@@ -1,12 +1,9 @@
 package catalog
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"slices"
-
-	"geodns/internal/dns/wire"
 )
 
 // Changes is the difference between two versions of a catalog. All lists are sorted by name.
@@ -50,7 +47,7 @@ func Compare(old, new *Catalog) Changes {
 			switch {
 			case a[0].ID != b[0].ID:
 				c.Reset = append(c.Reset, b[0])
-			case !slices.Equal(a[0].Groups, b[0].Groups) || !bytes.Equal(a[0].Coo, b[0].Coo):
+			case !slices.Equal(a[0].Groups, b[0].Groups) || a[0].Coo != b[0].Coo:
 				c.Changed = append(c.Changed, b[0])
 			}
 			a, b = a[1:], b[1:]
@@ -64,10 +61,10 @@ func order(a, b []Member) int {
 	if len(a) == 0 || len(b) == 0 {
 		return cmp.Compare(len(b), len(a))
 	}
-	if bytes.Equal(a[0].Name, b[0].Name) {
+	if a[0].Name == b[0].Name {
 		return 0 // the common case, and much faster
 	}
-	return wire.CompareNames(a[0].Name, b[0].Name)
+	return a[0].Name.Compare(b[0].Name)
 }
 
 // CheckLoss returns an error if a catalog lost more than percent of its members. A limit of 0

@@ -49,8 +49,8 @@ const labelLen = 2 * sha1.Size
 // for the same zones.
 //
 // Unknown records in old, such as custom properties, are preserved until their member is removed.
-func Make(old *zone.Zone, apex []byte, serial uint32, members []Member) (*zone.Zone, *zone.Changeset, error) {
-	return makeBy(hashLabel, old, apex, serial, members)
+func Make(old *zone.Zone, apex wire.Domain, serial uint32, members []Member) (*zone.Zone, *zone.Changeset, error) {
+	return makeBy(hashLabel, old, []byte(apex), serial, members)
 }
 
 // makeBy is Make with a custom label generator.
@@ -124,19 +124,19 @@ func (m *maker) prepare(members []Member) error {
 		if err != nil {
 			return err
 		}
-		if !bytes.Equal(w.Name, m.apex) {
+		if !bytes.Equal([]byte(w.Name), m.apex) {
 			m.wanted = append(m.wanted, w)
 		}
 	}
-	slices.SortStableFunc(m.wanted, func(a, b Member) int { return wire.CompareNames(a.Name, b.Name) })
-	m.wanted = slices.CompactFunc(m.wanted, func(a, b Member) bool { return bytes.Equal(a.Name, b.Name) })
+	slices.SortStableFunc(m.wanted, func(a, b Member) int { return a.Name.Compare(b.Name) })
+	m.wanted = slices.CompactFunc(m.wanted, func(a, b Member) bool { return a.Name == b.Name })
 	if err := m.assign(); err != nil {
 		return err
 	}
 	for i := range m.wanted {
 		if w := &m.wanted[i]; len(group)+1+len(w.ID)+len(m.zones) > wire.MaxName {
 			return fmt.Errorf("member label %q for zone %s makes its property names too long; use a shorter label",
-				w.ID, wire.NameString(w.Name))
+				w.ID, w.Name.String())
 		}
 	}
 	return nil
@@ -144,18 +144,21 @@ func (m *maker) prepare(members []Member) error {
 
 // normalise returns a validated, lower-case copy of a member with its groups sorted.
 func normalise(in *Member) (Member, error) {
-	for _, name := range [][]byte{in.Name, in.Coo} {
+	for _, name := range [][]byte{[]byte(in.Name), []byte(in.Coo)} {
 		// Coo is optional, but Name is not.
 		if len(in.Name) == 0 || (len(name) > 0 && !validName(name)) {
 			return Member{}, fmt.Errorf("%q is not a valid name in wire form", name)
 		}
 	}
 	if len(in.ID) > wire.MaxLabel {
-		return Member{}, fmt.Errorf("member label %q for zone %s exceeds %d bytes", in.ID, wire.NameString(in.Name), wire.MaxLabel)
+		return Member{}, fmt.Errorf("member label %q for zone %s exceeds %d bytes", in.ID, in.Name.String(), wire.MaxLabel)
 	}
-	out := Member{Name: wire.AppendLower(nil, in.Name), ID: string(wire.AppendLower(nil, []byte(in.ID))), Groups: slices.Clone(in.Groups)}
+	out := Member{
+		Name: wire.Domain(wire.AppendLower(nil, []byte(in.Name))), ID: string(wire.AppendLower(nil, []byte(in.ID))),
+		Groups: slices.Clone(in.Groups),
+	}
 	if len(in.Coo) > 0 {
-		out.Coo = wire.AppendLower(nil, in.Coo)
+		out.Coo = wire.Domain(wire.AppendLower(nil, []byte(in.Coo)))
 	}
 	slices.Sort(out.Groups)
 	out.Groups = slices.Compact(out.Groups)
@@ -173,7 +176,7 @@ func (m *maker) assign() error {
 		}
 		if other, taken := m.byID[w.ID]; taken {
 			return fmt.Errorf("%s and %s have the same label %q; use unique labels or omit them",
-				wire.NameString(m.wanted[other].Name), wire.NameString(w.Name), w.ID)
+				m.wanted[other].Name.String(), w.Name.String(), w.ID)
 		}
 		m.byID[w.ID] = i
 	}
@@ -185,14 +188,14 @@ func (m *maker) assign() error {
 	had := m.labels()
 	for i := range m.wanted {
 		w := &m.wanted[i]
-		if id, ok := had[string(w.Name)]; ok && w.ID == "" {
+		if id, ok := had[w.Name]; ok && w.ID == "" {
 			claim(i, id)
 		}
 	}
 	for i := range m.wanted {
 		w := &m.wanted[i]
 		for attempt := 0; w.ID == ""; attempt++ {
-			claim(i, m.label(w.Name, attempt))
+			claim(i, m.label([]byte(w.Name), attempt))
 		}
 	}
 	return nil
@@ -200,19 +203,19 @@ func (m *maker) assign() error {
 
 // labels returns the previous version's labels by zone name. If a broken catalog has several for
 // one zone, the smallest wins.
-func (m *maker) labels() map[string]string {
+func (m *maker) labels() map[wire.Domain]string {
 	if m.old == nil {
 		return nil
 	}
-	had := make(map[string]string, len(m.wanted))
+	had := make(map[wire.Domain]string, len(m.wanted))
 	for owner, s := range m.old.Each {
 		if s.Type != wire.TypePTR || !isMemberNode(owner, m.zones) || s.Count() != 1 {
 			continue
 		}
-		if name := target(s); name != nil {
+		if name := target(s); name != "" {
 			id := memberID(owner)
-			if other, twice := had[string(name)]; !twice || id < other {
-				had[string(name)] = id
+			if other, twice := had[name]; !twice || id < other {
+				had[name] = id
 			}
 		}
 	}
@@ -261,12 +264,12 @@ func (m *maker) node(property string, w *Member) []byte {
 }
 
 func (m *maker) addMember(w *Member) {
-	m.add(m.node("", w), wire.TypePTR, ttl, w.Name)
+	m.add(m.node("", w), wire.TypePTR, ttl, []byte(w.Name))
 	for _, data := range w.groupData() {
 		m.add(m.node(group, w), wire.TypeTXT, ttl, data)
 	}
-	if w.Coo != nil {
-		m.add(m.node(coo, w), wire.TypePTR, ttl, w.Coo)
+	if w.Coo != "" {
+		m.add(m.node(coo, w), wire.TypePTR, ttl, []byte(w.Coo))
 	}
 }
 

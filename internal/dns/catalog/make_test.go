@@ -82,17 +82,17 @@ func TestMakeRefuses(t *testing.T) {
 	tests := []struct {
 		name    string
 		old     *zone.Zone
-		apex    []byte
+		apex    wire.Domain
 		members []Member
 		want    string
 	}{
-		{"apex", nil, []byte("\x01a"), nil, "invalid catalog name"},
-		{"no apex", nil, nil, nil, "invalid catalog name"},
+		{"apex", nil, "\x01a", nil, "invalid catalog name"},
+		{"no apex", nil, "", nil, "invalid catalog name"},
 		{"long apex", nil, name(t, strings.Repeat("aaaaaaaaa.", 21)), nil, "the limit is 202"},
 		{"another zone", other, name(t, origin), nil, "the previous version belongs to zone other.catalog.invalid."},
 		{"no name", nil, a, []Member{{}}, "not a valid name"},
-		{"bad name", nil, a, []Member{{Name: []byte("\x40a")}}, "not a valid name"},
-		{"bad coo", nil, a, []Member{{Name: a, Coo: []byte("\x01")}}, "not a valid name"},
+		{"bad name", nil, a, []Member{{Name: wire.Domain("\x40a")}}, "not a valid name"},
+		{"bad coo", nil, a, []Member{{Name: a, Coo: wire.Domain("\x01")}}, "not a valid name"},
 		{"long label", nil, a, []Member{{Name: name(t, "b."), ID: strings.Repeat("l", 64)}}, "exceeds 63 bytes"},
 		{"long label and apex", nil, name(t, strings.Repeat("aaaaaaaaa.", 20)), []Member{{Name: name(t, "b."), ID: strings.Repeat("l", 63)}}, "too long"},
 		{"a label twice", nil, a, []Member{{Name: name(t, "b."), ID: "x"}, {Name: name(t, "c."), ID: "X"}}, `b. and c. have the same label "x"`},
@@ -165,17 +165,17 @@ func TestMakeKeeps(t *testing.T) {
 		},
 		{
 			"a broken one is mended", "version TXT 1\nversion TXT 3\nu2.zones PTR a.\nu1.zones PTR a.\nu3.zones PTR b.\nu3.zones PTR a.\n",
-			[]Member{{Name: []byte("\x01a\x00")}},
+			[]Member{{Name: wire.Domain("\x01a\x00")}},
 			"u1.zones.catalog.invalid. 0 IN PTR a.\n%v",
 		},
 		{
 			"a label that goes to another", "version TXT 2\nuu.zones PTR a.\nx.ext.uu.zones TXT e\nvv.zones PTR b.\n",
-			[]Member{{Name: []byte("\x01b\x00"), ID: "UU"}},
+			[]Member{{Name: wire.Domain("\x01b\x00"), ID: "UU"}},
 			"uu.zones.catalog.invalid. 0 IN PTR b.\n%v",
 		},
 		{
 			"groups and coo", "version TXT 2\nuu.zones PTR a.\ngroup.uu.zones 5 TXT g\ngroup.uu.zones 5 TXT h\ncoo.uu.zones PTR n.\n",
-			[]Member{{Name: []byte("\x01a\x00"), Groups: []string{"i", "h"}, Coo: []byte("\x01m\x00")}},
+			[]Member{{Name: wire.Domain("\x01a\x00"), Groups: []string{"i", "h"}, Coo: wire.Domain("\x01m\x00")}},
 			"coo.uu.zones.catalog.invalid. 0 IN PTR m.\ngroup.uu.zones.catalog.invalid. 5 IN TXT \"h\"\ngroup.uu.zones.catalog.invalid. 5 IN TXT \"i\"\nuu.zones.catalog.invalid. 0 IN PTR a.\n%v",
 		},
 	}
@@ -218,9 +218,9 @@ func TestMakeModel(t *testing.T) {
 		}
 		apex := name(t, origin)
 		var old *zone.Zone
-		labels := map[string]string{}
+		labels := map[wire.Domain]string{}
 		for range rapid.IntRange(1, 5).Draw(r, "steps") {
-			want := map[string]Member{}
+			want := map[wire.Domain]Member{}
 			var members []Member
 			for range rapid.IntRange(0, 8).Draw(r, "members") {
 				m := Member{Name: name(t, someName.Draw(r, "name")), Groups: someGroups.Draw(r, "groups")}
@@ -228,12 +228,12 @@ func TestMakeModel(t *testing.T) {
 					m.Coo = name(t, someName.Draw(r, "new"))
 				}
 				members = append(members, m)
-				key := string(wire.AppendLower(nil, m.Name))
-				if _, twice := want[key]; !twice && key != string(apex) {
+				key := wire.Domain(wire.AppendLower(nil, []byte(m.Name)))
+				if _, twice := want[key]; !twice && key != apex {
 					want[key] = m
 				}
 			}
-			z, c, err := makeBy(label, old, apex, 0, members)
+			z, c, err := makeBy(label, old, []byte(apex), 0, members)
 			if err != nil {
 				r.Fatal(err)
 			}
@@ -248,23 +248,23 @@ func TestMakeModel(t *testing.T) {
 
 // checkMade compares a catalog with its input. labels holds the previous version's labels and is
 // updated in place.
-func checkMade(r *rapid.T, z *zone.Zone, want map[string]Member, labels map[string]string) {
+func checkMade(r *rapid.T, z *zone.Zone, want map[wire.Domain]Member, labels map[wire.Domain]string) {
 	got, problems := Members(z)
 	if got == nil || len(problems) > 0 || len(got.Members) != len(want) {
 		r.Fatalf("%v, %v; want %d members", show(got), problems, len(want))
 	}
-	next := map[string]string{}
+	next := map[wire.Domain]string{}
 	for _, m := range got.Members {
-		w, ok := want[string(m.Name)]
+		w, ok := want[m.Name]
 		groups := slices.Clone(w.Groups)
 		slices.Sort(groups)
-		if !ok || !slices.Equal(slices.Compact(groups), m.Groups) || !bytes.Equal(wire.AppendLower(nil, w.Coo), m.Coo) {
+		if !ok || !slices.Equal(slices.Compact(groups), m.Groups) || !bytes.Equal(wire.AppendLower(nil, []byte(w.Coo)), []byte(m.Coo)) {
 			r.Fatalf("%s; want %+v", showMember(&m), w)
 		}
-		if id, had := labels[string(m.Name)]; had && id != m.ID {
+		if id, had := labels[m.Name]; had && id != m.ID {
 			r.Fatalf("%s had the label %s", showMember(&m), id)
 		}
-		next[string(m.Name)] = m.ID
+		next[m.Name] = m.ID
 	}
 	clear(labels)
 	for k, v := range next {
@@ -294,14 +294,14 @@ func TestMakeOrder(t *testing.T) {
 	for i := range 12 {
 		members = append(members, Member{Name: name(t, fmt.Sprintf("z%d.example.", i))})
 	}
-	first, _, err := makeBy(poorLabel, nil, name(t, origin), 1, members)
+	first, _, err := makeBy(poorLabel, nil, []byte(name(t, origin)), 1, members)
 	if err != nil {
 		t.Fatal(err)
 	}
 	random := suite.Rand(t, 1)
 	for range 20 {
 		random.Shuffle(len(members), func(i, j int) { members[i], members[j] = members[j], members[i] })
-		z, _, err := makeBy(poorLabel, nil, name(t, origin), 1, members)
+		z, _, err := makeBy(poorLabel, nil, []byte(name(t, origin)), 1, members)
 		if err != nil || dump(z) != dump(first) {
 			t.Fatalf("Make with shuffled members: error %v, zone\n%s\nwant\n%s", err, dump(z), dump(first))
 		}
@@ -312,7 +312,7 @@ func many(n int) []Member {
 	members := make([]Member, n)
 	for i := range members {
 		label := "zone" + strconv.Itoa(i)
-		members[i].Name = append([]byte{byte(len(label))}, label+"\x07example\x00"...)
+		members[i].Name = wire.Domain(append([]byte{byte(len(label))}, label+"\x07example\x00"...))
 	}
 	return members
 }
@@ -320,7 +320,7 @@ func many(n int) []Member {
 const manyZones = 100_000
 
 func BenchmarkMake(b *testing.B) {
-	apex := []byte("\x07catalog\x07invalid\x00")
+	apex := wire.Domain("\x07catalog\x07invalid\x00")
 	all := many(manyZones)
 	full, _, err := Make(nil, apex, 1, all)
 	if err != nil {

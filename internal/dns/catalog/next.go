@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"bytes"
 	"slices"
 
 	"geodns/internal/dns/wire"
@@ -31,7 +30,7 @@ func (c *Catalog) Next(z *zone.Zone) (*Catalog, []Problem) {
 			return Members(z)
 		}
 		name := target(&set)
-		if name == nil || bytes.Equal(name, c.Apex) {
+		if name == "" || name == c.Apex {
 			return Members(z)
 		}
 		i, listed := search(list, name)

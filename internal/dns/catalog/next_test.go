@@ -14,7 +14,7 @@ func TestNextMatchesMembers(t *testing.T) {
 	const apex = "\x01a\x00"
 	r := suite.Rand(t, 1)
 	for range 100 {
-		z, _, _ := Make(nil, []byte(apex), 1, nil)
+		z, _, _ := Make(nil, wire.Domain(apex), 1, nil)
 		c, _ := Members(z)
 		var last []wire.RR
 		for range 12 {

@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"bytes"
 	"slices"
 
 	"geodns/internal/dns/wire"
@@ -9,33 +8,33 @@ import (
 
 // Owner is the catalog that a zone belongs to, and the zone's entry in it.
 type Owner struct {
-	Catalog string // apex, in wire form
+	Catalog wire.Domain
 	Member
 }
 
 // Ownership maps zones to catalogs and lists the zones whose ownership changed.
 type Ownership struct {
 	// Owners is keyed by zone name in wire form.
-	Owners map[string]Owner
+	Owners map[wire.Domain]Owner
 	// Reset lists zones whose state must be discarded, because they changed catalog without a
 	// handover or changed label (RFC 9432 5.4). Moved lists zones that were handed over intact
 	// (4.4.1).
-	Reset, Moved []string
+	Reset, Moved []wire.Domain
 	// Clashes lists zones that another catalog also claims without permission. Those claims are
 	// ignored (5.2).
-	Clashes []string
+	Clashes []wire.Domain
 }
 
 // AssignOwners determines the owner of every zone in catalogs. before is the previous result; a zone without
 // a previous owner goes to the first catalog that lists it. The returned lists are sorted.
-func AssignOwners(catalogs []*Catalog, before map[string]Owner) Ownership {
-	all := map[string][]Owner{}
+func AssignOwners(catalogs []*Catalog, before map[wire.Domain]Owner) Ownership {
+	all := map[wire.Domain][]Owner{}
 	for _, c := range catalogs {
 		for _, m := range c.Members {
-			all[string(m.Name)] = append(all[string(m.Name)], Owner{string(c.Apex), m})
+			all[m.Name] = append(all[m.Name], Owner{c.Apex, m})
 		}
 	}
-	o := Ownership{Owners: make(map[string]Owner, len(all))}
+	o := Ownership{Owners: make(map[wire.Domain]Owner, len(all))}
 	for name, list := range all {
 		old, had := before[name]
 		now := list[0]
@@ -49,12 +48,12 @@ func AssignOwners(catalogs []*Catalog, before map[string]Owner) Ownership {
 			}
 		}
 		o.Owners[name] = now
-		if slices.ContainsFunc(list, func(l Owner) bool { return l.Catalog != now.Catalog && string(l.Coo) != now.Catalog }) {
+		if slices.ContainsFunc(list, func(l Owner) bool { return l.Catalog != now.Catalog && l.Coo != now.Catalog }) {
 			o.Clashes = append(o.Clashes, name)
 		}
 	}
-	for _, list := range [][]string{o.Reset, o.Moved, o.Clashes} {
-		slices.SortFunc(list, func(a, b string) int { return wire.CompareNames([]byte(a), []byte(b)) })
+	for _, list := range [][]wire.Domain{o.Reset, o.Moved, o.Clashes} {
+		slices.SortFunc(list, wire.Domain.Compare)
 	}
 	return o
 }
@@ -78,5 +77,5 @@ func (o Owner) allowsMigration(to *Owner, list []Owner) bool {
 	if i := slices.IndexFunc(list, func(l Owner) bool { return l.Catalog == o.Catalog }); i >= 0 {
 		o = list[i]
 	}
-	return o.Catalog != to.Catalog && bytes.Equal(o.Coo, []byte(to.Catalog))
+	return o.Catalog != to.Catalog && o.Coo == to.Catalog
 }

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"geodns/internal/dns/wire"
 )
 
 // listing builds a catalog with one zone. "a:u1" means that catalog a lists it under label u1, and
@@ -14,11 +16,11 @@ func listing(t *testing.T, text string) *Catalog {
 	if !ok {
 		t.Fatalf("the listing %q has no colon", text)
 	}
-	c := &Catalog{Apex: []byte("\x01" + name + "\x00")}
+	c := &Catalog{Apex: wire.Domain("\x01" + name + "\x00")}
 	if id, coo, to := strings.Cut(member, ">"); id != "" {
-		m := Member{Name: []byte("\x04zone\x00"), ID: id}
+		m := Member{Name: wire.Domain("\x04zone\x00"), ID: id}
 		if to {
-			m.Coo = []byte("\x01" + coo + "\x00")
+			m.Coo = wire.Domain("\x01" + coo + "\x00")
 		}
 		c.Members = []Member{m}
 	}
@@ -43,7 +45,7 @@ func TestOwn(t *testing.T) {
 		{"no longer followed", []string{"a:u1 b:u1 = a clash", "b:u1 = b reset"}},
 	}
 	for _, test := range tests {
-		var before map[string]Owner
+		var before map[wire.Domain]Owner
 		for _, step := range test.steps {
 			says, want, _ := strings.Cut(step, " = ")
 			var catalogs []*Catalog
@@ -54,9 +56,9 @@ func TestOwn(t *testing.T) {
 			before = o.Owners
 			var got []string
 			for _, owner := range o.Owners {
-				got = append(got, owner.Catalog[1:2])
+				got = append(got, string(owner.Catalog)[1:2])
 			}
-			for what, list := range map[string][]string{"reset": o.Reset, "moved": o.Moved, "clash": o.Clashes} {
+			for what, list := range map[string][]wire.Domain{"reset": o.Reset, "moved": o.Moved, "clash": o.Clashes} {
 				if len(list) > 0 {
 					got = append(got, what)
 				}

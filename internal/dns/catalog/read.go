@@ -14,7 +14,7 @@ import (
 // Catalog is one parsed version of a catalog zone.
 type Catalog struct {
 	// Apex is the catalog's own name in wire form, lower case.
-	Apex []byte
+	Apex wire.Domain
 	// Serial is the SOA serial.
 	Serial uint32
 	// Members is sorted by Name and has no duplicates.
@@ -26,16 +26,16 @@ type Catalog struct {
 // Member is one zone of a catalog.
 type Member struct {
 	// Name is the zone name in lower-case wire form.
-	Name []byte
+	Name wire.Domain
 	// ID is the member label (<unique-N> in RFC 9432 4.2) in lower case, without the length octet.
 	// Make assigns one if it is empty.
 	ID string
 	// Groups holds the sorted, unique values of the group property (RFC 9432 4.4.2). The strings of
 	// each TXT record are concatenated.
 	Groups []string
-	// Coo is the catalog that may take over the zone, in lower-case wire form, or nil (RFC 9432
+	// Coo is the catalog that may take over the zone, or "" (RFC 9432
 	// 4.4.1).
-	Coo []byte
+	Coo wire.Domain
 }
 
 // Problem is a violation of RFC 9432 in a catalog zone.
@@ -59,7 +59,7 @@ const maxProblems = 20
 // Records that the RFC does not define are ignored, including custom properties and properties from
 // newer schema versions or BIND's version 1.
 func Members(z *zone.Zone) (*Catalog, []Problem) {
-	r := reader{z: z, apex: z.Apex()}
+	r := reader{z: z, apex: z.Domain()}
 	r.zones = append([]byte(zones), r.apex...)
 	if !r.version() {
 		return nil, r.problems
@@ -70,17 +70,18 @@ func Members(z *zone.Zone) (*Catalog, []Problem) {
 	if r.broken {
 		return nil, r.problems
 	}
-	return &Catalog{Apex: bytes.Clone(r.apex), Serial: z.Serial(), Members: r.members, zone: z}, r.problems
+	return &Catalog{Apex: r.apex, Serial: z.Serial(), Members: r.members, zone: z}, r.problems
 }
 
 // reader holds the state of one Members call.
 type reader struct {
-	z           *zone.Zone
-	apex, zones []byte
-	members     []Member
-	problems    []Problem
-	broken      bool
-	owner       [2 * wire.MaxName]byte
+	z        *zone.Zone
+	apex     wire.Domain
+	zones    []byte
+	members  []Member
+	problems []Problem
+	broken   bool
+	owner    [2 * wire.MaxName]byte
 }
 
 // fail records a problem that invalidates the catalog.
@@ -126,7 +127,7 @@ func (r *reader) collect() {
 			continue
 		}
 		name := target(s)
-		if name == nil {
+		if name == "" {
 			r.fail(owner, "invalid PTR target; republish the catalog")
 			continue
 		}
@@ -150,12 +151,12 @@ func memberNode(name, zones []byte) []byte {
 
 func memberID(node []byte) string { return string(node[1 : 1+node[0]]) }
 
-// target returns the first PTR target in lower case, or nil if it is invalid.
-func target(s *zone.RRset) []byte {
+// target returns the first PTR target in lower case, or "" if it is invalid.
+func target(s *zone.RRset) wire.Domain {
 	if !validName(s.First()) {
-		return nil
+		return ""
 	}
-	return wire.AppendLower(nil, s.First())
+	return wire.Domain(wire.AppendLower(nil, s.First()))
 }
 
 func validName(name []byte) bool { return len(name) > 0 && wire.NameLen(name) == len(name) }
@@ -178,7 +179,7 @@ func (r *reader) properties() {
 			if n := s.Count(); n > 1 {
 				r.fail(owner, "the coo property has %d PTR records; remove all but one (RFC 9432 4.4.1)", n)
 			}
-			if m.Coo = target(&s); m.Coo == nil {
+			if m.Coo = target(&s); m.Coo == "" {
 				r.fail(owner, "invalid PTR target; republish the catalog")
 			}
 		}
@@ -196,18 +197,18 @@ func groups(s zone.RRset) (list []string) {
 }
 
 func (r *reader) checkDuplicates() {
-	slices.SortFunc(r.members, func(a, b Member) int { return cmp.Or(wire.CompareNames(a.Name, b.Name), strings.Compare(a.ID, b.ID)) })
+	slices.SortFunc(r.members, func(a, b Member) int { return cmp.Or(a.Name.Compare(b.Name), strings.Compare(a.ID, b.ID)) })
 	for i := 1; i < len(r.members); i++ {
 		a, b := &r.members[i-1], &r.members[i]
-		if bytes.Equal(a.Name, b.Name) {
+		if a.Name == b.Name {
 			// RFC 9432 4.2: a catalog with duplicate members must not be processed.
 			r.fail(r.propertyOwner("", b.ID),
-				"%s is also listed under the label %q; remove one of the entries (RFC 9432 4.2)", wire.NameString(b.Name), a.ID)
+				"%s is also listed under the label %q; remove one of the entries (RFC 9432 4.2)", b.Name.String(), a.ID)
 		}
 	}
 	// RFC 9432 5.2: ignore a member that clashes with an existing zone.
 	r.members = slices.DeleteFunc(r.members, func(m Member) bool {
-		if !bytes.Equal(m.Name, r.apex) {
+		if m.Name != r.apex {
 			return false
 		}
 		r.addProblem(r.propertyOwner("", m.ID), "the catalog lists itself; this member is ignored")
@@ -216,7 +217,7 @@ func (r *reader) checkDuplicates() {
 }
 
 // Find returns the member with the given lower-case name.
-func (c *Catalog) Find(name []byte) (*Member, bool) {
+func (c *Catalog) Find(name wire.Domain) (*Member, bool) {
 	i, ok := search(c.Members, name)
 	if !ok {
 		return nil, false
@@ -224,6 +225,6 @@ func (c *Catalog) Find(name []byte) (*Member, bool) {
 	return &c.Members[i], true
 }
 
-func search(list []Member, name []byte) (int, bool) {
-	return slices.BinarySearchFunc(list, name, func(m Member, name []byte) int { return wire.CompareNames(m.Name, name) })
+func search(list []Member, name wire.Domain) (int, bool) {
+	return slices.BinarySearchFunc(list, name, func(m Member, name wire.Domain) int { return m.Name.Compare(name) })
 }

@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"bytes"
 	"fmt"
 	"os"
 	"strings"
@@ -16,13 +15,13 @@ import (
 
 const origin = "catalog.invalid."
 
-func name(t testing.TB, text string) []byte {
+func name(t testing.TB, text string) wire.Domain {
 	t.Helper()
 	n, err := zonefile.ParseName(text, name0)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return n
+	return wire.Domain(n)
 }
 
 var name0 = []byte{0}
@@ -31,7 +30,7 @@ var name0 = []byte{0}
 func load(t testing.TB, text string) *zone.Zone {
 	t.Helper()
 	b := zone.NewBuilder()
-	_, err := zonefile.Parse(strings.NewReader(text), zonefile.Options{File: "catalog.zone", Origin: name(t, origin)}, func(rr *wire.RR, _ zonefile.Pos) error {
+	_, err := zonefile.Parse(strings.NewReader(text), zonefile.Options{File: "catalog.zone", Origin: []byte(name(t, origin))}, func(rr *wire.RR, _ zonefile.Pos) error {
 		if p := b.Add(rr); p != nil {
 			return p
 		}
@@ -66,12 +65,12 @@ func show(c *Catalog) (lines []string) {
 }
 
 func showMember(m *Member) string {
-	s := m.ID + " " + wire.NameString(m.Name)
+	s := m.ID + " " + m.Name.String()
 	for _, g := range m.Groups {
 		s += fmt.Sprintf(" group=%q", g)
 	}
-	if m.Coo != nil {
-		s += " coo=" + wire.NameString(m.Coo)
+	if m.Coo != "" {
+		s += " coo=" + m.Coo.String()
 	}
 	return s
 }
@@ -122,8 +121,8 @@ func TestMembers(t *testing.T) {
 		case tt.problem != "" && !strings.Contains(problems[0].Error(), tt.problem):
 			t.Errorf("%s: %v; want ..%s..", tt.name, problems[0], tt.problem)
 		}
-		if c != nil && (c.Serial != 7 || !bytes.Equal(c.Apex, name(t, origin))) {
-			t.Errorf("%s: serial %d, apex %x", tt.name, c.Serial, c.Apex)
+		if c != nil && (c.Serial != 7 || c.Apex != name(t, origin)) {
+			t.Errorf("%s: serial %d, apex %x", tt.name, c.Serial, []byte(c.Apex))
 		}
 	}
 }
@@ -167,9 +166,9 @@ func TestNoName(t *testing.T) {
 	for _, owner := range []string{"u1.zones.", "coo.u1.zones."} {
 		for _, data := range []string{"", "\x05x", "\x01x\x00\x00"} {
 			z := load(t, basics+"version TXT 2\nu2.zones PTR example.com.\n")
-			add := []wire.RR{{Owner: name(t, owner+origin), Type: wire.TypePTR, Data: []byte(data)}}
+			add := []wire.RR{{Owner: []byte(name(t, owner+origin)), Type: wire.TypePTR, Data: []byte(data)}}
 			if owner[0] == 'c' {
-				add = append(add, wire.RR{Owner: name(t, "u1.zones."+origin), Type: wire.TypePTR, Data: name(t, "example.net.")})
+				add = append(add, wire.RR{Owner: []byte(name(t, "u1.zones."+origin)), Type: wire.TypePTR, Data: []byte(name(t, "example.net."))})
 			}
 			z, err := z.Apply(&zone.Changeset{Add: add})
 			if err != nil {

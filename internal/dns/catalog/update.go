@@ -17,7 +17,7 @@ func Add(old *zone.Zone, serial uint32, members []Member) (*zone.Zone, *zone.Cha
 		return old, &m.c
 	}
 	for _, w := range members {
-		w.ID = hashLabel(w.Name, 0)
+		w.ID = hashLabel([]byte(w.Name), 0)
 		if _, taken := old.Find(m.node("", &w)); taken {
 			return nil, nil
 		}
@@ -37,7 +37,7 @@ func (m *maker) changes() {
 	for i := range m.wanted {
 		w := &m.wanted[i]
 		s := m.old.Set(m.node("", w), wire.TypePTR)
-		m.kept[i] = s.Count() == 1 && bytes.Equal(target(&s), w.Name)
+		m.kept[i] = s.Count() == 1 && target(&s) == w.Name
 	}
 	m.remove()
 	m.diffRRset(m.versionOwner(), wire.TypeTXT, [][]byte{[]byte("\x012")})
@@ -49,8 +49,8 @@ func (m *maker) changes() {
 		}
 		m.diffRRset(m.node(group, w), wire.TypeTXT, w.groupData())
 		var to [][]byte
-		if w.Coo != nil {
-			to = [][]byte{w.Coo}
+		if w.Coo != "" {
+			to = [][]byte{[]byte(w.Coo)}
 		}
 		m.diffRRset(m.node(coo, w), wire.TypePTR, to)
 	}

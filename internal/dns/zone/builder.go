@@ -20,9 +20,10 @@ type Builder struct {
 	scratch []byte   // the first chunk, reused between zones
 	slots   []uint32 // the initial index, also reused
 	index   index
-	apex    []byte // nil until the SOA is added
-	cur     draft  // the current name, which has no node yet
-	hash    uint64 // hash of cur's name
+	apex    []byte      // nil until the SOA is added
+	domain  wire.Domain // equals apex
+	cur     draft       // the current name, which has no node yet
+	hash    uint64      // hash of cur's name
 	records int
 	size    int // see Zone.Size
 	kept    int // see Zone.Records
@@ -80,6 +81,7 @@ func (b *Builder) Reset(names int) {
 	b.names = names
 	b.base = base{}
 	b.apex = nil
+	b.domain = ""
 	b.records = 0
 	b.size = 0
 	b.kept = 0
@@ -97,6 +99,9 @@ func (b *Builder) Reset(names int) {
 
 // Apex returns the zone's name, or nil until its SOA is added.
 func (b *Builder) Apex() []byte { return b.apex }
+
+// Domain returns the zone's name, or "" until its SOA is added. It does not allocate.
+func (b *Builder) Domain() wire.Domain { return b.domain }
 
 // MaxEarly is the maximum number of records before the SOA.
 const MaxEarly = 10000
@@ -129,6 +134,7 @@ func (b *Builder) addEarly(rr *wire.RR) *Problem {
 		return nil
 	}
 	b.apex = bytes.Clone(rr.Owner)
+	b.domain = wire.Domain(rr.Owner)
 	if b.base.Zone != nil && !bytes.Equal(b.base.apex, b.apex) {
 		b.base = base{}
 	}
@@ -315,7 +321,10 @@ func (b *Builder) Finish() (*Zone, []*Problem) {
 		b.leaveBase()
 	}
 	problems = append(problems, b.link()...)
-	z := &Zone{arena: b.arena, index: b.index, apex: b.apex, labels: wire.Labels(b.apex), size: b.size, records: b.kept, digest: b.digest}
+	z := &Zone{
+		arena: b.arena, index: b.index, apex: b.apex, domain: b.domain, labels: wire.Labels(b.apex),
+		size: b.size, records: b.kept, digest: b.digest,
+	}
 	if p := z.refresh(); p != nil {
 		return nil, append(problems, p)
 	}

@@ -7,7 +7,8 @@ type Zone struct {
 	arena
 	index   index
 	apex    []byte
-	labels  int // labels in the apex
+	domain  wire.Domain // equals apex
+	labels  int         // labels in the apex
 	node    Node
 	serial  uint32
 	signed  bool // the SOA has an RRSIG
@@ -21,6 +22,9 @@ type Zone struct {
 
 // Apex returns the zone's name in lower-case wire form.
 func (z *Zone) Apex() []byte { return z.apex }
+
+// Domain returns the zone's name. It does not allocate.
+func (z *Zone) Domain() wire.Domain { return z.domain }
 
 // Relative returns a name without the apex. The name must be at or below the apex.
 func (z *Zone) Relative(name []byte) []byte { return name[:len(name)-len(z.apex)] }

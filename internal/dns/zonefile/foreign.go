@@ -51,7 +51,7 @@ func warnPrivateType(p *parser, t *token, typ wire.Type) {
 // addMissingDot makes the owner of an SOA absolute if it repeats the origin. A single label may be meant, as in co.co.
 func addMissingDot(p *parser) {
 	t := &p.lx.toks[0]
-	if !p.lx.blank && relative(p.text(t)) && wire.Labels(p.owner) > 2 && Apex(string(p.text(t))) == string(p.originLower) {
+	if !p.lx.blank && relative(p.text(t)) && wire.Labels(p.owner) > 2 && Apex(string(p.text(t))) == wire.Domain(p.originLower) {
 		p.owner = append(p.owner[:0], p.originLower...)
 		p.warn(t, "foreign", "the owner of the SOA lacks its final dot, and is read as "+wire.NameString(p.owner),
 			"add the dot; in an export from Cloudflare, also review TTLs of 1 and proxied records (docs/moving.md)")

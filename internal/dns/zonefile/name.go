@@ -173,8 +173,8 @@ func parseName(text string, origin []byte, fold *[256]byte) ([]byte, error) {
 	return name, nil
 }
 
-// Apex returns the lower-case wire form of a validated zone name.
-func Apex(name string) string {
+// Apex returns the lower-case wire form of a validated zone name. It returns "" for "".
+func Apex(name string) wire.Domain {
 	apex, _ := ParseNameLower(name, []byte{0})
-	return string(apex)
+	return wire.Domain(apex)
 }

@@ -12,7 +12,7 @@ import (
 // query, steertxt.CheckTCP needs a connection, and steertxt.CheckICMP needs an echo reply and ignores
 // the port. from is as Target.Source. The context is the only deadline.
 func Reach(ctx context.Context, how steertxt.CheckType, from netip.Addr, at netip.AddrPort) Result {
-	check := &steertxt.Check{Type: how, Port: at.Port(), Name: wire.Domain("\x00"), QType: wire.TypeSOA}
+	check := &steertxt.Check{Type: how, Port: at.Port(), Name: "\x00", QType: wire.TypeSOA}
 	r := begin(ctx, Target{Addr: at.Addr(), Source: from, Check: check}, false)
 	defer r.close()
 	r.anyAnswer = how == steertxt.CheckDNS

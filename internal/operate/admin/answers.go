@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/operate/cached"
 	"geodns/internal/owners/persist"
@@ -56,8 +57,8 @@ func (ar *AnswerRecorder) FlushLedger() { ar.ledger.Flush(ar.ledgerFile(), ar.Se
 // reachedSecondaries is like converge.Watcher.Reached. It includes the zones named in with=, which
 // carry the drains.
 func (ar *AnswerRecorder) reachedSecondaries(zone string, t time.Time) (at time.Time, late netip.AddrPort) {
-	apexes := [][]byte{[]byte(zonefile.Apex(zone))}
-	if z := ar.World.Load().Zones.Get(apexes[0]); z != nil && z.Steering != nil {
+	apexes := []wire.Domain{zonefile.Apex(zone)}
+	if z := ar.World.Load().Zones.Named(apexes[0]); z != nil && z.Steering != nil {
 		apexes = append(apexes, z.Steering.With()...)
 	}
 	for _, apex := range apexes {

@@ -73,7 +73,7 @@ func (sc *steeringCommands) Drain(o control.DrainRequest) (control.DrainResult, 
 				r.Primaries = append(r.Primaries, at)
 			}
 		}
-		r.Primary = cmp.Or(r.Primary, sc.Settings.PrimaryOf([]byte(zonefile.Apex(out.Places[i].Zone))))
+		r.Primary = cmp.Or(r.Primary, sc.Settings.PrimaryOf(zonefile.Apex(out.Places[i].Zone)))
 		if !out.Places[i].Node {
 			sites = append(sites, out.Places[i].Zone)
 		}
@@ -142,7 +142,7 @@ func (sc *steeringCommands) Undrain(o control.UndrainRequest) (control.DrainResu
 	}
 	out, err := sc.Conditions.UndrainAs(conditions.Caller{Token: o.Token, OwnOnly: o.OwnOnly}, o.Zone, name, o.DryRun, o.Owners...)
 	if theirs, ok := errors.AsType[conditions.PrimaryDrainError](err); ok {
-		err = fmt.Errorf("%w%s", err, plain.Aside(sc.Settings.PrimaryOf([]byte(zonefile.Apex(theirs.Zone)))))
+		err = fmt.Errorf("%w%s", err, plain.Aside(sc.Settings.PrimaryOf(zonefile.Apex(theirs.Zone))))
 	}
 	if errors.Is(err, conditions.ErrNotOwn) {
 		err = &control.Refusal{Status: http.StatusForbidden, Text: err.Error()}

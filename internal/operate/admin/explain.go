@@ -93,7 +93,7 @@ func (ex *Explainer) explainIn(w *world.World, asked *explain.Query, draw uint64
 }
 
 // whyUnavailable returns why a configured zone is not served, or "" if the status has no reason.
-func (ex *Explainer) whyUnavailable(apex []byte) string {
+func (ex *Explainer) whyUnavailable(apex wire.Domain) string {
 	for _, z := range ex.zones.zonesNamed(apex) {
 		switch {
 		case z.State == control.StateExpired:

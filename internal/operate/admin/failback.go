@@ -48,10 +48,10 @@ func (sc *steeringCommands) Failback(o control.FailbackRequest) (control.Failbac
 			for _, p := range sc.Settings.Zones().Primaries[zonefile.Apex(x.After.Zone)] {
 				at = append(at, p.Addr.String())
 			}
-			x.Refused.Text += " (" + cmp.Or(sc.Settings.PrimaryOf([]byte(zonefile.Apex(x.After.Zone))), strings.Join(at, " ")) + ")"
+			x.Refused.Text += " (" + cmp.Or(sc.Settings.PrimaryOf(zonefile.Apex(x.After.Zone)), strings.Join(at, " ")) + ")"
 		}
 		one := failbackOf(x)
-		if role := sc.Member.Role(); role != nil && sc.Settings.FromMembers([]byte(zonefile.Apex(x.After.Zone))) {
+		if role := sc.Member.Role(); role != nil && sc.Settings.FromMembers(zonefile.Apex(x.After.Zone)) {
 			one.Members = len(role.Servers)
 		}
 		for _, s := range x.Skipped {

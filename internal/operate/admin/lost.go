@@ -20,7 +20,7 @@ func (sc *steeringCommands) missesLostZone(zone string) bool {
 	if zone == "" {
 		return sc.Store.AnyLost()
 	}
-	return sc.Store.Lost([]byte(zonefile.Apex(zone))) != nil
+	return sc.Store.Lost(zonefile.Apex(zone)) != nil
 }
 
 // explainLostZone adds lostZoneWarning to an error that a lost zone may have caused.

@@ -108,7 +108,7 @@ func (pr *peerReader) findOnPlainSecondaries(w *world.World, find func(*world.Se
 		if s.Zone == nil || s.Steering == nil {
 			continue
 		}
-		peers := slices.DeleteFunc(pr.Primary.Watcher().PlainPeers(s.Apex()), pr.Settings.Config().Fleet.IsMember)
+		peers := slices.DeleteFunc(pr.Primary.Watcher().PlainPeers(s.Domain()), pr.Settings.Config().Fleet.IsMember)
 		if len(peers) == 0 {
 			continue
 		}

@@ -8,6 +8,7 @@ import (
 	"geodns/internal/cluster/fleet"
 	"geodns/internal/config"
 	"geodns/internal/control"
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/operate/drill"
 	"geodns/internal/operate/overview"
@@ -58,7 +59,7 @@ func (sv *Surveyor) overviewInput(s *control.Status) *overview.Input {
 		WasRetired:  sv.Files.WasRetired,
 		NonCritical: func(zone string) bool { return sv.Settings.Config().SettingsOf(zone).NonCritical },
 		Copies: func() (list []*control.TransferStatus) {
-			for _, z := range sv.Secondary.Zones(func([]byte) bool { return true }) {
+			for _, z := range sv.Secondary.Zones(func(wire.Domain) bool { return true }) {
 				list = append(list, z.Copy)
 			}
 			return list
@@ -76,7 +77,7 @@ func (sv *Surveyor) newestVersions(name string) []control.Version {
 	if sv.Store.DB == nil || name == "" {
 		return nil
 	}
-	served := sv.World.Load().Zones.Get([]byte(zonefile.Apex(name)))
+	served := sv.World.Load().Zones.Named(zonefile.Apex(name))
 	if served == nil || served.Zone == nil {
 		return nil
 	}
@@ -93,8 +94,8 @@ func (sv *Surveyor) briefInput() *overview.Input {
 func (sv *Surveyor) Unsteered() []control.Unsteered {
 	w, transferred := sv.World.Load(), sv.Settings.Zones().Secondary
 	return sv.alarms.Unsteered(w, slices.DeleteFunc(sv.Files.Ineffective(), func(u control.Unsteered) bool {
-		apex := []byte(zonefile.Apex(u.Zone))
-		return w.Zones.Get(apex) == nil || transferred(apex)
+		apex := zonefile.Apex(u.Zone)
+		return w.Zones.Named(apex) == nil || transferred(apex)
 	}), transferred)
 }
 

@@ -54,7 +54,7 @@ func (pr *peerReader) secondaries(all bool) control.Peers {
 	return p
 }
 
-func (pr *peerReader) secondariesOf(apex []byte) (list []netip.AddrPort) {
+func (pr *peerReader) secondariesOf(apex wire.Domain) (list []netip.AddrPort) {
 	for _, p := range pr.Primary.Watched(apex) {
 		list = append(list, p.Addr)
 	}

@@ -23,7 +23,7 @@ func (rc *roleCommands) Promote(o control.PromoteRequest) (control.Promotion, er
 func (rc *roleCommands) forecastMoves() (moves []control.FailoverMove) {
 	w := rc.Conditions.World()
 	for z := range w.Zones.Each {
-		if z.Zone == nil || z.Steering == nil || !rc.Settings.FromMembers(z.Apex()) {
+		if z.Zone == nil || z.Steering == nil || !rc.Settings.FromMembers(z.Domain()) {
 			continue
 		}
 		for _, r := range z.Steering.Rules() {

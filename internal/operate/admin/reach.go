@@ -29,7 +29,7 @@ func roleWarnings(m *member.Member, change string) []string {
 func (sc *steeringCommands) withheldWarnings(zones []string, dry bool) (list []string) {
 	zones = slices.Compact(slices.Sorted(slices.Values(zones)))
 	behind := slices.DeleteFunc(slices.Clone(zones), func(zone string) bool {
-		return sc.Publisher.State.Withheld([]byte(zonefile.Apex(zone))) == nil
+		return sc.Publisher.State.Withheld(zonefile.Apex(zone)) == nil
 	})
 	for _, zone := range behind[:min(len(behind), plain.MaxListed)] {
 		list = append(list, "not replicated to secondaries: one of them has a newer version of "+zone+
@@ -41,7 +41,7 @@ func (sc *steeringCommands) withheldWarnings(zones []string, dry bool) (list []s
 	}
 	ignored := slices.DeleteFunc(slices.Clone(zones), func(zone string) bool {
 		_, withheld := slices.BinarySearch(behind, zone)
-		return withheld || !sc.Publisher.IsBehind([]byte(zonefile.Apex(zone)))
+		return withheld || !sc.Publisher.IsBehind(zonefile.Apex(zone))
 	})
 	if len(ignored) > 0 {
 		list = append(list, "not replicated to the secondaries that have a newer version of "+plain.List(ignored, maxInNote)+
@@ -55,5 +55,5 @@ func (sc *steeringCommands) withheldWarnings(zones []string, dry bool) (list []s
 
 // stripped reports whether any peer gets a zone without its steering records.
 func (sc *steeringCommands) stripped(zone string) bool {
-	return slices.ContainsFunc(sc.Settings.Access([]byte(zonefile.Apex(zone))).Allow, func(p transfer.Peer) bool { return p.Strip })
+	return slices.ContainsFunc(sc.Settings.Access(zonefile.Apex(zone)).Allow, func(p transfer.Peer) bool { return p.Strip })
 }

@@ -118,26 +118,26 @@ func (rd *Readiness) serverProblems() (list []problem.Problem) {
 // missingWithZones lists the zones referenced by with= that are missing or not permitted. Failover names
 // that depend on such a zone return SERVFAIL.
 func (rd *Readiness) missingWithZones() (list []problem.Problem) {
-	missing := map[string]string{} // maps each missing zone to the first zone that needs it
+	missing := map[wire.Domain]string{} // maps each missing zone to the first zone that needs it
 	for s := range rd.World.Load().Zones.Each {
 		if s.Steering == nil || s.Steering.Program == nil {
 			continue
 		}
 		for i, apex := range s.Steering.With() {
-			if s.Steering.CompiledWith(i) == nil && missing[string(apex)] == "" {
-				missing[string(apex)] = wire.NameString(s.Apex())
+			if s.Steering.CompiledWith(i) == nil && missing[apex] == "" {
+				missing[apex] = wire.NameString(s.Apex())
 			}
 		}
 	}
 	for _, apex := range slices.Sorted(maps.Keys(missing)) {
-		name, user := wire.NameString([]byte(apex)), missing[apex]
+		name, user := apex.String(), missing[apex]
 		p := problem.Problem{
 			Code: problem.WithZoneMissing, Zone: user,
 			Text: "zone " + name + " is not served here, but zone " + user + " needs it (with=" +
 				name + "): failover names return SERVFAIL",
 			Remedy: `add the missing zone to the "secondary" section`,
 		}
-		if rd.Publisher.Serving([]byte(apex)) != nil {
+		if rd.Publisher.Serving(apex) != nil {
 			p.Code = problem.WithZoneRefused
 			p.Text = "zone " + user + " may not use zone " + name + " (with=" + name +
 				") because its primaries are not allowed to transfer that zone: its failover names return SERVFAIL"

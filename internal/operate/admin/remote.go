@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"geodns/internal/cluster/role"
-	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/operate/api"
 	"geodns/internal/owners/files"
@@ -30,7 +29,7 @@ func (rc *roleCommands) DrainPrimary(zone, name string) string {
 func (rc *roleCommands) FailbackPrimary(zone, name string) string {
 	var zones []string
 	for _, apex := range rc.Conditions.CopiesWith(zone, name) {
-		zones = append(zones, wire.NameString(apex))
+		zones = append(zones, apex.String())
 	}
 	return rc.primaryOf(zones)
 }
@@ -48,7 +47,7 @@ func (rc *roleCommands) Term() (uint64, string) {
 // fleet.servers, or else an address. Without zones, it goes by all of this server's.
 func (rc *roleCommands) primaryOf(zones []string) string {
 	cfg, r := rc.Settings.Config(), rc.Settings.Zones()
-	ofMembers := func(zone string) bool { return rc.Settings.FromMembers([]byte(zonefile.Apex(zone))) }
+	ofMembers := func(zone string) bool { return rc.Settings.FromMembers(zonefile.Apex(zone)) }
 	if f := &cfg.Fleet; f.Self != "" && (len(zones) == 0 || slices.ContainsFunc(zones, ofMembers)) {
 		switch phase := rc.Settings.Role().Phase; {
 		case f.Leads && phase.Leads() && phase != role.HandingOver: // the role changes before the configuration
@@ -61,7 +60,7 @@ func (rc *roleCommands) primaryOf(zones []string) string {
 	if all := cfg.Secondaries(); len(zones) == 0 && len(all) > 0 && rc.Files.Counts().Zones == 0 {
 		zones = []string{all[0].Zone}
 	}
-	if len(zones) == 0 || slices.ContainsFunc(zones, func(z string) bool { return !r.Secondary([]byte(zonefile.Apex(z))) }) {
+	if len(zones) == 0 || slices.ContainsFunc(zones, func(z string) bool { return !r.Secondary(zonefile.Apex(z)) }) {
 		return ""
 	}
 	return r.Primary(zonefile.Apex(zones[0])).String()

@@ -116,7 +116,7 @@ func (rp *fleetReporter) FleetSummary() fleet.Summary {
 	zones := rp.World.Load().Zones
 	sum := rp.sumSerials(zones)
 	if name := rp.Settings.Config().Fleet.Catalog; name != "" {
-		if catalog := zones.Get([]byte(zonefile.Apex(name))); catalog != nil && catalog.Zone != nil {
+		if catalog := zones.Named(zonefile.Apex(name)); catalog != nil && catalog.Zone != nil {
 			sum.zones-- // as in the status
 		}
 	}

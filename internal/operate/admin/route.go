@@ -90,10 +90,10 @@ func (rt *Routing) stillEmpty() bool {
 	served, awaited := 0, 0
 	for s := range rt.World.Load().Zones.Each {
 		switch {
-		case rt.Settings.Zones().Zone(s.Apex()).Catalog:
+		case rt.Settings.Zones().Zone(s.Domain()).Catalog:
 		case s.Zone != nil:
 			served++
-		case rt.Settings.Secondary(s.Apex()):
+		case rt.Settings.Secondary(s.Domain()):
 			awaited++
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/control"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/owners/member"
@@ -65,7 +66,7 @@ func (cc confirmedCommands) Failback(o control.FailbackRequest) (control.Failbac
 // hasOtherServers reports whether another server may steer the names of a zone.
 func (cc confirmedCommands) hasOtherServers(zone string) bool {
 	inFleet := cc.Member.SecondCopy() != nil || (cc.Member == nil && cc.Fleet != nil)
-	return inFleet || hasSteeringSecondaries(cc.Settings) || cc.Settings.Secondary([]byte(zonefile.Apex(zone)))
+	return inFleet || hasSteeringSecondaries(cc.Settings) || cc.Settings.Secondary(zonefile.Apex(zone))
 }
 
 func (cc confirmedCommands) awaitDrains(r *control.DrainResult, change string) (warnings []string) {
@@ -84,7 +85,7 @@ func (cc confirmedCommands) awaitZones(zones []string, change string) (warnings 
 		return nil
 	}
 	slices.Sort(zones)
-	return onlyHereWarnings(cc.Settings, change, second.AwaitCommands(slices.Compact(zones)))
+	return onlyHereWarnings(cc.Settings, change, second.AwaitCommands(lists.Map(slices.Compact(zones), zonefile.Apex)))
 }
 
 // onlyHereWarnings turns an error of member.SecondCopy, which may be nil, into a warning.
@@ -96,7 +97,7 @@ func onlyHereWarnings(current *settings.Current, change string, err error) []str
 	if errors.Is(err, member.ErrNoVersion) {
 		remedy = "if other servers need it, repeat the command there with --local"
 	} else if zones, ok := errors.AsType[member.UncarriedError](err); ok {
-		remedy = "the other zones have it; if other servers need it, repeat the command there with --local --zone " + zones[0]
+		remedy = "the other zones have it; if other servers need it, repeat the command there with --local --zone " + zones[0].String()
 	}
 	return []string{onlyHereText(current, change) + err.Error() + "; " + remedy}
 }

@@ -52,7 +52,7 @@ func TestNames(t *testing.T) {
 func TestTruncatedNames(t *testing.T) {
 	k := conditions.New(world.NewCurrent(), conditions.Options{})
 	serveText(t, publish.New(k, publish.Options{}), "a.example.", "$GENERATE 1-9 n$ A 192.0.2.1\n$GENERATE 1-9 n$._steer TXT v=steer1")
-	z := k.World().Zones.Get([]byte(zonefile.Apex("a.example.")))
+	z := k.World().Zones.Named(zonefile.Apex("a.example."))
 	listed := func(limit int) (n control.Nodes) {
 		list := nameList{names{limit: limit}, names{limit: limit}}
 		for _, r := range slices.Backward(z.Steering.Rules()) {

@@ -15,8 +15,8 @@ func (sc *steeringCommands) unsignedWarnings(out *conditions.Drained) (list []st
 	seen := map[string]bool{}
 	for i := range out.Places {
 		name := out.Places[i].Zone
-		z := sc.Publisher.Serving([]byte(zonefile.Apex(name)))
-		if seen[name] || z == nil || len(sc.Settings.Access(z.Apex()).Allow) == 0 {
+		z := sc.Publisher.Serving(zonefile.Apex(name))
+		if seen[name] || z == nil || len(sc.Settings.Access(z.Domain()).Allow) == 0 {
 			continue
 		}
 		seen[name] = true

@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"sync"
@@ -34,7 +33,7 @@ type ZoneReader struct {
 // Zones returns the named zones, or all zones if names is empty. Zones with files come first.
 func (zr *ZoneReader) Zones(names []string) ([]control.Zone, error) {
 	if len(names) == 0 {
-		return zr.zonesNamed(nil), nil
+		return zr.zonesNamed(""), nil
 	}
 	out := []control.Zone{}
 	for _, name := range names {
@@ -42,7 +41,7 @@ func (zr *ZoneReader) Zones(names []string) ([]control.Zone, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%q is not a valid zone name: %w", name, err)
 		}
-		zones := zr.zonesNamed(apex)
+		zones := zr.zonesNamed(wire.Domain(apex))
 		if len(zones) == 0 {
 			return nil, &control.NotServedError{Zone: wire.NameString(apex)}
 		}
@@ -52,13 +51,13 @@ func (zr *ZoneReader) Zones(names []string) ([]control.Zone, error) {
 }
 
 // zonesNamed returns the zones at apex, or all zones if apex is nil.
-func (zr *ZoneReader) zonesNamed(apex []byte) []control.Zone {
-	shown := wire.NameString(apex)
-	want := func(other []byte) bool { return apex == nil || bytes.Equal(apex, other) }
-	copied := zr.Settings.Zones().Lists(string(apex))
-	list := zr.Files.ZoneList(func(s *zonedir.State) bool { return apex == nil || (s.Zone == shown && !copied) })
+func (zr *ZoneReader) zonesNamed(apex wire.Domain) []control.Zone {
+	shown := apex.String()
+	want := func(other wire.Domain) bool { return apex == "" || apex == other }
+	copied := zr.Settings.Zones().Lists(apex)
+	list := zr.Files.ZoneList(func(s *zonedir.State) bool { return apex == "" || (s.Zone == shown && !copied) })
 	list = append(list, zr.Secondary.Zones(want)...)
-	if apex == nil || len(list) == 0 {
+	if apex == "" || len(list) == 0 {
 		list = append(list, zr.generatedZones(list, want)...)
 	}
 	return zr.withNotified(list)
@@ -66,11 +65,11 @@ func (zr *ZoneReader) zonesNamed(apex []byte) []control.Zone {
 
 // zonesIn returns the status of the named zones.
 func (zr *ZoneReader) zonesIn(names map[string]bool) []control.Zone {
-	apexes := map[string]bool{}
+	apexes := map[wire.Domain]bool{}
 	for name := range names {
 		apexes[zonefile.Apex(name)] = true
 	}
-	want := func(apex []byte) bool { return apexes[string(apex)] }
+	want := func(apex wire.Domain) bool { return apexes[apex] }
 	list := append(zr.Files.ZoneList(func(s *zonedir.State) bool { return names[s.Zone] }), zr.Secondary.Zones(want)...)
 	return zr.withNotified(append(list, zr.generatedZones(list, want)...))
 }
@@ -79,7 +78,7 @@ func (zr *ZoneReader) zonesIn(names map[string]bool) []control.Zone {
 func (zr *ZoneReader) withNotified(list []control.Zone) []control.Zone {
 	for i := range list {
 		if list[i].Name != "" {
-			list[i].Notified = zr.Primary.NotifyStatus([]byte(zonefile.Apex(list[i].Name)))
+			list[i].Notified = zr.Primary.NotifyStatus(zonefile.Apex(list[i].Name))
 		}
 	}
 	return list
@@ -87,14 +86,14 @@ func (zr *ZoneReader) withNotified(list []control.Zone) []control.Zone {
 
 // generatedZones returns the generated zones selected by want. These are the produced catalog,
 // and zones that a promoted server has no file for.
-func (zr *ZoneReader) generatedZones(known []control.Zone, want func(apex []byte) bool) []control.Zone {
+func (zr *ZoneReader) generatedZones(known []control.Zone, want func(apex wire.Domain) bool) []control.Zone {
 	names := make(map[string]bool, len(known))
 	for i := range known {
 		names[known[i].Name] = true
 	}
 	out := []control.Zone{}
 	for s := range zr.World.Load().Zones.Each {
-		apex, name := s.Apex(), wire.NameString(s.Apex())
+		apex, name := s.Domain(), wire.NameString(s.Apex())
 		if names[name] || !want(apex) {
 			continue
 		}
@@ -121,7 +120,7 @@ func (zr *ZoneReader) Records() (sum int) {
 		sum += *n
 	}
 	if name := cmp.Or(zr.Settings.Config().Catalog.Produce, zr.Settings.Config().Fleet.Catalog); name != "" {
-		add(&catalog, zones.Get([]byte(zonefile.Apex(name))))
+		add(&catalog, zones.Named(zonefile.Apex(name)))
 	}
 	return sum - catalog
 }

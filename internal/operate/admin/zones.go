@@ -59,7 +59,7 @@ func (zc *zoneCommands) Notify(name string) ([]control.NotifyStatus, error) {
 // ReloadZone reads one zone's file, whether it changed or not. force also confirms the removal of that zone.
 func (zc *zoneCommands) ReloadZone(name string, force bool) (control.Reload, error) {
 	zones, err := zc.zones.Zones([]string{name})
-	if gone, ok := errors.AsType[*control.NotServedError](err); ok && force && len(zc.Judge.Lines(gone.Zone)) > 0 {
+	if gone, ok := errors.AsType[*control.NotServedError](err); ok && force && len(zc.Judge.Lines(zonefile.Apex(gone.Zone))) > 0 {
 		return zc.acceptRemoved(gone.Zone), nil
 	}
 	if err != nil {
@@ -71,10 +71,10 @@ func (zc *zoneCommands) ReloadZone(name string, force bool) (control.Reload, err
 			names = append(names, zc.Dir.Name(z.File))
 		}
 	}
-	if len(names) == 0 && zc.Settings.FromMembers([]byte(zonefile.Apex(zones[0].Name))) && zc.Settings.Config().Fleet.Leads {
+	if len(names) == 0 && zc.Settings.FromMembers(zonefile.Apex(zones[0].Name)) && zc.Settings.Config().Fleet.Leads {
 		return control.Reload{}, errors.New("no file of " + zones[0].Name + " has been read here; see geodns status")
 	}
-	if primary := zc.Settings.PrimaryOf([]byte(zonefile.Apex(zones[0].Name))); len(names) == 0 && primary != "" {
+	if primary := zc.Settings.PrimaryOf(zonefile.Apex(zones[0].Name)); len(names) == 0 && primary != "" {
 		return control.Reload{}, errors.New("only the primary loads the file of " + zones[0].Name + "; run this command on " + primary)
 	}
 	if len(names) == 0 {
@@ -83,7 +83,7 @@ func (zc *zoneCommands) ReloadZone(name string, force bool) (control.Reload, err
 	}
 	r := zc.Files.ReloadZones(files.Options{ScanOptions: zonedir.ScanOptions{All: true, Names: names, Force: force}, Reapply: true})
 	if force && r.Error == "" {
-		apex := []byte(zonefile.Apex(zones[0].Name))
+		apex := zonefile.Apex(zones[0].Name)
 		zc.Judge.AcceptZone(apex)
 		if r.ChangedAll+r.GoneAll > 0 { // the records that the operator has rescued may be in a file with errors
 			zc.Primary.AcceptZone(apex)
@@ -94,8 +94,8 @@ func (zc *zoneCommands) ReloadZone(name string, force bool) (control.Reload, err
 	}
 	// Report problems with this zone only.
 	r.Broken = []control.Zone{}
-	r.Warnings = append(r.Warnings, zc.Judge.Lines(zones[0].Name)...)
-	r.Warnings = append(r.Warnings, zc.Files.PrivacyWarnings(zones[0].Name)...)
+	r.Warnings = append(r.Warnings, zc.Judge.Lines(zonefile.Apex(zones[0].Name))...)
+	r.Warnings = append(r.Warnings, zc.Files.PrivacyWarnings(zonefile.Apex(zones[0].Name))...)
 	r.Warnings = append(r.Warnings, zc.Files.RenameWarnings()...)
 	now, err := zc.zones.Zones([]string{name})
 	if err != nil && len(r.Gone) == 0 {
@@ -114,7 +114,7 @@ func (zc *zoneCommands) ReloadZone(name string, force bool) (control.Reload, err
 // acceptRemoved ends the warning about a zone that was removed without a confirmation.
 func (zc *zoneCommands) acceptRemoved(name string) control.Reload {
 	r := zc.Files.Serially(false, func(r *control.Reload) ([]zonedir.Result, error) {
-		zc.Judge.AcceptZone([]byte(zonefile.Apex(name)))
+		zc.Judge.AcceptZone(zonefile.Apex(name))
 		r.Gone, r.GoneAll = []string{name}, 1
 		return nil, nil
 	})
@@ -136,7 +136,7 @@ func (zc *zoneCommands) Rollback(name string, o control.RollbackRequest, by stri
 	r, err := zc.Versions.Rollback(name, o, by)
 	r.Warnings = append(r.Warnings, roleWarnings(zc.Member, "the rollback")...)
 	if second := zc.Member.SecondCopy(); second != nil && err == nil && !r.DryRun {
-		r.Warnings = append(r.Warnings, onlyHereWarnings(zc.Settings, "the rollback", second.AwaitVersion(r.Zone))...)
+		r.Warnings = append(r.Warnings, onlyHereWarnings(zc.Settings, "the rollback", second.AwaitVersion(zonefile.Apex(r.Zone)))...)
 	}
 	return r, err
 }
@@ -145,7 +145,7 @@ func (zc *zoneCommands) Rollback(name string, o control.RollbackRequest, by stri
 func (zc *zoneCommands) Revert(name string, o control.RevertRequest, by string) (control.RevertResult, error) {
 	r, err := zc.Versions.Revert(name, o, by)
 	if second := zc.Member.SecondCopy(); second != nil && err == nil && r.After != r.Before {
-		r.Warnings = onlyHereWarnings(zc.Settings, "the revert", second.AwaitVersion(r.Zone))
+		r.Warnings = onlyHereWarnings(zc.Settings, "the revert", second.AwaitVersion(zonefile.Apex(r.Zone)))
 	}
 	return r, err
 }

@@ -10,12 +10,15 @@ import (
 )
 
 // name is an owner, relative to its zone's apex. Both are in wire form.
-type name struct{ apex, rel string }
+type name struct {
+	apex wire.Domain
+	rel  string
+}
 
 // changes finds the names whose offers may differ between one World and the next.
 type changes struct {
 	// zoneOf holds the apex of each served rule that has targets.
-	zoneOf map[*steer.Rule]string
+	zoneOf map[*steer.Rule]wire.Domain
 	// users lists the rules that depend on each verdict slot. Those that are not in zoneOf are stale.
 	users [][]*steer.Rule
 }
@@ -26,7 +29,7 @@ func (c *changes) between(was, is *world.World, plain bool) map[name]bool {
 	names := map[name]bool{}
 	c.eachJudged(was, is, func(r *steer.Rule) { names[name{c.zoneOf[r], string(r.Owner)}] = true })
 	is.Zones.EachChanged(was.Zones, func(old, z *world.Served) {
-		apex := string(z.Apex())
+		apex := z.Domain()
 		note := func(rel []byte) { names[name{apex, string(rel)}] = true }
 		if old.Zone != nil || z.Steering != nil || plain {
 			zone.EachChanged(old.Zone, z.Zone, note)
@@ -63,7 +66,7 @@ func (c *changes) eachJudged(was, is *world.World, f func(*steer.Rule)) {
 func (c *changes) stale(r *steer.Rule) bool { return c.zoneOf[r] == "" }
 
 // follow updates the slots of a rule, which is from old or b.
-func (c *changes) follow(r *steer.Rule, old, b *steer.LiveProgram, apex string) {
+func (c *changes) follow(r *steer.Rule, old, b *steer.LiveProgram, apex wire.Domain) {
 	if b == nil || b.Slots == nil || !slices.Contains(slices.Collect(b.RulesAt(r.Owner)), r) {
 		delete(c.zoneOf, r)
 		return
@@ -104,11 +107,11 @@ func eachShadowed(was, is *world.World, f func(name)) {
 			return
 		}
 		if node, ok := parent.Zone.Find(z.Apex()); ok && !node.HasChildren() {
-			f(name{string(parent.Apex()), string(node.Rel())})
+			f(name{parent.Domain(), string(node.Rel())})
 		} else if ok {
 			zone.EachChanged(nil, parent.Zone, func(rel []byte) {
 				if wire.HasSuffix(slices.Concat(rel, parent.Apex()), z.Apex()) {
-					f(name{string(parent.Apex()), string(rel)})
+					f(name{parent.Domain(), string(rel)})
 				}
 			})
 		}

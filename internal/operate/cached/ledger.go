@@ -148,7 +148,7 @@ func New(data []byte, reached func(zone string, t time.Time) (time.Time, netip.A
 		served:  due.NewSignal(),
 		earlier: data,
 		since:   time.Now(),
-		changes: changes{zoneOf: map[*steer.Rule]string{}},
+		changes: changes{zoneOf: map[*steer.Rule]wire.Domain{}},
 		was:     newScan(),
 		is:      newScan(),
 		steered: map[netip.Addr]int{},
@@ -240,7 +240,7 @@ func (l *Ledger) begin(w served) {
 	l.rules = all.rules
 	l.compare(before, all.offers, w.at)
 	for z := range w.Zones.Each {
-		apex := string(z.Apex())
+		apex := z.Domain()
 		steer.EachChanged(nil, z.Steering, func(r *steer.Rule) { l.changes.follow(r, nil, z.Steering, apex) })
 	}
 }

@@ -189,7 +189,7 @@ func TestChangesAgreeWithScans(t *testing.T) {
 				case 0, 1, 2, 3:
 					edit(origin)
 				case 4:
-					s.keeper.Serve(world.Change{Remove: [][]byte{[]byte(zonefile.Apex(pick(r, "b.example.", "sub.a.example.")))}})
+					s.keeper.Serve(world.Change{Remove: []wire.Domain{zonefile.Apex(pick(r, "b.example.", "sub.a.example."))}})
 				case 5:
 					_, _ = s.keeper.Drain(conditions.DrainOrder{Name: site, Force: true}) // fails if no zone has the site
 				case 6, 7:
@@ -242,7 +242,7 @@ func gone(w *world.World, key Key) bool {
 	}
 	s := newScan()
 	apex := zonefile.Apex(key.Zone)
-	s.scanName(w, name{apex, strings.TrimSuffix(zonefile.Apex(key.Name), apex)})
+	s.scanName(w, name{apex, strings.TrimSuffix(string(zonefile.Apex(key.Name)), string(apex))})
 	_, ok := s.offers[key]
 	return !ok
 }

@@ -85,7 +85,7 @@ func (s *scan) scanName(w *world.World, n name) {
 	clear(s.hosts)
 	s.world, s.rules = w, 0
 	defer func() { s.world = nil }()
-	z, rel := w.Zones.Get([]byte(n.apex)), []byte(n.rel)
+	z, rel := w.Zones.Named(n.apex), []byte(n.rel)
 	if z == nil || z.Zone == nil {
 		return
 	}
@@ -98,7 +98,7 @@ func (s *scan) scanName(w *world.World, n name) {
 			s.addLastResort(z.Zone, r)
 		}
 	}
-	owner := []byte(n.rel + n.apex)
+	owner := []byte(n.rel + string(n.apex))
 	node, found := z.Zone.Find(owner)
 	for i := 0; found && i < len(pointing); i++ {
 		set, has := node.Set(pointing[i])

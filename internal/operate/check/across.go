@@ -20,7 +20,7 @@ import (
 
 // zoneSet holds all zones that are checked together, indexed by name.
 type zoneSet struct {
-	zones         map[string]*checker
+	zones         map[wire.Domain]*checker
 	reverse       bool // at least one of the zones is a reverse zone
 	blank         *zone.Zone
 	mailChecked   map[netip.Addr]bool // mail exchanger addresses already checked
@@ -30,17 +30,17 @@ type zoneSet struct {
 }
 
 func checkAcrossZones(checks []*checker, o *Options) {
-	zs := zoneSet{zones: map[string]*checker{}, blank: blankZone(), mailChecked: map[netip.Addr]bool{}, loneMailHosts: map[string]bool{}}
+	zs := zoneSet{zones: map[wire.Domain]*checker{}, blank: blankZone(), mailChecked: map[netip.Addr]bool{}, loneMailHosts: map[string]bool{}}
 	for _, c := range matchingFilesFirst(checks, o) {
 		if c.z.soa == 0 {
 			continue
 		}
-		if other, taken := zs.zones[string(c.z.apex)]; taken {
+		if other, taken := zs.zones[wire.Domain(c.z.apex)]; taken {
 			c.atPos("zone-twice", c.z.start(), "zone "+text(c.z.apex)+" is already defined by "+other.z.file, "remove one of the two files")
 			c.refused = true
 			continue
 		}
-		zs.zones[string(c.z.apex)] = c
+		zs.zones[wire.Domain(c.z.apex)] = c
 		zs.reverse = zs.reverse || inReverse(c.z.apex)
 	}
 	zs.steer(checks, o)
@@ -48,14 +48,14 @@ func checkAcrossZones(checks []*checker, o *Options) {
 		return
 	}
 	for _, c := range checks {
-		if zs.zones[string(c.z.apex)] == c {
+		if zs.zones[wire.Domain(c.z.apex)] == c {
 			zs.parent(c)
 			zs.targets(c)
 			zs.mailNodes(c)
 		}
 	}
 	for _, c := range checks {
-		if zs.zones[string(c.z.apex)] == c {
+		if zs.zones[wire.Domain(c.z.apex)] == c {
 			zs.addresses(c)
 		}
 	}
@@ -82,7 +82,7 @@ func (zs *zoneSet) zoneOf(name []byte) *checker {
 		return zs.servedZoneOf(name)
 	}
 	for name = lowered(name); name != nil; name = wire.Parent(name) {
-		if c := zs.zones[string(name)]; c != nil {
+		if c := zs.zones[wire.Domain(name)]; c != nil {
 			return c
 		}
 	}

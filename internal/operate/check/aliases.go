@@ -16,12 +16,12 @@ import (
 // aliasSources lets the aliases of one zone read the checked zones. Other hosts get stand-ins.
 type aliasSources struct {
 	reader *checker
-	zones  map[string]*checker
+	zones  map[wire.Domain]*checker
 }
 
 // Zone implements aliases.Sources.
-func (s aliasSources) Zone(apex []byte) (aliases.Source, bool) {
-	c := s.zones[string(apex)]
+func (s aliasSources) Zone(apex wire.Domain) (aliases.Source, bool) {
+	c := s.zones[apex]
 	if c == nil {
 		return aliases.Source{}, false
 	}

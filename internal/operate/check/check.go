@@ -55,7 +55,7 @@ type Options struct {
 	// Registers, if not nil, reports whether machines add their own addresses to a name, by updates.
 	Registers func(z *zone.Zone, name []byte) bool
 	// Private, if not nil, reports whether a zone refuses clients that may query another.
-	Private func(apex, other []byte) bool
+	Private func(apex wire.Domain, other []byte) bool
 	// Fleet lists the entries of fleet.servers.
 	Fleet []Member
 	// Witnesses is nil if no configuration is checked.
@@ -69,7 +69,7 @@ type Options struct {
 // Keys opens the DNSSEC keys of zones.
 type Keys interface {
 	// GroupSize returns the most records in a signed answer, or why the server could not use the keys.
-	GroupSize(zone string) (int, error)
+	GroupSize(zone wire.Domain) (int, error)
 }
 
 // Signing says which zones the server signs.

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"geodns/internal/change/zonedir"
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
 	"geodns/tests/harness/suite"
@@ -85,7 +86,7 @@ func (signsAll) Signs(string) bool { return true }
 
 type unusableKeys struct{ error }
 
-func (k unusableKeys) GroupSize(string) (int, error) { return 8, k.error }
+func (k unusableKeys) GroupSize(wire.Domain) (int, error) { return 8, k.error }
 
 // Each zone in testdata must produce the findings in its comments, worded as in its golden file.
 // Every rule must have a test case named after it.

@@ -49,7 +49,7 @@ func adviseSigning(c *checker) {
 	}
 	size, err := dnssec.MaxGroup, error(nil)
 	if c.o.Keys != nil {
-		size, err = c.o.Keys.GroupSize(wire.NameString(c.z.apex))
+		size, err = c.o.Keys.GroupSize(wire.Domain(c.z.apex))
 	}
 	if errors.Is(err, fs.ErrPermission) {
 		c.at("dnssec-keys-unread", c.z.soa, "the zone's keys were not checked: permission denied", "run geodns check as the server's user")

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"geodns/internal/dns/steertxt"
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/geo/coverage"
 	"geodns/internal/steer"
@@ -52,7 +53,7 @@ func compileWithRankings(c *checker) *steer.Program {
 	}
 	rankings := steer.NewRankings(advised.Rankings().Table)
 	rankings.RankOnDemand()
-	lender := func(apex []byte) *zone.Zone { return c.steering.lenders[string(apex)] }
+	lender := func(apex wire.Domain) *zone.Zone { return c.steering.lenders[apex] }
 	p, _ := steer.Compile(advised.Zone(), steer.Options{Rankings: rankings, With: lender}) // the problems are reported already
 	return p
 }

@@ -31,7 +31,7 @@ type steering struct {
 	// program is nil if the zone has no steering, or it has errors.
 	program *steer.Program
 	// lenders holds the with= zones of program, by apex.
-	lenders map[string]*zone.Zone
+	lenders map[wire.Domain]*zone.Zone
 }
 
 // steer compiles the steering records of all zones in parallel, as the server would.
@@ -52,7 +52,7 @@ func (zs *zoneSet) steer(checks []*checker, o *Options) {
 	}
 	zs.idle(checks)
 	for _, c := range checks {
-		if zs.zones[string(c.z.apex)] != c || c.broken {
+		if zs.zones[wire.Domain(c.z.apex)] != c || c.broken {
 			continue
 		}
 		zs.steeredSPF(c)
@@ -94,12 +94,12 @@ func (c *checker) firstText(name []byte) []byte {
 }
 
 func (c *checker) compileSteering(zs *zoneSet, o *Options) {
-	s := steering{incomplete: c.broken || c.aliasUse.failed, lenders: map[string]*zone.Zone{}}
+	s := steering{incomplete: c.broken || c.aliasUse.failed, lenders: map[wire.Domain]*zone.Zone{}}
 	program, problems := steer.Compile(c.zone, steer.Options{
 		Rankings: o.Rankings, Advise: advice.Check, Dynamic: o.Dynamic != nil && o.Dynamic(wire.NameString(c.zone.Apex())),
-		With: func(apex []byte) *zone.Zone {
-			s.lenders[string(apex)] = zs.with(c, &s, apex, o)
-			return s.lenders[string(apex)]
+		With: func(apex wire.Domain) *zone.Zone {
+			s.lenders[apex] = zs.with(c, &s, apex, o)
+			return s.lenders[apex]
 		},
 	})
 	for i := range problems {
@@ -141,14 +141,14 @@ func (c *checker) entries(p *steer.Program, known map[string]bool) {
 }
 
 // with returns the zone that a with= tag refers to.
-func (zs *zoneSet) with(c *checker, s *steering, apex []byte, o *Options) *zone.Zone {
-	other := zs.zones[string(apex)]
+func (zs *zoneSet) with(c *checker, s *steering, apex wire.Domain, o *Options) *zone.Zone {
+	other := zs.zones[apex]
 	switch {
 	case other == nil && o.AllZones:
 		return nil // the compiler reports this as an error
 	case other == nil:
 		s.incomplete = true
-		c.at("steer-without", c.z.soa, "steering uses names from "+text(apex)+" (with=), which is not among the checked zones",
+		c.at("steer-without", c.z.soa, "steering uses names from "+text([]byte(apex))+" (with=), which is not among the checked zones",
 			"specify that zone's file as well")
 	case other.zone == nil || other.broken:
 		s.incomplete = s.incomplete || other.broken
@@ -213,7 +213,7 @@ func (s *steering) note(p *steer.Program) {
 		}
 	}
 	for _, apex := range p.With() {
-		s.with = append(s.with, wire.NameString(apex))
+		s.with = append(s.with, apex.String())
 	}
 	if s.with == nil {
 		return

@@ -11,6 +11,7 @@ import (
 
 	"geodns/internal/change/zonedir"
 	aliases "geodns/internal/dns/alias"
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/geo"
@@ -37,7 +38,7 @@ func accept(r *zonedir.Result) {
 	}
 	z, problems := steer.Expanded(r.Zone, aliases.Expand(r.Zone, nil, aliases.Owners(r.Zone), aliasSources{}))
 	if z != nil {
-		_, more := steer.Compile(z, steer.Options{With: func([]byte) *zone.Zone { return nil }})
+		_, more := steer.Compile(z, steer.Options{With: func(wire.Domain) *zone.Zone { return nil }})
 		problems = append(problems, more...)
 	}
 	for i := range problems {

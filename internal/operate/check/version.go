@@ -21,7 +21,7 @@ type ZoneFinder func(name []byte) *zone.Zone
 // are in lower-case wire form. Only Signing, Fleet and Policy of the options are used.
 func Names(z *zone.Zone, names []string, others ZoneFinder, o *Options) []mistake.Flaw {
 	c := servedChecker(z, o)
-	zs := &zoneSet{zones: map[string]*checker{string(z.Apex()): c}, served: others}
+	zs := &zoneSet{zones: map[wire.Domain]*checker{z.Domain(): c}, served: others}
 	for _, name := range names {
 		c.z.copyName([]byte(name))
 	}
@@ -77,10 +77,10 @@ func (zs *zoneSet) servedZoneOf(name []byte) *checker {
 	if z == nil {
 		return nil
 	}
-	if zs.zones[string(z.Apex())] == nil {
-		zs.zones[string(z.Apex())] = servedChecker(z, nil) // it gets no findings
+	if zs.zones[z.Domain()] == nil {
+		zs.zones[z.Domain()] = servedChecker(z, nil) // it gets no findings
 	}
-	return zs.zones[string(z.Apex())]
+	return zs.zones[z.Domain()]
 }
 
 // servedName applies those rules across zones that can find a flaw to one name.

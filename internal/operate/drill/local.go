@@ -33,7 +33,7 @@ func Undrained(w *world.World, site string, from []string) (notes []string) {
 		}
 	}
 	for _, zone := range from {
-		served := zones.Get([]byte(zonefile.Apex(zone)))
+		served := zones.Named(zonefile.Apex(zone))
 		if served == nil || served.Steering == nil {
 			continue
 		}

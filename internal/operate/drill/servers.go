@@ -17,7 +17,7 @@ import (
 type Deployment struct {
 	Config *config.Config
 	// Primaries lists the servers from which each secondary zone comes, by apex in wire form.
-	Primaries map[string][]config.Primary
+	Primaries map[wire.Domain][]config.Primary
 	// LookedUp, if not nil, returns the addresses of a name server outside the served zones.
 	LookedUp func(host []byte) []netip.Addr
 	// Unprotected is set if no member is ready to take over at the moment.
@@ -175,7 +175,7 @@ func (b *blackout) judgeSelf() Prospect {
 // judgePrimary returns the prospects of a zone's primary, and of a takeover from it.
 func (b *blackout) judgePrimary(z *world.Served) (primary, takeover Prospect) {
 	fleet := &b.Config.Fleet
-	if from := b.Primaries[string(z.Apex())]; len(from) > 0 && !fleet.IsMember(from[0].Addr) {
+	if from := b.Primaries[z.Domain()]; len(from) > 0 && !fleet.IsMember(from[0].Addr) {
 		return findBest(lists.Map(from, func(p config.Primary) Prospect { return b.judgeServer(p.Addr.Addr()) })), Absent
 	}
 	if !fleet.Listed() {

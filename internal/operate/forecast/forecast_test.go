@@ -79,7 +79,9 @@ func newModel(t *testing.T) *Model {
 	return New(w, table)
 }
 
-func question(name string) Question { return Question{zonefile.Apex(name + ".example."), wire.TypeA} }
+func question(name string) Question {
+	return Question{string(zonefile.Apex(name + ".example.")), wire.TypeA}
+}
 
 func TestAsk(t *testing.T) {
 	m := newModel(t)

@@ -5,6 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/owners/settings"
 	"geodns/internal/zonestore"
@@ -53,7 +54,7 @@ func TestClosingOfLaunchedZone(t *testing.T) {
 }
 
 func TestClosingByCarriedList(t *testing.T) {
-	carrying := newClosing(t, private).start(false).Publisher.Serving([]byte(apex))
+	carrying := newClosing(t, private).start(false).Publisher.Serving(wire.Domain(apex))
 	for name, c := range map[string]struct {
 		isNew, justOpened, pulls bool
 		want                     outcome
@@ -71,7 +72,7 @@ func TestClosingByCarriedList(t *testing.T) {
 		synctest.Test(t, func(*testing.T) {
 			r.reconfigure(e, "")
 			if c.isNew {
-				r.Publisher.Vacate([]byte(apex))
+				r.Publisher.Vacate(wire.Domain(apex))
 			}
 			r.Publisher.Install(carrying, nil, zonestore.FromTransfer, "ns2", nil)
 			time.Sleep(9 * time.Minute)
@@ -89,11 +90,11 @@ func TestClosingByCarriedList(t *testing.T) {
 func TestConfirmedRollbackRaisesNothingLater(t *testing.T) {
 	e := newClosing(t, private)
 	r := e.start(false)
-	closed := r.Publisher.Serving([]byte(apex))
+	closed := r.Publisher.Serving(wire.Domain(apex))
 	synctest.Test(t, func(*testing.T) {
 		r.reconfigure(e, "")
 		time.Sleep(25 * time.Hour)
-		must(t, r.rollBack(zone.Diff(r.Publisher.Serving([]byte(apex)), closed), true))
+		must(t, r.rollBack(zone.Diff(r.Publisher.Serving(wire.Domain(apex)), closed), true))
 		time.Sleep(10 * time.Minute)
 		r.requireOutcome("ten minutes after the rollback", accepted)
 	})

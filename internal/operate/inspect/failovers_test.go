@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"geodns/internal/change/publish"
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/steer/conditions"
 	"geodns/tests/harness/suite"
@@ -195,7 +196,7 @@ func (r *rig) rollBackTo(e *edit) outcome {
 }
 
 func (r *rig) rollBack(undo *zone.Changeset, force bool) error {
-	return r.Publisher.Edit([]byte(apex), publish.KindRollback, func(cur *zone.Zone) []publish.Version {
+	return r.Publisher.Edit(wire.Domain(apex), publish.KindRollback, func(cur *zone.Zone) []publish.Version {
 		z, c, err := publish.Rollback(cur, undo)
 		must(r.t, err)
 		return []publish.Version{{Zone: z, Changes: c, Force: force}}

@@ -11,7 +11,6 @@ import (
 	"geodns/internal/base/problem"
 	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
-	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/geo"
 	"geodns/internal/operate/offline"
@@ -66,7 +65,7 @@ func newRehearsal(before, after *offline.Version) (*rehearsal, error) {
 	})
 	var files []*zonedir.Result
 	for _, file := range before.Results {
-		if file.Zone != nil && !current.Zones().Lists(string(file.Apex)) {
+		if file.Zone != nil && !current.Zones().Lists(file.Apex) {
 			r.accepted[file.Name] = &file
 			p.Dir.Adopt(&file, before.Dir())
 			files = append(files, &file)
@@ -81,8 +80,8 @@ func newRehearsal(before, after *offline.Version) (*rehearsal, error) {
 func (r *rehearsal) reloadConfig() (holds []review.Hold, err error) {
 	zones := slices.Collect(r.World.Load().Zones.Each)
 	for apex := range r.Settings.Zones().Primaries {
-		transferred := world.Unavailable([]byte(apex))
-		transferred.Access = r.Settings.Zones().Zone([]byte(apex)).Access
+		transferred := world.Unavailable(apex)
+		transferred.Access = r.Settings.Zones().Zone(apex).Access
 		zones = append(zones, transferred)
 	}
 	cfg := r.after.Config()
@@ -91,7 +90,7 @@ func (r *rehearsal) reloadConfig() (holds []review.Hold, err error) {
 		return nil, err
 	}
 	for _, c := range closings {
-		h := review.Hold{Zone: c.Zone, Reason: c.Text, Command: r.Settings.Config().Mistakes().ForceHere(), EachServer: true}
+		h := review.Hold{Zone: c.Zone.String(), Reason: c.Text, Command: r.Settings.Config().Mistakes().ForceHere(), EachServer: true}
 		if c.BecomesPrivate {
 			h.Reason += " (a server on which the zone was private before needs no confirmation)"
 		}
@@ -154,7 +153,7 @@ func (r *rehearsal) acceptZones(files []*zonedir.Result) {
 }
 
 func describeHold(file *zonedir.Result) review.Hold {
-	h := review.Hold{Zone: wire.NameString(file.Apex), Reason: "the zone would be removed, because its file is gone"}
+	h := review.Hold{Zone: file.Apex.String(), Reason: "the zone would be removed, because its file is gone"}
 	h.Command = publish.ConfirmCommand(h.Zone)
 	if i := slices.IndexFunc(file.Findings, func(f zonefile.Finding) bool { return f.Severity == zonefile.Error }); !file.Missing {
 		h.Reason = file.Findings[i].Message

@@ -23,15 +23,15 @@ func (v *view) checkHosts() []mistake.Flaw {
 }
 
 // hostFlaws takes the candidate from version.
-func (v *view) hostFlaws(version func(apex []byte) *zone.Zone) []mistake.Flaw {
+func (v *view) hostFlaws(version func(apex wire.Domain) *zone.Zone) []mistake.Flaw {
 	c := v.candidate
-	w := &world.World{Zones: v.others.With(world.Change{Put: []*world.Served{world.Serve(version(c.Zone.Apex()))}})}
+	w := &world.World{Zones: v.others.With(world.Change{Put: []*world.Served{world.Serve(version(c.Zone.Domain()))}})}
 	if c.Program == nil || c.Program.Zone() != c.Zone {
 		c.Program = c.Compile(c.Zone)
 	}
 	list := slices.Concat(aliasFlaws(w, c.Zone), poolFlaws(w, c.Program))
 	for _, n := range v.scope.Neighbours {
-		if s := v.others.Get([]byte(n.Apex)); n.Follows && s.Program() != nil {
+		if s := v.others.Named(n.Apex); n.Follows && s.Program() != nil {
 			for _, f := range slices.Concat(aliasFlaws(w, s.Zone), poolFlaws(w, s.Program())) {
 				list = append(list, inOtherZone(f))
 			}

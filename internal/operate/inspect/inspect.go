@@ -45,14 +45,14 @@ func (in *Inspector) Flaws(c publish.Candidate, file string, scope risk.Scope) [
 }
 
 // checkRecords applies the rules of geodns check to the names in scope. It takes the zones from version.
-func (v *view) checkRecords(version func(apex []byte) *zone.Zone) []mistake.Flaw {
+func (v *view) checkRecords(version func(apex wire.Domain) *zone.Zone) []mistake.Flaw {
 	var o check.Options
 	offline.JudgeBy(v.Settings.Config(), &o)
 	find := v.finder(version)
 	apex := v.candidate.Zone.Apex()
-	list := check.Names(version(apex), v.scope.Names, find, &o)
+	list := check.Names(version(wire.Domain(apex)), v.scope.Names, find, &o)
 	for _, n := range v.scope.Neighbours {
-		if z := version([]byte(n.Apex)); z != nil && n.Names != nil {
+		if z := version(n.Apex); z != nil && n.Names != nil {
 			list = append(list, check.Names(z, n.Names, find, &o)...)
 		}
 	}
@@ -77,10 +77,10 @@ func (v *view) checkSteering() (list []mistake.Flaw) {
 		}
 	}
 	for _, n := range v.scope.Neighbours {
-		if !n.Borrows || v.version([]byte(n.Apex)) == nil {
+		if !n.Borrows || v.version(n.Apex) == nil {
 			continue
 		}
-		for _, p := range v.steered([]byte(n.Apex)).problems {
+		for _, p := range v.steered(n.Apex).problems {
 			if !p.Warning {
 				text := p.Error()
 				list = append(list, inOtherZone(mistake.Flaw{Summary: mistake.FailsCheck, ID: text, Text: text}))
@@ -104,14 +104,14 @@ func (v *view) test(file string) (list []mistake.Flaw) {
 		defer m.Release()
 		return suite.Flaws(m, &v.cells)
 	}
-	if suite, some := v.suite(v.candidate.Zone.Apex(), file).Select(v.covers); some {
+	if suite, some := v.suite(v.candidate.Zone.Domain(), file).Select(v.covers); some {
 		list = run(suite)
 	}
 	for _, n := range v.scope.Neighbours {
 		if !n.Follows {
 			continue
 		}
-		if suite, some := v.suite([]byte(n.Apex), "").Select(func(string) bool { return true }); some {
+		if suite, some := v.suite(n.Apex, "").Select(func(string) bool { return true }); some {
 			list = append(list, lists.Map(run(suite), inOtherZone)...)
 		}
 	}
@@ -129,8 +129,8 @@ func (v *view) covers(name string) bool {
 }
 
 // suite returns the expectations beside a zone's file.
-func (in *Inspector) suite(apex []byte, file string) review.Suite {
-	name, dir := wire.NameString(apex), in.Settings.Start.Zones
+func (in *Inspector) suite(apex wire.Domain, file string) review.Suite {
+	name, dir := apex.String(), in.Settings.Start.Zones
 	path := filepath.Join(dir, file)
 	if file == "" {
 		path = cmp.Or(in.Dir.StateOf(name).File, filepath.Join(dir, name))

@@ -97,7 +97,7 @@ func (r *rig) records(text string) (list []wire.RR) {
 
 // send applies an update.
 func (r *rig) send(del, add string) error {
-	return r.Publisher.Edit([]byte(apex), publish.KindUpdate, func(cur *zone.Zone) []publish.Version {
+	return r.Publisher.Edit(wire.Domain(apex), publish.KindUpdate, func(cur *zone.Zone) []publish.Version {
 		c := &zone.Changeset{Del: r.records(del), Add: r.records(add)}
 		must(r.t, alias.Release(cur, c)) // as package update does
 		z, c, err := publish.Advance(cur, c)
@@ -127,7 +127,7 @@ func TestSamplesHaveNoFlaws(t *testing.T) {
 		if flaws := r.Flaws(r.Publisher.Candidate(s.Zone), "", all); len(flaws) > 0 {
 			t.Errorf("%s has the flaws %v, want none", wire.NameString(s.Apex()), flaws)
 		}
-		if r.files.Get(s.Apex()) != nil {
+		if r.files.Get(s.Domain()) != nil {
 			tested++
 		}
 	}

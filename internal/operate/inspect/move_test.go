@@ -17,7 +17,7 @@ import (
 
 // One commit removes a secondary entry and adds the zone's file, which the server has not read yet.
 func TestSecondaryMovesToFile(t *testing.T) {
-	z := serveZone(t, "", "", true).Publisher.Serving([]byte(apex))
+	z := serveZone(t, "", "", true).Publisher.Serving(wire.Domain(apex))
 	for file, detect := range map[string]bool{"example.zone": false, "db.main": true} {
 		cfg := config.Default()
 		cfg.Zones = t.TempDir()
@@ -26,7 +26,7 @@ func TestSecondaryMovesToFile(t *testing.T) {
 		next := *cfg
 		cfg.Secondary = []config.Secondary{{Zone: "example.", Primaries: []config.Primary{{Addr: netip.MustParseAddrPort("127.0.0.1:1")}}}}
 		r := serve(t, cfg)
-		r.Publisher.Publish([]publish.Change{{Apex: z.Apex(), Zone: z}})
+		r.Publisher.Publish([]publish.Change{{Apex: z.Domain(), Zone: z}})
 		if _, err := r.judge.ReviewConfig(&next); err == nil {
 			t.Errorf("removing the entry without %s was accepted, want a refusal", file)
 		}
@@ -40,7 +40,7 @@ func TestSecondaryMovesToFile(t *testing.T) {
 // The unsigned file replaces a version that another server has signed.
 func TestForeignSignaturesAreNoLoss(t *testing.T) {
 	r := serveZone(t, hosts(1, 20), "", true)
-	plain := r.Publisher.Serving([]byte(apex))
+	plain := r.Publisher.Serving(wire.Domain(apex))
 	const rest = " 13 2 60 20300101000000 20200101000000 1 example. AAAA\n"
 	var proofs strings.Builder
 	for _, rr := range r.records(hosts(1, 20)) {

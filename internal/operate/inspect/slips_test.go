@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"geodns/internal/change/publish"
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/owners/risk"
 )
@@ -54,7 +55,7 @@ func TestAdoptedRemovalNeedsNoText(t *testing.T) {
 	for takeover := range 2 {
 		r := serveZone(t, "", "", false)
 		n.Text = "gone.: deleting or ..."
-		r.judge.Adopt([]byte(gone), n)
+		r.judge.Adopt(wire.Domain(gone), n)
 		got := r.judge.Notices()
 		if len(got) != 1 || strings.Count(fmt.Sprint(r.judge.Problems()), "--force") != 1 {
 			t.Fatalf("after takeover %d: got %v, want one warning with one way to accept it", takeover+1, r.judge.Problems())
@@ -69,7 +70,7 @@ func TestAdoptedRemovalOfEarlierBuild(t *testing.T) {
 	n.Code, n.Text = "risky-change", "gone.: a change removes the zone, so its clients get REFUSED"
 	n.Remedy = "restore it; if it is intended, run geodns reload --force on ns1"
 	r := serveZone(t, "", "", false)
-	r.judge.Adopt([]byte("\x04gone\x00"), n)
+	r.judge.Adopt("\x04gone\x00", n)
 	if got := r.judge.Problems(); len(got) != 1 || strings.Contains(got[0].Remedy, "ns1") {
 		t.Errorf("after a takeover: got %v, want one warning that does not name the lost ns1", got)
 	}
@@ -81,8 +82,8 @@ func TestAdoptedLossLastsUntilRepaired(t *testing.T) {
 		lost, r := serveZone(t, hosts(1, 96), "", refuse), serveZone(t, hosts(61, 96), "", refuse)
 		lost.update(hosts(1, 40), "", "")
 		lost.update(hosts(41, 60), "", refusal)
-		r.judge.Adopt([]byte(apex), lost.judge.Notices()[0])
-		must(t, r.Publisher.Edit([]byte(apex), publish.KindRollback, func(cur *zone.Zone) []publish.Version {
+		r.judge.Adopt(wire.Domain(apex), lost.judge.Notices()[0])
+		must(t, r.Publisher.Edit(wire.Domain(apex), publish.KindRollback, func(cur *zone.Zone) []publish.Version {
 			z, c, err := publish.Advance(cur, &zone.Changeset{Add: r.records(hosts(101, 101))})
 			must(t, err)
 			return []publish.Version{{Zone: z, Changes: c}}

@@ -23,7 +23,7 @@ type view struct {
 	scope     risk.Scope
 	others    *world.Table
 
-	zones map[string]*settled // by apex
+	zones map[wire.Domain]*settled // by apex
 }
 
 // settled is one zone of a view.
@@ -36,21 +36,21 @@ type settled struct {
 	problems []steer.Problem
 }
 
-func (v *view) isCandidate(apex []byte) bool { return string(apex) == string(v.candidate.Zone.Apex()) }
+func (v *view) isCandidate(apex wire.Domain) bool { return apex == v.candidate.Zone.Domain() }
 
 // version returns the unprepared version of a zone, or nil.
-func (v *view) version(apex []byte) *zone.Zone {
+func (v *view) version(apex wire.Domain) *zone.Zone {
 	if v.isCandidate(apex) {
 		return v.candidate.Zone
 	}
-	if s := v.others.Get(apex); s != nil {
+	if s := v.others.Named(apex); s != nil {
 		return s.Zone
 	}
 	return nil
 }
 
 // settledVersion is like version for the prepared one.
-func (v *view) settledVersion(apex []byte) *zone.Zone {
+func (v *view) settledVersion(apex wire.Domain) *zone.Zone {
 	if v.version(apex) == nil {
 		return nil
 	}
@@ -58,22 +58,22 @@ func (v *view) settledVersion(apex []byte) *zone.Zone {
 }
 
 // finder returns a check.ZoneFinder that takes its zones from version.
-func (v *view) finder(version func(apex []byte) *zone.Zone) check.ZoneFinder {
+func (v *view) finder(version func(apex wire.Domain) *zone.Zone) check.ZoneFinder {
 	return func(name []byte) *zone.Zone {
 		var n wire.Name
 		if !n.Set(name) {
 			return nil
 		}
 		if s, _ := v.others.Find(&n, false); s != nil {
-			return version(s.Apex())
+			return version(s.Domain())
 		}
 		return nil
 	}
 }
 
 // settle returns a version that depends neither on signing nor on the look-ups of its aliases. The zone must be loaded.
-func (v *view) settle(apex []byte) *settled {
-	if s := v.zones[string(apex)]; s != nil {
+func (v *view) settle(apex wire.Domain) *settled {
+	if s := v.zones[apex]; s != nil {
 		return s
 	}
 	s := &settled{Zone: v.withoutOrphans(v.version(apex))}
@@ -84,9 +84,9 @@ func (v *view) settle(apex []byte) *settled {
 		}
 	}
 	if v.zones == nil {
-		v.zones = map[string]*settled{}
+		v.zones = map[wire.Domain]*settled{}
 	}
-	v.zones[string(apex)] = s
+	v.zones[apex] = s
 	return s
 }
 
@@ -102,11 +102,11 @@ func (v *view) withoutOrphans(z *zone.Zone) *zone.Zone {
 			c.Del = append(c.Del, check.RecordsAt(z, name)...)
 		}
 	}
-	if v.isCandidate(z.Apex()) {
+	if v.isCandidate(z.Domain()) {
 		for _, name := range v.scope.Names {
 			drop([]byte(name))
 		}
-	} else if served := v.Publisher.Serving(z.Apex()); served != nil && served != z { // its file changes too
+	} else if served := v.Publisher.Serving(z.Domain()); served != nil && served != z { // its file changes too
 		zone.EachChanged(served, z, func(rel []byte) { drop(slices.Concat(rel, z.Apex())) })
 	}
 	if c.Empty() {
@@ -116,10 +116,10 @@ func (v *view) withoutOrphans(z *zone.Zone) *zone.Zone {
 	return cmp.Or(next, z)
 }
 
-func (v *view) access(apex []byte) *world.Access { return v.Settings.Zones().Zone(apex).Access }
+func (v *view) access(apex wire.Domain) *world.Access { return v.Settings.Zones().Zone(apex).Access }
 
 // steered is like settle, but also prepares the zone's steering.
-func (v *view) steered(apex []byte) *settled {
+func (v *view) steered(apex wire.Domain) *settled {
 	s := v.settle(apex)
 	if s.entry != nil {
 		return s
@@ -157,13 +157,13 @@ func (v *view) otherProgram(s *settled) *steer.Program {
 	if served == nil {
 		return nil
 	}
-	borrows := slices.ContainsFunc(v.scope.Neighbours, func(n risk.Neighbour) bool { return n.Borrows && n.Apex == string(s.Apex()) })
+	borrows := slices.ContainsFunc(v.scope.Neighbours, func(n risk.Neighbour) bool { return n.Borrows && n.Apex == s.Domain() })
 	if !s.expanded && !borrows {
 		return steer.Unsigned(served, s.Zone)
 	}
-	lenders := map[string]*zone.Zone{}
+	lenders := map[wire.Domain]*zone.Zone{}
 	for _, apex := range served.With() {
-		lenders[string(apex)] = v.version(apex)
+		lenders[apex] = v.version(apex)
 	}
 	var program *steer.Program
 	if program, s.problems = v.Publisher.Programs.Compile(s.Zone, lenders); program == nil {
@@ -178,10 +178,10 @@ func (v *view) model() *forecast.Model {
 	m.ApplyQueryAllow()
 	m.OnDemand = true
 	m.Prepare = func(s *world.Served) *world.Served {
-		if v.version(s.Apex()) == nil {
+		if v.version(s.Domain()) == nil {
 			return s
 		}
-		return v.steered(s.Apex()).entry
+		return v.steered(s.Domain()).entry
 	}
 	m.ZoneOf(string(v.candidate.Zone.Apex())) // so that the first cells are fine enough for the candidate
 	return m
@@ -193,8 +193,8 @@ type sources struct {
 	access *world.Access
 }
 
-func (s sources) Zone(apex []byte) (alias.Source, bool) {
-	if s.view.others.Get(apex) == nil {
+func (s sources) Zone(apex wire.Domain) (alias.Source, bool) {
+	if s.view.others.Named(apex) == nil {
 		return alias.Source{}, false
 	}
 	return alias.Source{Zone: s.view.version(apex), Private: !s.view.access(apex).Covers(s.access)}, true

@@ -17,6 +17,7 @@ import (
 	"geodns/internal/config"
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/dnssec/dnssectest"
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/operate/check"
 	"geodns/internal/operate/offline"
@@ -109,7 +110,7 @@ func (e *edit) load(path string) *config.Config {
 
 type signsAll struct{}
 
-func (signsAll) For([]byte, *zone.Zone) (*dnssec.Keys, error) {
+func (signsAll) For(wire.Domain, *zone.Zone) (*dnssec.Keys, error) {
 	return dnssectest.Keys(dnssec.Ed25519, 1), nil
 }
 
@@ -120,7 +121,7 @@ func (e *edit) start(signed bool) *rig {
 		keys = signsAll{}
 	}
 	r := serveWith(e.t, e.load(e.install(e.before)), keys)
-	if z := r.Publisher.Serving([]byte(apex)); z.Signed() != signed {
+	if z := r.Publisher.Serving(wire.Domain(apex)); z.Signed() != signed {
 		e.t.Fatalf("the zone is signed: got %t, want %t", z.Signed(), signed)
 	}
 	return r

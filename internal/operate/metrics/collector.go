@@ -14,6 +14,7 @@ import (
 	"geodns/internal/base/problem"
 	"geodns/internal/change/gitdir"
 	"geodns/internal/control"
+	"geodns/internal/dns/wire"
 	"geodns/internal/operate/admin"
 	"geodns/internal/resolver"
 	"geodns/internal/server"
@@ -174,7 +175,7 @@ func (c *collector) zones(s sink) {
 	if serving > MaxZones {
 		return
 	}
-	list := slices.DeleteFunc(c.Secondary.Zones(func([]byte) bool { return true }),
+	list := slices.DeleteFunc(c.Secondary.Zones(func(wire.Domain) bool { return true }),
 		func(z control.Zone) bool { return z.Copy.Expires.IsZero() })
 	for _, file := range c.Dir.States() {
 		if z := c.Files.ZoneOf(&file); !file.Loaded.IsZero() {

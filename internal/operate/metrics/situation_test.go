@@ -205,7 +205,7 @@ func (s *situation) input() *overview.Input {
 	return &overview.Input{
 		Now: time.Now(), World: s.world, Status: &control.Status{}, Journal: &overview.Journal{}, Meter: &overview.Meter{Ledger: ledger},
 		Own:         func(netip.Addr) bool { return false },
-		Secondaries: func([]byte) []netip.AddrPort { return nil },
+		Secondaries: func(wire.Domain) []netip.AddrPort { return nil },
 		Copies:      func() []*control.TransferStatus { return nil },
 		Zones:       func(map[string]bool) []control.Zone { return nil },
 		Target: func(slot uint32) control.Target {

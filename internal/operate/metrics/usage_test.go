@@ -21,7 +21,7 @@ func usedZones(n int, names ...string) *world.Table {
 		names = append(names, fmt.Sprintf("z%d.", n-1-i))
 	}
 	for i, name := range names {
-		z := world.Unavailable([]byte(zonefile.Apex(name)))
+		z := world.Unavailable(zonefile.Apex(name))
 		z.CountAfter(nil)
 		z.Queries.Store(uint64(len(names) - 1 - i))
 		c.Put = append(c.Put, z)

@@ -19,6 +19,7 @@ import (
 	"geodns/internal/cluster/etcd"
 	"geodns/internal/config"
 	"geodns/internal/dns/idn"
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/geo"
 	"geodns/internal/operate/check"
@@ -220,9 +221,9 @@ func (c *configCheck) run(cfg *config.Config, o check.Options) (check.Report, er
 	report.Undownloaded = undownloaded(cfg)
 	c.sharing(cfg, report.Zones)
 	c.found = append(c.found, otherFiles(c.config, o.Finder, &report)...)
-	served := func(yield func([]byte) bool) {
+	served := func(yield func(wire.Domain) bool) {
 		for i := range report.Zones {
-			if name := report.Zones[i].Zone; name != "" && !yield([]byte(zonefile.Apex(name))) {
+			if name := report.Zones[i].Zone; name != "" && !yield(zonefile.Apex(name)) {
 				return
 			}
 		}
@@ -246,7 +247,7 @@ func (c *configCheck) run(cfg *config.Config, o check.Options) (check.Report, er
 func (c *configCheck) reportUnserved(name string) {
 	text := "zone." + name + ": " + config.Unserved
 	apex := zonefile.Apex(name)
-	if string(idn.WireToASCII([]byte(apex))) != apex {
+	if wire.Domain(idn.WireToASCII([]byte(apex))) != apex {
 		c.notes = append(c.notes, text)
 		return
 	}

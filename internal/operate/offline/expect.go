@@ -22,7 +22,7 @@ import (
 // expectFile is an expectation file and its zone.
 type expectFile struct {
 	path string
-	apex []byte
+	apex wire.Domain
 }
 
 // expectFiles returns the expectation files. Each is named after a zone, or after the zone's file.
@@ -33,7 +33,7 @@ func (v *Version) expectFiles() (list []expectFile, err error) {
 		stem, file := strings.TrimSuffix(name, zonedir.ExpectSuffix), filepath.Join(v.Dir(), name)
 		apex, _ := zonefile.ParseNameLower(path.Base(stem), []byte{0})
 		i := slices.IndexFunc(v.Results, func(r zonedir.Result) bool {
-			return r.Zone != nil && (r.Name == stem || r.Name == stem+zonedir.Suffix || string(r.Apex) == string(apex))
+			return r.Zone != nil && (r.Name == stem || r.Name == stem+zonedir.Suffix || r.Apex == wire.Domain(apex))
 		})
 		if i < 0 {
 			errs = append(errs, fmt.Errorf("%s:1: no zone has this name; name the file after its zone, as in example.org%s, or remove it",
@@ -88,12 +88,12 @@ func (v *Version) Test(server *review.Server) (results []review.Result, err erro
 // Untested returns the steered zones that have no expectation file.
 func (v *Version) Untested() (zones []string) {
 	files, _ := v.expectFiles() // Test reports the error
-	tested := map[string]bool{}
+	tested := map[wire.Domain]bool{}
 	for _, f := range files {
-		tested[string(f.apex)] = true
+		tested[f.apex] = true
 	}
 	for z := range v.World().Zones.Each {
-		if z.Steering != nil && len(z.Steering.Rules()) > 0 && !tested[string(z.Apex())] {
+		if z.Steering != nil && len(z.Steering.Rules()) > 0 && !tested[z.Domain()] {
 			zones = append(zones, wire.NameString(z.Apex()))
 		}
 	}
@@ -117,7 +117,7 @@ func (v *Version) Record() (written []string, err error) {
 	for i := range v.Results {
 		r := &v.Results[i]
 		f := expectFile{strings.TrimSuffix(r.File, zonedir.Suffix) + zonedir.ExpectSuffix, r.Apex}
-		if at := slices.IndexFunc(files, func(f expectFile) bool { return string(f.apex) == string(r.Apex) }); at >= 0 {
+		if at := slices.IndexFunc(files, func(f expectFile) bool { return f.apex == r.Apex }); at >= 0 {
 			f = files[at]
 		}
 		var old []byte

@@ -179,7 +179,7 @@ func (s Source) read(cfg *config.Config) (f *Files, err error) {
 	f.Results, err = dir.Scan(zonedir.ScanOptions{All: true})
 	var changes []publish.Change
 	for i := range f.Results {
-		if r := &f.Results[i]; r.Apex != nil {
+		if r := &f.Results[i]; r.Apex != "" {
 			changes = append(changes, r.Change())
 		}
 	}

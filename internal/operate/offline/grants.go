@@ -12,15 +12,15 @@ import (
 )
 
 // noteUselessGrants returns a note for each grant that can match no name, in any of the zones that have it.
-func noteUselessGrants(cfg *config.Config, served iter.Seq[[]byte]) (notes []string) {
+func noteUselessGrants(cfg *config.Config, served iter.Seq[wire.Domain]) (notes []string) {
 	useful := map[string]bool{} // by the note that the grant would get
 	for apex := range served {
-		entry := cfg.SettingsOf(wire.NameString(apex))
+		entry := cfg.SettingsOf(apex.String())
 		for _, u := range entry.Updates {
 			byKey, _ := update.GrantsOf(&config.Zone{Updates: []config.Updates{u}}, apex) // the configuration has been validated
 			for _, g := range byKey[u.Key] {
 				note := describeUselessGrant(&u)
-				useful[note] = useful[note] || !g.CoversNoName(apex)
+				useful[note] = useful[note] || !g.CoversNoName([]byte(apex))
 			}
 		}
 	}

@@ -70,7 +70,7 @@ func listOf(list []netip.Addr) string {
 // registers implements check.Options.Registers.
 func (r fileRules) registers(z *zone.Zone, name []byte) bool {
 	entry := r.cfg.SettingsOf(wire.NameString(z.Apex()))
-	all, _ := update.GrantsOf(&entry, z.Apex()) // the configuration has been validated
+	all, _ := update.GrantsOf(&entry, z.Domain()) // the configuration has been validated
 	for _, grants := range all {
 		if grants.NameAddressesOf(z, name) {
 			return true

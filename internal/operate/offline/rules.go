@@ -11,18 +11,18 @@ import (
 // and who may query it.
 type fileRules struct{ cfg *config.Config }
 
-func (r fileRules) ZoneSettings(apex []byte) publish.ZoneSettings {
-	z := r.cfg.SettingsOf(wire.NameString(apex))
+func (r fileRules) ZoneSettings(apex wire.Domain) publish.ZoneSettings {
+	z := r.cfg.SettingsOf(apex.String())
 	s := publish.ZoneSettings{Updates: len(z.Updates) > 0}
 	if z.Private {
 		s.Access = &world.Access{Private: true, Networks: z.QueryAllow}
 	}
 	return s
 }
-func (fileRules) Lends(_, _ []byte) bool         { return true }
-func (fileRules) HasPrimary([]byte, string) bool { return false }
+func (fileRules) Lends(_, _ wire.Domain) bool         { return true }
+func (fileRules) HasPrimary(wire.Domain, string) bool { return false }
 
 // private implements check.Options.Private.
-func (r fileRules) private(apex, other []byte) bool {
-	return !r.ZoneSettings(apex).Access.Covers(r.ZoneSettings(other).Access)
+func (r fileRules) private(apex wire.Domain, other []byte) bool {
+	return !r.ZoneSettings(apex).Access.Covers(r.ZoneSettings(wire.Domain(other)).Access)
 }

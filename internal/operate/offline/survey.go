@@ -10,7 +10,6 @@ import (
 	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/config"
-	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/geo"
 	"geodns/internal/operate/check"
@@ -61,7 +60,7 @@ func readDivided(cfg *config.Config, sizes []mistake.Size) (map[string]*zone.Zon
 	zones := map[string]*zone.Zone{}
 	for i := range results {
 		if r := &results[i]; r.Zone != nil && len(r.Stats.Included) > 0 {
-			zones[wire.NameString(r.Apex)] = r.Zone
+			zones[r.Apex.String()] = r.Zone
 		}
 	}
 	return zones, err

@@ -13,7 +13,6 @@ import (
 	"geodns/internal/base/plain"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/config"
-	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/geo"
@@ -80,7 +79,7 @@ func (v *Version) load(s Source, cfg *config.Config, arg string) (err error) {
 	for i := range v.Results {
 		r := &v.Results[i]
 		if r.Zone != nil {
-			v.Model.Zones[wire.NameString(r.Apex)] = r.Zone
+			v.Model.Zones[r.Apex.String()] = r.Zone
 			continue
 		}
 		for _, f := range r.Findings {

@@ -25,20 +25,20 @@ type Alarms struct {
 }
 
 type lostZone struct {
-	apex       []byte
+	apex       wire.Domain
 	lost, slip string
 }
 
 // Unsteered lists the zones that are not steered as their records intend, sorted by name. fromFiles
 // holds the ones that were found while reading files.
-func (a *Alarms) Unsteered(w *world.World, fromFiles []control.Unsteered, transferred func(apex []byte) bool) []control.Unsteered {
+func (a *Alarms) Unsteered(w *world.World, fromFiles []control.Unsteered, transferred func(apex wire.Domain) bool) []control.Unsteered {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	list := append([]control.Unsteered{}, fromFiles...)
 	for zones := range a.lost.Each(w.Zones, addLost) {
 		for _, z := range *zones {
 			if z.lost != "" || transferred(z.apex) {
-				name := wire.NameString(z.apex)
+				name := z.apex.String()
 				list = append(list, control.Unsteered{
 					Zone: name, Reason: "zone " + name + ": steering does not work as written: " + cmp.Or(z.lost, z.slip),
 				})
@@ -57,7 +57,7 @@ func addLost(list *[]lostZone, s *world.Served) {
 	if s.Steering != nil {
 		p = s.Steering.Program
 	}
-	if z := (lostZone{s.Apex(), advice.WhyUnsteered(s.Zone, p), advice.LikelyMistake(s.Zone, p)}); z.lost != "" || z.slip != "" {
+	if z := (lostZone{s.Domain(), advice.WhyUnsteered(s.Zone, p), advice.LikelyMistake(s.Zone, p)}); z.lost != "" || z.slip != "" {
 		*list = append(*list, z)
 	}
 }

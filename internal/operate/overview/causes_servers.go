@@ -96,7 +96,7 @@ func failingPrimaries(s *survey) (names []string) {
 	for _, c := range unrefreshedCopies(s) {
 		name := s.fleet.silentServer(c.Primary)
 		if name == "" && s.PrimaryOf != nil {
-			name = s.PrimaryOf([]byte(zonefile.Apex(c.Zone)))
+			name = s.PrimaryOf(zonefile.Apex(c.Zone))
 		}
 		names = lists.AppendNew(names, name)
 	}

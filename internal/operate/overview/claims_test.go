@@ -200,15 +200,15 @@ func (m *simulation) fill() map[string]bool {
 
 func (m *simulation) start() {
 	m.watcher = converge.New(converge.Options{Peers: fakePeers{
-		func([]byte) (list []converge.Peer) {
+		func(wire.Domain) (list []converge.Peer) {
 			if !m.unwatched {
 				list = []converge.Peer{{Addr: simPeer()}}
 			}
 			return list
 		},
-		func(context.Context, converge.Peer, []byte) (uint32, error) { return m.serial.Load(), nil },
+		func(context.Context, converge.Peer, wire.Domain) (uint32, error) { return m.serial.Load(), nil },
 	}})
-	m.watcher.Served([]byte(simApex), m.primary.serial)
+	m.watcher.Served(wire.Domain(simApex), m.primary.serial)
 	ctx, cancel := context.WithCancel(m.t.Context())
 	go m.watcher.Run(ctx)
 	m.stop = func() { cancel(); synctest.Wait() }
@@ -218,7 +218,7 @@ func (m *simulation) start() {
 }
 
 func (m *simulation) reached(_ string, t time.Time) (time.Time, netip.AddrPort) {
-	return m.watcher.Reached([]byte(simApex), t)
+	return m.watcher.Reached(wire.Domain(simApex), t)
 }
 
 func (m *simulation) serve() {
@@ -231,7 +231,7 @@ func (m *simulation) publish() {
 		m.ledger = cached.New(nil, m.reached)
 	}
 	m.serve()
-	m.watcher.Published([]byte(simApex), m.primary.serial)
+	m.watcher.Published(wire.Domain(simApex), m.primary.serial)
 }
 
 func pick[T any](m *simulation, list ...T) T { return list[m.rand.IntN(len(list))] }
@@ -347,7 +347,7 @@ func (m *simulation) overview() control.Overview {
 		servers = append(servers, netip.MustParseAddrPort(p.Address))
 		in.Peers.Peers = append(in.Peers.Peers, p)
 	}
-	in.Secondaries = func([]byte) []netip.AddrPort { return servers }
+	in.Secondaries = func(wire.Domain) []netip.AddrPort { return servers }
 	for _, d := range m.primary.drains {
 		in.Status.Nodes.Drains = append(in.Status.Nodes.Drains, control.Drain{Name: d.Name, From: d.From, Active: d.Active(in.Now), Unmatched: d.Name == "tyo" && !m.primary.wide})
 	}
@@ -481,13 +481,13 @@ func TestClaimsFindPlantedError(t *testing.T) {
 
 // fakePeers implements converge.Peers with functions.
 type fakePeers struct {
-	list func([]byte) []converge.Peer
-	poll func(context.Context, converge.Peer, []byte) (uint32, error)
+	list func(wire.Domain) []converge.Peer
+	poll func(context.Context, converge.Peer, wire.Domain) (uint32, error)
 }
 
-func (f fakePeers) Watched(apex []byte) []converge.Peer { return f.list(apex) }
+func (f fakePeers) Watched(apex wire.Domain) []converge.Peer { return f.list(apex) }
 
-func (f fakePeers) Poll(ctx context.Context, p converge.Peer, apex []byte) (fetch.SOAResult, error) {
+func (f fakePeers) Poll(ctx context.Context, p converge.Peer, apex wire.Domain) (fetch.SOAResult, error) {
 	serial, err := f.poll(ctx, p, apex)
 	return fetch.SOAResult{Serial: serial, Match: fetch.Same}, err
 }

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"geodns/internal/dns/wire"
 	"geodns/internal/steer"
 )
 
@@ -26,7 +27,10 @@ type demand struct {
 }
 
 // steeredName is in wire form. owner is relative to apex.
-type steeredName struct{ owner, apex string }
+type steeredName struct {
+	owner string
+	apex  wire.Domain
+}
 
 type asked struct {
 	answers int
@@ -44,7 +48,7 @@ func (d *demand) count(now time.Time, s *steer.Sample, answers int) {
 		d.pruned = now
 		maps.DeleteFunc(d.names, func(_ steeredName, a asked) bool { return now.Sub(a.last) >= demandKept })
 	}
-	name := steeredName{string(s.Rule.Owner), string(s.Program.Zone().Apex())}
+	name := steeredName{string(s.Rule.Owner), s.Program.Zone().Domain()}
 	if a, known := d.names[name]; known || len(d.names) < maxDemanded {
 		d.names[name] = asked{a.answers + answers, now}
 	}

@@ -15,7 +15,7 @@ import (
 func TestWorseFaultHidesTheFirst(t *testing.T) {
 	signing := func(sum control.SigningSummary) func(*Input) { return func(in *Input) { in.Status.DNSSEC = &sum } }
 	expired := func(in *Input) {
-		serve(in, world.Unavailable([]byte("\x07example\x00")))
+		serve(in, world.Unavailable("\x07example\x00"))
 		in.Status.Problems = []problem.Problem{{Code: problem.ZoneExpired}}
 	}
 	relayed := func(in *Input) {

@@ -18,7 +18,7 @@ import (
 func TestInventory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		in := scene{down: "10.0.1.1", drained: "nyc"}.input(t)
-		serve(in, world.Unavailable([]byte("\x04lost\x00")))
+		serve(in, world.Unavailable("\x04lost\x00"))
 		p := in.World.Zones.Get([]byte("\x07example\x00")).Steering.Program
 		for second := range 101 { // longer than the page remembers
 			in.Meter.Record(Reading{At: onset().Add(time.Duration(second) * time.Second)}, maps.All(map[steer.Sample]int{{Program: p, Rule: p.Rules()[0], First: 1}: 4}))

@@ -149,7 +149,7 @@ func TestRecordsOfSecondary(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			in := scene{records: tt.records, after: time.Hour, edit: flakyMX1(dead)}.input(t)
-			in.Secondaries = func([]byte) []netip.AddrPort { return []netip.AddrPort{simPeer()} }
+			in.Secondaries = func(wire.Domain) []netip.AddrPort { return []netip.AddrPort{simPeer()} }
 			in.Ask = func(context.Context, netip.AddrPort, netip.Addr, string, wire.Type) (cached.Reply, error) {
 				return cached.Reply{Records: tt.returned}, nil
 			}

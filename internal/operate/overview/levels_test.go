@@ -7,6 +7,7 @@ import (
 
 	"geodns/internal/base/problem"
 	"geodns/internal/control"
+	"geodns/internal/dns/wire"
 )
 
 const day = 24 * time.Hour
@@ -84,7 +85,7 @@ func TestExpiringCopyIsAnOutageOfItsOwn(t *testing.T) {
 		sc.edit = func(in *Input) {
 			fault(in)
 			staleCopy(14 * day)(in)
-			in.PrimaryOf = func([]byte) string { return "ns1" }
+			in.PrimaryOf = func(wire.Domain) string { return "ns1" }
 		}
 		x := sc.incidentOf(t, kindRefresh)
 		dated := x.Deadline.Equal(onset().Add(14*day)) && strings.Contains(x.Headline, "4 Dec 2026")

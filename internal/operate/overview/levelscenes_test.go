@@ -67,7 +67,7 @@ func levelScenes(t *testing.T) []scene {
 		{name: "a drain matches nothing", edit: unmatched},
 		{name: "a drain may match an unavailable zone", edit: func(in *Input) {
 			unmatched(in)
-			serve(in, world.Unavailable([]byte("\x04lost\x00")))
+			serve(in, world.Unavailable("\x04lost\x00"))
 		}},
 		{name: "a drained node was retired", edit: func(in *Input) {
 			unmatched(in)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"geodns/internal/control"
+	"geodns/internal/dns/wire"
 )
 
 // Regression: a secondary sent the operator to the primary without saying that it was the silent server.
@@ -49,7 +50,7 @@ func TestAdviceWithoutPrimary(t *testing.T) {
 func TestPromoteBeforeDrain(t *testing.T) {
 	alone := fmt.Sprint(scene{down: "10.0.1.", after: time.Hour, edit: func(in *Input) {
 		in.World.Zones.Get([]byte("\x07example\x00")).Steering.Copy = true
-		in.Status.Role, in.PrimaryOf = roleOf("ns3", "ns1", "kkK"), func([]byte) string { return "ns1" }
+		in.Status.Role, in.PrimaryOf = roleOf("ns3", "ns1", "kkK"), func(wire.Domain) string { return "ns1" }
 	}}.overview(t).Incidents[0])
 	if !strings.Contains(alone, "at another site before you drain") || strings.Contains(alone, "geodns promote") {
 		t.Errorf("a server that hears no other advises a takeover without a warning: %s", alone)
@@ -57,7 +58,7 @@ func TestPromoteBeforeDrain(t *testing.T) {
 	for self, socket := range map[string]string{"ns2": " --socket /run/here.sock", "ns3": ""} {
 		got := fmt.Sprint(scene{down: "10.0.1.", after: time.Hour, edit: func(in *Input) {
 			in.World.Zones.Get([]byte("\x07example\x00")).Steering.Copy, in.CLI.Socket = true, "/run/here.sock"
-			in.Status.Role, in.PrimaryOf = roleOf(self, "ns1", "kKK"), func([]byte) string { return "ns1" }
+			in.Status.Role, in.PrimaryOf = roleOf(self, "ns1", "kKK"), func(wire.Domain) string { return "ns1" }
 			in.Copies = func() []*control.TransferStatus { return []*control.TransferStatus{{Zone: "example.", Lost: true}} }
 		}}.overview(t).Incidents[0])
 		want := "The primary ns1 is silent. Unless the primary will be back in minutes, first promote ns2. Run both commands on ns2: " +

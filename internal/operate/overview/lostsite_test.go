@@ -40,7 +40,7 @@ func reporting(self, servers string) func(*Input) {
 			}
 		}
 		in.World.Zones.Get([]byte("\x07example\x00")).Steering.Copy = secondaries == nil
-		in.Secondaries = func([]byte) []netip.AddrPort { return secondaries }
+		in.Secondaries = func(wire.Domain) []netip.AddrPort { return secondaries }
 		in.Ask = func(_ context.Context, to netip.AddrPort, _ netip.Addr, _ string, _ wire.Type) (cached.Reply, error) {
 			if _, heard := reports[in.Status.Role.NameAt(to.String())]; !heard {
 				return cached.Reply{}, os.ErrDeadlineExceeded

@@ -67,7 +67,7 @@ type Input struct {
 	// Own reports whether this server has an address. Secondaries returns the monitored secondaries of a
 	// zone, and Ask queries one for a client. Copies returns the state of all secondary zones.
 	Own         func(netip.Addr) bool
-	Secondaries func(apex []byte) []netip.AddrPort
+	Secondaries func(apex wire.Domain) []netip.AddrPort
 	Ask         func(ctx context.Context, server netip.AddrPort, client netip.Addr, name string, t wire.Type) (cached.Reply, error)
 	Copies      func() []*control.TransferStatus
 	// LookedUp, if not nil, returns the addresses of a name server that is outside the zones here.
@@ -78,7 +78,7 @@ type Input struct {
 	NonCritical func(zone string) bool
 	// Catalog lists the zones of fleet.servers. PrimaryOf, if not nil, names the server in that list that a zone comes from.
 	Catalog   string
-	PrimaryOf func(apex []byte) string
+	PrimaryOf func(apex wire.Domain) string
 	// Visit, if not nil, receives the census of each name, so that the caller need not repeat it. The targets in Status then
 	// get their standings too.
 	Visit func(zone string, z *world.Served, r *steer.Rule, census *report.Census, state control.NameState)

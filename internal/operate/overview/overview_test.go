@@ -86,7 +86,7 @@ func (sc scene) input(t *testing.T) *Input {
 		Now: onset().Add(sc.after), Server: "ns1", CLI: control.CLI{Program: "geodns"}, World: world.New(),
 		Status: &control.Status{}, Journal: &Journal{}, Meter: &Meter{Ledger: cached.New(nil, inSync)},
 		Own:         func(a netip.Addr) bool { return a.String() == "10.0.1.53" },
-		Secondaries: func([]byte) []netip.AddrPort { return nil },
+		Secondaries: func(wire.Domain) []netip.AddrPort { return nil },
 		Copies:      func() []*control.TransferStatus { return nil },
 		Zones:       func(map[string]bool) []control.Zone { return nil },
 		Target: func(uint32) control.Target {
@@ -142,7 +142,7 @@ func scenes(t *testing.T) []scene {
 	answers := func(address string) func(*Input) {
 		return func(in *Input) {
 			in.Peers.Peers = []control.Peer{{Address: "10.0.2.53:53", Zones: 1, InSync: 1}}
-			in.Secondaries = func([]byte) []netip.AddrPort { return []netip.AddrPort{netip.MustParseAddrPort("10.0.2.53:53")} }
+			in.Secondaries = func(wire.Domain) []netip.AddrPort { return []netip.AddrPort{netip.MustParseAddrPort("10.0.2.53:53")} }
 			in.Ask = func(context.Context, netip.AddrPort, netip.Addr, string, wire.Type) (cached.Reply, error) {
 				return cached.Reply{Addrs: []netip.Addr{netip.MustParseAddr(address)}, Records: 1, TTL: 300}, nil
 			}
@@ -259,7 +259,7 @@ func scenes(t *testing.T) []scene {
 			in.Meter.Record(Reading{At: in.Now.Add(-time.Second)}, nil)
 			in.Meter.Record(Reading{At: in.Now, Queries: 1000, Dropped: 1000}, maps.All(map[steer.Sample]int{}))
 		}},
-		{name: "zone unavailable", edit: func(in *Input) { serve(in, world.Unavailable([]byte("\x04lost\x00"))) }},
+		{name: "zone unavailable", edit: func(in *Input) { serve(in, world.Unavailable("\x04lost\x00")) }},
 		{name: "isolated", down: "10.0.2.", after: time.Hour, edit: func(in *Input) {
 			in.Status.Nodes.Isolation = &control.Isolation{Isolated: true, Since: onset(), Until: onset().Add(10 * time.Minute)}
 		}},

@@ -14,6 +14,7 @@ import (
 	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
 	"geodns/internal/control"
+	"geodns/internal/dns/wire"
 )
 
 // DrainReport is what one name server can prove about its own answers during a drain or an outage.
@@ -54,7 +55,7 @@ const maxServes = 12
 // localSurvey returns a survey of this server's own answers.
 func localSurvey(in *Input) *survey {
 	local := *in
-	local.Peers, local.Secondaries = control.Peers{}, func([]byte) []netip.AddrPort { return nil }
+	local.Peers, local.Secondaries = control.Peers{}, func(wire.Domain) []netip.AddrPort { return nil }
 	return newSurvey(&local)
 }
 

@@ -49,7 +49,7 @@ func (r *Routine) startSurvey(in Input) *survey {
 	isOutsider := func(server netip.AddrPort) bool {
 		return slices.ContainsFunc(in.Peers.Peers, func(p control.Peer) bool { return p.Name == "" && p.Address == server.String() })
 	}
-	in.Secondaries = func(apex []byte) []netip.AddrPort {
+	in.Secondaries = func(apex wire.Domain) []netip.AddrPort {
 		if !siteIsDown {
 			return nil
 		}

@@ -33,7 +33,7 @@ func TestRoutineSurveysHearSecondaries(t *testing.T) {
 			secondary := netip.MustParseAddrPort("10.0.2.53:53")
 			in := scene{records: "@ NS ns2\nns2 A 10.0.2.53\n", down: c.down, after: time.Hour}.input(t)
 			in.Peers.Peers = []control.Peer{{Address: secondary.String(), Name: c.member, Zones: 1, InSync: 1}}
-			in.Secondaries = func([]byte) []netip.AddrPort { return []netip.AddrPort{secondary} }
+			in.Secondaries = func(wire.Domain) []netip.AddrPort { return []netip.AddrPort{secondary} }
 			var queries atomic.Int32
 			var routine Routine
 			got := ""

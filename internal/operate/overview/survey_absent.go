@@ -7,6 +7,7 @@ import (
 
 	"geodns/internal/base/lists"
 	"geodns/internal/control"
+	"geodns/internal/dns/wire"
 )
 
 // absentee is a name server that is assumed to answer no client.
@@ -73,7 +74,7 @@ func (s *survey) without(off []absentee) *survey {
 			rest.Peers.Peers[i] = control.Peer{Address: p.Address}
 		}
 	}
-	rest.Secondaries = func(apex []byte) []netip.AddrPort {
+	rest.Secondaries = func(apex wire.Domain) []netip.AddrPort {
 		return where(s.Secondaries(apex), func(at netip.AddrPort) bool { return !slices.Contains(rest.poll.assumedOff, at) })
 	}
 

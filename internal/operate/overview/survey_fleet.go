@@ -131,7 +131,7 @@ func (fv *fleetView) needsPromotion(x *site) bool {
 		return false
 	}
 	for zone := range x.zones {
-		if fv.PrimaryOf([]byte(zonefile.Apex(zone))) != "" {
+		if fv.PrimaryOf(zonefile.Apex(zone)) != "" {
 			return true
 		}
 	}

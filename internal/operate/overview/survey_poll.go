@@ -164,7 +164,7 @@ func (sp *serverPoll) secondariesFor(names []*name) (servers []netip.AddrPort, a
 			continue
 		}
 		seen[n.zone] = true
-		for _, server := range sp.Secondaries(n.served.Apex()) {
+		for _, server := range sp.Secondaries(n.served.Domain()) {
 			if !slices.Contains(servers, server) {
 				servers, about = append(servers, server), append(about, n)
 			}
@@ -202,7 +202,7 @@ func (sp *serverPoll) unmonitored(z *world.Served) (hosts []string) {
 		case slices.ContainsFunc(addrs, sp.Own):
 			listed = true
 		case includesAny(addrs, sp.assumedOff):
-		case secondary || !includesAny(addrs, sp.Secondaries(z.Apex())):
+		case secondary || !includesAny(addrs, sp.Secondaries(z.Domain())):
 			hosts = append(hosts, short(wire.NameString(host)))
 		}
 	}

@@ -46,7 +46,7 @@ func listedZones(s *survey) map[string]bool {
 // zoneCount returns the number of zones. Like the status, it leaves out the fleet's catalog.
 func zoneCount(in *Input) int {
 	zones := in.World.Zones
-	if in.Catalog != "" && zones.Get([]byte(zonefile.Apex(in.Catalog))) != nil {
+	if in.Catalog != "" && zones.Named(zonefile.Apex(in.Catalog)) != nil {
 		return zones.Len() - 1
 	}
 	return zones.Len()
@@ -125,7 +125,7 @@ func zoneState(s *survey, z *control.Zone) (control.Level, string) {
 // signing returns what to add to a zone's state if it is signed.
 func signing(w *world.World, name string) string {
 	if name != "" {
-		if z := w.Zones.Get([]byte(zonefile.Apex(name))); z != nil && z.Zone != nil && z.Zone.Signed() {
+		if z := w.Zones.Named(zonefile.Apex(name)); z != nil && z.Zone != nil && z.Zone.Signed() {
 			return "; signed"
 		}
 	}

@@ -79,7 +79,7 @@ func foretellMoves(before, after *world.Table) (notes []string) {
 		if !some {
 			return notes
 		}
-		statesOf := func(apex []byte) []*steer.RuleState { return states[string(apex)] }
+		statesOf := func(apex wire.Domain) []*steer.RuleState { return states[apex] }
 		for _, m := range moves.Find(moves.NewVersion(before, statesOf), moves.NewVersion(after, statesOf), listSuspects()) {
 			if position > 0 && !reported[m.Name] {
 				notes = append(notes, "if geodns status shows "+m.Active+" as active, this change is risky: it "+m.Text+plain.Aside(m.Remedy))
@@ -90,12 +90,12 @@ func foretellMoves(before, after *world.Table) (notes []string) {
 }
 
 // assumeChoices applies steer.Program.AssumeChoice to all zones, and returns the states by apex.
-func assumeChoices(zones *world.Table, position int) (all map[string][]*steer.RuleState, some bool) {
-	all = map[string][]*steer.RuleState{}
+func assumeChoices(zones *world.Table, position int) (all map[wire.Domain][]*steer.RuleState, some bool) {
+	all = map[wire.Domain][]*steer.RuleState{}
 	for s := range zones.Each {
 		if s.Program() != nil {
 			states, hasPosition := s.Program().AssumeChoice(position)
-			all[string(s.Apex())] = states
+			all[s.Domain()] = states
 			some = some || hasPosition
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/dns/wire"
 	"geodns/internal/operate/forecast"
 )
 
@@ -30,7 +31,7 @@ const outdatedRemedy = "; the line held with the built-in data of geodns 1.3, wh
 	"correct it, or run geodns test --record if the line was recorded (see docs/upgrade-old.md#traffic-moves-to-nearer-sites)"
 
 // heldBefore reports whether a line passes with the built-in data of release 1.3.0.
-func (t *Tester) heldBefore(x *expectation, apex []byte) (held bool) {
+func (t *Tester) heldBefore(x *expectation, apex wire.Domain) (held bool) {
 	if t.former == nil {
 		t.former = t.m.WithFormerData()
 	}

@@ -78,7 +78,7 @@ func NewTester(m *forecast.Model) *Tester {
 
 // Test checks the expectations in data for the zone with the given apex. It fails if a line is
 // invalid, or if the server does not respond.
-func (t *Tester) Test(file string, data, apex []byte) (results []Result, err error) {
+func (t *Tester) Test(file string, data []byte, apex wire.Domain) (results []Result, err error) {
 	s, err := Parse(file, data, apex)
 	if err != nil {
 		return nil, err
@@ -128,7 +128,7 @@ func (t *Tester) testLine(s Suite, x *expectation) Result {
 
 // check adds the failures of an expectation to r. It returns an error if the line names something
 // that does not exist, because a typing mistake must not pass.
-func (t *Tester) check(x *expectation, apex []byte, r *Result) error {
+func (t *Tester) check(x *expectation, apex wire.Domain, r *Result) error {
 	crowd, err := t.crowds.Get(x.clients, func() ([]*forecast.Client, error) { return t.clients(x) })
 	if err != nil {
 		return err
@@ -349,7 +349,7 @@ func (t *Tester) declared(name string, zones []*world.Served) bool {
 var hostPattern = regexp.MustCompile(`\.[a-zA-Z][^.]*\.?$`)
 
 // meanings returns, for each word, the spellings by which a record matches it.
-func (t *Tester) meanings(words []string, apex []byte, zones []*world.Served) (list [][]string, err error) {
+func (t *Tester) meanings(words []string, apex wire.Domain, zones []*world.Served) (list [][]string, err error) {
 	for _, word := range words {
 		lower, upper := strings.ToLower(word), strings.ToUpper(word)
 		_, rcode := dns.StringToRcode[upper]
@@ -389,7 +389,7 @@ func notFound(word string, zones []*world.Served) error {
 }
 
 // expand returns the outages that down= and drained= stand for.
-func (t *Tester) expand(o forecast.Outage, apex []byte, zones []*world.Served) (list []forecast.Outage, err error) {
+func (t *Tester) expand(o forecast.Outage, apex wire.Domain, zones []*world.Served) (list []forecast.Outage, err error) {
 	sites := sitesOf(zones)
 	var sets [2][]string
 	for i, text := range [...]string{o.Down, o.Drained} {

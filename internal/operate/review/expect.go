@@ -83,7 +83,7 @@ func (s *selector) matches(c *forecast.Client) bool {
 
 // parse reads the expectations for the zone with the given apex. It reports up to plain.MaxListed
 // invalid lines.
-func parse(file string, data, apex []byte) (list []expectation, err error) {
+func parse(file string, data []byte, apex wire.Domain) (list []expectation, err error) {
 	if data = bulk.Decode(data); bytes.IndexByte(data, 0) >= 0 {
 		return nil, fmt.Errorf("%s:1: the file is binary; save it as UTF-8 text", file)
 	}
@@ -137,7 +137,7 @@ func splitLine(line string) (fields []string, err error) {
 	}
 }
 
-func (x *expectation) parse(fields []string, apex []byte) (err error) {
+func (x *expectation) parse(fields []string, apex wire.Domain) (err error) {
 	x.text = plain.Text(strings.Join(fields, " "))
 	if len(fields) < 4 {
 		return errors.New("the line is incomplete; " + lineForm)
@@ -213,11 +213,11 @@ func (x *expectation) condition(field string) (err error) {
 }
 
 // parseName parses a name that is relative to the apex, unless it ends with a dot or with the apex.
-func parseName(text string, apex []byte) ([]byte, error) {
-	if name, err := zonefile.ParseNameLower(text, []byte{0}); err == nil && len(apex) > 1 && wire.HasSuffix(name, apex) {
+func parseName(text string, apex wire.Domain) ([]byte, error) {
+	if name, err := zonefile.ParseNameLower(text, []byte{0}); err == nil && len(apex) > 1 && wire.HasSuffix(name, []byte(apex)) {
 		return name, nil
 	}
-	return zonefile.ParseNameLower(text, apex)
+	return zonefile.ParseNameLower(text, []byte(apex))
 }
 
 func parseClients(list string) (out []selector, err error) {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"geodns/internal/base/plain"
+	"geodns/internal/dns/wire"
 )
 
 const apex = "\x07example\x00"
@@ -29,19 +30,19 @@ func TestParseErrors(t *testing.T) {
 		{"DE\u00a0www A gets a", "space"},
 		{"\x1b[2J www A gets a", "not a valid client"},
 	} {
-		_, err := parse("f.expect", []byte("# comment\n\n"+test[0]), []byte(apex))
+		_, err := parse("f.expect", []byte("# comment\n\n"+test[0]), wire.Domain(apex))
 		if err == nil || !strings.HasPrefix(err.Error(), "f.expect:3: ") || !strings.Contains(err.Error(), test[1]) || strings.Contains(err.Error(), "\x1b") {
 			t.Errorf("%q: got %v, want %q in line 3", test[0], err, test[1])
 		}
 	}
-	if _, err := parse("f", []byte("\x7fELF\x00\x00"), []byte(apex)); err == nil || !strings.Contains(err.Error(), "binary") {
+	if _, err := parse("f", []byte("\x7fELF\x00\x00"), wire.Domain(apex)); err == nil || !strings.Contains(err.Error(), "binary") {
 		t.Errorf("parsing a binary file gave %v, want: the file is binary", err)
 	}
 }
 
 func TestParseSpellings(t *testing.T) {
 	read := func(text string) expectation {
-		list, err := parse("f", []byte(text), []byte(apex))
+		list, err := parse("f", []byte(text), wire.Domain(apex))
 		if err != nil || len(list) != 1 {
 			t.Fatalf("parsing %q gave %d lines (error %v), want 1", text, len(list), err)
 		}
@@ -66,7 +67,7 @@ func FuzzParse(f *testing.F) {
 	f.Add("EU,192.0.2.0/24 www A down=any drained=a,b except=networks only fra dub # comment\n")
 	f.Add("continent=AS, world @ TXT gets \"a \\\" b\"\r\nunknown *.x MX never mx1.example.")
 	f.Fuzz(func(t *testing.T, text string) {
-		list, err := parse("f", []byte(text), []byte(apex))
+		list, err := parse("f", []byte(text), wire.Domain(apex))
 		if err != nil && !strings.HasPrefix(err.Error(), "f:") {
 			t.Fatalf("the error has no place: %v", err)
 		}
@@ -77,7 +78,7 @@ func FuzzParse(f *testing.F) {
 			if strings.ContainsFunc(text, func(r rune) bool { return r < ' ' && r != '\n' || r > '~' }) {
 				continue
 			}
-			again, err := parse("f", []byte(x.text), []byte(apex))
+			again, err := parse("f", []byte(x.text), wire.Domain(apex))
 			if x.line = 1; err != nil || len(again) != 1 || !reflect.DeepEqual(again[0], x) {
 				t.Fatalf("parsing the text of %+v again gave %+v (error %v), want the same", x, again, err)
 			}

@@ -2,23 +2,23 @@ package review
 
 import (
 	"fmt"
-	"slices"
 
 	"geodns/internal/base/mistake"
+	"geodns/internal/dns/wire"
 	"geodns/internal/operate/forecast"
 )
 
 // Suite is a parsed expectation file, for testing many versions of a zone.
 type Suite struct {
 	file  string
-	apex  []byte
+	apex  wire.Domain
 	lines []expectation
 }
 
 // Parse reads the expectations in data. If it returns an error, the Suite has the lines that are valid.
-func Parse(file string, data, apex []byte) (Suite, error) {
+func Parse(file string, data []byte, apex wire.Domain) (Suite, error) {
 	lines, err := parse(file, data, apex)
-	return Suite{file, slices.Clone(apex), lines}, err
+	return Suite{file, apex, lines}, err
 }
 
 // Select returns the lines whose name, in lower-case wire form, is wanted, and whether there are any.

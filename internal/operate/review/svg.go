@@ -19,7 +19,7 @@ func (d *Diff) SVG(after *forecast.Model) []byte {
 		return coverage.MovesSVG("No clients move", nil, nil)
 	}
 	n := &d.Names[0]
-	program := after.ZoneOf(zonefile.Apex(n.Name)).Program()
+	program := after.ZoneOf(string(zonefile.Apex(n.Name))).Program()
 	var sites []coverage.Site
 	shades, largest := map[string]coverage.Shade{}, map[string]float64{}
 	for _, m := range n.Moves {

@@ -249,7 +249,7 @@ func TestInvalidMetric(t *testing.T) {
 }
 
 func TestAllZones(t *testing.T) {
-	live, z := world.NewCurrent(), world.Unavailable([]byte(zonefile.Apex("a.example.")))
+	live, z := world.NewCurrent(), world.Unavailable(zonefile.Apex("a.example."))
 	z.CountAfter(nil)
 	live.Store(&world.World{Zones: world.NewTable().With(world.Change{Put: []*world.Served{z}})})
 	s := start(t, Sources{World: live, Trusted: func(r *http.Request) bool { return r.UserAgent() != "stranger" }})

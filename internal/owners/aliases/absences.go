@@ -17,9 +17,10 @@ import (
 
 // absence is what the zones note of an outside host that is gone, or has never had an address.
 type absence struct {
-	names, apexes []string
-	addrs         []netip.Addr // what those names still get in its place
-	gone          time.Time
+	names  []string
+	apexes []wire.Domain
+	addrs  []netip.Addr // what those names still get in its place
+	gone   time.Time
 }
 
 // absences reads the notes of all served zones, including secondary ones. It reads each version only once,
@@ -64,7 +65,7 @@ func (a *absences) collect(zones *world.Table) map[wire.Domain]absence {
 		for _, n := range notes {
 			x := all[n.Host()]
 			x.names = append(x.names, n.name)
-			x.apexes = append(x.apexes, string(s.Apex()))
+			x.apexes = append(x.apexes, s.Domain())
 			x.addrs = append(x.addrs, n.Addrs...)
 			if !n.Gone.IsZero() {
 				x.gone = n.Gone

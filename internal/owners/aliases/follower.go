@@ -201,8 +201,8 @@ func (f *Follower) refusal(a netip.Addr) string {
 // failsCheck reports whether one of a host's addresses is down in a zone that uses the host.
 func (f *Follower) failsCheck(host wire.Domain, addrs []netip.Addr) bool {
 	w := f.o.World.Load()
-	return slices.ContainsFunc(f.o.Zones.Zones(host), func(apex string) bool {
-		s := w.Zones.Get([]byte(apex))
+	return slices.ContainsFunc(f.o.Zones.Zones(host), func(apex wire.Domain) bool {
+		s := w.Zones.Named(apex)
 		return s != nil && report.AnyDown(s.Steering, w.Verdicts, addrs)
 	})
 }

@@ -52,7 +52,7 @@ func start(t testing.TB, store *zonestore.Store) *server {
 func startWith(t testing.TB, o publish.Options) *server {
 	s, live := &server{t: t, queries: map[uint16]int{}}, world.NewCurrent()
 	s.keeper = conditions.New(live, conditions.Options{Health: s})
-	o.Health, o.Failed = s, func(_ []byte, what publish.Trouble, err error) {
+	o.Health, o.Failed = s, func(_ wire.Domain, what publish.Trouble, err error) {
 		t.Errorf("publishing reported the failure %q: %v", what, err)
 	}
 	s.Publisher = publish.New(s.keeper, o)
@@ -132,12 +132,12 @@ func change(t testing.TB, origin, text string) publish.Change {
 	if z == nil {
 		t.Fatalf("cannot build the zone: %v", problems)
 	}
-	return publish.Change{Apex: z.Apex(), Zone: z, FileHash: uint64(len(text))}
+	return publish.Change{Apex: z.Domain(), Zone: z, FileHash: uint64(len(text))}
 }
 
 func (s *server) load(text string) { s.Publish([]publish.Change{change(s.t, "shop.test.", text)}) }
 
-func (s *server) zone() *zone.Zone { return s.Serving([]byte("\x04shop\x04test\x00")) }
+func (s *server) zone() *zone.Zone { return s.Serving("\x04shop\x04test\x00") }
 
 func addresses(n zone.Node) string {
 	var list []string
@@ -379,7 +379,7 @@ func TestOnlyOutsideTargetsAreLookedUp(t *testing.T) {
 		if len(s.queries) > 0 || s.follower.Status(1) != nil {
 			s.t.Errorf("queries %v, status %+v", s.queries, s.follower.Status(1))
 		}
-		s.Publish([]publish.Change{{Apex: []byte("\x05cloud\x07example\x00")}})
+		s.Publish([]publish.Change{{Apex: wire.Domain("\x05cloud\x07example\x00")}})
 		s.after(0, "192.0.2.1")
 	})
 }

@@ -138,7 +138,7 @@ func (f *Follower) zoneProblems() (list []problem.Problem) {
 		for _, p := range problems {
 			remedy := p.Remedy
 			p.Remedy = ""
-			list = append(list, problem.Problem{Code: codeOf(p.Rule), Zone: wire.NameString([]byte(apex)), Text: p.Error(), Remedy: remedy})
+			list = append(list, problem.Problem{Code: codeOf(p.Rule), Zone: apex.String(), Text: p.Error(), Remedy: remedy})
 		}
 	}
 	return list
@@ -152,10 +152,10 @@ func codeOf(rule string) problem.Code {
 	return problem.AliasInvalid
 }
 
-func problemOf(t *control.AliasTarget, apexes []string) (p problem.Problem) {
+func problemOf(t *control.AliasTarget, apexes []wire.Domain) (p problem.Problem) {
 	what := "ALIAS target " + t.Target
 	if len(apexes) == 1 {
-		p.Zone = wire.NameString([]byte(apexes[0]))
+		p.Zone = apexes[0].String()
 	}
 	switch {
 	case t.Names != nil:

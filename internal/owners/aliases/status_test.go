@@ -11,6 +11,7 @@ import (
 
 	"geodns/internal/change/publish"
 	"geodns/internal/control"
+	"geodns/internal/dns/wire"
 	"geodns/internal/zonestore"
 )
 
@@ -41,7 +42,9 @@ func TestGoneTargetListsItsNames(t *testing.T) {
 
 type allCopies struct{ publish.Rules }
 
-func (allCopies) ZoneSettings([]byte) publish.ZoneSettings { return publish.ZoneSettings{Copy: true} }
+func (allCopies) ZoneSettings(wire.Domain) publish.ZoneSettings {
+	return publish.ZoneSettings{Copy: true}
+}
 
 func TestSecondaryReportsAGoneTarget(t *testing.T) {
 	following(t, "www ALIAS lb.cloud.example.\n", func(primary *server) {

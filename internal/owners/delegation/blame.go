@@ -9,6 +9,7 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/internal/base/problem"
+	"geodns/internal/dns/zonefile"
 	"geodns/internal/owners/outside"
 )
 
@@ -109,7 +110,7 @@ func (w *Watcher) areOthersSilent(c *comparison) bool {
 
 // isWhollySilent reports whether an address is silent, and its server lacks more than TCP or one address family.
 func (w *Watcher) isWhollySilent(s server, a netip.Addr) bool {
-	reporter := w.zones[w.silent[a]]
+	reporter := w.zones[zonefile.Apex(w.silent[a])]
 	belongsToServer := func(other netip.Addr) bool { return slices.Contains(s.addrs, other) }
 	return reporter != nil && !slices.ContainsFunc(reporter.last.answering, belongsToServer)
 }

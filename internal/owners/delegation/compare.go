@@ -70,7 +70,7 @@ func (c *comparison) findFaults() []fault {
 }
 
 func nameServersOf(z *zone.Zone) []string {
-	return slices.Sorted(slices.Values(lists.Map(outside.NameServers(z.Apex(), z), wire.NameString)))
+	return slices.Sorted(slices.Values(lists.Map(outside.NameServers(z.Domain(), z), wire.NameString)))
 }
 
 func (c *comparison) zoneLists(s server) bool { return slices.Contains(nameServersOf(c.zone), s.host) }

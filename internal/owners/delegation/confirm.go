@@ -7,6 +7,7 @@ import (
 
 	"geodns/internal/base/problem"
 	"geodns/internal/cluster/fleet"
+	"geodns/internal/dns/zonefile"
 )
 
 // This file gets second opinions before a fault can wake anybody: from the parent's other servers, from the other
@@ -74,7 +75,7 @@ func (w *Watcher) answerOpinions(others []fleet.Heard[bool]) map[string]bool {
 	defer w.mu.Unlock()
 	own := map[string]bool{}
 	for _, heard := range others {
-		switch e := w.zones[heard.Key]; {
+		switch e := w.zones[zonefile.Apex(heard.Key)]; {
 		case e == nil:
 		case heard.Value:
 			e.disputed = heard.At
@@ -92,9 +93,9 @@ func (w *Watcher) answerOpinions(others []fleet.Heard[bool]) map[string]bool {
 	if w.faulty.Len()+w.failing.Len() == 0 {
 		return own
 	}
-	for name, e := range w.zones {
+	for _, e := range w.zones {
 		if e.Faults.stopResolvers() || (e.Faults.have(problem.DelegationLost) && len(own) < maxShared) {
-			own[name] = false
+			own[e.name] = false
 		}
 		if e.Delegated && len(e.agreedFaults()) != e.savedFaults {
 			w.memory.unsaved = true

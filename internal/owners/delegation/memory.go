@@ -9,6 +9,8 @@ import (
 
 	"geodns/internal/base/atomicfile"
 	"geodns/internal/cluster/fleet"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zonefile"
 )
 
 // This file keeps the fact that a zone was delegated across restarts and rebuilds. It has a file of its own, because
@@ -27,7 +29,7 @@ const (
 
 // memory is the state of the file.
 type memory struct {
-	restored map[string]record // of the zones that have yet to be loaded
+	restored map[wire.Domain]record // of the zones that have yet to be loaded
 	unsaved  bool
 	saved    time.Time
 	failing  bool
@@ -38,8 +40,13 @@ func (w *Watcher) restoreMemory() {
 	if errors.Is(err, fs.ErrNotExist) {
 		return
 	}
+	var records map[string]record
 	if err == nil {
-		err = json.Unmarshal(data, &w.memory.restored)
+		err = json.Unmarshal(data, &records)
+	}
+	w.memory.restored = make(map[wire.Domain]record, len(records))
+	for name, r := range records {
+		w.memory.restored[zonefile.Apex(name)] = r
 	}
 	if err != nil {
 		w.Log.Warn("cannot read which zones were delegated: asking the parents and the fleet again",
@@ -78,12 +85,12 @@ func (w *Watcher) takeUnsaved(pausePerZone time.Duration) map[string]record {
 	m.unsaved = false
 	m.saved = time.Now()
 	records := map[string]record{}
-	for name, e := range w.zones {
+	for _, e := range w.zones {
 		if e.Delegated {
 			r := e.record
 			r.Faults = e.agreedFaults() // after a restart, a disputed outage would page before the others are heard
 			e.savedFaults = len(r.Faults)
-			records[name] = r
+			records[e.name] = r
 		}
 	}
 	return records
@@ -92,14 +99,14 @@ func (w *Watcher) takeUnsaved(pausePerZone time.Duration) map[string]record {
 // exchangeMemory takes the other servers' word that a zone was delegated, and gives its own.
 func (w *Watcher) exchangeMemory() {
 	for _, heard := range topicLost.Heard(w.Fleet) {
-		w.noteDelegated(heard.Key)
+		w.noteDelegated(zonefile.Apex(heard.Key))
 	}
 	if names := w.drawLostZones(); len(names) > 0 {
 		topicLost.SetEach(w.Fleet, names)
 	}
 }
 
-func (w *Watcher) noteDelegated(name string) {
+func (w *Watcher) noteDelegated(name wire.Domain) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	e := w.zones[name]
@@ -117,9 +124,9 @@ func (w *Watcher) drawLostZones() map[string]bool {
 		return nil
 	}
 	names := map[string]bool{}
-	for name, e := range w.zones {
+	for _, e := range w.zones {
 		if e.last.state == lost && len(names) < maxShared {
-			names[name] = true
+			names[e.name] = true
 		}
 	}
 	return names

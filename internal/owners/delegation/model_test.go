@@ -153,7 +153,7 @@ func (n *internet) answer(address string, q *dns.Msg) *dns.Msg {
 	switch address {
 	case resolverAddr, companyAddr:
 		n.parentQueries = append(n.parentQueries, time.Now())
-		if n.world.Load().Zones.Get([]byte(zonefile.Apex(name))) != nil {
+		if n.world.Load().Zones.Named(zonefile.Apex(name)) != nil {
 			r.Ns = []dns.RR{&dns.SOA{Hdr: dns.RR_Header{Name: name, Rrtype: dns.TypeSOA}, Ns: "ns1." + name}}
 		}
 		r.RecursionAvailable = true

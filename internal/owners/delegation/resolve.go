@@ -76,7 +76,7 @@ func (w *Watcher) resolveZone(ctx context.Context, c *comparison, usual netip.Ad
 }
 
 func (w *Watcher) returnsZone(ctx context.Context, resolver netip.AddrPort, name string, kind outside.Target) bool {
-	z := w.servedZone(name)
+	z := w.servedZone(zonefile.Apex(name))
 	r, _ := w.askUncached(ctx, resolver, name, kind) // a failure has no SOA record
 	return z != nil && comesFrom(r, z)
 }

@@ -10,6 +10,7 @@ import (
 	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/internal/control"
+	"geodns/internal/dns/zonefile"
 )
 
 // Problems returns the faults of all delegations. None fails /readyz.
@@ -37,16 +38,16 @@ func (w *Watcher) Problems() (list []problem.Problem) {
 // describeBlindness returns one problem for all zones whose checks used to work. Those with an outage are reported anyway.
 func (w *Watcher) describeBlindness() []problem.Problem {
 	var names []string
-	for name, e := range w.zones {
+	for _, e := range w.zones {
 		if !e.Blind.IsZero() && time.Since(e.Blind) >= blindPatience && !e.Faults.stopResolvers() {
-			names = append(names, name)
+			names = append(names, e.name)
 		}
 	}
 	if names == nil {
 		return nil
 	}
 	slices.Sort(names)
-	why := plain.Aside(w.zones[names[0]].last.whyBlind())
+	why := plain.Aside(w.zones[zonefile.Apex(names[0])].last.whyBlind())
 	return []problem.Problem{{
 		Code:   problem.DelegationUnknown,
 		Text:   "the delegation of " + plain.List(lists.Map(names, display), maxNamed) + " could not be checked for a day" + why,
@@ -64,23 +65,23 @@ func (w *Watcher) Summary() *control.Delegations {
 	sum := &control.Delegations{}
 	var waiting []string
 	unanswered := ""
-	for name, e := range w.zones {
+	for _, e := range w.zones {
 		switch {
 		case len(e.agreedFaults()) > 0:
 			sum.Faulty++
 		case e.last.state == delegated:
 			sum.Delegated++
 		case e.last.state == undelegated:
-			waiting = append(waiting, name)
+			waiting = append(waiting, e.name)
 		default:
 			sum.Unknown++
 			if e.last.why != "" {
-				unanswered = min(cmp.Or(unanswered, name), name)
+				unanswered = min(cmp.Or(unanswered, e.name), e.name)
 			}
 		}
 	}
 	if unanswered != "" {
-		sum.Why = display(unanswered) + ": " + w.zones[unanswered].last.why
+		sum.Why = display(unanswered) + ": " + w.zones[zonefile.Apex(unanswered)].last.why
 	} else if sum.Unknown > 0 {
 		sum.Why = "not checked yet"
 	}
@@ -95,8 +96,8 @@ func (w *Watcher) adviseOnDelegating(names []string) string {
 	if len(names) == 0 {
 		return ""
 	}
-	e := w.zones[names[0]]
-	z := w.servedZone(e.name)
+	e := w.zones[zonefile.Apex(names[0])]
+	z := w.servedZone(e.apex)
 	if z == nil {
 		return ""
 	}

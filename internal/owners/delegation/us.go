@@ -7,6 +7,7 @@ import (
 	"geodns/internal/base/guard"
 	"geodns/internal/base/machine"
 	"geodns/internal/config"
+	"geodns/internal/dns/wire"
 	"geodns/internal/transfer/notify"
 )
 
@@ -22,7 +23,7 @@ type us struct {
 	mayBeHidden bool
 }
 
-func (w *Watcher) describeUs(apex []byte) us {
+func (w *Watcher) describeUs(apex wire.Domain) us {
 	cfg := w.Settings.Config()
 	z := w.Settings.Zones().Zone(apex)
 	u := us{isOwn: w.Settings.OwnAddresses(), isInFleet: w.Settings.FleetAddresses(), fleet: &cfg.Fleet, notified: z.Notify}

@@ -22,7 +22,6 @@ import (
 	"geodns/internal/cluster/fleet"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
-	"geodns/internal/dns/zonefile"
 	"geodns/internal/owners/outside"
 	"geodns/internal/steer/world"
 )
@@ -63,7 +62,7 @@ type Watcher struct {
 	loop    due.Loop
 
 	mu    sync.Mutex
-	zones map[string]*entry // by name
+	zones map[wire.Domain]*entry
 	// listed is the table that zones was made from. It must not keep replaced zones in memory.
 	listed weak.Pointer[world.Table]
 	// These order the zones by the start of their last check. Those that resolvers fail on do not wait behind lesser faults.
@@ -78,7 +77,8 @@ type Watcher struct {
 
 // entry is what is known about one zone.
 type entry struct {
-	name string
+	apex wire.Domain
+	name string // apex as text
 	record
 	last finding
 	item due.Item
@@ -91,7 +91,7 @@ type entry struct {
 // New returns a watcher with the memory of the last run.
 func New(u Uses) *Watcher {
 	u.AvoidsStub = true
-	w := &Watcher{Uses: u, loop: due.NewLoop(), zones: map[string]*entry{}, silent: map[netip.Addr]string{}}
+	w := &Watcher{Uses: u, loop: due.NewLoop(), zones: map[wire.Domain]*entry{}, silent: map[netip.Addr]string{}}
 	w.parents.Asker = u.Asker
 	w.parents.AwaitTurn = (&pacer{gap: w.gapPerServer}).awaitTurn
 	w.views = map[netip.AddrPort]*parents{}
@@ -141,18 +141,18 @@ func (w *Watcher) listZones() {
 		return
 	}
 	w.listed = weak.Make(table)
-	watched := map[string]*entry{}
+	watched := map[wire.Domain]*entry{}
 	if w.isOn() {
 		for s := range table.Each {
-			name := wire.NameString(s.Apex())
-			if s.Access.IsPublic() && w.watchesZone(s.Apex(), name) {
-				watched[name] = w.entryOf(name)
+			apex := s.Domain()
+			if s.Access.IsPublic() && w.watchesZone(apex) {
+				watched[apex] = w.entryOf(apex)
 			}
-			delete(w.memory.restored, name)
+			delete(w.memory.restored, apex)
 		}
 	}
-	for name, e := range w.zones {
-		if watched[name] == nil {
+	for apex, e := range w.zones {
+		if watched[apex] == nil {
 			w.setRecord(e, record{})
 			w.queueOf(e).Set(&e.item, time.Time{})
 		}
@@ -169,7 +169,8 @@ func (w *Watcher) isOn() bool {
 }
 
 // watchesZone leaves out the zones that no parent delegates, and whose names are not the parent's business.
-func (w *Watcher) watchesZone(apex []byte, name string) bool {
+func (w *Watcher) watchesZone(apex wire.Domain) bool {
+	name := apex.String()
 	z := w.Settings.Zones().Zone(apex)
 	private := z.Catalog || (z.Access != nil && z.Access.Private)
 	reserved := slices.ContainsFunc([]string{"internal.", "invalid.", "local.", "localhost.", "home.arpa."},
@@ -178,16 +179,16 @@ func (w *Watcher) watchesZone(apex []byte, name string) bool {
 }
 
 // entryOf returns a zone's entry. A new one is due before all others.
-func (w *Watcher) entryOf(name string) *entry {
-	if e := w.zones[name]; e != nil {
+func (w *Watcher) entryOf(apex wire.Domain) *entry {
+	if e := w.zones[apex]; e != nil {
 		return e
 	}
-	e := &entry{name: name}
+	e := &entry{apex: apex, name: apex.String()}
 	e.item.Value = e
-	if z := w.servedZone(name); z != nil {
+	if z := w.servedZone(apex); z != nil {
 		e.last.service.hosts = nameServersOf(z)
 	}
-	w.setRecord(e, w.memory.restored[name])
+	w.setRecord(e, w.memory.restored[apex])
 	w.queueOf(e).Set(&e.item, neverChecked())
 	return e
 }
@@ -265,7 +266,7 @@ func (w *Watcher) checkOldest(ctx context.Context, queue *due.Queue, pause time.
 
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if ctx.Err() != nil || w.zones[e.name] != e {
+	if ctx.Err() != nil || w.zones[e.apex] != e {
 		return
 	}
 	next := e.record.after(found, began)
@@ -281,7 +282,7 @@ func (w *Watcher) checkOldest(ctx context.Context, queue *due.Queue, pause time.
 
 // examineZone asks about one zone. What it has learned about the parent's own servers counts unless it is outdated.
 func (w *Watcher) examineZone(ctx context.Context, e *entry, outdated time.Time) finding {
-	z := w.servedZone(e.name)
+	z := w.servedZone(e.apex)
 	if z == nil {
 		return finding{why: "the zone is not served here", unserved: true}
 	}
@@ -289,7 +290,7 @@ func (w *Watcher) examineZone(ctx context.Context, e *entry, outdated time.Time)
 	was := e.record
 	w.mu.Unlock()
 
-	c := comparison{name: e.name, zone: z, us: w.describeUs(z.Apex())}
+	c := comparison{name: e.name, zone: z, us: w.describeUs(z.Domain())}
 	found := w.judgeParent(ctx, &w.parents, &c, was, outdated)
 	if found.faults.breakDelegation() || (found.state == unknown && was.Delegated) {
 		found = w.confirmFinding(ctx, &c, was, found, outdated)
@@ -320,8 +321,8 @@ func (w *Watcher) judge(ctx context.Context, c *comparison, ref referral, was re
 	return c.judgeReferral(was)
 }
 
-func (w *Watcher) servedZone(name string) *zone.Zone {
-	if s := w.World.Load().Zones.Get([]byte(zonefile.Apex(name))); s != nil {
+func (w *Watcher) servedZone(apex wire.Domain) *zone.Zone {
+	if s := w.World.Load().Zones.Named(apex); s != nil {
 		return s.Zone
 	}
 	return nil

@@ -197,7 +197,7 @@ func TestSilentServerIsOneFaultForAllZones(t *testing.T) {
 
 func TestZoneIsCheckedSoonAfterItsFirstTransfer(t *testing.T) {
 	simulate(t, func(t *testing.T, n *internet) {
-		awaited := world.Unavailable([]byte("\x07example\x03org\x00"))
+		awaited := world.Unavailable("\x07example\x03org\x00")
 		n.world.Store(&world.World{Zones: world.NewTable().With(world.Change{Put: []*world.Served{awaited}})})
 		m := n.install("ns1")
 		n.serve(right, "example.org.")

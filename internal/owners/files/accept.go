@@ -37,12 +37,12 @@ func (ld *Loader) acceptZones(list []*zonedir.Result) {
 	accepted := map[*zonedir.Result]bool{} // held files that geodns zone reload accepts
 	defer ld.accepting.Clear()
 	for _, r := range list {
-		ld.accepting.Store(wire.NameString(r.Apex), nil)
+		ld.accepting.Store(r.Apex, nil)
 		was := ld.zones.Get(r.Apex).held
 		if ld.reapplying && was == heldDiffers {
 			accepted[r] = true
 		}
-		if rules.Lists(string(r.Apex)) {
+		if rules.Lists(r.Apex) {
 			r.Refuse("secondary", zonedir.NotUsed, zonedir.NotUsedRemedy)
 			continue
 		}
@@ -92,7 +92,7 @@ func (ld *Loader) acceptZones(list []*zonedir.Result) {
 					"but missing from the file), starting with: %s",
 					plain.Count(len(c.Dropped), "record"), c.Before.Serial(), zonefile.Lines(c.Dropped, 1)[0]),
 				fmt.Sprintf("to keep them, run geodns zone rollback %s %d, then %s",
-					wire.NameString(r.Apex), c.Before.Serial(), ld.Settings.Workflows().Zones.SaveZone(wire.NameString(r.Apex))))
+					r.Apex.String(), c.Before.Serial(), ld.Settings.Workflows().Zones.SaveZone(r.Apex.String())))
 		}
 	}
 }
@@ -111,11 +111,11 @@ func (ld *Loader) findUndrained(r *zonedir.Result) {
 	if r.Zone == nil || ld.zones.Get(r.Apex).held != notHeld {
 		return
 	}
-	served := ld.World.Load().Zones.Get(r.Apex)
+	served := ld.World.Load().Zones.Named(r.Apex)
 	if served == nil || served.Steering == nil || served.Steering.Program == nil {
 		return
 	}
-	old, zone := served.Steering, wire.NameString(r.Apex)
+	old, zone := served.Steering, r.Apex.String()
 	warn := func(kind, name string) {
 		r.Warn("drained",
 			fmt.Sprintf(
@@ -196,7 +196,7 @@ func (ld *Loader) report(r *zonedir.Result) {
 		}
 		ld.Log.Log(context.Background(), level, f.Message, "event", "zone-file-finding", "at", f.Pos.String(), "remedy", f.Remedy)
 	}
-	name := wire.NameString(r.Apex)
+	name := r.Apex.String()
 	switch {
 	case r.Gone: // logged by persist.Store.ZonesRemoved
 	case r.Missing:
@@ -206,7 +206,7 @@ func (ld *Loader) report(r *zonedir.Result) {
 			"event", "zone-file-broken", "zone", name, "file", r.File)
 	case r.Kept:
 		ld.Log.Error("zone file has errors: still serving the last good version", "event", "zone-file-broken", "zone", name, "file", r.File)
-	case r.Apex == nil: // the findings were logged above
+	case r.Apex == "": // the findings were logged above
 	case r.Zone == nil && ld.Publisher.Serving(r.Apex) != nil:
 		ld.Log.Error("zone file rejected: still serving the current version", "event", "zone-file-refused", "zone", name, "file", r.File)
 	case r.Zone == nil:
@@ -235,7 +235,7 @@ func (ld *Loader) summary(results []zonedir.Result) []any {
 			zones++
 			records += r.Stats.Records
 			if z := ld.Publisher.Serving(r.Apex); z != nil && zones <= maxSerials {
-				serials = append(serials, fmt.Sprint(wire.NameString(r.Apex), " ", z.Serial()))
+				serials = append(serials, fmt.Sprint(r.Apex.String(), " ", z.Serial()))
 			}
 		}
 	}

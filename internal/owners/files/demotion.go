@@ -40,5 +40,5 @@ func (ld *Loader) reviewAbsent() {
 // replaced reports whether a zone whose file is gone stays in service from another source.
 func (ld *Loader) replaced(r *zonedir.Result) bool {
 	rules := ld.Settings.Zones()
-	return r.Gone && (rules.Lists(string(r.Apex)) || rules.Secondary(r.Apex))
+	return r.Gone && (rules.Lists(r.Apex) || rules.Secondary(r.Apex))
 }

@@ -14,6 +14,7 @@ import (
 	"geodns/internal/base/plain"
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zonefile"
 	"geodns/internal/health"
 	"geodns/internal/owners/persist"
 	"geodns/internal/steer"
@@ -36,7 +37,7 @@ const maxFatesSize = 1024
 func fatePrefix(name, owner string) string { return name + "/" + owner + "=" }
 
 func (ld *Loader) fatesOf(zone, name, owner string) (fates []string) {
-	mark, _ := ld.store.Marks(persist.DrainFates).Get(zone)
+	mark, _ := ld.store.Marks(persist.DrainFates).Get(zonefile.Apex(zone))
 	for word := range strings.FieldsSeq(mark.Value) {
 		if fate, ok := strings.CutPrefix(word, fatePrefix(name, owner)); ok {
 			fates = append(fates, fate)
@@ -57,14 +58,15 @@ func (ld *Loader) noteDrainFates(before *world.Table) {
 	if len(drains) > 0 {
 		edits = findSteeringEdits(before, ld.World.Load().Zones)
 	}
-	words := map[string][]string{}
+	words := map[wire.Domain][]string{}
 	for _, d := range drains {
 		fates := ld.fatesOf(d.Zone, d.Name, d.Owner)
 		for _, e := range edits {
 			fates = append(fates, e.findFates(&d)...)
 		}
+		apex := zonefile.Apex(d.Zone)
 		for _, fate := range fates {
-			words[d.Zone] = lists.AppendNew(words[d.Zone], fatePrefix(d.Name, d.Owner)+fate)
+			words[apex] = lists.AppendNew(words[apex], fatePrefix(d.Name, d.Owner)+fate)
 		}
 	}
 	marks := ld.store.Marks(persist.DrainFates)

@@ -18,20 +18,20 @@ import (
 // driftProblems lists the zones in which updates have changed the records of the file.
 func (ld *Loader) driftProblems() (list []problem.Problem) {
 	for apex, d := range ld.Publisher.Drifts.All(ld.ignoresDrift) {
-		list = append(list, ld.problemsOf([]byte(apex), d)...)
+		list = append(list, ld.problemsOf(apex, d)...)
 	}
 	return list
 }
 
-func (ld *Loader) ignoresDrift(apex []byte) bool {
+func (ld *Loader) ignoresDrift(apex wire.Domain) bool {
 	return ld.Settings.Zones().Zone(apex).Drift == config.DriftIgnore
 }
 
 // maxNamed limits the records whose names a problem lists, so that a mass deletion does not slow every status.
 const maxNamed = 1000
 
-func (ld *Loader) problemsOf(apex []byte, d publish.Drift) (list []problem.Problem) {
-	name := wire.NameString(apex)
+func (ld *Loader) problemsOf(apex wire.Domain, d publish.Drift) (list []problem.Problem) {
+	name := apex.String()
 	nameOf := func(rr wire.RR) string {
 		if z := ld.Publisher.Serving(apex); z != nil {
 			return wire.NameString(alias.NameOf(z, &rr))

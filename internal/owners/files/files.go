@@ -12,6 +12,7 @@ import (
 	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/control"
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/owners"
@@ -93,8 +94,8 @@ func New(
 	ld.Dir.Accept, ld.Dir.Dependants = ld.acceptZones, ld.replicatedDependents
 	ld.Dir.EstimateIncluded = ld.estimateIncluded
 	ld.Dir.CompareWithAccepted = func(c publish.Change) (publish.FileLoss, bool) { return ld.Publisher.CompareWithAccepted(c) }
-	ld.Dir.ServedElsewhere = func(apex string) bool { return ld.Settings.Zones().Lists(apex) || sec.Catalogued(apex) }
-	ld.Dir.Serving = func(apex []byte) *zone.Zone { return ld.Publisher.Serving(apex) } // the Publisher is made later
+	ld.Dir.ServedElsewhere = func(apex wire.Domain) bool { return ld.Settings.Zones().Lists(apex) || sec.Catalogued(apex) }
+	ld.Dir.Serving = func(apex wire.Domain) *zone.Zone { return ld.Publisher.Serving(apex) } // the Publisher is made later
 	ld.Dir.Undecided = func() bool { return sec.AwaitedCatalog() != "" }
 	return ld
 }
@@ -141,7 +142,7 @@ func (ld *Loader) LoadAll() error {
 func (ld *Loader) Run(ctx context.Context) {
 	for s := range ld.World.Load().Zones.Each {
 		if was := ld.first.Zones.Get(s.Apex()); was == nil || was.Zone != s.Zone {
-			ld.Served(s.Apex()) // this zone was transferred after the files were read
+			ld.Served(s.Domain()) // this zone was transferred after the files were read
 		}
 	}
 	ld.first = nil
@@ -177,9 +178,9 @@ func (ld *Loader) Run(ctx context.Context) {
 
 // Served retries the files that were rejected because their with= zone, which has a new version, was
 // missing or incomplete.
-func (ld *Loader) Served(apex []byte) {
+func (ld *Loader) Served(apex wire.Domain) {
 	for file, needs := range ld.broken.Load().needs {
-		if slices.Contains(needs, string(apex)) && ld.Serving.Load() && !ld.Stopping.Load() && !ld.Paused.Load() {
+		if slices.Contains(needs, apex) && ld.Serving.Load() && !ld.Stopping.Load() && !ld.Paused.Load() {
 			ld.retry.Store(ld.Dir.Name(file), nil)
 			ld.retrying.Wake()
 		}
@@ -199,7 +200,7 @@ func (ld *Loader) storeMarks() {
 
 // expectZones registers the zone files from the previous run, so that missing ones are detected. It
 // runs before any file is read, and returns the previous run's secondary zones.
-func (ld *Loader) expectZones() (copies [][]byte) {
+func (ld *Loader) expectZones() (copies []wire.Domain) {
 	zones := ld.store.PreviousZones()
 	_, ld.Dir.KeepMissing = ld.store.Marks(persist.FilesMissing).Get(persist.AllZones)
 	rules, fleet := ld.Settings.Zones(), &ld.Settings.Start.Fleet
@@ -215,7 +216,7 @@ func (ld *Loader) expectZones() (copies [][]byte) {
 				ld.zones.Edit(z.Apex, func(x *zoneState) { x.rolledBack, x.followed = true, true })
 			}
 		case fleet.Leads && publish.SourceOf(z).Inherited(): // no file has been loaded for it
-		case z.Newest.At.IsZero(), rules.Lists(string(z.Apex)),
+		case z.Newest.At.IsZero(), rules.Lists(z.Apex),
 			z.Newest.Origin == zonestore.FromCommand && z.Newest.By == primary.ByCatalog:
 		default:
 			if publish.SourceOf(z).Modified {
@@ -246,7 +247,7 @@ func (ld *Loader) recordsOfFile(z *zonestore.ZoneInfo) int {
 
 // replicatedDependents returns the zones that refer to apex in with=, or nil if transfers are disabled.
 // Their drains reach secondaries through the zone at apex, so it must stay in service.
-func (ld *Loader) replicatedDependents(apex []byte) (list []string) {
+func (ld *Loader) replicatedDependents(apex wire.Domain) (list []wire.Domain) {
 	if ld.Settings.Zones().Shares {
 		for _, name := range ld.Publisher.Programs.Dependents(apex) {
 			list = append(list, zonefile.Apex(name))

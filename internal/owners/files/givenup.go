@@ -7,6 +7,7 @@ import (
 	"geodns/internal/change/zonedir"
 	"geodns/internal/control"
 	"geodns/internal/dns/lineage"
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/steer/world"
@@ -16,12 +17,12 @@ import (
 // vanish without a word.
 
 // Committed notes that this checkout had a file from git, which the primary may have loaded before it was committed.
-func (ld *Loader) Committed(apex []byte, file zone.Digest) {
+func (ld *Loader) Committed(apex wire.Domain, file zone.Digest) {
 	ld.zones.Edit(apex, func(z *zoneState) { z.committed = file })
 }
 
 // uncommitted reports whether a zone comes from a former primary's file that git may not have.
-func (ld *Loader) uncommitted(apex []byte) bool {
+func (ld *Loader) uncommitted(apex wire.Domain) bool {
 	stamp := lineage.Of(ld.Publisher.Serving(apex))
 	return stamp.Uncommitted && stamp.File != ld.zones.Get(apex).committed && ld.Publisher.Storage.Inherited(apex)
 }
@@ -40,7 +41,7 @@ func (ld *Loader) reportGivenUp(results []zonedir.Result, before *world.Table) {
 		r := &results[i]
 		warned := slices.ContainsFunc(r.Findings, func(f zonefile.Finding) bool { return f.Rule == ruleGivenUp })
 		if warned && r.Zone != nil && ld.GaveUp != nil {
-			ld.GaveUp(before.Get(r.Apex).Zone, ld.Publisher.Serving(r.Apex))
+			ld.GaveUp(before.Named(r.Apex).Zone, ld.Publisher.Serving(r.Apex))
 		}
 	}
 }
@@ -48,9 +49,9 @@ func (ld *Loader) reportGivenUp(results []zonedir.Result, before *world.Table) {
 // Deleted removes those of the named zones that are served without a file, under the same limits as if their files had
 // been deleted here.
 func (ld *Loader) Deleted(names []string) control.Reload {
-	deleted := map[string]bool{}
+	deleted := map[wire.Domain]bool{}
 	for _, name := range names {
-		deleted[name] = true
+		deleted[zonefile.Apex(name)] = true
 	}
 	return ld.Serially(false, func(*control.Reload) ([]zonedir.Result, error) {
 		if ld.store.DB == nil || !ld.Settings.Role().Phase.Writes() || ld.unread.Load() {
@@ -58,7 +59,7 @@ func (ld *Loader) Deleted(names []string) control.Reload {
 		}
 		for _, name := range ld.Fileless() {
 			// What git has deleted may be an earlier file than an uncommitted one.
-			if apex := []byte(zonefile.Apex(name)); deleted[name] && !ld.uncommitted(apex) {
+			if apex := zonefile.Apex(name); deleted[apex] && !ld.uncommitted(apex) {
 				info, err := ld.store.DB.Zone(apex)
 				if err != nil {
 					return nil, fmt.Errorf("cannot remove %s: %w", name, err)

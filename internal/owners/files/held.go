@@ -41,12 +41,12 @@ func (ld *Loader) restoreMembers() (restored bool) {
 		return false
 	}
 	for name := range ld.store.Marks(persist.Unlisted).All() {
-		ld.zones.Edit([]byte(zonefile.Apex(name)), func(z *zoneState) { z.held = heldUnlisted })
+		ld.zones.Edit(name, func(z *zoneState) { z.held = heldUnlisted })
 	}
 	catalog := zonefile.Apex(fleet.Catalog)
-	listed := fleet.Follows() && ld.Publisher.Serving([]byte(catalog)) != nil // the copy of the catalog is complete
+	listed := fleet.Follows() && ld.Publisher.Serving(catalog) != nil // the copy of the catalog is complete
 	for _, info := range ld.store.PreviousZones() {
-		isCatalog := string(info.Apex) == catalog
+		isCatalog := info.Apex == catalog
 		switch {
 		case ld.Publisher.Serving(info.Apex) != nil, !ld.Settings.FromMembers(info.Apex):
 		case info.Newest.By == primary.ByCatalog && !isCatalog: // it has been renamed
@@ -69,8 +69,8 @@ func (ld *Loader) Release() {
 	ld.History.read(nil)
 	ld.unread.Store(false)
 	for apex := range ld.zones.Where(func(zoneState) bool { return true }) {
-		if ld.zones.Edit([]byte(apex), func(z *zoneState) { *z = zoneState{} }).held == heldUnlisted {
-			ld.store.Marks(persist.Unlisted).Clear(wire.NameString([]byte(apex)))
+		if ld.zones.Edit(apex, func(z *zoneState) { *z = zoneState{} }).held == heldUnlisted {
+			ld.store.Marks(persist.Unlisted).Clear(apex)
 		}
 	}
 }
@@ -104,10 +104,10 @@ func (ld *Loader) holds(r *zonedir.Result) bool {
 func (ld *Loader) Unread() bool { return ld.unread.Load() }
 
 // IsHeld reports whether a zone's file waits for the operator.
-func (ld *Loader) IsHeld(apex []byte) bool { return ld.zones.Get(apex).held != notHeld }
+func (ld *Loader) IsHeld(apex wire.Domain) bool { return ld.zones.Get(apex).held != notHeld }
 
 // Vouch notes that a file is known to be newer than the one from which a zone's next copy was made.
-func (ld *Loader) Vouch(apex []byte, newer, older zone.Digest) {
+func (ld *Loader) Vouch(apex wire.Domain, newer, older zone.Digest) {
 	ld.zones.Edit(apex, func(z *zoneState) { z.vouched = [2]zone.Digest{newer, older} })
 }
 
@@ -119,7 +119,7 @@ func warnKept(r *zonedir.Result, kept []wire.RR) {
 			fmt.Sprintf("this file lacks %s that the zone keeps, including %s",
 				plain.Count(len(kept), "record"), strings.Join(zonefile.Lines(kept[:shown], shown), ", ")),
 			fmt.Sprintf("compare the file with geodns zone export %s, delete outdated records with a dynamic update, "+
-				"then run geodns zone reload %[1]s to end this warning", wire.NameString(r.Apex)))
+				"then run geodns zone reload %[1]s to end this warning", r.Apex.String()))
 	}
 }
 
@@ -139,19 +139,19 @@ func (ld *Loader) takingOver() bool {
 	if ld.unread.Load() {
 		return true
 	}
-	stamp := lineage.Of(ld.Publisher.Serving([]byte(zonefile.Apex(ld.Settings.Config().Fleet.Catalog))))
+	stamp := lineage.Of(ld.Publisher.Serving(zonefile.Apex(ld.Settings.Config().Fleet.Catalog)))
 	return stamp.Term != 0 && stamp.Role != ld.Settings.Role().Role
 }
 
-func (ld *Loader) noteHold(apex []byte, why hold) {
+func (ld *Loader) noteHold(apex wire.Domain, why hold) {
 	was := ld.zones.Edit(apex, func(z *zoneState) { z.held = why }).held
 	switch {
 	case was == why:
 		return
 	case was == heldUnlisted:
-		ld.store.Marks(persist.Unlisted).Clear(wire.NameString(apex))
+		ld.store.Marks(persist.Unlisted).Clear(apex)
 	case why == heldUnlisted:
-		ld.store.Marks(persist.Unlisted).Set(wire.NameString(apex), persist.Mark{})
+		ld.store.Marks(persist.Unlisted).Set(apex, persist.Mark{})
 	}
 	if why != notHeld {
 		p := ld.heldProblem(apex, why)
@@ -159,8 +159,8 @@ func (ld *Loader) noteHold(apex []byte, why hold) {
 	}
 }
 
-func (ld *Loader) heldProblem(apex []byte, why hold) problem.Problem {
-	name := wire.NameString(apex)
+func (ld *Loader) heldProblem(apex wire.Domain, why hold) problem.Problem {
+	name := apex.String()
 	p := problem.Problem{
 		Code: problem.FileHeld, Zone: name,
 		Text:   fmt.Sprintf("the file of %s is not loaded, because it differs from the one that the former primary loaded", name),
@@ -188,7 +188,7 @@ func (ld *Loader) Fileless() (names []string) {
 	rules := ld.Settings.Zones()
 	for s := range ld.World.Load().Zones.Each {
 		name := wire.NameString(s.Apex())
-		if s.Zone != nil && !rules.Lists(string(s.Apex())) && !rules.Secondary(s.Apex()) && !ld.Dir.HasZone(name) {
+		if s.Zone != nil && !rules.Lists(s.Domain()) && !rules.Secondary(s.Domain()) && !ld.Dir.HasZone(name) {
 			names = append(names, name)
 		}
 	}
@@ -220,7 +220,7 @@ func (ld *Loader) unloadedWarnings(r *control.Reload) (list []string) {
 		return []string{r.SecondaryWarning()}
 	}
 	for _, f := range ld.Held() {
-		apex := []byte(zonefile.Apex(f.Zone))
+		apex := zonefile.Apex(f.Zone)
 		list = append(list, ld.heldProblem(apex, ld.zones.Get(apex).held).String())
 	}
 	return plain.Top(list)
@@ -232,11 +232,11 @@ func (ld *Loader) HeldFiles() (list []problem.Problem) {
 		return nil
 	}
 	for apex, z := range ld.zones.Where(func(z zoneState) bool { return z.held != notHeld }) {
-		name := wire.NameString([]byte(apex))
+		name := apex.String()
 		if !ld.Dir.HasZone(name) {
 			continue
 		}
-		list = append(list, ld.heldProblem([]byte(apex), z.held))
+		list = append(list, ld.heldProblem(apex, z.held))
 		if z.held != heldUnlisted && z.shrinks {
 			list = append(list, problem.Problem{
 				Code: problem.HeldFileShrinks, Zone: name,

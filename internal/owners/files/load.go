@@ -65,7 +65,7 @@ func (ld *Loader) Load(o Options) (results []zonedir.Result, err error) {
 		return results, err
 	}
 	var changes []publish.Change
-	var removed [][]byte
+	var removed []wire.Domain
 	for i := range results {
 		r := &results[i]
 		ld.findUndrained(r)
@@ -111,12 +111,12 @@ func (ld *Loader) reportRisks(results []zonedir.Result, before *world.Table) {
 	for i := range results {
 		switch r := &results[i]; {
 		case r.Gone && ld.Removed != nil:
-			ld.Removed(before.Get(r.Apex), r.Name)
+			ld.Removed(before.Named(r.Apex), r.Name)
 		case r.Zone == nil:
 		case r.Served != nil:
 			r.Served()
-		case before.Get(r.Apex) == nil && r.Steering.HasManualFailover():
-			added = append(added, ld.World.Load().Zones.Get(r.Apex))
+		case before.Named(r.Apex) == nil && r.Steering.HasManualFailover():
+			added = append(added, ld.World.Load().Zones.Named(r.Apex))
 		}
 	}
 	if added != nil && ld.Serving.Load() {
@@ -132,7 +132,7 @@ func (ld *Loader) forgetLosses(results []zonedir.Result) {
 		if ld.store.Lost(apex) == nil {
 			continue
 		}
-		s := ld.World.Load().Zones.Get(apex)
+		s := ld.World.Load().Zones.Named(apex)
 		removed := s == nil && results[i].Gone
 		served := s != nil && s.Zone != nil
 		if removed || served {
@@ -145,7 +145,7 @@ func (ld *Loader) forgetLosses(results []zonedir.Result) {
 func (ld *Loader) changeOf(r *zonedir.Result) (ch publish.Change, ok bool) {
 	ch = r.Change()
 	switch {
-	case r.Apex == nil, ld.Settings.Zones().Lists(string(r.Apex)), ld.replaced(r):
+	case r.Apex == "", ld.Settings.Zones().Lists(r.Apex), ld.replaced(r):
 		return ch, false // the zone is not served from a file
 	case r.Gone && ld.zones.Get(r.Apex).held != notHeld:
 		ld.noteHold(r.Apex, notHeld)
@@ -226,7 +226,7 @@ func (ld *Loader) reloadAll(r *control.Reload, o control.ReloadRequest) ([]zoned
 	defer func() {
 		for _, apex := range ld.secondary.DropLeaving(true) {
 			r.GoneAll++
-			r.Gone = append(r.Gone, wire.NameString(apex))
+			r.Gone = append(r.Gone, apex.String())
 		}
 	}()
 	ld.History.configured(err)
@@ -273,8 +273,8 @@ func (ld *Loader) loadWatched(o Options) ([]zonedir.Result, error) {
 	var dependents []*world.Served
 	for i := range results {
 		for _, name := range ld.Publisher.Programs.Dependents(results[i].Apex) {
-			apex := []byte(zonefile.Apex(name))
-			dependents = append(dependents, before.Get(apex), ld.World.Load().Zones.Get(apex))
+			apex := zonefile.Apex(name)
+			dependents = append(dependents, before.Named(apex), ld.World.Load().Zones.Named(apex))
 		}
 	}
 	return ld.loadOutdated(results, dependents)
@@ -283,23 +283,23 @@ func (ld *Loader) loadWatched(o Options) ([]zonedir.Result, error) {
 // loadOutdated rereads the zones whose policies are outdated and appends them to results, skipping
 // those already there.
 func (ld *Loader) loadOutdated(results []zonedir.Result, versions []*world.Served) ([]zonedir.Result, error) {
-	zones := map[string]bool{}
+	zones := map[wire.Domain]bool{}
 	for _, s := range versions {
 		if s != nil && s.Steering != nil && len(s.Steering.With()) > 0 && slices.ContainsFunc(s.Steering.Rules(), (*steer.Rule).Outdated) {
-			zones[wire.NameString(s.Apex())] = true
+			zones[s.Domain()] = true
 		}
 	}
 	if len(zones) == 0 {
 		return results, nil
 	}
 	for i := range results {
-		if apex := results[i].Apex; apex != nil {
-			delete(zones, wire.NameString(apex))
+		if apex := results[i].Apex; apex != "" {
+			delete(zones, apex)
 		}
 	}
 	files := []string{} // nil would mean all files
 	for _, s := range ld.Dir.States() {
-		if zones[s.Zone] {
+		if zones[zonefile.Apex(s.Zone)] {
 			files = append(files, ld.Dir.Name(s.File))
 		}
 	}
@@ -314,11 +314,11 @@ func (ld *Loader) affectedFiles(before *settings.Zones) map[string]bool {
 	files := map[string]bool{}
 	for _, s := range ld.Dir.States() {
 		apex := zonefile.Apex(s.Zone)
-		conflicted := ld.zones.Get([]byte(apex)).conflict != "" || s.First.Rule == zonedir.RuleMerged
+		conflicted := ld.zones.Get(apex).conflict != "" || s.First.Rule == zonedir.RuleMerged
 		unpublished := s.First.Rule == zonedir.RuleVersion
 		relisted := s.Zone != "" && before.Lists(apex) != now.Lists(apex)
-		narrowed := s.Zone != "" && ld.isNarrowed(ld.World.Load().Zones.Get([]byte(apex)))
-		reconfigured := before.Settings([]byte(apex)) != now.Settings([]byte(apex))
+		narrowed := s.Zone != "" && ld.isNarrowed(ld.World.Load().Zones.Named(apex))
+		reconfigured := before.Settings(apex) != now.Settings(apex)
 		if conflicted || unpublished || relisted || narrowed || reconfigured {
 			files[ld.Dir.Name(s.File)] = true
 		}
@@ -352,19 +352,19 @@ func (ld *Loader) Serially(asked bool, do func(*control.Reload) ([]zonedir.Resul
 // listChanges lists the changes from a scan and all broken files, including those from earlier
 // scans.
 func (ld *Loader) listChanges(r *control.Reload, results []zonedir.Result) {
-	back := map[string]bool{}
+	back := map[wire.Domain]bool{}
 	for i := range results {
 		if res := &results[i]; res.Zone != nil {
-			back[string(res.Apex)] = true
+			back[res.Apex] = true
 		}
 	}
 	for i := range results {
 		switch res := &results[i]; {
-		case res.Gone && back[string(res.Apex)], ld.replaced(res):
+		case res.Gone && back[res.Apex], ld.replaced(res):
 			// The zone is still served, from another file or from its primaries.
 		case res.Gone:
 			r.GoneAll++
-			r.Gone = append(r.Gone, wire.NameString(res.Apex))
+			r.Gone = append(r.Gone, res.Apex.String())
 		case res.Zone != nil:
 			r.ChangedAll++
 			if len(r.Changed) < maxReported {

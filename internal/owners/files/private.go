@@ -24,7 +24,7 @@ const openingShownFor = time.Hour
 
 // isNarrowed reports whether a zone, which may be nil, turns away clients that the configuration admits.
 func (ld *Loader) isNarrowed(s *world.Served) bool {
-	return s != nil && s.Zone != nil && !s.Access.Covers(ld.Settings.Zones().Zone(s.Apex()).Access)
+	return s != nil && s.Zone != nil && !s.Access.Covers(ld.Settings.Zones().Zone(s.Domain()).Access)
 }
 
 // applyAwaitedAccess keeps the records of files private that are read before the reload that applies their query-allow.
@@ -42,7 +42,7 @@ func (ld *Loader) applyAwaitedAccess(list []*zonedir.Result) (accepted []*zonedi
 	}
 	next := parseSettings(ld.config.Path, text)
 	for _, r := range list {
-		s := ld.World.Load().Zones.Get(r.Apex)
+		s := ld.World.Load().Zones.Named(r.Apex)
 		isNew := s == nil || s.Zone == nil
 		switch {
 		case next == nil && isNew:
@@ -96,7 +96,7 @@ func (ld *Loader) noteOpening(r *zonedir.Result, o *publish.Opening) {
 	text := ""
 	if o.Published > 0 {
 		text = ", including " + plain.Count(o.Published, "dynamic record") + " that its file lacks (" +
-			control.OnPrimary().CommandOn("zone revert", wire.NameString(r.Apex), "--drop-updates") + " undoes all updates)"
+			control.OnPrimary().CommandOn("zone revert", r.Apex.String(), "--drop-updates") + " undoes all updates)"
 	}
 	if o.Abandoned != nil {
 		path, err := ld.SaveRemoved(o.Abandoned)
@@ -114,8 +114,8 @@ func (ld *Loader) noteOpening(r *zonedir.Result, o *publish.Opening) {
 func (ld *Loader) privacyProblems() (list []problem.Problem) {
 	workflows := sync.OnceValue(ld.Settings.Workflows)
 	for _, apex := range ld.Publisher.Audiences.Remembered() {
-		s := ld.World.Load().Zones.Get([]byte(apex))
-		opened := ld.Publisher.Audiences.Memory([]byte(apex)).Opened
+		s := ld.World.Load().Zones.Named(apex)
+		opened := ld.Publisher.Audiences.Memory(apex).Opened
 		switch {
 		case s == nil || s.Zone == nil:
 		case ld.isNarrowed(s):
@@ -124,7 +124,7 @@ func (ld *Loader) privacyProblems() (list []problem.Problem) {
 			name := wire.NameString(s.Apex())
 			list = append(list, problem.Problem{
 				Code: problem.ZoneOpened, Zone: name, Since: opened,
-				Text:   name + " was private, and is now open to everyone" + ld.zones.Get(s.Apex()).opening,
+				Text:   name + " was private, and is now open to everyone" + ld.zones.Get(s.Domain()).opening,
 				Remedy: "if that is a mistake, " + workflows().Config.Revert(problem.InPlace.Apply("restore its query-allow")),
 			})
 		}
@@ -138,24 +138,24 @@ func (ld *Loader) explainNarrowed(s *world.Served, w problem.Workflow) []problem
 	p := problem.Problem{Code: problem.QueryAllowKept, Zone: name, Text: name + " keeps a narrower query-allow than the configuration has, "}
 	state := ld.Dir.StateOf(name)
 	switch {
-	case ld.Settings.Secondary(s.Apex()) && publish.CarriedList(s.Zone) == nil:
+	case ld.Settings.Secondary(s.Domain()) && publish.CarriedList(s.Zone) == nil:
 		p.Text += "because this server lacks the file that the primary loaded"
 		p.Remedy = "unless the zone is being removed, " + w.Update("copy that file here")
-	case ld.Settings.Secondary(s.Apex()):
+	case ld.Settings.Secondary(s.Domain()):
 		p.Text += "because the primary's version has that list"
 		p.Remedy = "if this lasts once all servers have the same configuration, see geodns status on the primary, or upgrade it"
 	case !ld.Settings.Role().Phase.Writes():
 		return nil
-	case ld.Publisher.Audiences.IsInherited(s.Apex()):
+	case ld.Publisher.Audiences.IsInherited(s.Domain()):
 		p.Code = problem.QueryAllowInherited
 		p.Text += "because the former primary may have had a newer geodns.yaml"
 		p.Remedy = w.Update("check that this server's geodns.yaml is up to date,")
-	case state.File == "" || ld.IsHeld(s.Apex()):
+	case state.File == "" || ld.IsHeld(s.Domain()):
 		return nil // the status says that the former primary's version is served
 	case !state.Broken.IsZero():
 		p.Text += "because the change or removal of its file is refused"
 		p.Remedy = "follow the message about that file"
-		if ld.zones.Get(s.Apex()).wasMissing {
+		if ld.zones.Get(s.Domain()).wasMissing {
 			p.Remedy += "; if you bring the file back, restore its query-allow first"
 		}
 	case ld.ConfigAwaitsReload():
@@ -170,9 +170,9 @@ func (ld *Loader) explainNarrowed(s *world.Served, w problem.Workflow) []problem
 }
 
 // PrivacyWarnings returns the same messages for a command's output: those of one zone, or all for "".
-func (ld *Loader) PrivacyWarnings(zone string) (lines []string) {
+func (ld *Loader) PrivacyWarnings(zone wire.Domain) (lines []string) {
 	for _, p := range problem.Arrange(ld.privacyProblems()) {
-		if zone == "" || p.Zone == zone {
+		if zone == "" || p.Zone == zone.String() {
 			lines = append(lines, p.String())
 		}
 	}

@@ -10,13 +10,13 @@ import (
 )
 
 // Reread loads a zone's file although it has not changed, for example once it can be signed again.
-func (ld *Loader) Reread(apex []byte) { ld.RereadAll([][]byte{apex}) }
+func (ld *Loader) Reread(apex wire.Domain) { ld.RereadAll([]wire.Domain{apex}) }
 
 // RereadAll is like Reread for several zones.
-func (ld *Loader) RereadAll(apexes [][]byte) {
+func (ld *Loader) RereadAll(apexes []wire.Domain) {
 	var names []string
 	for _, apex := range apexes {
-		if file := ld.Dir.StateOf(wire.NameString(apex)).File; file != "" {
+		if file := ld.Dir.StateOf(apex.String()).File; file != "" {
 			names = append(names, ld.Dir.Name(file))
 		}
 	}
@@ -33,7 +33,7 @@ func (ld *Loader) rereadRefused(rule string) {
 	ld.Lock() // a scan in progress may be about to refuse a file
 	refused := ld.listRefused(rule)
 	ld.Unlock()
-	ld.RereadAll(lists.Map(refused, func(s zonedir.State) []byte { return []byte(zonefile.Apex(s.Zone)) }))
+	ld.RereadAll(lists.Map(refused, func(s zonedir.State) wire.Domain { return zonefile.Apex(s.Zone) }))
 }
 
 func (ld *Loader) listRefused(rule string) []zonedir.State {
@@ -54,8 +54,8 @@ func (ld *Loader) addHeldFiles(names []string) []string {
 }
 
 // Retry schedules a read of a zone's file, even if it has not been refused: a scan in progress may be about to do so.
-func (ld *Loader) Retry(apex []byte) {
-	if s := ld.Dir.StateOf(wire.NameString(apex)); s.File != "" && !ld.Stopping.Load() && !ld.Paused.Load() {
+func (ld *Loader) Retry(apex wire.Domain) {
+	if s := ld.Dir.StateOf(apex.String()); s.File != "" && !ld.Stopping.Load() && !ld.Paused.Load() {
 		ld.retry.Store(ld.Dir.Name(s.File), nil)
 		ld.retrying.Wake()
 	}

@@ -38,9 +38,9 @@ func (ld *Loader) ZoneOf(s *zonedir.State) control.Zone {
 	if s.Findings > 0 {
 		z.Findings = append(z.Findings, findingOf(s.First))
 	}
-	held := ld.zones.Get([]byte(zonefile.Apex(z.Name))).held
+	held := ld.zones.Get(zonefile.Apex(z.Name)).held
 	if held != notHeld {
-		z.Differs = ld.heldProblem([]byte(zonefile.Apex(z.Name)), held).String()
+		z.Differs = ld.heldProblem(zonefile.Apex(z.Name), held).String()
 		path, _ := filepath.Abs(s.File) // the server's working directory is not the client's
 		z.Held = &control.Hold{Path: path}
 	}
@@ -67,7 +67,7 @@ func (ld *Loader) FillFromServed(z *control.Zone) bool {
 	if z.Name == "" || apex == "" {
 		return false
 	}
-	have := ld.Publisher.Serving([]byte(apex))
+	have := ld.Publisher.Serving(apex)
 	if have == nil {
 		return false
 	}
@@ -78,7 +78,7 @@ func (ld *Loader) FillFromServed(z *control.Zone) bool {
 // changedZone returns the status of a zone whose file was just reloaded.
 func (ld *Loader) changedZone(r *zonedir.Result) control.Zone {
 	z := control.Zone{
-		Name: wire.NameString(r.Apex), File: r.File, State: control.StateServing,
+		Name: r.Apex.String(), File: r.File, State: control.StateServing,
 		Serial: r.Zone.Serial(), Records: r.Stats.Records,
 		Findings: findingsOf(r), FindingsAll: len(r.Findings), Notified: []control.NotifyStatus{},
 	}
@@ -104,13 +104,13 @@ func findingsOf(r *zonedir.Result) []control.Finding {
 // brokenFiles is immutable.
 type brokenFiles struct {
 	list  []control.Zone
-	needs map[string][]string // zonedir.Result.Needs, by file
+	needs map[string][]wire.Domain // zonedir.Result.Needs, by file
 }
 
 // cacheBroken caches the broken files and their findings after each scan, so that frequent readiness
 // checks don't walk 100,000 zones.
 func (ld *Loader) cacheBroken(results []zonedir.Result) {
-	now, needs := brokenFiles{[]control.Zone{}, map[string][]string{}}, map[string][]string{}
+	now, needs := brokenFiles{[]control.Zone{}, map[string][]wire.Domain{}}, map[string][]wire.Domain{}
 	if ld.Dir.Counts().Broken > 0 {
 		known := map[string][]control.Finding{}
 		for _, z := range ld.Broken() {
@@ -157,7 +157,7 @@ func (ld *Loader) Counts() zonedir.Counts {
 	c := ld.Dir.Counts()
 	c.Zones += len(ld.Fileless())
 	for apex := range ld.zones.Where(func(z zoneState) bool { return z.held == heldUnlisted }) {
-		if ld.Dir.HasZone(wire.NameString([]byte(apex))) {
+		if ld.Dir.HasZone(apex.String()) {
 			c.Zones--
 		}
 	}
@@ -171,7 +171,7 @@ func (ld *Loader) Counts() zonedir.Counts {
 
 // describeUnavailable sets the state and error of z if its dynamic updates can't be loaded.
 func (ld *Loader) describeUnavailable(z *control.Zone) {
-	if err := ld.store.Unavailable([]byte(zonefile.Apex(z.Name))); err != nil && z.State == control.StateServing {
+	if err := ld.store.Unavailable(zonefile.Apex(z.Name)); err != nil && z.State == control.StateServing {
 		z.State = control.StateUnavailable
 		z.Findings = []control.Finding{{At: ld.Settings.Start.Store, Severity: "error", Message: err.Error(), Rule: "store"}}
 	}

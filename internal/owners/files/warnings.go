@@ -37,10 +37,10 @@ func (ld *Loader) Problems(scope problem.Scope) (list []problem.Problem) {
 	}
 	var rollbacks, merges []problem.Problem
 	for apex, z := range ld.zones.Where(func(z zoneState) bool { return z.rolledBack || z.conflict+z.dropped+z.kept != "" }) {
-		if !ld.HasZone([]byte(apex)) {
+		if !ld.HasZone(apex) {
 			continue
 		}
-		name, served := wire.NameString([]byte(apex)), ld.Publisher.Serving([]byte(apex))
+		name, served := apex.String(), ld.Publisher.Serving(apex)
 		if z.conflict != "" {
 			merges = append(merges, problem.Problem{Code: problem.UpdatesConflict, Zone: name, Text: z.conflict})
 		}
@@ -72,7 +72,7 @@ func (ld *Loader) brokenProblems() (list []problem.Problem) {
 			text += " has been broken since " + since
 		}
 		// The serial can advance while the file is broken, and a zone with wrong keys is withdrawn.
-		if served := ld.Publisher.Serving([]byte(zonefile.Apex(z.Name))); served != nil && z.State == control.StateKept {
+		if served := ld.Publisher.Serving(zonefile.Apex(z.Name)); served != nil && z.State == control.StateKept {
 			text += fmt.Sprintf(" (still serving serial %d)", served.Serial())
 		}
 		if held && !z.Missing {
@@ -94,7 +94,7 @@ func (ld *Loader) brokenProblems() (list []problem.Problem) {
 type mergedRecords struct{ dropped, kept []wire.RR }
 
 // noteRecords keeps the records of a file's check, for the warnings that noteMerge takes from it.
-func (ld *Loader) noteRecords(apex []byte, c *publish.Checked) {
+func (ld *Loader) noteRecords(apex wire.Domain, c *publish.Checked) {
 	var m *mergedRecords
 	if len(c.Dropped)+len(c.Kept) > 0 {
 		m = &mergedRecords{c.Dropped, c.Kept}
@@ -134,7 +134,7 @@ func (ld *Loader) noteMerge(r *zonedir.Result) {
 }
 
 // RolledBack notes that a zone may now differ from its file.
-func (ld *Loader) RolledBack(apex []byte) {
+func (ld *Loader) RolledBack(apex wire.Domain) {
 	ld.zones.Edit(apex, func(z *zoneState) {
 		z.rolledBack = true
 		z.followed = false
@@ -143,25 +143,25 @@ func (ld *Loader) RolledBack(apex []byte) {
 }
 
 // rollbackWarning returns a warning if a rolled-back zone differs from its file, ignoring merged updates.
-func (ld *Loader) rollbackWarning(apex string) []problem.Problem {
-	state := ld.zones.Get([]byte(apex))
-	if !state.rolledBack || ld.Settings.Secondary([]byte(apex)) {
+func (ld *Loader) rollbackWarning(apex wire.Domain) []problem.Problem {
+	state := ld.zones.Get(apex)
+	if !state.rolledBack || ld.Settings.Secondary(apex) {
 		return nil
 	}
-	ld.Publisher.Storage.WaitStored([]byte(apex)) // finish pending writes before reading the store below
-	if state.followed && ld.Publisher.Storage.Inherited([]byte(apex)) {
+	ld.Publisher.Storage.WaitStored(apex) // finish pending writes before reading the store below
+	if state.followed && ld.Publisher.Storage.Inherited(apex) {
 		return nil // a transfer has replaced that version
 	}
-	if ld.hasUngrantedUpdates([]byte(apex)) && !ld.Publisher.Storage.Rewound([]byte(apex)) {
-		return []problem.Problem{ld.describeUngranted(wire.NameString([]byte(apex)))}
+	if ld.hasUngrantedUpdates(apex) && !ld.Publisher.Storage.Rewound(apex) {
+		return []problem.Problem{ld.describeUngranted(apex.String())}
 	}
-	merged := ld.Merges([]byte(apex))
+	merged := ld.Merges(apex)
 	// A zone with merged updates is expected to differ from its file, so only a rollback counts there.
-	if !ld.Publisher.Storage.DiffersFromFile([]byte(apex)) || (merged && !ld.Publisher.Storage.Rewound([]byte(apex))) {
-		ld.zones.Edit([]byte(apex), func(z *zoneState) { z.rolledBack, z.followed = false, false })
+	if !ld.Publisher.Storage.DiffersFromFile(apex) || (merged && !ld.Publisher.Storage.Rewound(apex)) {
+		ld.zones.Edit(apex, func(z *zoneState) { z.rolledBack, z.followed = false, false })
 		return nil
 	}
-	name := wire.NameString([]byte(apex))
+	name := apex.String()
 	text := name + " was changed by a rollback or dynamic updates: its file differs and will replace the served version when next edited"
 	remedy := "fix the file or " + ld.Settings.Workflows().Zones.SaveZone(name)
 	if merged {
@@ -172,11 +172,11 @@ func (ld *Loader) rollbackWarning(apex string) []problem.Problem {
 }
 
 // Merges reports whether loading a zone's file keeps its dynamic updates.
-func (ld *Loader) Merges(apex []byte) bool {
+func (ld *Loader) Merges(apex wire.Domain) bool {
 	return ld.Settings.Zones().Settings(apex).Updates || ld.hasUngrantedUpdates(apex)
 }
 
-func (ld *Loader) hasUngrantedUpdates(apex []byte) bool {
+func (ld *Loader) hasUngrantedUpdates(apex wire.Domain) bool {
 	return ld.Publisher.Storage.HasUngrantedUpdates(ld.Publisher.Serving(apex))
 }
 
@@ -193,12 +193,12 @@ func (ld *Loader) describeUngranted(name string) problem.Problem {
 func (ld *Loader) updatesEnded(before *settings.Zones) (list []string) {
 	now := ld.Settings.Zones()
 	for s := range ld.World.Load().Zones.Each {
-		apex := s.Apex()
+		apex := s.Domain()
 		if before.Zone(apex).Updates == nil || now.Zone(apex).Updates != nil || now.Secondary(apex) || s.Zone == nil {
 			continue
 		}
 		ld.zones.Edit(apex, func(z *zoneState) { z.rolledBack, z.followed = true, false })
-		for _, p := range ld.rollbackWarning(string(apex)) {
+		for _, p := range ld.rollbackWarning(apex) {
 			list = append(list, p.String())
 		}
 	}
@@ -218,13 +218,13 @@ func (ld *Loader) withWarnings() (list []problem.Problem) {
 				Code: problem.WithZoneRemoved, Zone: name, Remedy: "restore that zone or remove the with= tag",
 				Text: fmt.Sprintf(
 					"%s uses the removed zone %s (with=): drains are not replicated and steering will fail on new secondaries",
-					name, wire.NameString(with[i])),
+					name, with[i].String()),
 			})
 		}
 		if i := slices.IndexFunc(rules, (*steer.Rule).Outdated); i >= 0 {
 			name := wire.NameString(s.Apex())
 			why := "is invalid: answers follow its last valid version, but a new secondary could not steer the name"
-			if len(with) > 0 && !ld.Settings.Secondary(s.Apex()) {
+			if len(with) > 0 && !ld.Settings.Secondary(s.Domain()) {
 				why = "no longer matches the zone that it takes sites, nodes or checks from (with=): " +
 					"answers follow its last valid version, and edits to " + name + " are rejected until it is fixed"
 			}
@@ -252,14 +252,14 @@ func (ld *Loader) UnservedWarnings() (list []string) {
 
 // knownApexes yields the served zones, and then those of all files. A file that is held or refused has its own
 // warning, and shows that the name of its zone's entry is right.
-func (ld *Loader) knownApexes(yield func([]byte) bool) {
+func (ld *Loader) knownApexes(yield func(wire.Domain) bool) {
 	for apex := range ld.World.Load().Apexes {
 		if !yield(apex) {
 			return
 		}
 	}
 	for _, s := range ld.Dir.States() {
-		if s.Zone != "" && !yield([]byte(zonefile.Apex(s.Zone))) {
+		if s.Zone != "" && !yield(zonefile.Apex(s.Zone)) {
 			return
 		}
 	}
@@ -267,11 +267,11 @@ func (ld *Loader) knownApexes(yield func([]byte) bool) {
 
 // LacksFile reports whether the named zone has lost its file, or has had none on this server.
 // It checks the disk, because a commit's configuration is applied before its files are scanned.
-func (ld *Loader) LacksFile(zone string) bool {
+func (ld *Loader) LacksFile(zone wire.Domain) bool {
 	if _, found := ld.accepting.Load(zone); found {
 		return false
 	}
-	s := ld.Dir.StateOf(zone)
+	s := ld.Dir.StateOf(zone.String())
 	if s.File == "" || s.Missing {
 		return true
 	}
@@ -304,7 +304,7 @@ const maxIneffective = 1024
 // file is read. A restart may serve the stored version of a file that has since become unreadable.
 func (ld *Loader) restoreIneffective() {
 	for name, mark := range ld.store.Marks(persist.Ineffective).All() {
-		ld.zones.Edit([]byte(zonefile.Apex(name)), func(z *zoneState) { z.ineffective = mark.Value })
+		ld.zones.Edit(name, func(z *zoneState) { z.ineffective = mark.Value })
 	}
 }
 
@@ -325,12 +325,12 @@ func (ld *Loader) noteIneffective(results []zonedir.Result) {
 	kept := ld.Ineffective()
 	kept = kept[:min(len(kept), plain.MaxListed)]
 	for name := range marks.All() {
-		if !slices.ContainsFunc(kept, func(u control.Unsteered) bool { return u.Zone == name }) {
+		if !slices.ContainsFunc(kept, func(u control.Unsteered) bool { return u.Zone == name.String() }) {
 			marks.Clear(name)
 		}
 	}
 	for _, u := range kept {
-		marks.Set(u.Zone, persist.Mark{Value: u.Reason})
+		marks.Set(zonefile.Apex(u.Zone), persist.Mark{Value: u.Reason})
 	}
 }
 
@@ -350,7 +350,7 @@ func ineffectiveText(r *zonedir.Result) string {
 // Ineffective lists the zones whose last accepted file has steering that does not work as written.
 func (ld *Loader) Ineffective() (list []control.Unsteered) {
 	for apex, z := range ld.zones.Where(func(z zoneState) bool { return z.ineffective != "" }) {
-		list = append(list, control.Unsteered{Zone: wire.NameString([]byte(apex)), Reason: z.ineffective})
+		list = append(list, control.Unsteered{Zone: apex.String(), Reason: z.ineffective})
 	}
 	slices.SortFunc(list, func(a, b control.Unsteered) int { return strings.Compare(a.Zone, b.Zone) })
 	return list

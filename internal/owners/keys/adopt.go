@@ -13,6 +13,7 @@ import (
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
+	"geodns/internal/dns/zonefile"
 )
 
 // keysOf returns the DNSKEY set of z, which may be nil.
@@ -313,5 +314,5 @@ func (m missingKeys) Error() string {
 	}
 	return fmt.Sprintf("the private key for DNSKEY %s is not here; "+
 		`%srun geodns dnssec import with the zone's key files (%s+*), or see "A lost key" in dnssec.md`,
-		tagsText(m.keys), wait, filePrefix(m.zone))
+		tagsText(m.keys), wait, filePrefix(zonefile.Apex(m.zone)))
 }

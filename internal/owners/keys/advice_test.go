@@ -10,6 +10,7 @@ import (
 
 	"geodns/internal/change/publish"
 	"geodns/internal/control"
+	"geodns/internal/dns/zonefile"
 )
 
 func TestMistypedDS(t *testing.T) {
@@ -79,7 +80,7 @@ func TestRemovedWhileBlocked(t *testing.T) {
 		m.remove(m.keyFiles("K*.private")...)
 		m.start()
 		contains(t, m.problems(), "cannot sign")
-		m.Publisher.Publish([]publish.Change{{Apex: apexOf(example)}})
+		m.Publisher.Publish([]publish.Change{{Apex: zonefile.Apex(example)}})
 		must(m.Off(example, true))
 		if sum, warnings := m.Summary(); sum != nil {
 			t.Errorf("Summary after off --force of a removed zone = %+v, %v; want none", sum, warnings)

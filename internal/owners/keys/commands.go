@@ -14,6 +14,7 @@ import (
 	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/internal/control"
+	"geodns/internal/dns/zonefile"
 )
 
 // find returns the entry of a zone that is served or has keys.
@@ -22,13 +23,14 @@ func (k *KeyKeeper) find(text string) (*entry, error) {
 	if err != nil {
 		return nil, err
 	}
+	apex := zonefile.Apex(name)
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	spare := k.files.spares[name]
-	if k.zones.byName[name] == nil && !spare.arriving() && k.World.Load().Zones.Get(apexOf(name)) == nil {
+	spare := k.files.spares[apex]
+	if k.zones.byName[apex] == nil && !spare.arriving() && k.World.Load().Zones.Named(apex) == nil {
 		return nil, &control.NotServedError{Zone: name}
 	}
-	return k.zones.entry(name), nil
+	return k.zones.entry(apex), nil
 }
 
 // Signing checks a zone's name servers and parent, and returns its status.
@@ -53,7 +55,7 @@ func (k *KeyKeeper) edit(name string, change func(*entry, state) error) (control
 	k.awaitAnswers(ctx, e)
 	k.mu.Lock()
 	s := e.state
-	apex := apexOf(s.Zone)
+	apex := e.apex
 	switch {
 	case k.Settings.Secondary(apex) && s.Phase != control.KeysMoveDS:
 		err = fmt.Errorf("%s is a secondary zone; run this command on its primary%s", s.Zone, plain.Aside(k.Settings.PrimaryOf(apex)))
@@ -101,7 +103,7 @@ func (k *KeyKeeper) DS(name string, force bool) (control.Signing, error) {
 		return out, err
 	}
 	// With a DS, the zone fails as soon as its signatures expire.
-	if !force && (out.Overdue || k.Publisher.Signer.Status(apexOf(out.Zone)).Err != nil) {
+	if !force && (out.Overdue || k.Publisher.Signer.Status(zonefile.Apex(out.Zone)).Err != nil) {
 		return out, fmt.Errorf("a DS could break %s at this point: %s", out.Zone, strings.Join(out.Problems, "; "))
 	}
 	switch {
@@ -181,7 +183,7 @@ func (k *KeyKeeper) ConfirmKeys(name string, force bool) (control.Signing, error
 	}
 	// The zone can now be served, and the transfers that were withheld can go ahead.
 	k.release(opened)
-	if z := k.Publisher.Serving(apexOf(out.Zone)); z != nil {
+	if z := k.Publisher.Serving(zonefile.Apex(out.Zone)); z != nil {
 		_ = k.Notify(z) // it fails only if there are no secondaries
 	}
 	return k.Signing(name)
@@ -217,9 +219,9 @@ func (s *state) disproved(o *observation) bool {
 // Off asks the parent to remove the DS. With force, it stops signing at once, even if the keys are lost.
 func (k *KeyKeeper) Off(name string, force bool) (control.Signing, error) {
 	return k.edit(name, func(e *entry, s state) error {
-		apex := apexOf(s.Zone)
+		apex := s.apex()
 		switch {
-		case k.setting(s.Zone).On && k.World.Load().Zones.Get(apex) != nil:
+		case k.setting(s.Zone).On && k.World.Load().Zones.Named(apex) != nil:
 			return fmt.Errorf(`%s has "dnssec: on"; %s first, which changes nothing while the parent has a DS`,
 				s.Zone, k.Settings.Workflows().Config.Apply(`set "dnssec: off" for it`))
 		case force:
@@ -240,7 +242,7 @@ func (k *KeyKeeper) Off(name string, force bool) (control.Signing, error) {
 func (k *KeyKeeper) Resign(name string) (control.Signing, error) {
 	out, err := k.edit(name, func(e *entry, _ state) error { return e.mustSign() })
 	if err == nil {
-		err = k.Publisher.Signer.Resign(apexOf(out.Zone))
+		err = k.Publisher.Signer.Resign(zonefile.Apex(out.Zone))
 	}
 	if err != nil {
 		return out, err
@@ -270,7 +272,7 @@ func (k *KeyKeeper) Export(name string) (files []control.KeyFile, err error) {
 	}
 	if files == nil {
 		return nil, fmt.Errorf("%s has no keys on this server; run this command on its primary%s",
-			e.state.Zone, plain.Aside(k.Settings.PrimaryOf(apexOf(e.state.Zone))))
+			e.state.Zone, plain.Aside(k.Settings.PrimaryOf(e.apex)))
 	}
 	return files, nil
 }

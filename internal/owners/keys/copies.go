@@ -16,6 +16,7 @@ import (
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
+	"geodns/internal/dns/zonefile"
 )
 
 // In fleet.servers, signers hold copies of the primary's key files and states. succession.go puts those states in force.
@@ -28,9 +29,9 @@ type Signers interface {
 	// MayMakeKeys returns an error if this server must not make a key.
 	MayMakeKeys() error
 	// Unstored returns the signers that have not stored a zone's keys. See Copy for tags.
-	Unstored(zone, tags string) []string
+	Unstored(zone wire.Domain, tags string) []string
 	// UnstoredOnSuccessors is like Unstored, but only for the signers that would take over by themselves.
-	UnstoredOnSuccessors(zone, tags string) []string
+	UnstoredOnSuccessors(zone wire.Domain, tags string) []string
 }
 
 // Copy holds the files of all keys that sign a zone, or will.
@@ -102,19 +103,19 @@ func (k *KeyKeeper) HasKeysOf(z *zone.Zone) bool {
 	if !NeedsKeys(z) {
 		return true
 	}
-	name, needed := wire.NameString(z.Apex()), signersOf(z)
+	name, needed := z.Domain(), signersOf(z)
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.hasKeys(name, needed)
 }
 
 // hasKeys reports whether the private halves of a zone's keys are here. The caller holds the lock.
-func (k *KeyKeeper) hasKeys(name string, needed []public) bool {
+func (k *KeyKeeper) hasKeys(name wire.Domain, needed []public) bool {
 	e := k.zones.byName[name]
-	return !slices.ContainsFunc(needed, func(p public) bool { return (e == nil || e.loaded(p) == nil) && !k.files.has(name, p) })
+	return !slices.ContainsFunc(needed, func(p public) bool { return (e == nil || e.loaded(p) == nil) && !k.files.has(name.String(), p) })
 }
 
-func (k *KeyKeeper) hasKeysFor(s *state) bool { return k.hasKeys(s.Zone, publics(s.with(key.signs))) }
+func (k *KeyKeeper) hasKeysFor(s *state) bool { return k.hasKeys(s.apex(), publics(s.with(key.signs))) }
 
 // Revision returns a number that changes whenever HasKeysOf or Holdings may, for the same zones and settings.
 func (k *KeyKeeper) Revision() uint64 {
@@ -126,22 +127,22 @@ func (k *KeyKeeper) Revision() uint64 {
 
 // held returns a zone's copy without its files, and the keys that belong in it: those that its state signs with and,
 // unless this server signs the zone, those in use whose files are here. The caller holds the lock.
-func (k *KeyKeeper) held(name string) (c Copy, list []public) {
-	z := k.Publisher.Serving(apexOf(name))
+func (k *KeyKeeper) held(name wire.Domain) (c Copy, list []public) {
+	z := k.Publisher.Serving(name)
 	s := k.newestState(name)
-	signsHere := z != nil && s.active() && !k.Settings.Secondary(z.Apex())
+	signsHere := z != nil && s.active() && !k.Settings.Secondary(z.Domain())
 	if signsHere || (s.Phase != "" && k.hasKeysFor(s)) {
 		c.State = s
 		list = publics(s.with(key.signs))
 	}
 	if !signsHere && NeedsKeys(z) {
 		for _, p := range keysOf(z) {
-			if k.files.has(name, p) && !slices.Contains(s.Keys, key{public: p, Role: retired}) {
+			if k.files.has(name.String(), p) && !slices.Contains(s.Keys, key{public: p, Role: retired}) {
 				list = lists.AppendNew(list, p)
 			}
 		}
 	}
-	c.Zone, c.Tags = name, tagsOf(list)
+	c.Zone, c.Tags = name.String(), tagsOf(list)
 	return c, list
 }
 
@@ -152,13 +153,13 @@ func tagsOf(list []public) string {
 }
 
 // Holdings returns what can be copied, by zone: all states, and the keys of the given zones.
-func (k *KeyKeeper) Holdings(zones []*zone.Zone) map[string]Holding {
-	names := lists.Map(zones, func(z *zone.Zone) string { return wire.NameString(z.Apex()) })
+func (k *KeyKeeper) Holdings(zones []*zone.Zone) map[wire.Domain]Holding {
+	names := lists.Map(zones, (*zone.Zone).Domain)
 	k.mu.Lock()
 	names = slices.AppendSeq(names, maps.Keys(k.zones.byName))
 	names = slices.AppendSeq(names, maps.Keys(k.files.spares))
 	k.mu.Unlock()
-	all := map[string]Holding{}
+	all := map[wire.Domain]Holding{}
 	for _, name := range names {
 		if _, done := all[name]; done {
 			continue
@@ -174,7 +175,7 @@ func (k *KeyKeeper) Holdings(zones []*zone.Zone) map[string]Holding {
 }
 
 // CopyOf returns a zone's keys for another server.
-func (k *KeyKeeper) CopyOf(name string) (Copy, error) {
+func (k *KeyKeeper) CopyOf(name wire.Domain) (Copy, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	c, list := k.held(name)
@@ -185,7 +186,7 @@ func (k *KeyKeeper) CopyOf(name string) (Copy, error) {
 		}
 		if found == nil {
 			var err error
-			if found, err = k.files.dir.readKey(name, p); err != nil {
+			if found, err = k.files.dir.readKey(name.String(), p); err != nil {
 				return c, err
 			}
 		}
@@ -224,24 +225,25 @@ func (k *KeyKeeper) StoreCopies(copies []Copy, fromPrimary bool) error {
 
 // followCopy stores the primary's keys, and its state as a spare. They replace what is here, unless that is newer.
 func (k *KeyKeeper) followCopy(c *Copy) error {
+	apex := zonefile.Apex(c.Zone)
 	s := c.usableState()
-	inUse := keysOf(k.Publisher.Serving(apexOf(c.Zone)))
-	if own := k.newestState(c.Zone); s != nil && own.supersedes(s) {
+	inUse := keysOf(k.Publisher.Serving(apex))
+	if own := k.newestState(apex); s != nil && own.supersedes(s) {
 		inUse = append(inUse, publics(own.with(key.signs))...)
 	}
 	if _, err := k.files.storeCopy(c, inUse, true); err != nil {
 		return err
 	}
 	if s == nil {
-		k.files.dropSpare(c.Zone) // this primary takes steps that it does not report
+		k.files.dropSpare(apex) // this primary takes steps that it does not report
 		return nil
 	}
-	if spare := k.files.spares[c.Zone]; s.supersedes(&spare) {
+	if spare := k.files.spares[apex]; s.supersedes(&spare) {
 		if err := k.files.storeSpare(*s); err != nil {
 			return err
 		}
 	}
-	if e := k.zones.byName[c.Zone]; e != nil && e.state.Phase != "" && s.supersedes(&e.state) {
+	if e := k.zones.byName[apex]; e != nil && e.state.Phase != "" && s.supersedes(&e.state) {
 		k.dropState(e)
 	}
 	return nil
@@ -250,11 +252,12 @@ func (k *KeyKeeper) followCopy(c *Copy) error {
 // recoverCopy stores what this primary has missed or lost: a newer state with its keys, and the keys that the zone
 // publishes. It reports whether there was any.
 func (k *KeyKeeper) recoverCopy(c *Copy) (changed bool, err error) {
-	z := k.Publisher.Serving(apexOf(c.Zone))
+	apex := zonefile.Apex(c.Zone)
+	z := k.Publisher.Serving(apex)
 	s := c.usableState()
-	isNews := s != nil && s.supersedes(k.newestState(c.Zone)) && s.fits(z)
+	isNews := s != nil && s.supersedes(k.newestState(apex)) && s.fits(z)
 	if !isNews {
-		s = k.newestState(c.Zone)
+		s = k.newestState(apex)
 	}
 	wanted := append(keysOf(z), publics(s.with(key.signs))...)
 	if s.foreign(z) == nil {
@@ -267,7 +270,7 @@ func (k *KeyKeeper) recoverCopy(c *Copy) (changed bool, err error) {
 	if err := k.files.dir.write(s); err != nil {
 		return added > 0, err
 	}
-	k.inheritState(k.zones.entry(c.Zone), *s)
+	k.inheritState(k.zones.entry(apex), *s)
 	return true, nil
 }
 
@@ -278,7 +281,7 @@ func (f *Files) storeCopy(c *Copy, wanted []public, fromPrimary bool) (added int
 	if err != nil {
 		return 0, err
 	}
-	names := f.names[filePrefix(c.Zone)]
+	names := f.names[filePrefix(zonefile.Apex(c.Zone))]
 	inUse := map[string]bool{} // by file name, without the suffix
 	for _, p := range wanted {
 		inUse[p.fileName(c.Zone)] = true
@@ -305,7 +308,7 @@ func (f *Files) storeCopy(c *Copy, wanted []public, fromPrimary bool) (added int
 	if fromPrimary {
 		names = f.dir.retireUnused(names, inUse)
 	}
-	f.names[filePrefix(c.Zone)] = names
+	f.names[filePrefix(zonefile.Apex(c.Zone))] = names
 	f.revision++
 	return added, nil
 }
@@ -327,16 +330,16 @@ func (s *state) uncopied(z *zone.Zone, others Signers) (waiting public, signers 
 	}
 	tags := tagsOf(publics(s.with(key.signs)))
 	if s.startsSigning(z) {
-		return waiting, others.UnstoredOnSuccessors(s.Zone, tags)
+		return waiting, others.UnstoredOnSuccessors(s.apex(), tags)
 	}
 	for _, one := range s.with(func(k key) bool { return k.Role == next || k.Role == incoming }) {
 		switch {
 		case z == nil, slices.Contains(keysOf(z), one.public), signedBy(z, wire.TypeSOA, one.public):
 			// The key is already in use, or no version is served.
 		case s.HasDS:
-			return one.public, others.Unstored(s.Zone, tags)
+			return one.public, others.Unstored(s.apex(), tags)
 		default:
-			return one.public, others.UnstoredOnSuccessors(s.Zone, tags)
+			return one.public, others.UnstoredOnSuccessors(s.apex(), tags)
 		}
 	}
 	return waiting, nil
@@ -346,7 +349,7 @@ func (s *state) uncopied(z *zone.Zone, others Signers) (waiting public, signers 
 func (s *state) startsSigning(z *zone.Zone) bool { return !s.Exposed && (z == nil || !z.Signed()) }
 
 // CopiesStored lets the new keys of some zones be published, if no other signer lacks them.
-func (k *KeyKeeper) CopiesStored(names []string) {
+func (k *KeyKeeper) CopiesStored(names []wire.Domain) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for _, name := range names {

@@ -8,7 +8,9 @@ import (
 
 	"geodns/internal/config"
 	"geodns/internal/control"
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
+	"geodns/internal/dns/zonefile"
 	"geodns/tests/harness/suite"
 )
 
@@ -20,14 +22,14 @@ type absentSigner struct {
 
 func (*absentSigner) MayMakeKeys() error { return nil }
 
-func (s *absentSigner) Unstored(string, string) []string {
+func (s *absentSigner) Unstored(wire.Domain, string) []string {
 	if s.back.Load() {
 		return nil
 	}
 	return []string{"ns2"}
 }
 
-func (s *absentSigner) UnstoredOnSuccessors(zone, tags string) []string {
+func (s *absentSigner) UnstoredOnSuccessors(zone wire.Domain, tags string) []string {
 	if !s.successor {
 		return nil
 	}
@@ -49,7 +51,7 @@ func TestNewKeyWaitsForSigners(t *testing.T) {
 			before := keysOf(m.serving(example))
 			must(m.RollAlgorithm(example, tt.algorithm))
 			n.pass(2 * day)
-			if z := m.serving(example); !slices.Equal(keysOf(z), before) || len(m.Publisher.Signer.Status(z.Apex()).Signatures) != 1 {
+			if z := m.serving(example); !slices.Equal(keysOf(z), before) || len(m.Publisher.Signer.Status(z.Domain()).Signatures) != 1 {
 				t.Fatal("the new key is in use, although a signer lacks it")
 			}
 			contains(t, m.status(example).Todo, "stored on ns2", "dnssec confirm")
@@ -57,7 +59,7 @@ func TestNewKeyWaitsForSigners(t *testing.T) {
 				must(m.Confirm(example))
 			} else {
 				signer.back.Store(true)
-				m.CopiesStored([]string{example})
+				m.CopiesStored([]wire.Domain{zonefile.Apex(example)})
 			}
 			n.reach(control.KeysSecure)
 			if slices.Contains(keysOf(m.serving(example)), before[0]) {
@@ -82,7 +84,7 @@ func TestStoredCopies(t *testing.T) {
 				t.Fatalf("got %q, want %d files", got, files)
 			}
 		}
-		current := must(m.CopyOf(example))
+		current := must(m.CopyOf(zonefile.Apex(example)))
 		other := Copy{Zone: example, Files: must(generate(example, 13, nil)).files()}
 		store(other, false, 0)
 		if signer.HasKeysOf(m.serving(example)) {
@@ -145,7 +147,7 @@ func TestNewKeyWaitsForSuccessors(t *testing.T) {
 					}
 					contains(t, m.status(example).Todo, "stored on ns2", "dnssec confirm")
 					signer.back.Store(true)
-					m.CopiesStored([]string{example})
+					m.CopiesStored([]wire.Domain{zonefile.Apex(example)})
 					n.pass(time.Minute)
 				}
 				if got := len(keysOf(m.serving(example))); got != want {
@@ -169,7 +171,7 @@ func TestResumedRollOverExpectsTheNewDS(t *testing.T) {
 		must(first.Roll(example))
 		n.reach(control.KeysRollDS)
 		n.pass(time.Hour)
-		keys := must(first.CopyOf(example))
+		keys := must(first.CopyOf(zonefile.Apex(example)))
 		first.stop()
 
 		m := n.newMachine(asSecondary)
@@ -194,7 +196,7 @@ func TestSecureZoneStaysSecureAfterTakeover(t *testing.T) {
 			first.start()
 			n.reach(before)
 			n.pass(10 * time.Minute)
-			keys := must(first.CopyOf(example))
+			keys := must(first.CopyOf(zonefile.Apex(example)))
 			first.stop()
 
 			m := n.newMachine(asSecondary)

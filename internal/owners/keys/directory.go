@@ -42,9 +42,9 @@ func zoneName(text string) (string, error) {
 }
 
 // filePrefix returns how the names of a zone's files begin.
-func filePrefix(zone string) string {
+func filePrefix(zone wire.Domain) string {
 	name := []byte("K")
-	for apex := zonefile.Apex(zone); len(apex) > 1; apex = apex[1+apex[0]:] {
+	for apex := zone; len(apex) > 1; apex = apex.Parent() {
 		for _, c := range []byte(apex[1 : 1+apex[0]]) {
 			if ('a' <= c && c <= 'z') || ('0' <= c && c <= '9') || c == '-' || c == '_' {
 				name = append(name, c)
@@ -229,11 +229,12 @@ func (d directory) readState(name string) (s state, err error) {
 // isStateFileOf reports whether a zone's name has the form that the configuration uses, and file is the name of its state file.
 func isStateFileOf(file, zone string) bool {
 	canonical, _ := zoneName(zone)
-	return canonical == zone && (filePrefix(zone)+stateSuffix == file || filePrefix(zone)+spareSuffix == file)
+	prefix := filePrefix(zonefile.Apex(zone))
+	return canonical == zone && (prefix+stateSuffix == file || prefix+spareSuffix == file)
 }
 
 // renameState changes the suffix of a zone's state file.
-func (d directory) renameState(zone, from, to string) error {
+func (d directory) renameState(zone wire.Domain, from, to string) error {
 	return os.Rename(d.path(filePrefix(zone)+from), d.path(filePrefix(zone)+to))
 }
 
@@ -254,7 +255,7 @@ func (d directory) write(s *state, added ...*pair) error {
 	for _, p := range added {
 		files = append(files, p.files()...)
 	}
-	stateFile := filePrefix(s.Zone) + stateSuffix
+	stateFile := filePrefix(s.apex()) + stateSuffix
 	files = append(files, control.KeyFile{Name: stateFile, Text: string(s.encode())})
 	err := os.MkdirAll(string(d), 0o700)
 	var created []string

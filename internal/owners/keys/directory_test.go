@@ -5,6 +5,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"geodns/internal/dns/zonefile"
 )
 
 // The samples were written by the build that introduced format 2, and must never change.
@@ -17,7 +19,7 @@ func TestFrozenStates(t *testing.T) {
 		"unanswered":   `publishing "unanswered" [csk 13 false]`,
 		"contradicted": `publishing "contradicted" [csk 13 false]`,
 	} {
-		name := filePrefix(example) + stateSuffix
+		name := filePrefix(zonefile.Apex(example)) + stateSuffix
 		frozen, fresh := directory(filepath.Join("testdata", "format-2", sample)), directory(t.TempDir())
 		s, err := frozen.readState(name)
 		if err != nil {
@@ -42,8 +44,8 @@ func TestFrozenSpare(t *testing.T) {
 	t.Parallel()
 	f := OpenFiles(filepath.Join("testdata", "spare"))
 	f.readSpares()
-	s := f.spares[example]
-	want := must(os.ReadFile(f.dir.path(filePrefix(example) + spareSuffix)))
+	s := f.spares[zonefile.Apex(example)]
+	want := must(os.ReadFile(f.dir.path(filePrefix(zonefile.Apex(example)) + spareSuffix)))
 	if got := s.encode(); string(got) != string(want) || s.Edition.Step == 0 {
 		t.Errorf("the spare is stored as\n%s\nwant\n%s", got, want)
 	}

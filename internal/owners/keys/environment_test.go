@@ -12,6 +12,7 @@ import (
 	"geodns/internal/config"
 	"geodns/internal/dns/dnsclient"
 	"geodns/internal/dns/zone"
+	"geodns/internal/dns/zonefile"
 	"geodns/internal/owners/outside"
 )
 
@@ -66,7 +67,7 @@ func TestTransferToMemberBehindNAT(t *testing.T) {
 		m.run()
 		request := func(key string) error {
 			defer synctest.Wait()
-			return m.MayTransfer(apexOf(example), netip.MustParseAddr(pod), key, true)
+			return m.MayTransfer(zonefile.Apex(example), netip.MustParseAddr(pod), key, true)
 		}
 		contains(t, request("fleet."), "withheld", "ns2 (192.0.2.7:5353), which does not serve the zone")
 		copies[service] = signElsewhere(must(generate(example, dns.ECDSAP256SHA256, nil)))

@@ -21,19 +21,20 @@ import (
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
+	"geodns/internal/dns/zonefile"
 	"geodns/internal/steer/world"
 )
 
 // This file handles a parent and a child zone that are both served here.
 
 // enclosing returns the closest served zone above apex, or nil, and what it has for that name.
-func enclosing(w *world.World, apex []byte) (*zone.Zone, zone.Match) {
+func enclosing(w *world.World, apex wire.Domain) (*zone.Zone, zone.Match) {
 	var name wire.Name
-	if len(apex) == 1 || !name.Set(wire.Parent(apex)) {
+	if len(apex) == 1 || !name.Set(wire.Parent([]byte(apex))) {
 		return nil, zone.Match{}
 	}
 	s, _ := w.Zones.Find(&name, false)
-	if s == nil || s.Zone == nil || !name.Set(apex) {
+	if s == nil || s.Zone == nil || !name.Set([]byte(apex)) {
 		return nil, zone.Match{}
 	}
 	return s.Zone, s.Zone.Lookup(&name)
@@ -42,7 +43,7 @@ func enclosing(w *world.World, apex []byte) (*zone.Zone, zone.Match) {
 // childFaults finds the children that resolvers reject once their parent is secure.
 type childFaults struct {
 	mu       sync.Mutex
-	byParent map[string][]string
+	byParent map[wire.Domain][]string
 	stale    time.Time
 	// zones and cfg are what byParent was made from.
 	zones weak.Pointer[world.Table]
@@ -50,22 +51,22 @@ type childFaults struct {
 }
 
 // of returns what is wrong with a zone's children. With many zones, the result may lag.
-func (f *childFaults) of(parent string, w *world.World, cfg *config.Config) []string {
+func (f *childFaults) of(parent wire.Domain, w *world.World, cfg *config.Config) []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	upToDate := f.zones.Value() == w.Zones && f.cfg == cfg
 	if upToDate || time.Now().Before(f.stale) {
 		return f.byParent[parent]
 	}
-	f.byParent = map[string][]string{}
+	f.byParent = map[wire.Domain][]string{}
 	f.zones = weak.Make(w.Zones)
 	f.cfg = cfg
 	for s := range w.Zones.Each {
-		z, m := enclosing(w, s.Apex())
+		z, m := enclosing(w, s.Domain())
 		if !dnssec.Managed(z) || s.Zone == nil {
 			continue
 		}
-		above, name := wire.NameString(z.Apex()), wire.NameString(s.Apex())
+		above, name := z.Domain(), wire.NameString(s.Apex())
 		switch {
 		case name == cfg.Catalog.Produce, cfg.Consumes(name):
 			// Resolvers never ask for a catalog zone.
@@ -87,8 +88,8 @@ func (f *childFaults) of(parent string, w *world.World, cfg *config.Config) []st
 	return f.byParent[parent]
 }
 
-func dsRecords(z *zone.Zone, child []byte) (list []*dns.DS) {
-	for data := range wire.Records(z.Set(child, wire.TypeDS).Records) {
+func dsRecords(z *zone.Zone, child wire.Domain) (list []*dns.DS) {
+	for data := range wire.Records(z.Set([]byte(child), wire.TypeDS).Records) {
 		list = append(list, &dns.DS{
 			KeyTag: binary.BigEndian.Uint16(data), Algorithm: data[2], DigestType: data[3],
 			Digest: fmt.Sprintf("%X", data[4:]),
@@ -107,8 +108,8 @@ func (ob *observer) localParent(ctx context.Context, z *zone.Zone, name string, 
 	p := delegation{known: true, local: true}
 	var own []*dns.DS
 	if served {
-		own = dsRecords(z, apexOf(name))
-		p.ttl = seconds(z.Set(apexOf(name), wire.TypeDS).TTL)
+		own = dsRecords(z, zonefile.Apex(name))
+		p.ttl = seconds(z.Set([]byte(zonefile.Apex(name)), wire.TypeDS).TTL)
 	}
 	var mu sync.Mutex
 	p.others = ob.each(ctx, z, func(to netip.AddrPort) verdict {
@@ -145,12 +146,12 @@ func (ob *observer) localParent(ctx context.Context, z *zone.Zone, name string, 
 
 // childRecords returns the DS records to set for a zone's children, and the children whose DS records
 // stay as they are.
-func childRecords(children []*entry, secondary func(apex []byte) bool) (list []wire.RR, keep [][]byte) {
+func childRecords(children []*entry, secondary func(apex wire.Domain) bool) (list []wire.RR, keep [][]byte) {
 	for _, child := range children {
 		s, g := &child.state, &child.gate
-		apex := apexOf(s.Zone)
+		apex := []byte(child.apex)
 		switch {
-		case secondary(apex), s.has(other): // another signer may replace its keys
+		case secondary(child.apex), s.has(other): // another signer may replace its keys
 		case errors.Is(child.refusal, publish.ErrContradicted) && g.seen != nil && len(g.seen.ds) > 0:
 			// The child's other servers still answer with the keys that these name.
 			for _, ds := range g.seen.ds {
@@ -174,12 +175,12 @@ func childRecords(children []*entry, secondary func(apex []byte) bool) (list []w
 // releaseChildren leaves the DS of a former signed child to its parent's file, once the child has
 // moved away or has another signer.
 func (k *KeyKeeper) releaseChildren(e *entry) {
-	for _, child := range k.zones.below[e.state.Zone] {
+	for _, child := range k.zones.below[e.apex] {
 		s := child.state
 		if !s.Withdrawn || s.active() {
 			continue
 		}
-		served := k.World.Load().Zones.Get(apexOf(s.Zone))
+		served := k.World.Load().Zones.Named(s.apex())
 		if served == nil || (served.Zone != nil && dnssec.Presigned(served.Zone)) {
 			s.Withdrawn = false
 			child.unsaved = k.commit(child, s)
@@ -189,13 +190,13 @@ func (k *KeyKeeper) releaseChildren(e *entry) {
 
 // droppedDS returns a problem if a zone has become a secondary, and lost the DS that was set here.
 func (s *state) droppedDS(w *world.World) []string {
-	apex := apexOf(s.Zone)
+	apex := s.apex()
 	z, m := enclosing(w, apex)
 	if !s.HasDS || !dnssec.Managed(z) {
 		return nil
 	}
 	delegated := m.Kind == zone.Cut && m.Label == 0
-	if !delegated || z.Set(apex, wire.TypeDS).Records != nil {
+	if !delegated || z.Set([]byte(apex), wire.TypeDS).Records != nil {
 		return nil
 	}
 	return []string{

@@ -11,7 +11,9 @@ import (
 	"geodns/internal/base/atomicfile"
 	"geodns/internal/control"
 	"geodns/internal/dns/dnssec"
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
+	"geodns/internal/dns/zonefile"
 )
 
 // Files is a key directory and its last listing. It is not safe for concurrent use.
@@ -22,9 +24,9 @@ type Files struct {
 	listed, polled time.Time
 	// modified is the directory's time at the last listing, or zero if a change in the same tick could hide behind it.
 	modified time.Time
-	revision uint64           // see KeyKeeper.Revision
-	damaged  map[string]error // unusable state files, by filePrefix
-	spares   map[string]state // by zone
+	revision uint64                // see KeyKeeper.Revision
+	damaged  map[string]error      // unusable state files, by filePrefix
+	spares   map[wire.Domain]state // by zone
 }
 
 // OpenFiles lists a key directory, which need not exist.
@@ -77,27 +79,27 @@ func (f *Files) readStates(found func(state)) {
 
 // readSpares reads the spares of the last listing. It skips a damaged one, which the primary sends again.
 func (f *Files) readSpares() {
-	f.spares = map[string]state{}
+	f.spares = map[wire.Domain]state{}
 	for prefix, names := range f.names {
 		if !slices.Contains(names, prefix+spareSuffix) {
 			continue
 		}
 		if s, err := f.dir.readState(prefix + spareSuffix); err == nil {
-			f.spares[s.Zone] = s
+			f.spares[s.apex()] = s
 		}
 	}
 }
 
 func (f *Files) storeSpare(s state) error {
-	if err := atomicfile.Secret(f.dir.path(filePrefix(s.Zone)+spareSuffix), atomicfile.Bytes(s.encode())); err != nil {
+	if err := atomicfile.Secret(f.dir.path(filePrefix(s.apex())+spareSuffix), atomicfile.Bytes(s.encode())); err != nil {
 		return err
 	}
-	f.spares[s.Zone] = s
+	f.spares[s.apex()] = s
 	f.revision++
 	return nil
 }
 
-func (f *Files) dropSpare(name string) {
+func (f *Files) dropSpare(name wire.Domain) {
 	if _, found := f.spares[name]; found {
 		_ = os.Remove(f.dir.path(filePrefix(name) + spareSuffix)) // one that stays is judged again before any use
 		delete(f.spares, name)
@@ -108,7 +110,7 @@ func (f *Files) dropSpare(name string) {
 // has reports whether a key's file was there at the last listing.
 func (f *Files) has(name string, p public) bool {
 	f.poll()
-	return slices.Contains(f.names[filePrefix(name)], p.fileName(name)+".private")
+	return slices.Contains(f.names[filePrefix(zonefile.Apex(name))], p.fileName(name)+".private")
 }
 
 // candidate returns the state in which the zone would be signed with the keys that are here, and those
@@ -130,7 +132,7 @@ func (f *Files) candidate(s state, before *zone.Zone, asOf time.Time) (_ state, 
 	if asOf.Sub(f.listed) > time.Second {
 		f.list()
 	}
-	prefix := filePrefix(s.Zone)
+	prefix := filePrefix(s.apex())
 	if err := cmp.Or(f.unreadable, f.damaged[prefix]); err != nil {
 		return s, nil, err
 	}
@@ -149,15 +151,15 @@ func (f *Files) candidate(s state, before *zone.Zone, asOf time.Time) (_ state, 
 
 // GroupSize opens the keys that a server would sign a zone with. It returns the most records that a
 // steered answer can have with them, or the error that the server would report. It writes nothing.
-func (f *Files) GroupSize(zone string) (size int, err error) {
-	s, prefix := state{Zone: zone}, filePrefix(zone)
+func (f *Files) GroupSize(zone wire.Domain) (size int, err error) {
+	s, prefix := state{Zone: zone.String()}, filePrefix(zone)
 	err = f.unreadable
 	if slices.Contains(f.names[prefix], prefix+stateSuffix) {
 		s, err = f.dir.readState(prefix + stateSuffix)
 	}
 	for _, one := range s.with(key.signs) {
 		if err == nil {
-			_, err = f.dir.loadKey(zone, one.public)
+			_, err = f.dir.loadKey(zone.String(), one.public)
 		}
 	}
 	// Without keys in its state, the server would adopt the key files that it finds.

@@ -93,7 +93,7 @@ func (k *KeyKeeper) pass(e *entry, setting config.Signing, last *zone.Zone) erro
 	case inService && s.active() && slices.ContainsFunc(keysOf(last), s.publishes):
 		// The last version already has these keys, so they pass now and are checked afterwards.
 	default:
-		k.observer.hold(last.Apex(), last)
+		k.observer.hold(last.Domain(), last)
 		k.inquiries.askSoon(e)
 		if g.seen == nil && s.Doubt == contradicted {
 			return contradiction{publish.ErrPending} // a withdrawn zone stays out of service meanwhile
@@ -106,7 +106,7 @@ func (k *KeyKeeper) pass(e *entry, setting config.Signing, last *zone.Zone) erro
 		}
 	}
 	g.open = true
-	k.observer.hold(last.Apex(), nil)
+	k.observer.hold(last.Domain(), nil)
 	k.inquiries.askSoon(e)
 	return nil
 }
@@ -115,7 +115,7 @@ func (k *KeyKeeper) pass(e *entry, setting config.Signing, last *zone.Zone) erro
 func (k *KeyKeeper) resetGate(e *entry) {
 	e.gate.finish()
 	e.gate = gate{}
-	k.observer.hold(apexOf(e.state.Zone), nil)
+	k.observer.hold(e.apex, nil)
 }
 
 // finish releases those who wait for the first answers.
@@ -135,7 +135,7 @@ func (k *KeyKeeper) admit(e *entry, setting config.Signing, last *zone.Zone) err
 	rival := ev.newest(&was)
 	s, pairs, err := g.choose(&k.files, was, rival, last)
 	if err != nil {
-		return ev.refusal(&was, rival, last, k.Publisher.Serving(last.Apex()), err)
+		return ev.refusal(&was, rival, last, k.Publisher.Serving(last.Domain()), err)
 	}
 	s.Doubt = ""
 	if !ev.answered() && g.override < confirmed {
@@ -379,7 +379,7 @@ func (ev *evidence) outdates(s *state, served *zone.Zone) bool {
 // confirmGate lets the operator overrule the gate, and reports whether it was in the way.
 func (k *KeyKeeper) confirmGate(e *entry, force bool) (inTheWay bool, err error) {
 	g := &e.gate
-	last := k.observer.held.Get(apexOf(e.state.Zone))
+	last := k.observer.held.Get(e.apex)
 	refusedByAnswers := last != nil && g.seen != nil
 	if refusedByAnswers {
 		if err := k.passConfirmed(e, last, force); err != nil {

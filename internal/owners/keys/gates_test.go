@@ -13,6 +13,7 @@ import (
 	"geodns/internal/base/problem"
 	"geodns/internal/change/publish"
 	"geodns/internal/control"
+	"geodns/internal/dns/zonefile"
 	"geodns/tests/harness/suite"
 )
 
@@ -233,7 +234,7 @@ func TestRemovingTheSetting(t *testing.T) {
 		n.insecure = time.Time{}
 		contains(t, m.reload(off), "still signed", "geodns dnssec off example.org,")
 		m.restart()
-		if n.pass(30 * day); !m.HasDS(apexOf(example)) {
+		if n.pass(30 * day); !m.HasDS(zonefile.Apex(example)) {
 			t.Error("the zone may be removed")
 		}
 
@@ -269,17 +270,17 @@ func TestRemovedZone(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(t *testing.T, n *internet) {
 		m := n.secure()
-		m.Publisher.Vacate(apexOf(example)) // as after store corruption
+		m.Publisher.Vacate(zonefile.Apex(example)) // as after store corruption
 		if got := m.status(example).Todo; strings.Contains(got, "will not return") {
 			t.Errorf("a zone that returns SERVFAIL has not moved away: %s", got)
 		}
-		m.Publisher.Publish([]publish.Change{{Apex: apexOf(example)}})
+		m.Publisher.Publish([]publish.Change{{Apex: zonefile.Apex(example)}})
 		if sum, warnings := m.Summary(); sum != nil || m.problems() != "" {
 			t.Errorf("a removed zone has the summary %+v, the warnings %v and the problems %q; want none", sum, warnings, m.problems())
 		}
 		contains(t, m.status(example).Todo, "the zone is not served here", "dnssec off")
 		must(m.Off(example, true))
-		if list := m.Signings(); len(list) > 0 || m.HasDS(apexOf(example)) {
+		if list := m.Signings(); len(list) > 0 || m.HasDS(zonefile.Apex(example)) {
 			t.Errorf("Signings after off --force = %+v, want none, and no DS", list)
 		}
 	})

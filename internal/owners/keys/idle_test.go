@@ -11,6 +11,7 @@ import (
 
 	"geodns/internal/control"
 	"geodns/internal/dns/zone"
+	"geodns/internal/dns/zonefile"
 )
 
 func TestUnchangedDirectoryIsNotListedAgain(t *testing.T) {
@@ -69,7 +70,7 @@ func TestSummaryOfManyZonesIsKeptUntilAChange(t *testing.T) {
 		m := n.secure()
 		synctest.Wait()
 		for i := range 200 {
-			m.Publisher.Reserve(apexOf(fmt.Sprintf("z%d.test.", i)))
+			m.Publisher.Reserve(zonefile.Apex(fmt.Sprintf("z%d.test.", i)))
 		}
 		first, _ := m.Summary()
 		if again, _ := m.Summary(); again != first {
@@ -116,7 +117,7 @@ func TestRoutineChecksShareWakeUps(t *testing.T) {
 		m.crowd()
 		times := map[int64]bool{}
 		for i := range 100 {
-			e := m.zones.entry(fmt.Sprintf("z%d.test.", i))
+			e := m.zones.entry(zonefile.Apex(fmt.Sprintf("z%d.test.", i)))
 			e.state.Phase = control.KeysAwaitingDS
 			e.state.Keys = []key{{Role: csk}}
 			m.zones.schedule(e, true)
@@ -149,7 +150,7 @@ func TestFirstCheckDoesNotRepeatTheInquiry(t *testing.T) {
 		m.open()
 		m.load()
 		defer m.run() // only to have the store closed
-		e := m.zones.entry(example)
+		e := m.zones.entry(zonefile.Apex(example))
 		m.inquireFirst(t.Context(), e, func() {})
 		// Each check asks the parent once for the state, and each inquiry once for the gate.
 		if m.check(t.Context(), e, onSchedule); n.dsQueries != 2 {
@@ -168,7 +169,7 @@ func TestCommandAlwaysAsks(t *testing.T) {
 		m.open()
 		m.load()
 		defer m.run() // only to have the store closed
-		m.inquireFirst(t.Context(), m.zones.entry(example), func() {})
+		m.inquireFirst(t.Context(), m.zones.entry(zonefile.Apex(example)), func() {})
 		before := n.dsQueries
 		if _, err := m.Signing(example); err != nil {
 			t.Fatal(err)
@@ -186,7 +187,7 @@ func TestManyUnconfirmedZonesAreCheckedLessOften(t *testing.T) {
 		m := n.newMachine(on)
 		m.open()
 		for i := range zones - 1 {
-			e := m.zones.entry(fmt.Sprintf("z%d.test.", i))
+			e := m.zones.entry(zonefile.Apex(fmt.Sprintf("z%d.test.", i)))
 			e.state.Doubt = unanswered
 			m.zones.schedule(e, true)
 		}
@@ -213,7 +214,7 @@ func TestZonesThatAwaitTheirDSSpareTheParent(t *testing.T) {
 		m.open()
 		defer m.run() // only to have the store closed
 		m.crowd()
-		e := m.zones.entry("z1.test.")
+		e := m.zones.entry(zonefile.Apex("z1.test."))
 		e.state.Phase = control.KeysAwaitingDS
 		e.state.Keys = []key{{Role: csk}}
 		for range 10 {

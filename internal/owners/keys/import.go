@@ -9,6 +9,7 @@ import (
 
 	"geodns/internal/control"
 	"geodns/internal/dns/zone"
+	"geodns/internal/dns/zonefile"
 )
 
 // Import installs the keys of one zone, which need not be served yet.
@@ -20,7 +21,7 @@ func (k *KeyKeeper) Import(o control.ImportRequest) (out control.Signing, err er
 	if err != nil {
 		return out, err
 	}
-	last := k.observer.zone(apexOf(name))
+	last := k.observer.zone(zonefile.Apex(name))
 	ev := k.observer.gather(context.Background(), name, last)
 	published := keysOf(last)
 	for _, w := range ev.copies {
@@ -29,7 +30,7 @@ func (k *KeyKeeper) Import(o control.ImportRequest) (out control.Signing, err er
 	more, err := identify(name, lone, published, ev.ds)
 	if err == nil {
 		k.mu.Lock()
-		err = k.install(k.zones.entry(name), append(pairs, more...), last, ev, o.Force)
+		err = k.install(k.zones.entry(zonefile.Apex(name)), append(pairs, more...), last, ev, o.Force)
 		k.mu.Unlock()
 	}
 	return k.imported(name, err)
@@ -78,7 +79,7 @@ func (k *KeyKeeper) imported(name string, err error) (control.Signing, error) {
 	if err != nil {
 		return control.Signing{}, fmt.Errorf("cannot import the keys of %s: %w", name, err)
 	}
-	if apex := apexOf(name); !k.Settings.Secondary(apex) {
+	if apex := zonefile.Apex(name); !k.Settings.Secondary(apex) {
 		_ = k.Publisher.Signer.Sync(apex) // the error is part of the status
 	}
 	return k.Signing(name)
@@ -115,7 +116,7 @@ func (k *KeyKeeper) install(e *entry, pairs []*pair, last *zone.Zone, ev *eviden
 	before := s.predecessor(last, ev, force)
 	hasOwnKeys := s.active() || s.has(other)
 	// Only a local zone whose own keys are the ones in use needs the cases below.
-	if !hasOwnKeys || before != nil || k.Settings.Secondary(apexOf(s.Zone)) {
+	if !hasOwnKeys || before != nil || k.Settings.Secondary(e.apex) {
 		return k.replace(e, s, pairs, before, ev, force)
 	}
 
@@ -193,7 +194,7 @@ func (k *KeyKeeper) replace(e *entry, s state, pairs []*pair, before *zone.Zone,
 	case err != nil:
 		return err
 	}
-	delete(k.files.damaged, filePrefix(s.Zone))
+	delete(k.files.damaged, filePrefix(e.apex))
 	k.files.listed, k.files.polled = time.Time{}, time.Time{} // the next use lists the directory again
 	if err := k.commit(e, adopted, pairs...); err != nil {
 		return err

@@ -15,6 +15,8 @@ import (
 	"geodns/internal/base/plain"
 	"geodns/internal/change/publish"
 	"geodns/internal/dns/dnsclient"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zonefile"
 	"geodns/internal/owners/outside"
 )
 
@@ -128,9 +130,9 @@ func (k *KeyKeeper) inquire(ctx context.Context, e *entry, why occasion, yield f
 	}
 	k.mu.Lock()
 	// A zone that waits at the gate is urgent. One that has passed it is only checked.
-	z, slots := k.observer.held.Get(apexOf(name)), k.inquiries.urgent.slots
+	z, slots := k.observer.held.Get(zonefile.Apex(name)), k.inquiries.urgent.slots
 	if e.gate.open {
-		z, slots = k.observer.zone(apexOf(name)), k.inquiries.routine.slots
+		z, slots = k.observer.zone(zonefile.Apex(name)), k.inquiries.routine.slots
 	}
 	answeredMeanwhile := e.gate.seen != earlier // by another inquiry, while this one waited for its turn
 	current := why == onSchedule && (answeredMeanwhile || e.gate.justAsked)
@@ -174,7 +176,7 @@ func (k *KeyKeeper) finish(list ...*entry) {
 func (k *KeyKeeper) waitingBelow(e *entry) (list []chan struct{}) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	for _, child := range k.zones.below[e.state.Zone] {
+	for _, child := range k.zones.below[e.apex] {
 		if g := &child.gate; !e.gate.open && !g.open && g.seen == nil && g.asked != nil {
 			list = append(list, g.asked)
 		}
@@ -188,13 +190,13 @@ func (k *KeyKeeper) conclude(e *entry, ev *evidence) bool {
 	defer k.mu.Unlock()
 	g := &e.gate
 	s := e.state
-	apex := apexOf(s.Zone)
+	apex := e.apex
 	last := k.observer.held.Get(apex)
 	if !g.open && last == nil {
 		return false // the gate was reset meanwhile
 	}
 	// Before its first answers, a zone may be missing from the World because it is still being loaded.
-	removed := g.seen != nil && k.World.Load().Zones.Get(apex) == nil
+	removed := g.seen != nil && k.World.Load().Zones.Named(apex) == nil
 	if removed || k.Settings.Secondary(apex) {
 		k.resetGate(e)
 		e.refusal = nil
@@ -224,7 +226,7 @@ func (k *KeyKeeper) conclude(e *entry, ev *evidence) bool {
 	} else if earlier != nil && e.refusal != nil && earlier.Error() == e.refusal.Error() {
 		return false // the zone is refused for the same reason as before
 	}
-	k.zones.refreshParents(s.Zone)
+	k.zones.refreshParents(e.apex)
 	return true
 }
 
@@ -268,7 +270,7 @@ func (g *gate) supplement(ev *evidence, s *state) {
 func (k *KeyKeeper) holdBackDS(e *entry) {
 	s := e.state
 	watched := e.seen.parent.known // the DS did not vanish unobserved
-	if !watched && k.effectiveSetting(s.Zone).On && e.gate.seen.mayHaveLeft(&s) {
+	if !watched && k.effectiveSetting(e.apex).On && e.gate.seen.mayHaveLeft(&s) {
 		e.unsaved = k.commit(e, s.startOver(time.Now()))
 	}
 }
@@ -298,11 +300,11 @@ func (k *KeyKeeper) reassure(e *entry) {
 // release has the zones served as the gate now allows. Zones that are released meanwhile share one
 // reading of the files.
 func (k *KeyKeeper) release(list ...*entry) {
-	var withdrawn, apexes [][]byte
+	var withdrawn, apexes []wire.Domain
 	var causes []error
 	k.mu.Lock()
 	for _, e := range list {
-		apex := apexOf(e.state.Zone)
+		apex := e.apex
 		if errors.Is(e.refusal, publish.ErrContradicted) {
 			withdrawn = append(withdrawn, apex)
 			causes = append(causes, e.refusal)
@@ -348,7 +350,7 @@ func (k *KeyKeeper) Start() {
 	var decided []*entry
 	for _, e := range list {
 		ob := k.observer // a copy, whose network is replaced
-		z := ob.held.Get(apexOf(e.state.Zone))
+		z := ob.held.Get(e.apex)
 		if z == nil || len(k.waitingBelow(e)) > 0 {
 			continue
 		}
@@ -369,7 +371,7 @@ func (k *KeyKeeper) Await() (warnings []string) {
 	k.awaitAll()
 	for _, e := range k.entries() {
 		k.mu.Lock()
-		refused := (e.refusal != nil && !e.gate.open) || (e.gate.seen != nil && k.Publisher.Serving(apexOf(e.state.Zone)) == nil)
+		refused := (e.refusal != nil && !e.gate.open) || (e.gate.seen != nil && k.Publisher.Serving(e.apex) == nil)
 		k.mu.Unlock()
 		if refused {
 			warnings = append(warnings, k.warnings(e)...)

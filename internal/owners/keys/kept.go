@@ -4,6 +4,7 @@ import (
 	"geodns/internal/config"
 	"geodns/internal/control"
 	"geodns/internal/dns/dnssec"
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 )
 
@@ -11,11 +12,11 @@ import (
 // a default that was never meant for it. So it stays signed or unsigned, as it is served.
 
 // effectiveSetting returns the "dnssec" setting that a local zone follows. The caller holds the lock.
-func (k *KeyKeeper) effectiveSetting(name string) config.Signing {
+func (k *KeyKeeper) effectiveSetting(name wire.Domain) config.Signing {
 	cfg := k.Settings.Config()
-	setting := cfg.SigningOf(name)
-	served := k.Publisher.Serving(apexOf(name))
-	if served == nil || cfg.ZoneOf(name) != nil {
+	setting := cfg.SigningOf(name.String())
+	served := k.Publisher.Serving(name)
+	if served == nil || cfg.ZoneOf(name.String()) != nil {
 		return setting
 	}
 	s := &state{}
@@ -39,4 +40,4 @@ func (s *state) impliedSetting(z *zone.Zone) (on, known bool) {
 	return true, dnssec.Managed(z)
 }
 
-func (k *KeyKeeper) lacksFile(name string) bool { return k.LacksFile != nil && k.LacksFile(name) }
+func (k *KeyKeeper) lacksFile(name wire.Domain) bool { return k.LacksFile != nil && k.LacksFile(name) }

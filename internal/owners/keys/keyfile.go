@@ -19,6 +19,7 @@ import (
 	"geodns/internal/base/plain"
 	"geodns/internal/control"
 	"geodns/internal/dns/dnssec"
+	"geodns/internal/dns/zonefile"
 )
 
 // public holds the RDATA of a DNSKEY record. Equal keys have equal values.
@@ -53,7 +54,7 @@ func (p public) revoked() bool { return p.Flags&dns.REVOKE != 0 }
 
 // digest returns the RDATA of the key's DS record, with SHA-256.
 func (p public) digest(zone string) []byte {
-	sum := sha256.Sum256(append(apexOf(zone), p.rdata()...))
+	sum := sha256.Sum256(append([]byte(zonefile.Apex(zone)), p.rdata()...))
 	return append([]byte{byte(p.tag() >> 8), byte(p.tag()), p.Algorithm, dns.SHA256}, sum[:]...)
 }
 
@@ -82,7 +83,7 @@ func (p public) collides(q public) bool {
 
 // fileName returns the name of the key's files as BIND chooses it, without .key or .private.
 func (p public) fileName(zone string) string {
-	return fmt.Sprintf("%s+%03d+%05d", filePrefix(zone), p.Algorithm, p.tag())
+	return fmt.Sprintf("%s+%03d+%05d", filePrefix(zonefile.Apex(zone)), p.Algorithm, p.tag())
 }
 
 // pair is a key with its private half.

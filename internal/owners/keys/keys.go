@@ -50,11 +50,11 @@ type Uses struct {
 	Publisher *publish.Publisher
 	// Reread loads the files of zones that waited for their keys, and Notify announces a version whose
 	// transfer was withheld. NewStore is true if this run created the store.
-	Reread   func(apexes [][]byte)
+	Reread   func(apexes []wire.Domain)
 	Notify   func(*zone.Zone) error
 	NewStore bool
 	// LacksFile, if not nil, reports whether a served zone has no file.
-	LacksFile func(zone string) bool
+	LacksFile func(zone wire.Domain) bool
 	// Signers is set after New on a server in fleet.servers.
 	Signers Signers
 }
@@ -72,13 +72,14 @@ type KeyKeeper struct {
 	mu     sync.Mutex // never held while publishing, or waiting for the network
 	zones  roster
 	files  Files
-	unread [][]byte // the zones that await Reread
+	unread []wire.Domain // the zones that await Reread
 	// trustedTerm is the last term in which the configuration was known to be up to date.
 	trustedTerm uint64
 }
 
 // entry is a zone that has keys, or should have.
 type entry struct {
+	apex    wire.Domain
 	state   state
 	private []*pair
 	value   *dnssec.Keys // nil if it must be rebuilt
@@ -108,8 +109,10 @@ func New(u Uses, hasStore bool) *KeyKeeper {
 	k := &KeyKeeper{
 		Uses: u, hasStore: hasStore, observer: newObserver(u.Settings, u.World), rereading: make(chan struct{}, 1),
 		inquiries: inquiries{wake: due.NewSignal(), urgent: newLane(maxInquiries), routine: newLane(maxInquiries / 4)},
-		zones:     roster{byName: map[string]*entry{}, below: map[string][]*entry{}, unconfirmed: map[*entry]bool{}, loop: due.NewLoop()},
-		files:     Files{dir: directory(u.Settings.Start.KeyDirectory())},
+		zones: roster{
+			byName: map[wire.Domain]*entry{}, below: map[wire.Domain][]*entry{}, unconfirmed: map[*entry]bool{}, loop: due.NewLoop(),
+		},
+		files: Files{dir: directory(u.Settings.Start.KeyDirectory())},
 	}
 	k.files.readStates(k.resume)
 	k.files.readSpares()
@@ -118,16 +121,14 @@ func New(u Uses, hasStore bool) *KeyKeeper {
 
 // resume puts a stored state in force, unless its zone has one already.
 func (k *KeyKeeper) resume(s state) {
-	if e := k.zones.entry(s.Zone); e.state.Phase == "" {
+	if e := k.zones.entry(s.apex()); e.state.Phase == "" {
 		k.set(e, s)
 	}
 }
 
-func apexOf(name string) []byte { return []byte(zonefile.Apex(name)) }
-
 // setting returns a zone's configured "dnssec" setting. It is off for a secondary zone.
 func (k *KeyKeeper) setting(name string) config.Signing {
-	if k.Settings.Secondary(apexOf(name)) {
+	if k.Settings.Secondary(zonefile.Apex(name)) {
 		return config.Signing{}
 	}
 	return k.Settings.Config().SigningOf(name)
@@ -135,20 +136,19 @@ func (k *KeyKeeper) setting(name string) config.Signing {
 
 // For returns what a local zone is signed with, or nil if it is not signed. last is its previous
 // version, or else its file.
-func (k *KeyKeeper) For(apex []byte, last *zone.Zone) (*dnssec.Keys, error) {
-	name := wire.NameString(apex)
-	setting := k.Settings.Config().SigningOf(name)
+func (k *KeyKeeper) For(apex wire.Domain, last *zone.Zone) (*dnssec.Keys, error) {
+	setting := k.Settings.Config().SigningOf(apex.String())
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.zones.byName[name] == nil && !setting.On && !dnssec.Managed(last) {
+	if k.zones.byName[apex] == nil && !setting.On && !dnssec.Managed(last) {
 		return nil, nil
 	}
-	return k.keysOf(k.zones.entry(name), last)
+	return k.keysOf(k.zones.entry(apex), last)
 }
 
 // keysOf is like For, with the lock held.
 func (k *KeyKeeper) keysOf(e *entry, last *zone.Zone) (*dnssec.Keys, error) {
-	err := k.prepare(e, k.effectiveSetting(e.state.Zone), last)
+	err := k.prepare(e, k.effectiveSetting(e.apex), last)
 	// A zone is starting if its keys have just changed, or it has had no round of checks yet.
 	starting := err == nil && e.state.active() && (e.value == nil || e.seen.now.IsZero())
 	if (starting || errors.Is(err, publish.ErrPending)) && !dnssec.Managed(last) {
@@ -160,7 +160,7 @@ func (k *KeyKeeper) keysOf(e *entry, last *zone.Zone) (*dnssec.Keys, error) {
 	}
 	if (err == nil) != (e.refusal == nil) { // a refusal has begun or ended
 		k.zones.checkSoon(e)
-		k.zones.refreshParents(e.state.Zone)
+		k.zones.refreshParents(e.apex)
 	}
 	e.refusal = err
 	switch {
@@ -213,7 +213,7 @@ func (k *KeyKeeper) prepare(e *entry, setting config.Signing, last *zone.Zone) e
 func (k *KeyKeeper) inherits(s state, last *zone.Zone) bool {
 	before := s.foreign(last)
 	hasKey := func(p public) bool { return k.files.has(s.Zone, p) }
-	return dnssec.Managed(before) && k.Settings.FromMembers(apexOf(s.Zone)) && slices.ContainsFunc(keysOf(before), hasKey)
+	return dnssec.Managed(before) && k.Settings.FromMembers(s.apex()) && slices.ContainsFunc(keysOf(before), hasKey)
 }
 
 // commit stores a new state, with those of the given keys that sign in it, and then puts it in force.
@@ -226,7 +226,7 @@ func (k *KeyKeeper) commit(e *entry, s state, pairs ...*pair) error {
 	}
 	pairs = slices.DeleteFunc(slices.Clone(pairs), func(p *pair) bool { return !signs(p.public) })
 	if k.Signers != nil {
-		s.Edition = s.editionAfter(k.newestState(s.Zone), k.termOfStep(&e.state, &s))
+		s.Edition = s.editionAfter(k.newestState(e.apex), k.termOfStep(&e.state, &s))
 	}
 	if err := k.save(&s, pairs); err != nil {
 		return err
@@ -280,7 +280,7 @@ func (e *entry) retireReplaced(f *Files) {
 		return // the status reports the lost key
 	}
 	f.poll()
-	for _, file := range f.names[filePrefix(s.Zone)] {
+	for _, file := range f.names[filePrefix(e.apex)] {
 		name, isPrivate := strings.CutSuffix(file, ".private")
 		signs := func(k key) bool { return k.signs() && k.fileName(s.Zone) == name }
 		if !isPrivate || slices.ContainsFunc(s.Keys, signs) {
@@ -298,9 +298,9 @@ func (e *entry) retireReplaced(f *Files) {
 func (k *KeyKeeper) set(e *entry, s state) {
 	was := e.state
 	if !s.active() && s.Phase != was.Phase {
-		last := k.observer.held.Get(apexOf(s.Zone))
+		last := k.observer.held.Get(e.apex)
 		k.resetGate(e)
-		k.observer.hold(apexOf(s.Zone), last) // the next inquiry needs it
+		k.observer.hold(e.apex, last) // the next inquiry needs it
 	}
 	e.state = s
 	if s.sameStep(&was) && s.Withdrawn == was.Withdrawn {
@@ -313,7 +313,7 @@ func (k *KeyKeeper) set(e *entry, s state) {
 	k.zones.checkSoon(e)
 	dsChanged := !slices.Equal(s.offered(), was.offered()) || s.Withdrawn != was.Withdrawn
 	if dsChanged || (s.active() != was.active() && len(s.offered()) > 0) {
-		k.zones.refreshParents(s.Zone)
+		k.zones.refreshParents(e.apex)
 	}
 }
 
@@ -341,13 +341,13 @@ func (e *entry) load(f *Files, p public) (*pair, error) {
 // build returns what the state prescribes.
 func (k *KeyKeeper) build(e *entry) (*dnssec.Keys, error) {
 	s := new(e.state) // a copy, which may lose a key that the other signers lack
-	waiting, signers := s.uncopied(k.Publisher.Serving(apexOf(s.Zone)), k.Signers)
+	waiting, signers := s.uncopied(k.Publisher.Serving(s.apex()), k.Signers)
 	e.uncopied = signers
 	if signers != nil {
 		s.Keys = s.with(func(one key) bool { return one.public != waiting })
 	}
 	v := &dnssec.Keys{TTL: keyTTL, New: !s.Exposed, FormerSerial: e.gate.former}
-	v.DS, v.Keep = childRecords(k.zones.below[s.Zone], k.Settings.Secondary)
+	v.DS, v.Keep = childRecords(k.zones.below[s.apex()], k.Settings.Secondary)
 	for _, one := range s.with(key.published) {
 		v.DNSKEY = append(v.DNSKEY, one.rdata())
 	}
@@ -383,9 +383,9 @@ func (k *KeyKeeper) build(e *entry) (*dnssec.Keys, error) {
 
 // HasDS reports whether the parent had a DS record for a zone that is signed here, when it was last
 // asked.
-func (k *KeyKeeper) HasDS(apex []byte) bool {
+func (k *KeyKeeper) HasDS(apex wire.Domain) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	e := k.zones.byName[wire.NameString(apex)]
+	e := k.zones.byName[apex]
 	return e != nil && e.state.active() && e.state.HasDS
 }

@@ -15,6 +15,7 @@ import (
 	"geodns/internal/change/publish"
 	"geodns/internal/control"
 	"geodns/internal/dns/zone"
+	"geodns/internal/dns/zonefile"
 	"geodns/tests/harness/needs"
 	"geodns/tests/harness/suite"
 )
@@ -116,7 +117,7 @@ func TestPlantedSkippedWait(t *testing.T) {
 				t.Fatalf("%s: not waiting, or bogus before the fault: %+v %s", skipped, m.status(example), n.bogus)
 			}
 			n.primary.mu.Lock()
-			n.primary.zones.byName[example].state.Waited = 100 * day
+			n.primary.zones.byName[zonefile.Apex(example)].state.Waited = 100 * day
 			n.primary.mu.Unlock()
 			n.primary.status(example)
 			if n.pass(time.Hour); n.bogus == "" {
@@ -247,7 +248,7 @@ func TestRollbackAndOlderStore(t *testing.T) {
 		n.reach(control.KeysSecure)
 		n.pass(2 * day)
 
-		err := m.Publisher.Edit(apexOf(example), publish.KindRollback, func(cur *zone.Zone) []publish.Version {
+		err := m.Publisher.Edit(zonefile.Apex(example), publish.KindRollback, func(cur *zone.Zone) []publish.Version {
 			z, c, err := publish.Rollback(cur, zone.Diff(cur, then))
 			return []publish.Version{{Zone: must(z, err), Changes: c}}
 		})

@@ -24,7 +24,7 @@ func parseZone(name, text string) *zone.Zone {
 	b := builders.Get().(*zone.Builder)
 	defer builders.Put(b)
 	b.Reset(0)
-	must(zonefile.Parse(strings.NewReader(text), zonefile.Options{Origin: apexOf(name)}, func(rr *wire.RR, _ zonefile.Pos) error {
+	must(zonefile.Parse(strings.NewReader(text), zonefile.Options{Origin: []byte(zonefile.Apex(name))}, func(rr *wire.RR, _ zonefile.Pos) error {
 		if p := b.Add(rr); p != nil {
 			panic(p.Message)
 		}

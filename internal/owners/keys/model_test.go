@@ -26,6 +26,7 @@ import (
 	"geodns/internal/dns/dnsclient"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
+	"geodns/internal/dns/zonefile"
 	"geodns/internal/owners/settings"
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/world"
@@ -106,7 +107,7 @@ func (n *internet) now() time.Time { return time.Now().Add(-n.skew) }
 
 // records returns an RRset of z, followed by its signatures.
 func records(z *zone.Zone, name string, t uint16) (list []dns.RR) {
-	node, ok := z.Find(apexOf(name))
+	node, ok := z.Find([]byte(zonefile.Apex(name)))
 	if !ok {
 		return nil
 	}
@@ -249,7 +250,7 @@ func (n *internet) observe() {
 	synctest.Wait()
 	z := n.primary.serving(example)
 	transfer := z != nil && !n.stalled && (n.secondary == nil || wire.NewerSerial(z.Serial(), n.secondary.Serial())) &&
-		n.primary.MayTransfer(z.Apex(), netip.MustParseAddr("192.0.2.2"), "", n.secondary != nil) == nil
+		n.primary.MayTransfer(z.Domain(), netip.MustParseAddr("192.0.2.2"), "", n.secondary != nil) == nil
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.serve(n.secondary); transfer {
@@ -382,9 +383,9 @@ func (m *machine) open() {
 	m.store = must(zonestore.Open(parts.Settings.Start.Store, parts.Log))
 	m.KeyKeeper = New(parts, true)
 	m.observer.Network, m.Notify = m.n, func(*zone.Zone) error { return nil }
-	m.Reread = func(apexes [][]byte) {
+	m.Reread = func(apexes []wire.Domain) {
 		for _, apex := range apexes {
-			m.load(wire.NameString(apex))
+			m.load(apex.String())
 		}
 	}
 	m.conditions = conditions.New(parts.World, conditions.Options{})
@@ -395,7 +396,7 @@ func (m *machine) run() {
 	ctx, cancel := context.WithCancel(context.Background())
 	var work sync.WaitGroup
 	work.Go(func() { m.Run(ctx) })
-	work.Go(func() { m.Publisher.Signer.Run(ctx, func(apex []byte) { m.load(wire.NameString(apex)) }) })
+	work.Go(func() { m.Publisher.Signer.Run(ctx, func(apex wire.Domain) { m.load(apex.String()) }) })
 	m.stop = sync.OnceFunc(func() {
 		cancel()
 		work.Wait()
@@ -418,8 +419,8 @@ func (m *machine) restart() {
 func (m *machine) load(names ...string) {
 	var changes []publish.Change
 	for name, text := range m.zoneFiles {
-		if (len(names) == 0 || slices.Contains(names, name)) && !m.Settings.Secondary(apexOf(name)) {
-			changes = append(changes, publish.Change{Apex: apexOf(name), Zone: parseZone(name, text), FileHash: xxhash.Sum64String(text)})
+		if (len(names) == 0 || slices.Contains(names, name)) && !m.Settings.Secondary(zonefile.Apex(name)) {
+			changes = append(changes, publish.Change{Apex: zonefile.Apex(name), Zone: parseZone(name, text), FileHash: xxhash.Sum64String(text)})
 		}
 	}
 	m.Publisher.Check(changes)
@@ -454,13 +455,13 @@ func (m *machine) serving(name string) *zone.Zone {
 	if m == nil || m.KeyKeeper == nil {
 		return nil
 	}
-	return m.Publisher.Serving(apexOf(name))
+	return m.Publisher.Serving(zonefile.Apex(name))
 }
 
 func (m *machine) state(name string) state {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.zones.entry(name).state
+	return m.zones.entry(zonefile.Apex(name)).state
 }
 
 func (m *machine) status(name string) control.Signing {

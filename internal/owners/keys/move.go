@@ -17,6 +17,7 @@ import (
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
+	"geodns/internal/dns/zonefile"
 )
 
 // This file moves a zone here from a signer that keeps its private keys (RFC 6781 4.3.5.1, RFC 8901 3).
@@ -65,9 +66,9 @@ func (k *KeyKeeper) importOthers(o control.ImportRequest) (control.Signing, erro
 	if err != nil {
 		return control.Signing{}, err
 	}
-	ev := k.observer.gather(context.Background(), name, k.observer.zone(apexOf(name)))
+	ev := k.observer.gather(context.Background(), name, k.observer.zone(zonefile.Apex(name)))
 	k.mu.Lock()
-	if e := k.zones.entry(name); e.state.has(other) {
+	if e := k.zones.entry(zonefile.Apex(name)); e.state.has(other) {
 		err = k.addToMove(e, list, ttl, ev)
 	} else {
 		err = k.beginMove(e, list, ttl, ev, o.Force)
@@ -170,7 +171,7 @@ func checkTogether(all []key) error {
 // move asks whether the parent and the other signer have added our key. z is the served version, or nil.
 func (ob *observer) move(ctx context.Context, s *state, z *zone.Zone, o *observation) {
 	o.parent = ob.parent(ctx, s.Zone)
-	fromOtherSigner := z != nil && (dnssec.Presigned(z) || ob.Settings.Secondary(z.Apex()))
+	fromOtherSigner := z != nil && (dnssec.Presigned(z) || ob.Settings.Secondary(z.Domain()))
 	if !fromOtherSigner {
 		z = ob.resolvedCopy(ctx, s.Zone)
 	}

@@ -18,6 +18,7 @@ import (
 	"geodns/internal/control"
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/zone"
+	"geodns/internal/dns/zonefile"
 	"geodns/tests/harness/suite"
 )
 
@@ -50,7 +51,7 @@ func TestKeysOfBINDsDirectory(t *testing.T) {
 		deleted[1].Text = strings.Replace(deleted[1].Text, " 3 13 ", " 3 7 ", 1)
 		m := n.newMachine(on)
 		m.restore(backupOf(entryFiles, dataFiles, retiringFiles, deleted), "*")
-		if size, err := OpenFiles(filepath.Join(m.home, "keys")).GroupSize(example); size != dnssec.MaxGroup || err != nil {
+		if size, err := OpenFiles(filepath.Join(m.home, "keys")).GroupSize(zonefile.Apex(example)); size != dnssec.MaxGroup || err != nil {
 			t.Errorf("GroupSize = %d, %v; want %d", size, err, dnssec.MaxGroup)
 		}
 		m.start()
@@ -68,7 +69,7 @@ func TestCheckOpensTheKeys(t *testing.T) {
 	size := func(files ...[]control.KeyFile) (int, error) {
 		m := &machine{home: t.TempDir()}
 		m.restore(backupOf(files...), "*")
-		return OpenFiles(filepath.Join(m.home, "keys")).GroupSize(example)
+		return OpenFiles(filepath.Join(m.home, "keys")).GroupSize(zonefile.Apex(example))
 	}
 	rsa := must(generate(example, dns.RSASHA256, nil)).files()
 	if got := must(size(rsa)); got != 4 || must(size()) != 8 {
@@ -80,7 +81,7 @@ func TestCheckOpensTheKeys(t *testing.T) {
 	contains(t, errorOf(size([]control.KeyFile{{Name: "Kexample.org.+state.json", Text: "{"}})), "is damaged")
 	rsa[1].Text = strings.Replace(rsa[1].Text, " 3 8 ", " 3 7 ", 1)
 	contains(t, errorOf(size(rsa)), "is not supported")
-	contains(t, errorOf((&Files{unreadable: fs.ErrPermission}).GroupSize(example)), "permission")
+	contains(t, errorOf((&Files{unreadable: fs.ErrPermission}).GroupSize(zonefile.Apex(example))), "permission")
 }
 
 // The former signer's servers show the serial that secondaries have.

@@ -14,6 +14,7 @@ import (
 	"geodns/internal/base/lists"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
+	"geodns/internal/dns/zonefile"
 	"geodns/internal/owners"
 	"geodns/internal/owners/outside"
 	"geodns/internal/owners/settings"
@@ -39,34 +40,34 @@ func (k *KeyKeeper) TrustMirrors(f func(to netip.AddrPort, z *zone.Zone) bool) {
 }
 
 // zone returns a zone that is served here or waits at the gate, or nil.
-func (ob *observer) zone(apex []byte) *zone.Zone {
-	if s := ob.served.Load().Zones.Get(apex); s != nil && s.Zone != nil {
+func (ob *observer) zone(apex wire.Domain) *zone.Zone {
+	if s := ob.served.Load().Zones.Named(apex); s != nil && s.Zone != nil {
 		return s.Zone
 	}
 	return ob.held.Get(apex)
 }
 
 // hold sets the version with which a zone waits at the gate, or nil.
-func (ob *observer) hold(apex []byte, z *zone.Zone) {
+func (ob *observer) hold(apex wire.Domain, z *zone.Zone) {
 	ob.held.Edit(apex, func(held **zone.Zone) { *held = z })
 }
 
 // closest is like zone, for the closest zone at or above a name.
 func (ob *observer) closest(name []byte) *zone.Zone {
 	for ; ; name = wire.Parent(name) {
-		if z := ob.zone(name); z != nil || len(name) == 1 || ob.served.Load().Zones.Get(name) != nil {
+		if z := ob.zone(wire.Domain(name)); z != nil || len(name) == 1 || ob.served.Load().Zones.Get(name) != nil {
 			return z
 		}
 	}
 }
 
 // delegating returns the zone here that delegates apex, or nil.
-func (ob *observer) delegating(apex []byte) *zone.Zone {
+func (ob *observer) delegating(apex wire.Domain) *zone.Zone {
 	var name wire.Name
-	if len(apex) == 1 || !name.Set(apex) {
+	if len(apex) == 1 || !name.Set([]byte(apex)) {
 		return nil
 	}
-	if z := ob.closest(wire.Parent(apex)); z != nil {
+	if z := ob.closest(wire.Parent([]byte(apex))); z != nil {
 		if m := z.Lookup(&name); m.Kind == zone.Cut && m.Label == 0 {
 			return z
 		}
@@ -76,9 +77,9 @@ func (ob *observer) delegating(apex []byte) *zone.Zone {
 
 // parent returns a zone's DS records.
 func (ob *observer) parent(ctx context.Context, name string) (p delegation) {
-	apex := apexOf(name)
+	apex := zonefile.Apex(name)
 	z := ob.delegating(apex)
-	if z != nil && ob.held.Get(z.Apex()) != nil && !z.Signed() {
+	if z != nil && ob.held.Get(z.Domain()) != nil && !z.Signed() {
 		// The parent waits for its keys, so only its other servers can tell.
 		if p = ob.localParent(ctx, z, name, false); len(p.ds) == 0 {
 			// They have no DS, so the resolver is asked. A failed check of those servers still counts.
@@ -151,12 +152,12 @@ func (ob *observer) memberRemedy(to netip.AddrPort) string {
 // each runs a check on all other name servers of z and on the notified servers, and returns the worst
 // result. Resolvers follow the parent's NS records, so those count too if it is served here.
 func (ob *observer) each(ctx context.Context, z *zone.Zone, check func(netip.AddrPort) verdict) verdict {
-	peers := ob.Settings.Zones().Zone(z.Apex()).Notify
+	peers := ob.Settings.Zones().Zone(z.Domain()).Notify
 	sources := []*zone.Zone{z}
-	if above := ob.delegating(z.Apex()); above != nil {
+	if above := ob.delegating(z.Domain()); above != nil {
 		sources = append(sources, above)
 	}
-	hosts := outside.NameServers(z.Apex(), sources...)
+	hosts := outside.NameServers(z.Domain(), sources...)
 	if len(hosts) == 0 || len(hosts) > outside.MaxServers {
 		return verdict{is: unknown, why: fmt.Sprintf("the zone must have 1 to %d NS records", outside.MaxServers)}
 	}
@@ -192,7 +193,7 @@ func first(list []verdict, order ...answer) verdict {
 // machine may lack IPv4 or IPv6.
 func (ob *observer) host(ctx context.Context, sources []*zone.Zone, host []byte, check func(netip.AddrPort) verdict) verdict {
 	name := wire.NameString(host)
-	apex := sources[0].Apex()
+	apex := sources[0].Domain()
 	// Addresses in the zones here, including glue, save asking the resolver.
 	var addrs []netip.Addr
 	if z := ob.closest(host); z != nil {
@@ -223,7 +224,7 @@ func (ob *observer) host(ctx context.Context, sources []*zone.Zone, host []byte,
 
 func rdataText(rr dns.RR) string { return strings.TrimPrefix(rr.String(), rr.Header().String()) }
 
-func (ob *observer) address(apex []byte, a netip.Addr, check func(netip.AddrPort) verdict) verdict {
+func (ob *observer) address(apex wire.Domain, a netip.Addr, check func(netip.AddrPort) verdict) verdict {
 	if ob.Settings.OwnAddresses()(a) {
 		return verdict{is: yes}
 	}
@@ -235,7 +236,7 @@ func (ob *observer) address(apex []byte, a netip.Addr, check func(netip.AddrPort
 }
 
 // portOf returns where a server answers, and whether it is in transfer.notify.
-func (ob *observer) portOf(apex []byte, a netip.Addr) (netip.AddrPort, bool) {
+func (ob *observer) portOf(apex wire.Domain, a netip.Addr) (netip.AddrPort, bool) {
 	for _, p := range ob.Settings.Zones().Zone(apex).Notify {
 		if p.Addr.Addr() == a {
 			return p.Addr, true

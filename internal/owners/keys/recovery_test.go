@@ -14,6 +14,7 @@ import (
 
 	"geodns/internal/control"
 	"geodns/internal/dns/dnssec"
+	"geodns/internal/dns/zonefile"
 )
 
 const anyZone = "$TTL 60\n@ SOA ns1.example.org. h 1 3600 600 604800 60\n@ NS ns1.example.org.\n"
@@ -47,10 +48,10 @@ func TestNewSecondaryWasSilent(t *testing.T) {
 		m, peer := n.newMachine(on), netip.MustParseAddr(secondaryAddr)
 		m.start()
 		synctest.Wait()
-		contains(t, m.MayTransfer(apexOf(example), peer, "", false), "withheld")
+		contains(t, m.MayTransfer(zonefile.Apex(example), peer, "", false), "withheld")
 		synctest.Wait()
 		n.locked(func() { delete(n.silent, secondaryAddr) })
-		if err := m.MayTransfer(apexOf(example), peer, "", false); err != nil {
+		if err := m.MayTransfer(zonefile.Apex(example), peer, "", false); err != nil {
 			t.Error(err)
 		}
 	})
@@ -73,10 +74,10 @@ func TestNobodyAnswers(t *testing.T) {
 					dnssec.Managed(m.serving(example)), n.secondary == valid, m.status(example))
 			}
 			contains(t, m.problems(), "transfers to 192.0.2.2 are withheld", "geodns dnssec confirm example.org")
-			contains(t, m.MayTransfer(apexOf(example), netip.MustParseAddr(secondaryAddr), "", false), "withheld")
+			contains(t, m.MayTransfer(zonefile.Apex(example), netip.MustParseAddr(secondaryAddr), "", false), "withheld")
 			if remedy == "confirm" {
 				must(m.Confirm(example))
-				if err := m.MayTransfer(apexOf(example), netip.MustParseAddr(secondaryAddr), "", true); err != nil ||
+				if err := m.MayTransfer(zonefile.Apex(example), netip.MustParseAddr(secondaryAddr), "", true); err != nil ||
 					strings.Contains(m.problems(), "withheld") {
 					t.Errorf("MayTransfer after confirm = %v with the problems %q, want the transfer", err, m.problems())
 				}

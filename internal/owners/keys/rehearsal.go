@@ -56,7 +56,7 @@ func (ob *observer) delegatedElsewhere(ctx context.Context, z *zone.Zone) answer
 			public = append(public, dns.CanonicalName(ns.Ns))
 		}
 	}
-	hosts := outside.NameServers(z.Apex(), z)
+	hosts := outside.NameServers(z.Domain(), z)
 	if len(public) == 0 || max(len(public), len(hosts)) > outside.MaxServers {
 		return unknown
 	}
@@ -106,7 +106,7 @@ func (ob *observer) secureElsewhere(ctx context.Context, z *zone.Zone, ds []*dns
 
 // filedAddresses returns the addresses of the servers in the NS records of z.
 func (ob *observer) filedAddresses(ctx context.Context, z *zone.Zone) (filed []netip.Addr) {
-	hosts := outside.NameServers(z.Apex(), z)
+	hosts := outside.NameServers(z.Domain(), z)
 	for _, host := range hosts[:min(len(hosts), outside.MaxServers)] {
 		addrs := outside.AddressesIn(z, host)
 		if addrs == nil {
@@ -121,7 +121,7 @@ func (ob *observer) filedAddresses(ctx context.Context, z *zone.Zone) (filed []n
 // only the parent can tell whether an unsigned zone is one.
 func (k *KeyKeeper) awaitParent(e *entry) error {
 	ev := e.gate.seen
-	z := k.Publisher.Serving(apexOf(e.state.Zone))
+	z := k.Publisher.Serving(e.apex)
 	if ev.parent.known || ev.answered() || e.gate.override >= switchedOn || !k.mayRehearse(z) {
 		return nil
 	}
@@ -134,17 +134,16 @@ func (k *KeyKeeper) awaitParent(e *entry) error {
 // containRehearsal returns an error if a zone may be a rehearsal, and peer is an outside server. That one may
 // feed the provider's name servers, where an unsigned version would replace the signed one. The gate cannot decide this,
 // because only the primary has one, and it knows nothing right after a start.
-func (k *KeyKeeper) containRehearsal(apex []byte, peer netip.Addr, key string) error {
+func (k *KeyKeeper) containRehearsal(apex wire.Domain, peer netip.Addr, key string) error {
 	z := k.Publisher.Serving(apex)
 	if !k.mayRehearse(z) || k.Settings.IsMemberKey(key) || k.Settings.OwnAddresses()(peer) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), maxAwait)
 	defer cancel()
-	name := wire.NameString(apex)
-	parent := k.observer.parent(ctx, name)
+	parent := k.observer.parent(ctx, apex.String())
 	if !parent.known {
-		parent = k.recallParent(name)
+		parent = k.recallParent(apex)
 	}
 	if parent.allowsUnsigned() || k.observer.isListedWithoutKeys(z, peer) {
 		return nil
@@ -161,7 +160,7 @@ func (ob *observer) isListedWithoutKeys(z *zone.Zone, server netip.Addr) bool {
 	if !slices.Contains(ob.filedAddresses(ctx, z), server) {
 		return false
 	}
-	to, _ := ob.portOf(z.Apex(), server)
+	to, _ := ob.portOf(z.Domain(), server)
 	r, err := ob.Ask(ctx, to, wire.NameString(z.Apex()), dns.TypeDNSKEY, outside.Trusted)
 	hasNoCopy := r != nil && r.Rcode != dns.RcodeSuccess
 	hasUnsignedCopy := err == nil && len(r.Answer) == 0
@@ -169,7 +168,7 @@ func (ob *observer) isListedWithoutKeys(z *zone.Zone, server netip.Addr) bool {
 }
 
 // recallParent returns what the gate last learned about a zone's parent.
-func (k *KeyKeeper) recallParent(name string) delegation {
+func (k *KeyKeeper) recallParent(name wire.Domain) delegation {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if e := k.zones.byName[name]; e != nil && e.gate.seen != nil {
@@ -182,7 +181,7 @@ func (p *delegation) allowsUnsigned() bool { return p.known && len(p.ds) == 0 }
 
 // describeContainment returns a problem if containRehearsal can affect a server that may transfer z. z and ev may be nil.
 func (k *KeyKeeper) describeContainment(z *zone.Zone, ev *evidence) []string {
-	if ev == nil || ev.parent.allowsUnsigned() || !k.mayRehearse(z) || !k.Settings.HasOutsideSecondary(z.Apex()) {
+	if ev == nil || ev.parent.allowsUnsigned() || !k.mayRehearse(z) || !k.Settings.HasOutsideSecondary(z.Domain()) {
 		return nil
 	}
 	const rule = "transfers to outside servers are withheld, except to those in the NS records that respond without keys: "
@@ -195,6 +194,6 @@ func (k *KeyKeeper) mayRehearse(z *zone.Zone) bool {
 		return false
 	}
 	name := wire.NameString(z.Apex())
-	isOurs := !k.Settings.Secondary(z.Apex()) || k.Settings.FromMembers(z.Apex())
+	isOurs := !k.Settings.Secondary(z.Domain()) || k.Settings.FromMembers(z.Domain())
 	return isOurs && k.Settings.Config().SigningOf(name).On && k.observer.hasPublicParent(name)
 }

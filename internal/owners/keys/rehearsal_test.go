@@ -14,6 +14,7 @@ import (
 	"geodns/internal/dns/dnsclient"
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/zone"
+	"geodns/internal/dns/zonefile"
 	"geodns/tests/harness/suite"
 )
 
@@ -63,7 +64,7 @@ func newProvider(n *internet) *provider {
 }
 
 func (m *machine) requestTransfer(peer string) error {
-	return m.MayTransfer(apexOf(example), netip.MustParseAddr(peer), "", false)
+	return m.MayTransfer(zonefile.Apex(example), netip.MustParseAddr(peer), "", false)
 }
 
 func (m *machine) expectServed(when string, signed bool) {
@@ -126,7 +127,7 @@ func TestRehearsalIsNotTransferredToTheProvider(t *testing.T) {
 		contains(t, m.problems(), "served unsigned")
 		expectWithheld := func(when string) {
 			for _, hasCopy := range []bool{false, true} {
-				err := m.MayTransfer(apexOf(example), netip.MustParseAddr(transferHost), "", hasCopy)
+				err := m.MayTransfer(zonefile.Apex(example), netip.MustParseAddr(transferHost), "", hasCopy)
 				// Confirming would sign the zone with a key that the DS does not name.
 				if err == nil || strings.Contains(err.Error(), "dnssec confirm") {
 					t.Errorf("%s, MayTransfer with hasCopy = %t: got %v, want a refusal without advice to confirm", when, hasCopy, err)

@@ -23,8 +23,8 @@ const longestPerZone = restPause / 10_000
 
 // roster holds the entries, and decides when each is checked next. It is not safe for concurrent use.
 type roster struct {
-	byName map[string]*entry
-	below  map[string][]*entry // by each ancestor's name, for the DS records of a parent
+	byName map[wire.Domain]*entry
+	below  map[wire.Domain][]*entry // by each ancestor's name, for the DS records of a parent
 	// unconfirmed holds the zones that were unconfirmed after their last check.
 	unconfirmed map[*entry]bool
 	queue       due.Queue
@@ -34,10 +34,10 @@ type roster struct {
 }
 
 // entry returns a zone's entry, which it creates if necessary.
-func (r *roster) entry(name string) *entry {
+func (r *roster) entry(name wire.Domain) *entry {
 	e := r.byName[name]
 	if e == nil {
-		e = &entry{state: state{Zone: name}, inquiring: make(chan struct{}, 1)}
+		e = &entry{apex: name, state: state{Zone: name.String()}, inquiring: make(chan struct{}, 1)}
 		e.item.Value = e
 		r.byName[name] = e
 		for above := range ancestors(name) {
@@ -47,10 +47,10 @@ func (r *roster) entry(name string) *entry {
 	return e
 }
 
-func ancestors(name string) iter.Seq[string] {
-	return func(yield func(string) bool) {
-		for apex := apexOf(name); len(apex) > 1; {
-			if apex = wire.Parent(apex); !yield(wire.NameString(apex)) {
+func ancestors(name wire.Domain) iter.Seq[wire.Domain] {
+	return func(yield func(wire.Domain) bool) {
+		for above := name.Parent(); above != ""; above = above.Parent() {
+			if !yield(above) {
 				return
 			}
 		}
@@ -68,7 +68,7 @@ func (r *roster) checkSoon(e *entry) {
 // awaitsCheck reports whether checkSoon has been called, and that check has not been taken from the queue.
 func (e *entry) awaitsCheck() bool { return e.item.Scheduled() && e.pause == 0 }
 
-func (r *roster) refreshParents(name string) {
+func (r *roster) refreshParents(name wire.Domain) {
 	for above := range ancestors(name) {
 		if p := r.byName[above]; p != nil {
 			p.value = nil

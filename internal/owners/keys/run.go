@@ -14,6 +14,7 @@ import (
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
+	"geodns/internal/dns/zonefile"
 )
 
 const (
@@ -53,9 +54,9 @@ func (k *KeyKeeper) check(ctx context.Context, e *entry, why occasion) {
 	s := e.state
 	refused := e.refusal != nil
 	gated := refused && !e.gate.open
-	on := k.effectiveSetting(s.Zone).On && !k.hasInheritedLeaving(&s)
+	on := k.effectiveSetting(e.apex).On && !k.hasInheritedLeaving(&s)
 	k.mu.Unlock()
-	apex := apexOf(s.Zone)
+	apex := e.apex
 	local := !k.Settings.Secondary(apex) // read once, because the role may be changing
 	o := observation{wanted: local && on}
 	if s.Phase == control.KeysMoveDS {
@@ -100,7 +101,7 @@ func (k *KeyKeeper) currentKeys(e *entry) (value *dnssec.Keys, uncopied []string
 // observe brings the served zone in line with the state, and asks other servers what the phase
 // depends on.
 func (k *KeyKeeper) observe(ctx context.Context, e *entry, s *state, o *observation) {
-	apex := apexOf(s.Zone)
+	apex := s.apex()
 	value, uncopied := k.currentKeys(e)
 	z := k.Publisher.Serving(apex)
 	if z != nil && (value == nil || !value.Published(z)) {
@@ -121,7 +122,7 @@ func (k *KeyKeeper) observe(ctx context.Context, e *entry, s *state, o *observat
 	}
 	survey := k.Publisher.Signer.Status(apex).Survey
 	o.ttl = seconds(survey.MaxTTL)
-	faults := k.faults.of(s.Zone, k.World.Load(), k.Settings.Config())
+	faults := k.faults.of(s.apex(), k.World.Load(), k.Settings.Config())
 	switch {
 	case uncopied != nil:
 		o.servers = verdict{
@@ -239,7 +240,7 @@ func (k *KeyKeeper) NoteSwitches(before *config.Config) {
 	for served := range k.World.Load().Zones.Each {
 		name := wire.NameString(served.Apex())
 		if !before.SigningOf(name).On && k.setting(name).On {
-			g := &k.zones.entry(name).gate
+			g := &k.zones.entry(zonefile.Apex(name)).gate
 			g.override = max(g.override, switchedOn)
 		}
 	}
@@ -249,29 +250,29 @@ func (k *KeyKeeper) NoteSwitches(before *config.Config) {
 // Warnings then reports the settings that cannot be applied.
 func (k *KeyKeeper) Reconfigure() {
 	defer k.zones.changes.Add(1)
-	var changed []string
+	var changed []wire.Domain
 	k.mu.Lock()
 	k.files.readStates(k.resume)
 	for served := range k.World.Load().Zones.Each {
-		name := wire.NameString(served.Apex())
-		on := !k.Settings.Secondary(served.Apex()) && k.effectiveSetting(name).On
-		if !k.zones.byName[name].follows(on) {
-			changed = append(changed, name)
+		apex := served.Domain()
+		on := !k.Settings.Secondary(apex) && k.effectiveSetting(apex).On
+		if !k.zones.byName[apex].follows(on) {
+			changed = append(changed, apex)
 		}
 	}
 	for _, e := range k.zones.byName {
-		if len(k.zones.below[e.state.Zone]) > 0 {
+		if len(k.zones.below[e.apex]) > 0 {
 			e.value = nil // a child may have become a secondary zone, or a local one
 			k.zones.checkSoon(e)
 		}
 	}
 	k.mu.Unlock()
-	for _, name := range changed {
-		if apex := apexOf(name); !k.Settings.Secondary(apex) {
+	for _, apex := range changed {
+		if !k.Settings.Secondary(apex) {
 			_ = k.Publisher.Signer.Sync(apex) // Warnings reports the error
 		}
 		k.mu.Lock()
-		k.zones.checkSoon(k.zones.entry(name))
+		k.zones.checkSoon(k.zones.entry(apex))
 		k.mu.Unlock()
 	}
 	for _, e := range k.entries() {

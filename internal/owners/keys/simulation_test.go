@@ -15,6 +15,7 @@ import (
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
+	"geodns/internal/dns/zonefile"
 	"geodns/tests/harness/suite"
 )
 
@@ -44,7 +45,7 @@ func (m *machine) restore(b backup, pattern string) {
 // overtake raises the primary's serial above the secondary's, as package primary does after a lost store.
 func (n *internet) overtake() {
 	synctest.Wait()
-	_ = n.primary.Publisher.Edit(apexOf(example), publish.KindSerial, func(cur *zone.Zone) []publish.Version {
+	_ = n.primary.Publisher.Edit(zonefile.Apex(example), publish.KindSerial, func(cur *zone.Zone) []publish.Version {
 		if n.secondary == nil || wire.NewerSerial(cur.Serial(), n.secondary.Serial()) {
 			return nil
 		}

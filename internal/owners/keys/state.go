@@ -9,6 +9,8 @@ import (
 
 	"geodns/internal/base/problem"
 	"geodns/internal/control"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zonefile"
 )
 
 const (
@@ -81,6 +83,8 @@ type state struct {
 	// Edition does not raise Format, because older releases can sign without it.
 	Edition Edition `json:"edition,omitzero"`
 }
+
+func (s *state) apex() wire.Domain { return zonefile.Apex(s.Zone) }
 
 // verdict is the outcome of a check. why explains any but yes.
 type verdict struct {

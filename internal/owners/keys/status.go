@@ -201,7 +201,7 @@ func (k *KeyKeeper) status(e *entry, full bool) control.Signing {
 	spare := k.spareOnly(e)
 	k.mu.Unlock()
 
-	apex := apexOf(s.Zone)
+	apex := e.apex
 	now := time.Now()
 	setting := k.setting(s.Zone)
 	z := k.Publisher.Serving(apex)
@@ -244,7 +244,7 @@ func (k *KeyKeeper) status(e *entry, full bool) control.Signing {
 	}
 
 	signer := k.Publisher.Signer.Status(apex)
-	if k.World.Load().Zones.Get(apex) == nil {
+	if k.World.Load().Zones.Named(apex) == nil {
 		refusal = nil // For is no longer called for a removed zone
 	} else if !errors.Is(signer.Err, publish.ErrPending) {
 		refusal = cmp.Or(refusal, signer.Err)
@@ -270,20 +270,20 @@ func (k *KeyKeeper) status(e *entry, full bool) control.Signing {
 }
 
 // awaitsFile reports whether a zone is unknown here, and a file on this server could add it.
-func (k *KeyKeeper) awaitsFile(apex []byte) bool {
-	return k.World.Load().Zones.Get(apex) == nil && !k.Settings.Secondary(apex) && k.Settings.Role().Phase.Writes()
+func (k *KeyKeeper) awaitsFile(apex wire.Domain) bool {
+	return k.World.Load().Zones.Named(apex) == nil && !k.Settings.Secondary(apex) && k.Settings.Role().Phase.Writes()
 }
 
 // isRemoved reports whether a zone has left this server, and its keys only wait for it to return. A zone that gets
 // SERVFAIL has not left, and the keys of a zone that moves here may come before it.
 func (k *KeyKeeper) isRemoved(s *state) bool {
-	return !s.arriving() && k.World.Load().Zones.Get(apexOf(s.Zone)) == nil
+	return !s.arriving() && k.World.Load().Zones.Named(s.apex()) == nil
 }
 
 // addProblems adds what is wrong with a zone that is signed here.
 func (k *KeyKeeper) addProblems(out *control.Signing, s *state, o *observation, setting config.Signing, now time.Time) {
-	faults := k.faults.of(s.Zone, k.World.Load(), k.Settings.Config())
-	fileless := k.lacksFile(s.Zone)
+	faults := k.faults.of(s.apex(), k.World.Load(), k.Settings.Config())
+	fileless := k.lacksFile(s.apex())
 	list, bogus := s.problems(o, faults, setting, fileless, now)
 	out.Problems = append(out.Problems, list...)
 	out.Bogus = bogus || (s.HasDS && len(faults) > 0 && o.atProvider != yes)
@@ -418,8 +418,8 @@ func (k *KeyKeeper) all(full bool) []control.Signing {
 	}
 	for s := range k.World.Load().Zones.Each {
 		if s.Zone != nil && s.Zone.Signed() {
-			if name := wire.NameString(s.Apex()); k.zones.byName[name] == nil {
-				entries = append(entries, &entry{state: state{Zone: name}})
+			if name := s.Domain(); k.zones.byName[name] == nil {
+				entries = append(entries, &entry{apex: name, state: state{Zone: name.String()}})
 			}
 		}
 	}

@@ -52,7 +52,7 @@ func (s *state) editionAfter(was *state, term uint64) Edition {
 }
 
 // newestState returns the newer of a zone's spare and its state in force. It may be empty. The caller holds the lock.
-func (k *KeyKeeper) newestState(name string) *state {
+func (k *KeyKeeper) newestState(name wire.Domain) *state {
 	spare := k.files.spares[name]
 	if e := k.zones.byName[name]; e != nil && !spare.supersedes(&e.state) {
 		return new(e.state)
@@ -127,7 +127,7 @@ func (k *KeyKeeper) SuspendStates() {
 
 // dropState removes the state in force, and all that was derived from it.
 func (k *KeyKeeper) dropState(e *entry) {
-	_ = os.Remove(k.files.dir.path(filePrefix(e.state.Zone) + stateSuffix)) // the gate would find such a state outdated
+	_ = os.Remove(k.files.dir.path(filePrefix(e.apex) + stateSuffix)) // the gate would find such a state outdated
 	k.resetGate(e)
 	e.state = state{Zone: e.state.Zone}
 	e.private = nil
@@ -150,7 +150,7 @@ func (k *KeyKeeper) ResumeStates() {
 	defer k.mu.Unlock()
 	k.files.list()
 	for name, s := range k.files.spares {
-		e, z := k.zones.entry(name), k.Publisher.Serving(apexOf(name))
+		e, z := k.zones.entry(name), k.Publisher.Serving(name)
 		preferred := s.supersedes(&e.state) || !e.state.fits(z)
 		if preferred && s.fits(z) && k.hasKeysFor(&s) {
 			e.unsaved = k.files.dir.renameState(name, spareSuffix, stateSuffix)
@@ -165,7 +165,7 @@ func (k *KeyKeeper) ResumeStates() {
 
 // inheritState puts in force a state from another server, which is stored already.
 func (k *KeyKeeper) inheritState(e *entry, s state) {
-	apex := apexOf(s.Zone)
+	apex := e.apex
 	signed := dnssec.Managed(k.Publisher.Serving(apex))
 	if signed && !k.Settings.Config().SigningOf(s.Zone).On {
 		s.Exposed = true // this server's configuration may be the older one, so signing must not stop at once
@@ -173,7 +173,7 @@ func (k *KeyKeeper) inheritState(e *entry, s state) {
 	if e.gate.open && !signed && !s.sameStep(&e.state) {
 		k.resetGate(e) // it was opened for other keys
 	}
-	delete(k.files.damaged, filePrefix(s.Zone))
+	delete(k.files.damaged, filePrefix(e.apex))
 	k.files.dir.retire(&s)
 	k.files.revision++
 	k.set(e, s)
@@ -187,7 +187,7 @@ func (k *KeyKeeper) inheritState(e *entry, s state) {
 // spareOnly returns a zone's spare if that is all that this server has of a zone that moves here, and otherwise nil.
 // The caller holds the lock.
 func (k *KeyKeeper) spareOnly(e *entry) *state {
-	if s := k.files.spares[e.state.Zone]; e.state.Phase == "" && s.arriving() {
+	if s := k.files.spares[e.apex]; e.state.Phase == "" && s.arriving() {
 		return &s
 	}
 	return nil
@@ -209,16 +209,17 @@ func (k *KeyKeeper) hasInheritedLeaving(s *state) bool {
 func (k *KeyKeeper) doubtsConfiguration() bool { return k.trustedTerm != k.Settings.Role().Term }
 
 // warnOfDoubtedSetting returns a problem if hasInheritedLeaving overrides a zone's setting.
-func (k *KeyKeeper) warnOfDoubtedSetting(name string) []problem.Problem {
+func (k *KeyKeeper) warnOfDoubtedSetting(name wire.Domain) []problem.Problem {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	e := k.zones.byName[name]
-	if e == nil || !k.hasInheritedLeaving(&e.state) || k.Settings.Secondary(apexOf(name)) || !k.effectiveSetting(name).On {
+	if e == nil || !k.hasInheritedLeaving(&e.state) || k.Settings.Secondary(name) || !k.effectiveSetting(name).On {
 		return nil
 	}
 	return []problem.Problem{{
-		Code: problem.DNSSECOffInherited, Zone: name,
-		Text:   "DNSSEC is still being turned off for " + name + `, because this server's "dnssec: on" may be older than the former primary's command`,
+		Code: problem.DNSSECOffInherited, Zone: name.String(),
+		Text: "DNSSEC is still being turned off for " + name.String() +
+			`, because this server's "dnssec: on" may be older than the former primary's command`,
 		Remedy: k.Settings.Workflows().Config.Update("check that this server's geodns.yaml is up to date,"),
 	}}
 }

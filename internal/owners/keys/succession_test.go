@@ -8,6 +8,7 @@ import (
 
 	"geodns/internal/control"
 	"geodns/internal/dns/zone"
+	"geodns/internal/dns/zonefile"
 	"geodns/tests/harness/suite"
 )
 
@@ -23,7 +24,7 @@ func (m *machine) joinFleet() *machine {
 
 // send returns the zone's copy as another server receives it.
 func (m *machine) send() (c Copy) {
-	must(0, json.Unmarshal(must(json.Marshal(must(m.CopyOf(example)))), &c))
+	must(0, json.Unmarshal(must(json.Marshal(must(m.CopyOf(zonefile.Apex(example))))), &c))
 	return c
 }
 
@@ -112,7 +113,7 @@ func TestLeavingSurvivesTakeover(t *testing.T) {
 			must(0, m.StoreCopies([]Copy{c}, true))
 			m.ResumeStates()
 			m.mu.Lock()
-			err := m.pass(m.zones.entry(example), m.setting(example), n.secondary)
+			err := m.pass(m.zones.entry(zonefile.Apex(example)), m.setting(example), n.secondary)
 			m.mu.Unlock()
 			if got := m.state(example).Phase; err != nil || got != control.KeysLeaving {
 				t.Errorf("with the spare %q, the state is %s (error: %v), want leaving", spare, got, err)

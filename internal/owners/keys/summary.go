@@ -9,6 +9,7 @@ import (
 	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/internal/control"
+	"geodns/internal/dns/zonefile"
 	"geodns/internal/steer/world"
 )
 
@@ -60,7 +61,7 @@ func (k *KeyKeeper) summarise() (sum *control.SigningSummary, warnings []problem
 			addFailing(sum, &s)
 		}
 		if s.State == control.KeysLeaving {
-			warnings = append(warnings, k.warnOfDoubtedSetting(s.Zone)...)
+			warnings = append(warnings, k.warnOfDoubtedSetting(zonefile.Apex(s.Zone))...)
 		}
 		for _, text := range s.Problems {
 			warnings = append(warnings, problem.Problem{Code: problem.DNSSEC, Zone: s.Zone, Text: warning(&s, text)})

@@ -19,12 +19,12 @@ import (
 // MayTransfer returns an error if the served version could replace a copy that has other keys. Until
 // the gate is settled, it asks each server for its keys before the first transfer. hasCopy is true if
 // the request shows that the server has a copy. key is the TSIG key of the request.
-func (k *KeyKeeper) MayTransfer(apex []byte, peer netip.Addr, key string, hasCopy bool) error {
+func (k *KeyKeeper) MayTransfer(apex wire.Domain, peer netip.Addr, key string, hasCopy bool) error {
 	if err := k.containRehearsal(apex, peer, key); err != nil {
 		return err
 	}
-	name := wire.NameString(apex)
-	e, withheld := k.guarded(apex, name, peer)
+	name := apex.String()
+	e, withheld := k.guarded(apex, peer)
 	to, listed := k.observer.portOf(apex, peer)
 	if e == nil || k.Settings.Secondary(apex) {
 		return nil
@@ -88,10 +88,10 @@ func (k *KeyKeeper) MayTransfer(apex []byte, peer netip.Addr, key string, hasCop
 
 // guarded returns a zone's entry if peer must be asked for its keys before a transfer, and otherwise nil. withheld is
 // why its last transfer was withheld, or "".
-func (k *KeyKeeper) guarded(apex []byte, name string, peer netip.Addr) (e *entry, withheld string) {
+func (k *KeyKeeper) guarded(apex wire.Domain, peer netip.Addr) (e *entry, withheld string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	e = k.zones.byName[name]
+	e = k.zones.byName[apex]
 	if e == nil || e.gate.settled {
 		return nil, ""
 	}

@@ -12,6 +12,7 @@ import (
 
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
+	"geodns/internal/dns/zonefile"
 	"geodns/internal/owners/outside"
 )
 
@@ -137,7 +138,7 @@ func (ob *observer) gather(ctx context.Context, name string, z *zone.Zone) *evid
 				w, v = copyAt(name, func(t uint16) (*dns.Msg, verdict) { return ob.askServer(ctx, to, name, t) })
 			}
 			isMember := ob.Settings.Config().Fleet.MemberWith(to.Addr()) != nil
-			_, notified := ob.portOf(z.Apex(), to.Addr())
+			_, notified := ob.portOf(z.Domain(), to.Addr())
 			from := ourServer
 			if w != nil && notified && !isMember && !slices.Contains(filed(), to.Addr()) {
 				from = otherServer
@@ -189,8 +190,8 @@ func (ob *observer) hasPublicParent(name string) bool {
 }
 
 func (ob *observer) private(name string) bool {
-	access := ob.Settings.Zones().Zone(apexOf(name)).Access
-	return !access.IsPublic() || !ob.served.Load().Zones.Get(apexOf(name)).Restriction().IsPublic()
+	access := ob.Settings.Zones().Zone(zonefile.Apex(name)).Access
+	return !access.IsPublic() || !ob.served.Load().Zones.Named(zonefile.Apex(name)).Restriction().IsPublic()
 }
 
 // resolvedCopy returns the apex of a signed zone as the resolver has it, or nil.
@@ -239,7 +240,7 @@ func apexZone(name string, records []dns.RR) *zone.Zone {
 	if i := slices.IndexFunc(records, isSOA); i >= 0 {
 		soa = records[i]
 	}
-	b, apex := zone.NewBuilder(), apexOf(name)
+	b, apex := zone.NewBuilder(), []byte(zonefile.Apex(name))
 	for _, rr := range slices.Insert(slices.DeleteFunc(records, isSOA), 0, soa) {
 		h, buf := rr.Header(), make([]byte, dns.Len(rr)+1)
 		end, err := dns.PackRR(rr, buf, 0, nil, false)

@@ -16,6 +16,7 @@ import (
 	"geodns/internal/dns/dnsclient"
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/zone"
+	"geodns/internal/dns/zonefile"
 	"geodns/internal/owners/outside"
 )
 
@@ -67,7 +68,7 @@ func TestStaleServerWithdrawsNothing(t *testing.T) {
 		if n.pass(2 * time.Hour); m.serving(example) == nil {
 			t.Fatalf("the zone was withdrawn: %s", m.problems())
 		}
-		contains(t, m.MayTransfer(apexOf(example), netip.MustParseAddr("192.0.2.3"), "", true), "withheld", "dnssec confirm")
+		contains(t, m.MayTransfer(zonefile.Apex(example), netip.MustParseAddr("192.0.2.3"), "", true), "withheld", "dnssec confirm")
 	})
 }
 
@@ -107,8 +108,8 @@ func TestRefusalConfirmsNoKey(t *testing.T) {
 		m, peer := n.newMachine(on), netip.MustParseAddr(secondaryAddr)
 		m.zoneFiles[example] = strings.Replace(exampleFile, "ns2.example.net.", "ns2\nns2 A "+secondaryAddr, 1)
 		m.startBeside(map[string]*zone.Zone{secondaryAddr: nil, "192.0.2.3": nil})
-		contains(t, m.MayTransfer(apexOf(example), peer, "", true), "withheld", "dnssec confirm")
-		if err := m.MayTransfer(apexOf(example), netip.MustParseAddr("192.0.2.3"), "", false); err != nil {
+		contains(t, m.MayTransfer(zonefile.Apex(example), peer, "", true), "withheld", "dnssec confirm")
+		if err := m.MayTransfer(zonefile.Apex(example), netip.MustParseAddr("192.0.2.3"), "", false); err != nil {
 			t.Errorf("a new secondary: %v", err)
 		}
 	})

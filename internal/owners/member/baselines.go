@@ -56,8 +56,8 @@ type baselines struct {
 
 // needed reports whether a zone takes updates. This server's configuration may not say so yet.
 func (b *baselines) needed(z *zone.Zone) bool {
-	dynamic := lineage.Of(z).Content == lineage.Updated || b.Settings.Zones().Zone(z.Apex()).Granted != nil
-	return dynamic && b.Settings.FromMembers(z.Apex())
+	dynamic := lineage.Of(z).Content == lineage.Updated || b.Settings.Zones().Zone(z.Domain()).Granted != nil
+	return dynamic && b.Settings.FromMembers(z.Domain())
 }
 
 func (b *baselines) lacks(z *zone.Zone) bool {
@@ -67,7 +67,7 @@ func (b *baselines) lacks(z *zone.Zone) bool {
 // fetchAhead fetches the baseline of a version that is about to be installed. It tries once for each baseline.
 func (b *baselines) fetchAhead(ctx context.Context, from fetch.Primary, z *zone.Zone) {
 	want := lineage.Of(z).Baseline()
-	if !b.lacks(z) || b.deferred.Get(z.Apex()) == want {
+	if !b.lacks(z) || b.deferred.Get(z.Domain()) == want {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, baselineWait)
@@ -75,7 +75,7 @@ func (b *baselines) fetchAhead(ctx context.Context, from fetch.Primary, z *zone.
 	if b.fetch(ctx, from, z) {
 		want = 0
 	}
-	b.deferred.Edit(z.Apex(), func(d *zone.Digest) { *d = want })
+	b.deferred.Edit(z.Domain(), func(d *zone.Digest) { *d = want })
 }
 
 // noteInstalled makes run fetch the baseline of a new copy, if that did not arrive with it.
@@ -123,14 +123,14 @@ func (b *baselines) complete(ctx context.Context, limit time.Duration, members [
 // fetch asks one member for the baseline that z names, and reports whether it arrived.
 func (b *baselines) fetch(ctx context.Context, from fetch.Primary, z *zone.Zone) bool {
 	want := lineage.Of(z).Baseline()
-	name := report.BaselineName(z.Apex(), want)
+	name := report.BaselineName(z.Domain(), want)
 	if len(name) > report.MaxTextName {
 		return false
 	}
 	var got *zone.Zone
 	data, err := (&report.Peer{Server: from, Keys: []string{from.Key}}).Text(ctx, name, b.Settings.Keys())
 	if err == nil {
-		got, err = decodeBaseline(data, z.Apex(), want)
+		got, err = decodeBaseline(data, z.Domain(), want)
 	}
 	if err == nil {
 		err = b.Publisher.Storage.OfferBaseline(got)
@@ -143,7 +143,7 @@ func (b *baselines) fetch(ctx context.Context, from fetch.Primary, z *zone.Zone)
 }
 
 // encodeStored returns a stored baseline as members exchange it, or nil.
-func (b *baselines) encodeStored(apex []byte, digest zone.Digest) []byte {
+func (b *baselines) encodeStored(apex wire.Domain, digest zone.Digest) []byte {
 	if z := b.Publisher.Storage.Baseline(apex, digest); z != nil {
 		return encodeBaseline(z)
 	}
@@ -168,7 +168,7 @@ func encodeBaseline(b *zone.Zone) []byte {
 }
 
 // decodeBaseline returns an error unless data has exactly the records with the digest want.
-func decodeBaseline(data, apex []byte, want zone.Digest) (*zone.Zone, error) {
+func decodeBaseline(data []byte, apex wire.Domain, want zone.Digest) (*zone.Zone, error) {
 	r, err := gzip.NewReader(bytes.NewReader(data))
 	if err != nil {
 		return nil, fmt.Errorf("the server sent no baseline: %w", err)
@@ -180,12 +180,12 @@ func decodeBaseline(data, apex []byte, want zone.Digest) (*zone.Zone, error) {
 			return nil, err
 		}
 		wellFormed := wire.NameLen(rr.Owner) == len(rr.Owner)
-		if wellFormed && wire.HasSuffix(rr.Owner, apex) {
+		if wellFormed && wire.HasSuffix(rr.Owner, []byte(apex)) {
 			b.Add(&wire.RR{Owner: rr.Owner, Type: rr.Type, TTL: rr.TTL, Data: rr.Data})
 		}
 	}
 	z, _ := b.Finish() // the digest decides whether the records are right
-	if z == nil || z.Digest() != want || !bytes.Equal(z.Apex(), apex) {
+	if z == nil || z.Digest() != want || z.Domain() != apex {
 		return nil, errors.New("the records differ from those that the version names")
 	}
 	return z, nil

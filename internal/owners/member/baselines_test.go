@@ -6,6 +6,7 @@ import (
 	"io"
 	"testing"
 
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/transfer/report"
 )
@@ -21,10 +22,11 @@ func TestDecodeBaseline(t *testing.T) {
 	b := exampleBaseline()
 	data, digest := encodeBaseline(b), b.Digest()
 	for _, tt := range []struct {
-		name, apex string
-		data       []byte
-		digest     zone.Digest
-		ok         bool
+		name   string
+		apex   wire.Domain
+		data   []byte
+		digest zone.Digest
+		ok     bool
 	}{
 		{"whole", exampleApex, data, digest, true},
 		{"empty", exampleApex, nil, digest, false},
@@ -32,7 +34,7 @@ func TestDecodeBaseline(t *testing.T) {
 		{"another digest", exampleApex, data, digest + 1, false},
 		{"another zone", "\x00", data, digest, false},
 	} {
-		got, err := decodeBaseline(tt.data, []byte(tt.apex), tt.digest)
+		got, err := decodeBaseline(tt.data, tt.apex, tt.digest)
 		if (err == nil) != tt.ok || tt.ok && !zone.Diff(got, b).Empty() {
 			t.Errorf("%s: decodeBaseline = %+v, %v; want the baseline: %t", tt.name, got, err, tt.ok)
 		}
@@ -49,7 +51,7 @@ func FuzzDecodeBaseline(f *testing.F) {
 		w, _ := gzip.NewWriterLevel(&data, gzip.NoCompression)
 		_, _ = w.Write(text)
 		_ = w.Close()
-		if got, err := decodeBaseline(data.Bytes(), []byte(exampleApex), b.Digest()); err == nil && !zone.Diff(got, b).Empty() {
+		if got, err := decodeBaseline(data.Bytes(), wire.Domain(exampleApex), b.Digest()); err == nil && !zone.Diff(got, b).Empty() {
 			t.Errorf("decodeBaseline(%q) accepts other records, want an error", text)
 		}
 	})

@@ -6,6 +6,7 @@ import (
 
 	"geodns/internal/base/problem"
 	"geodns/internal/control"
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/transfer/fetch"
 )
@@ -75,7 +76,7 @@ func (m *Member) FetchBaseline(ctx context.Context, from fetch.Primary, z *zone.
 }
 
 // EncodedBaseline implements transfer.Members.
-func (m *Member) EncodedBaseline(apex []byte, digest zone.Digest) []byte {
+func (m *Member) EncodedBaseline(apex wire.Domain, digest zone.Digest) []byte {
 	return m.baselines.encodeStored(apex, digest)
 }
 

@@ -18,6 +18,7 @@ import (
 	"geodns/internal/dns/lineage"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
+	"geodns/internal/dns/zonefile"
 	"geodns/internal/owners/files"
 	"geodns/internal/owners/persist"
 	"geodns/internal/owners/secondary"
@@ -53,7 +54,7 @@ type checkout struct {
 // localFile is what is known of one zone file.
 type localFile struct {
 	name   string // from the zones directory
-	apex   []byte
+	apex   wire.Domain
 	digest zone.Digest // 0 if the file has errors
 	// matches is the result of comparing it with a version that had the given file digest, or else digest.
 	matches  bool
@@ -146,7 +147,7 @@ func (c *checkout) matchedCopies(rules *settings.Zones) (list []publish.MatchedC
 func (m *Member) Reloaded(accepted bool) {
 	m.Standby.Reloaded(accepted)
 	audiences := m.checkout.Publisher.Audiences
-	if slices.ContainsFunc(audiences.Remembered(), func(apex string) bool { return audiences.Memory([]byte(apex)).List != "" }) {
+	if slices.ContainsFunc(audiences.Remembered(), func(apex wire.Domain) bool { return audiences.Memory(apex).List != "" }) {
 		m.checkout.compareFiles() // a wider query-allow of those zones waits for it
 	}
 }
@@ -184,7 +185,7 @@ func (c *checkout) noteFiles(results []zonedir.Result) {
 		}
 	}
 	for i := range results {
-		if r := &results[i]; !r.Gone && r.Apex != nil {
+		if r := &results[i]; !r.Gone && r.Apex != "" {
 			c.noteFile(r)
 		}
 	}
@@ -219,16 +220,16 @@ func (c *checkout) noteFile(r *zonedir.Result) {
 
 func (c *checkout) differences(err error) *differences {
 	d := &differences{err: err}
-	hasFile := map[string]bool{}
+	hasFile := map[wire.Domain]bool{}
 	for _, f := range c.files {
-		hasFile[string(f.apex)] = true
+		hasFile[f.apex] = true
 		if !f.matches && c.Settings.FromMembers(f.apex) {
 			d.files = append(d.files, *f)
 		}
 	}
-	slices.SortFunc(d.files, func(a, b localFile) int { return wire.CompareNames(a.apex, b.apex) })
+	slices.SortFunc(d.files, func(a, b localFile) int { return a.apex.Compare(b.apex) })
 	for _, z := range c.zones.all() {
-		if !hasFile[string(z.Apex())] && !c.zones.isCatalog(z) {
+		if !hasFile[z.Domain()] && !c.zones.isCatalog(z) {
 			d.fileless = append(d.fileless, wire.NameString(z.Apex()))
 		}
 	}
@@ -252,18 +253,18 @@ func (c *checkout) readFile(name string) *zone.Zone {
 }
 
 // comparedFiles returns a function that describes a zone's file on a secondary, as of the last comparison.
-func (c *checkout) comparedFiles() func(apex []byte) fileState {
+func (c *checkout) comparedFiles() func(apex wire.Domain) fileState {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	last := c.result.Load()
 	read := last != nil && last.err == nil
-	byApex := map[string]localFile{}
+	byApex := map[wire.Domain]localFile{}
 	for _, f := range c.files {
-		byApex[string(f.apex)] = *f
+		byApex[f.apex] = *f
 	}
-	return func(apex []byte) fileState {
+	return func(apex wire.Domain) fileState {
 		served := c.Publisher.Serving(apex)
-		f, hasFile := byApex[string(apex)]
+		f, hasFile := byApex[apex]
 		matches := f.matches && f.compared == identity(served)
 		return fileState{loaded: lineage.Of(served).File, inForce: read && matches, absent: read && !hasFile}
 	}
@@ -284,7 +285,7 @@ func (c *checkout) lastMatch() control.Match {
 }
 
 // primaryServes is false for a zone that is only still here because this server has refused its removal.
-func (c *checkout) primaryServes(zone string) bool { return !c.Secondary.Dropped(string(apexOf(zone))) }
+func (c *checkout) primaryServes(zone string) bool { return !c.Secondary.Dropped(zonefile.Apex(zone)) }
 
 // problems lists the zone files that differ from the primary's.
 func (c *checkout) problems(r *control.Role) (list []problem.Problem) {
@@ -313,7 +314,7 @@ func (c *checkout) problems(r *control.Role) (list []problem.Problem) {
 	}
 	for _, f := range d.files {
 		if text := f.difference(c.Publisher.Serving(f.apex) != nil); text != "" {
-			add(wire.NameString(f.apex), text)
+			add(f.apex.String(), text)
 		}
 	}
 	for _, name := range d.fileless {
@@ -338,7 +339,7 @@ func (f localFile) difference(served bool) string {
 	case f.digest == 0:
 		return "the file " + f.name + " has errors here"
 	case !served:
-		return fmt.Sprintf("the file %s is here, but the primary does not serve %s", f.name, wire.NameString(f.apex))
+		return fmt.Sprintf("the file %s is here, but the primary does not serve %s", f.name, f.apex.String())
 	case f.compared == 0: // the zone has arrived since
 		return ""
 	}

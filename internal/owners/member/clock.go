@@ -96,7 +96,7 @@ func (cl *clocks) lastSigning() (last time.Time) {
 	cl.mu.Lock()
 	defer cl.mu.Unlock()
 	addZone := func(part *time.Time, s *world.Served) {
-		if at := dnssec.SignedAt(s.Zone); at.After(*part) && cl.Settings.FromMembers(s.Apex()) {
+		if at := dnssec.SignedAt(s.Zone); at.After(*part) && cl.Settings.FromMembers(s.Domain()) {
 			*part = at
 		}
 	}

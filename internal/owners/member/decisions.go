@@ -13,6 +13,7 @@ import (
 	"geodns/internal/cluster/fleet"
 	"geodns/internal/cluster/role"
 	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zonefile"
 	"geodns/internal/owners/settings"
 	"geodns/internal/steer/conditions"
 )
@@ -44,7 +45,7 @@ type decisions struct {
 
 // exchangeDecisions announces the stuck decisions as the primary, and follows them as a secondary, until ctx is done.
 func (dc *decisions) exchangeDecisions(ctx context.Context) {
-	var followed map[string][]wire.RR
+	var followed map[wire.Domain][]wire.RR
 	for due.Rest(ctx, time.Second) {
 		if isWriting(dc.Settings) {
 			announceDecisions(dc.Fleet, dc.Publisher.State.StuckDecisions())
@@ -52,17 +53,17 @@ func (dc *decisions) exchangeDecisions(ctx context.Context) {
 		heard := hearDecisions(dc.Fleet, dc.Settings.Role().Primary)
 		for apex := range followed {
 			if heard[apex] == nil {
-				dc.followDecisions([]byte(apex), nil)
+				dc.followDecisions(apex, nil)
 			}
 		}
 		for apex, records := range heard {
-			dc.followDecisions([]byte(apex), records)
+			dc.followDecisions(apex, records)
 		}
 		followed = heard
 	}
 }
 
-func (dc *decisions) followDecisions(apex []byte, records []wire.RR) {
+func (dc *decisions) followDecisions(apex wire.Domain, records []wire.RR) {
 	if !dc.Settings.FromMembers(apex) {
 		return
 	}
@@ -70,27 +71,27 @@ func (dc *decisions) followDecisions(apex []byte, records []wire.RR) {
 }
 
 // announceDecisions sends records, which are listed by apex. Without any, nothing is sent.
-func announceDecisions(c fleet.Carrier, stuck map[string][]wire.RR) {
+func announceDecisions(c fleet.Carrier, stuck map[wire.Domain][]wire.RR) {
 	values := map[string]announcement{}
 	for _, apex := range slices.Sorted(maps.Keys(stuck)) {
 		records := stuck[apex]
 		for _, rr := range records[:min(len(records), maxAnnounced-len(values))] {
 			text, _ := wire.JoinText(rr.Data) // it was made here
-			values[strconv.Itoa(len(values))] = announcement{wire.NameString([]byte(apex)), wire.NameString(rr.Owner), string(text)}
+			values[strconv.Itoa(len(values))] = announcement{apex.String(), wire.NameString(rr.Owner), string(text)}
 		}
 	}
 	topicDecisions.SetEach(c, values)
 }
 
 // hearDecisions returns the records that the primary announces, by apex.
-func hearDecisions(c fleet.Carrier, primary string) map[string][]wire.RR {
+func hearDecisions(c fleet.Carrier, primary string) map[wire.Domain][]wire.RR {
 	heard := topicDecisions.Heard(c)
 	// In a stable order, a repetition does not look like a change.
 	slices.SortFunc(heard, func(a, b fleet.Heard[announcement]) int { return strings.Compare(a.Key, b.Key) })
-	all := map[string][]wire.RR{}
+	all := map[wire.Domain][]wire.RR{}
 	for _, h := range heard {
-		apex := string(apexOf(h.Value.Zone))
-		owner := apexOf(h.Value.Owner)
+		apex := zonefile.Apex(h.Value.Zone)
+		owner := []byte(zonefile.Apex(h.Value.Owner))
 		if h.Server == primary && apex != "" && len(owner) > 0 {
 			all[apex] = append(all[apex], wire.RR{Owner: owner, Type: wire.TypeTXT, Data: wire.AppendText(nil, h.Value.Text)})
 		}

@@ -13,6 +13,7 @@ import (
 	"geodns/internal/control"
 	"geodns/internal/dns/lineage"
 	"geodns/internal/dns/zone"
+	"geodns/internal/dns/zonefile"
 	"geodns/internal/health"
 	"geodns/internal/owners/settings"
 	"geodns/internal/steer/conditions"
@@ -46,7 +47,7 @@ type drainReview struct {
 // always local, so they do not end with the role.
 func (dr *drainReview) findOutsideDrains() (list health.Drains) {
 	isOutside := func(name string) bool {
-		return dr.Settings.Secondary(apexOf(name)) && !dr.Settings.FromMembers(apexOf(name))
+		return dr.Settings.Secondary(zonefile.Apex(name)) && !dr.Settings.FromMembers(zonefile.Apex(name))
 	}
 	own, _ := dr.Conditions.Drains()
 	for _, d := range own {

@@ -13,6 +13,7 @@ import (
 	"geodns/internal/control"
 	"geodns/internal/dns/lineage"
 	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zonefile"
 	"geodns/internal/owners/files"
 	"geodns/internal/owners/keys"
 	"geodns/internal/owners/persist"
@@ -83,7 +84,7 @@ func (tr *transition) stepBack(s role.State) {
 	}
 	tr.Settings.SetRole(s)
 	for _, z := range tr.zones.all() {
-		tr.Publisher.Settled(z.Apex()) // waits for a version that is in the making
+		tr.Publisher.Settled(z.Domain()) // waits for a version that is in the making
 	}
 	if s.Phase.Leads() {
 		return
@@ -108,10 +109,10 @@ func (tr *transition) stepBack(s role.State) {
 // transfer, whose drains are newer.
 func (tr *transition) keepPublishedDrains() {
 	for _, z := range tr.zones.all() {
-		if list, ahead := tr.Primary.DrainsAhead(z.Apex()); ahead {
+		if list, ahead := tr.Primary.DrainsAhead(z.Domain()); ahead {
 			tr.Conditions.SetForeign(wire.NameString(z.Apex()), list)
 		} else {
-			tr.Secondary.ApplyDrains(z.Apex())
+			tr.Secondary.ApplyDrains(z.Domain())
 		}
 	}
 }
@@ -119,8 +120,8 @@ func (tr *transition) keepPublishedDrains() {
 // restoreExpired serves the stored copies that are out of service. For a new primary, an expired copy is better than none.
 func (tr *transition) restoreExpired() {
 	for served := range tr.World.Load().Zones.Each {
-		if served.Zone == nil && tr.Settings.FromMembers(served.Apex()) {
-			tr.Store.RestoreLocal(served.Apex())
+		if served.Zone == nil && tr.Settings.FromMembers(served.Domain()) {
+			tr.Store.RestoreLocal(served.Domain())
 		}
 	}
 }
@@ -149,13 +150,13 @@ func (tr *transition) beginWriting(s role.State) ([]zonedir.Result, error) {
 	// zone. So the catalog is claimed after the files are loaded, except after a restart, when such a file is new.
 	for _, z := range tr.zones.all() {
 		if !tr.zones.isCatalog(z) || restarted {
-			_ = tr.Publisher.Claim(z.Apex()) // retryClaims tries again
+			_ = tr.Publisher.Claim(z.Domain()) // retryClaims tries again
 		}
 	}
 	tr.Settings.SetRole(s)
 	results, err := tr.Files.Load(files.Options{})
-	if err := tr.Publisher.Claim(apexOf(fleetOf(tr.Settings).Catalog)); err != nil {
-		tr.Store.PublishFailed(apexOf(fleetOf(tr.Settings).Catalog), publish.StoreFailed, err)
+	if err := tr.Publisher.Claim(zonefile.Apex(fleetOf(tr.Settings).Catalog)); err != nil {
+		tr.Store.PublishFailed(zonefile.Apex(fleetOf(tr.Settings).Catalog), publish.StoreFailed, err)
 	}
 	tr.Primary.Catalog.Produce(false)
 	tr.Publisher.State.Refresh()
@@ -187,7 +188,7 @@ func (tr *transition) retryClaims() (done bool) {
 	tr.Files.Lock() // a reload may be about to replace another primary's zone by a file
 	defer tr.Files.Unlock()
 	for _, z := range tr.zones.all() {
-		_ = tr.Publisher.Claim(z.Apex()) // the signer's status has the reason
+		_ = tr.Publisher.Claim(z.Domain()) // the signer's status has the reason
 	}
 	return false
 }

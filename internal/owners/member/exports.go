@@ -104,7 +104,7 @@ func (ex *exports) preserveChanges(old, next *zone.Zone) error {
 		return nil
 	}
 	c := ex.newClaim(old, next, names, branch)
-	if endedWithZone := ex.Store.WasRemoved(old.Apex()); endedWithZone {
+	if endedWithZone := ex.Store.WasRemoved(old.Domain()); endedWithZone {
 		c.Causes = nil
 	}
 	return ex.export(old, names, c)
@@ -208,7 +208,7 @@ func writeExport(path string, z *zone.Zone, names []string, c claim) error {
 // does not show whether the primary lost it or removed it.
 func (ex *exports) isFileAlone(z *zone.Zone) bool {
 	rules, err := settings.NewZones(ex.Settings.Config(), nil)
-	return err == nil && rules.Zone(z.Apex()).Strict && rules.Zone(z.Apex()).Updates == nil
+	return err == nil && rules.Zone(z.Domain()).Strict && rules.Zone(z.Domain()).Updates == nil
 }
 
 // missingNames returns the names at which old has updates or edits that never reached next, sorted, and what made them.
@@ -228,7 +228,7 @@ func (ex *exports) missingNames(old, next *zone.Zone) (names []string, branch pu
 	// Only its updates can then be lost.
 	onlyEditedHere := branch.FileBefore != 0 && branch.FileBefore == is.File
 	if onlyEditedHere && ex.Settings.Role().Phase == role.Gathering {
-		ex.Files.Vouch(old.Apex(), was.File, is.File)
+		ex.Files.Vouch(old.Domain(), was.File, is.File)
 		if !branch.Updated {
 			return nil, branch
 		}

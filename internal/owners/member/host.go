@@ -18,7 +18,7 @@ import (
 	"geodns/internal/config"
 	"geodns/internal/dns/catalog"
 	"geodns/internal/dns/lineage"
-	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zonefile"
 	"geodns/internal/owners/files"
 	"geodns/internal/owners/persist"
 	"geodns/internal/owners/secondary"
@@ -63,11 +63,11 @@ func (h *host) Versions() role.Versions { return h.zones.versions() }
 
 func (h *host) History() role.History {
 	own := role.History{Versions: role.Versions{}, Lost: map[string]uint32{}, UpdatedSince: func(name string, serial uint32) bool {
-		return h.Publisher.Storage.Since(h.Publisher.Newest(apexOf(name)), serial).Updated
+		return h.Publisher.Storage.Since(h.Publisher.Newest(zonefile.Apex(name)), serial).Updated
 	}}
 	for s := range h.World.Load().Zones.Each {
-		apex := s.Apex()
-		name := wire.NameString(apex)
+		apex := s.Domain()
+		name := apex.String()
 		switch {
 		case !h.Settings.FromMembers(apex):
 		case s.Zone != nil:
@@ -154,7 +154,7 @@ func (h *host) withoutRemoved(copies []role.Copy) []role.Copy {
 		return copies
 	}
 	return slices.DeleteFunc(slices.Clone(copies), func(c role.Copy) bool {
-		apex := apexOf(c.Zone)
+		apex := zonefile.Apex(c.Zone)
 		_, isListed := listed.Find(apex)
 		return !isListed && h.Publisher.Serving(apex) == nil && h.Store.Lost(apex) == nil
 	})
@@ -173,7 +173,7 @@ func (h *host) takeAll(ctx context.Context, copies []role.Copy) error {
 			defer func() { <-slots }()
 			from, err := contactOf(h.Settings, c.Member)
 			if err == nil {
-				err = h.Secondary.Take(ctx, from, apexOf(c.Zone), c.Version.Digest)
+				err = h.Secondary.Take(ctx, from, zonefile.Apex(c.Zone), c.Version.Digest)
 			}
 			if err != nil {
 				cancel(fmt.Errorf("cannot fetch %s from %s: %w", c.Zone, c.Member, err))
@@ -185,7 +185,7 @@ func (h *host) takeAll(ctx context.Context, copies []role.Copy) error {
 }
 
 func (h *host) Refresh(name string, whole bool) {
-	_ = h.Secondary.Refresher().Retransfer(apexOf(name), whole) // an unknown zone follows with the catalog
+	_ = h.Secondary.Refresher().Retransfer(zonefile.Apex(name), whole) // an unknown zone follows with the catalog
 }
 
 func (h *host) Enter(s role.State) { h.transition.enterPhase(s) }

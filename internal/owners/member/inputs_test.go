@@ -9,6 +9,8 @@ import (
 
 	"geodns/internal/cluster/role"
 	"geodns/internal/config"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zonefile"
 	"geodns/internal/owners/keys"
 	"geodns/internal/owners/settings"
 	"geodns/internal/steer/world"
@@ -16,7 +18,7 @@ import (
 )
 
 func served(name, text string) *world.Served {
-	return world.Serve(report.Zone(apexOf(name), 1, report.TextRecords(apexOf(name), []byte(text))))
+	return world.Serve(report.Zone([]byte(zonefile.Apex(name)), 1, report.TextRecords([]byte(zonefile.Apex(name)), []byte(text))))
 }
 
 func tableOf(zones ...*world.Served) *world.Table {
@@ -64,7 +66,7 @@ func TestDigestOf(t *testing.T) {
 	}{
 		{"the same zones", tableOf(served("b.", "y"), served("a.", "x")), true},
 		{"a missing zone", tableOf(a), false},
-		{"an expired zone", tableOf(a, world.Unavailable(b.Apex())), false},
+		{"an expired zone", tableOf(a, world.Unavailable(b.Domain())), false},
 		{"other records under the same serial", tableOf(a, served("b.", "z")), false},
 		{"swapped records", tableOf(served("a.", "y"), served("b.", "x")), false},
 	} {
@@ -76,7 +78,9 @@ func TestDigestOf(t *testing.T) {
 
 func TestKeysAreSentAgainAfterAChange(t *testing.T) {
 	holding := func(tags string, e keys.Edition) *holdings {
-		return &holdings{byZone: func() map[string]keys.Holding { return map[string]keys.Holding{"a.": {Tags: tags, Edition: e}} }}
+		return &holdings{byZone: func() map[wire.Domain]keys.Holding {
+			return map[wire.Domain]keys.Holding{zonefile.Apex("a."): {Tags: tags, Edition: e}}
+		}}
 	}
 	first := keys.Edition{Step: 1}
 	have := holding("13+1", first)
@@ -84,15 +88,15 @@ func TestKeysAreSentAgainAfterAChange(t *testing.T) {
 		change string
 		report keyReport
 		have   *holdings
-		want   []string
+		want   []wire.Domain
 	}{
 		{"nothing", keyReport{Boot: 1}, have, nil},
 		{"a change that needs no key", keyReport{Boot: 1}, holding("13+1", first), nil},
-		{"a step", keyReport{Boot: 1}, holding("13+1", keys.Edition{Step: 2}), []string{"a."}},
-		{"progress", keyReport{Boot: 1}, holding("13+1", keys.Edition{Step: 1, Progress: 1}), []string{"a."}},
-		{"a new key", keyReport{Boot: 1}, holding("13+1 13+2", first), []string{"a."}},
-		{"a restart of the signer", keyReport{Boot: 2}, have, []string{"a."}},
-		{"the loss of its keys", keyReport{Boot: 1, Lacks: true}, have, []string{"a."}},
+		{"a step", keyReport{Boot: 1}, holding("13+1", keys.Edition{Step: 2}), []wire.Domain{zonefile.Apex("a.")}},
+		{"progress", keyReport{Boot: 1}, holding("13+1", keys.Edition{Step: 1, Progress: 1}), []wire.Domain{zonefile.Apex("a.")}},
+		{"a new key", keyReport{Boot: 1}, holding("13+1 13+2", first), []wire.Domain{zonefile.Apex("a.")}},
+		{"a restart of the signer", keyReport{Boot: 2}, have, []wire.Domain{zonefile.Apex("a.")}},
+		{"the loss of its keys", keyReport{Boot: 1, Lacks: true}, have, []wire.Domain{zonefile.Apex("a.")}},
 	} {
 		sg := &signers{Settings: newSettings(t), Keys: new(keys.KeyKeeper)}
 		sg.peers = map[string]*signer{"ns2": {boot: 1, stored: have.byZone()}}

@@ -12,6 +12,7 @@ import (
 	"geodns/internal/base/problem"
 	"geodns/internal/cluster/fleet"
 	"geodns/internal/cluster/role"
+	"geodns/internal/dns/zonefile"
 	"geodns/internal/owners/persist"
 	"geodns/internal/owners/risk"
 	"geodns/internal/owners/settings"
@@ -135,7 +136,7 @@ func (n *notices) handOver() {
 		}
 		for _, p := range list {
 			if f.Primary == f.Self && p.OutlastsSender() {
-				n.Judge.Adopt(apexOf(p.Zone), p)
+				n.Judge.Adopt(zonefile.Apex(p.Zone), p)
 			}
 		}
 		n.last[name] = slices.DeleteFunc(list, risk.Notice.OutlastsSender)

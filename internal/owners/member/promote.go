@@ -86,7 +86,7 @@ func (pm *promoter) describeZones(out *control.Promotion, takeover bool) {
 	for _, z := range pm.zones.all() {
 		name := wire.NameString(z.Apex())
 		// A takeover raises the serials, except where they must be those of the file.
-		strict := err == nil && rules.Zone(z.Apex()).Strict
+		strict := err == nil && rules.Zone(z.Domain()).Strict
 		if takeover && (dnssec.Presigned(z) || strict) {
 			out.Unraised = append(out.Unraised, name)
 		}
@@ -113,7 +113,7 @@ func (pm *promoter) describeFiles(out *control.Promotion) {
 			continue
 		}
 		held := control.HeldFile{
-			Zone: wire.NameString(f.apex), File: filepath.Join(pm.Settings.Start.Zones, f.name),
+			Zone: f.apex.String(), File: filepath.Join(pm.Settings.Start.Zones, f.name),
 			Unlisted: served == nil, Broken: f.digest == 0,
 			OnlyServed: []string{}, OnlyInFile: []string{},
 		}
@@ -130,7 +130,7 @@ func (pm *promoter) describeFiles(out *control.Promotion) {
 
 // wouldHold reports whether a new primary would hold a file that differs from the served zone, instead of loading it.
 // served is nil if the former primary did not serve the zone.
-func (pm *promoter) wouldHold(apex []byte, served *zone.Zone, hasCatalog bool) bool {
+func (pm *promoter) wouldHold(apex wire.Domain, served *zone.Zone, hasCatalog bool) bool {
 	if served == nil {
 		return hasCatalog // without a catalog, nothing suggests that the zone was removed
 	}

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"geodns/internal/dns/lineage"
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/owners"
 )
@@ -16,12 +17,12 @@ type arrivals struct{ owners.Notes[int64] }
 
 func (a *arrivals) note(z *zone.Zone) {
 	if lineage.Of(z).Content != lineage.FilesOnly {
-		a.Edit(z.Apex(), func(at *int64) { *at = time.Now().Unix() })
+		a.Edit(z.Domain(), func(at *int64) { *at = time.Now().Unix() })
 	}
 }
 
 // MayHaveApplied implements transfer.Members.
-func (m *Member) MayHaveApplied(apex []byte, signed uint64) bool {
+func (m *Member) MayHaveApplied(apex wire.Domain, signed uint64) bool {
 	if m == nil {
 		return false
 	}

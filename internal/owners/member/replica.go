@@ -15,6 +15,7 @@ import (
 	"geodns/internal/control"
 	"geodns/internal/dns/lineage"
 	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zonefile"
 	"geodns/internal/owners/persist"
 	"geodns/internal/owners/secondary"
 	"geodns/internal/owners/settings"
@@ -93,7 +94,7 @@ func (r *replica) Flaw() role.Flaw { return r.takeover.flaw(r.clocks.rehearseClo
 
 // Stored reads the store, because a version that could not be written may be served all the same.
 func (r *replica) Stored(name string) (lineage.Version, error) {
-	apex := apexOf(name)
+	apex := zonefile.Apex(name)
 	z := r.Publisher.Serving(apex)
 	if err := r.Store.Writable(); err != nil || z == nil {
 		return lineage.Version{}, err
@@ -112,8 +113,8 @@ func (r *replica) Await(ctx context.Context, versions role.Versions) {
 	var all sync.WaitGroup
 	defer all.Wait()
 	for name, v := range versions {
-		if z := r.Publisher.Serving(apexOf(name)); z == nil || wire.NewerSerial(v.Serial, z.Serial()) {
-			all.Go(func() { r.Secondary.Refresher().AwaitSerial(ctx, apexOf(name), v.Serial) })
+		if z := r.Publisher.Serving(zonefile.Apex(name)); z == nil || wire.NewerSerial(v.Serial, z.Serial()) {
+			all.Go(func() { r.Secondary.Refresher().AwaitSerial(ctx, zonefile.Apex(name), v.Serial) })
 		}
 	}
 }
@@ -126,7 +127,7 @@ func (r *replica) Request(ctx context.Context, name string, request role.Request
 	}
 	apex := []byte(report.ConfirmName)
 	text, _ := json.Marshal(request) // it has only numbers and strings
-	return inOwnWords(fetch.Update(ctx, to, apex, report.TextRecords(apex, text), r.Settings.Keys()))
+	return inOwnWords(fetch.Update(ctx, to, wire.Domain(apex), report.TextRecords(apex, text), r.Settings.Keys()))
 }
 
 // inOwnWords drops what package fetch says about zones and their primaries.

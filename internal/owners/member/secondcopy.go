@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"geodns/internal/base/due"
+	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
 	"geodns/internal/change/publish"
 	"geodns/internal/cluster/fleet"
@@ -15,6 +16,7 @@ import (
 	"geodns/internal/dns/lineage"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
+	"geodns/internal/dns/zonefile"
 	"geodns/internal/owners/settings"
 	"geodns/internal/transfer/fetch"
 )
@@ -38,9 +40,11 @@ var (
 )
 
 // UncarriedError is like ErrNoVersion for some zones of a command. A second member has confirmed the others.
-type UncarriedError []string
+type UncarriedError []wire.Domain
 
-func (e UncarriedError) Error() string { return ErrNoVersion.Error() + " in " + plain.List(e, 3) }
+func (e UncarriedError) Error() string {
+	return ErrNoVersion.Error() + " in " + plain.List(lists.Map(e, wire.Domain.String), 3)
+}
 
 // SecondCopy waits until other members have this server's versions. It has no state.
 type SecondCopy struct {
@@ -61,7 +65,7 @@ func (m *Member) SecondCopy() *SecondCopy {
 }
 
 // AwaitCommands returns nil once a second member has the drains and failover decisions of some zones.
-func (sc *SecondCopy) AwaitCommands(zones []string) error {
+func (sc *SecondCopy) AwaitCommands(zones []wire.Domain) error {
 	return runBriefly(context.Background(), commandWait, func(ctx context.Context) error {
 		if !fleetOf(sc.Settings).Leads {
 			return ErrNoVersion
@@ -71,17 +75,17 @@ func (sc *SecondCopy) AwaitCommands(zones []string) error {
 			return ErrNoVersion
 		}
 		// A zone that cannot carry the command must not take the protection from the others.
-		err := sc.awaitMember(ctx, carrying)
+		err := sc.awaitMember(ctx, lists.Map(carrying, wire.Domain.String))
 		if err == nil && len(carrying) < len(zones) {
-			return UncarriedError(slices.DeleteFunc(slices.Clone(zones), func(name string) bool { return slices.Contains(carrying, name) }))
+			return UncarriedError(slices.DeleteFunc(slices.Clone(zones), func(apex wire.Domain) bool { return slices.Contains(carrying, apex) }))
 		}
 		return err
 	})
 }
 
 // AwaitVersion returns nil once a second member has the served version of a local zone.
-func (sc *SecondCopy) AwaitVersion(name string) error {
-	return runBriefly(context.Background(), commandWait, func(ctx context.Context) error { return sc.awaitMember(ctx, []string{name}) })
+func (sc *SecondCopy) AwaitVersion(name wire.Domain) error {
+	return runBriefly(context.Background(), commandWait, func(ctx context.Context) error { return sc.awaitMember(ctx, []string{name.String()}) })
 }
 
 // runBriefly returns in time even if work is blocked by a lock or by the disk.
@@ -150,7 +154,7 @@ func (sc *SecondCopy) awaitZones(ctx context.Context, member string, zones []str
 	for some := range slices.Chunk(zones, maxAsked) {
 		var asking sync.WaitGroup
 		for _, name := range some {
-			z := sc.Publisher.Serving(apexOf(name))
+			z := sc.Publisher.Serving(zonefile.Apex(name))
 			asking.Go(func() {
 				for z != nil && !sc.hasVersion(ctx, member, z) {
 					if !due.Sleep(ctx, askAgainAfter) {
@@ -181,7 +185,7 @@ func (sc *SecondCopy) hasVersion(ctx context.Context, member string, z *zone.Zon
 		return theirs.Match != fetch.Differs
 	}
 	// A higher serial proves nothing if another primary may have made it.
-	own := sc.Publisher.Serving(z.Apex())
+	own := sc.Publisher.Serving(z.Domain())
 	madeHere := own != nil && !wire.NewerSerial(theirs.Serial, own.Serial())
 	follows := sc.keeper.View().Heard[member].Role == lineage.Of(z).Role
 	return wire.NewerSerial(theirs.Serial, z.Serial()) && madeHere && follows

@@ -12,6 +12,7 @@ import (
 	"geodns/internal/dns/lineage"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
+	"geodns/internal/dns/zonefile"
 )
 
 // An export asks for a person only while it has something that was acknowledged or committed, and is not served. After
@@ -42,7 +43,7 @@ func (ex *exports) settleExports() {
 	}
 	stateOf := ex.fileStates()
 	for _, path := range paths {
-		if c, ok := readClaim(path); ok && ex.isSettled(c, stateOf(apexOf(c.Zone))) {
+		if c, ok := readClaim(path); ok && ex.isSettled(c, stateOf(zonefile.Apex(c.Zone))) {
 			ex.settle(c.Zone, path)
 		}
 	}
@@ -59,12 +60,12 @@ func (ex *exports) settle(name, path string) {
 }
 
 func (ex *exports) isSettled(c claim, file fileState) bool {
-	apex := apexOf(c.Zone)
+	apex := zonefile.Apex(c.Zone)
 	served := ex.Publisher.Serving(apex)
 	if served != nil && served.Digest() == c.Version {
 		return false // the version that replaces it has not been installed yet
 	}
-	gone := served == nil && file.absent && !ex.Secondary.Catalogued(string(apex))
+	gone := served == nil && file.absent && !ex.Secondary.Catalogued(apex)
 	// An orphan's file may just not have arrived, except on the server that loaded it.
 	if removedOnPurpose := gone && (!c.Orphan || ex.made(c)); removedOnPurpose {
 		return true
@@ -94,7 +95,7 @@ func (ex *exports) openCauses(c claim, file fileState) []cause {
 }
 
 // fileStates returns a function that describes a zone's file. The caller holds the lock on reloads.
-func (ex *exports) fileStates() func(apex []byte) fileState {
+func (ex *exports) fileStates() func(apex wire.Domain) fileState {
 	if isWriting(ex.Settings) {
 		return ex.loadedFile
 	}
@@ -102,10 +103,10 @@ func (ex *exports) fileStates() func(apex []byte) fileState {
 }
 
 // loadedFile describes a zone's file on the primary.
-func (ex *exports) loadedFile(apex []byte) fileState {
+func (ex *exports) loadedFile(apex wire.Domain) fileState {
 	served := ex.Publisher.Serving(apex)
 	read := !ex.Files.Unread()
-	hasFile := ex.Files.Dir.HasZone(wire.NameString(apex))
+	hasFile := ex.Files.Dir.HasZone(apex.String())
 	inForce := served != nil && hasFile && !ex.Files.IsHeld(apex)
 	return fileState{loaded: lineage.Of(served).File, inForce: read && inForce, absent: read && !hasFile}
 }

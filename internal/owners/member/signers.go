@@ -22,6 +22,7 @@ import (
 	"geodns/internal/dns/lineage"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
+	"geodns/internal/dns/zonefile"
 	"geodns/internal/owners/keys"
 	"geodns/internal/owners/settings"
 )
@@ -91,11 +92,11 @@ type signers struct {
 // signer is what one member has acknowledged.
 type signer struct {
 	boot       uint64
-	writer     lineage.Writer          // of this server, when it sent them
-	stored     map[string]keys.Holding // by zone
-	unreadable map[string]bool         // the zones whose keys could not be sent
-	behind     bool                    // see keyReport.Sends
-	sent       parcel                  // not acknowledged yet
+	writer     lineage.Writer               // of this server, when it sent them
+	stored     map[wire.Domain]keys.Holding // by zone
+	unreadable map[wire.Domain]bool         // the zones whose keys could not be sent
+	behind     bool                         // see keyReport.Sends
+	sent       parcel                       // not acknowledged yet
 	sentAt     time.Time
 	complete   *holdings // the last of which it had all keys
 }
@@ -103,12 +104,12 @@ type signer struct {
 // holdings is the keys that this server has for one set of zones.
 type holdings struct {
 	inputs
-	revision uint64                         // of the keys
-	byZone   func() map[string]keys.Holding // keys.KeyKeeper.Holdings, called on demand
+	revision uint64                              // of the keys
+	byZone   func() map[wire.Domain]keys.Holding // keys.KeyKeeper.Holdings, called on demand
 }
 
 // Unstored implements keys.Signers.
-func (sg *signers) Unstored(name, tags string) (names []string) {
+func (sg *signers) Unstored(name wire.Domain, tags string) (names []string) {
 	sg.mu.Lock()
 	defer sg.mu.Unlock()
 	for _, other := range fleetOf(sg.Settings).Others() {
@@ -120,7 +121,7 @@ func (sg *signers) Unstored(name, tags string) (names []string) {
 }
 
 // UnstoredOnSuccessors implements keys.Signers.
-func (sg *signers) UnstoredOnSuccessors(name, tags string) (names []string) {
+func (sg *signers) UnstoredOnSuccessors(name wire.Domain, tags string) (names []string) {
 	if sg.takeover != nil && (!isWriting(sg.Settings) || sg.takeover.auto.MayBeReplaced()) {
 		// A primary that starts again or is cut off hears no successor, and one may have signed the zone with another key.
 		return sg.Unstored(name, tags)
@@ -163,7 +164,7 @@ func (sg *signers) copyKeys(ctx context.Context) {
 		now := sg.zones.inputs()
 		revision := sg.Keys.Revision()
 		if now != have.inputs || revision != have.revision {
-			byZone := sync.OnceValue(func() map[string]keys.Holding { return sg.Keys.Holdings(sg.zones.all()) })
+			byZone := sync.OnceValue(func() map[wire.Domain]keys.Holding { return sg.Keys.Holdings(sg.zones.all()) })
 			have = &holdings{inputs: now, revision: revision, byZone: byZone}
 			sg.noteMissingKeys()
 		}
@@ -294,11 +295,11 @@ func (sg *signers) sendKeys(sending *sync.WaitGroup, have *holdings) {
 }
 
 // nextParcel notes the acknowledgement in a member's report, and returns the zones whose keys are due to be sent to it.
-func (sg *signers) nextParcel(name string, r keyReport, have *holdings) (p *signer, zones []string) {
+func (sg *signers) nextParcel(name string, r keyReport, have *holdings) (p *signer, zones []wire.Domain) {
 	writer := sg.Settings.Role().Writer
 	self := fleetOf(sg.Settings).Self
 	byZone := have.byZone()
-	var acknowledged []string
+	var acknowledged []wire.Domain
 	defer func() { sg.Keys.CopiesStored(acknowledged) }() // it runs once the lock is released
 	sg.mu.Lock()
 	defer sg.mu.Unlock()
@@ -307,7 +308,7 @@ func (sg *signers) nextParcel(name string, r keyReport, have *holdings) (p *sign
 	}
 	p = sg.peers[name]
 	if p == nil || p.needsAllKeys(r, writer) {
-		p = &signer{boot: r.Boot, writer: writer, stored: map[string]keys.Holding{}, unreadable: map[string]bool{}}
+		p = &signer{boot: r.Boot, writer: writer, stored: map[wire.Domain]keys.Holding{}, unreadable: map[wire.Domain]bool{}}
 		sg.peers[name] = p
 	}
 	if p.inFlight() && r.Stored[self] == p.sent.ID {
@@ -327,8 +328,8 @@ func (sg *signers) nextParcel(name string, r keyReport, have *holdings) (p *sign
 }
 
 // compare notes whether the member is behind, and returns the zones for its next parcel. Steps go before mere progress.
-func (p *signer) compare(byZone map[string]keys.Holding) []string {
-	var steps, others []string
+func (p *signer) compare(byZone map[wire.Domain]keys.Holding) []wire.Domain {
+	var steps, others []wire.Domain
 	for name, want := range byZone {
 		switch got, found := p.stored[name]; {
 		case found && got == want:
@@ -356,24 +357,24 @@ func (p *signer) needsAllKeys(r keyReport, writer lineage.Writer) bool {
 }
 
 // acknowledge notes the parcel in flight as stored, and returns its zones.
-func (p *signer) acknowledge() (zones []string) {
+func (p *signer) acknowledge() (zones []wire.Domain) {
 	zones = p.noteStored(p.sent.Zones)
 	p.sent = parcel{}
 	return zones
 }
 
 // noteStored notes that the member has some copies, and returns their zones.
-func (p *signer) noteStored(copies []keys.Copy) (zones []string) {
+func (p *signer) noteStored(copies []keys.Copy) (zones []wire.Domain) {
 	for _, c := range copies {
-		p.stored[c.Zone] = c.Holding()
-		zones = append(zones, c.Zone)
+		p.stored[zonefile.Apex(c.Zone)] = c.Holding()
+		zones = append(zones, zonefile.Apex(c.Zone))
 	}
 	p.complete = nil
 	return zones
 }
 
 // pack reads the keys of some zones, and notes them as sent.
-func (sg *signers) pack(to string, p *signer, zones []string) parcel {
+func (sg *signers) pack(to string, p *signer, zones []wire.Domain) parcel {
 	out := parcel{ID: role.NewID()}
 	for _, name := range zones {
 		if c, err := sg.Keys.CopyOf(name); err == nil {
@@ -381,7 +382,7 @@ func (sg *signers) pack(to string, p *signer, zones []string) parcel {
 			delete(p.unreadable, name)
 		} else {
 			p.unreadable[name] = true
-			sg.Log.Debug("cannot copy a zone's keys", "event", "key-copy-skipped", "zone", name, "to", to, "error", err)
+			sg.Log.Debug("cannot copy a zone's keys", "event", "key-copy-skipped", "zone", name.String(), "to", to, "error", err)
 		}
 	}
 	sg.mu.Lock()
@@ -424,8 +425,8 @@ func (sg *signers) leftKeys(r *control.Role) []problem.Problem {
 	// The primary is only known to have the keys of the zones that it signs.
 	var zones []string
 	for _, z := range sg.zones.all() {
-		if name := wire.NameString(z.Apex()); held[name].Tags != "" && keys.NeedsKeys(z) {
-			zones = append(zones, name)
+		if name := z.Domain(); held[name].Tags != "" && keys.NeedsKeys(z) {
+			zones = append(zones, name.String())
 		}
 	}
 	slices.Sort(zones)

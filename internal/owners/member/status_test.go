@@ -6,6 +6,7 @@ import (
 	"geodns/internal/cluster/role"
 	"geodns/internal/dns/lineage"
 	"geodns/internal/dns/zone"
+	"geodns/internal/dns/zonefile"
 )
 
 func TestFileDifference(t *testing.T) {
@@ -20,7 +21,7 @@ func TestFileDifference(t *testing.T) {
 		{"the zone arrived after the comparison", 1, 0, true, ""},
 		{"edited", 1, 2, true, "the file a.zone differs from the one that the primary loaded"},
 	} {
-		f := localFile{name: "a.zone", apex: apexOf("a."), digest: c.digest, compared: c.compared}
+		f := localFile{name: "a.zone", apex: zonefile.Apex("a."), digest: c.digest, compared: c.compared}
 		if got := f.difference(c.served); got != c.want {
 			t.Errorf("%s: difference() = %q, want %q", c.name, got, c.want)
 		}

@@ -18,6 +18,7 @@ import (
 	"geodns/internal/cluster/role"
 	"geodns/internal/cluster/voter"
 	"geodns/internal/control"
+	"geodns/internal/dns/wire"
 )
 
 const (
@@ -119,8 +120,8 @@ func (m *Member) Carry() *role.Carried {
 }
 
 // BeginUpdate implements primary.Members.
-func (m *Member) BeginUpdate(zone string) (acknowledge func() error) {
-	return m.takeover.auto.BeginUpdate(zone)
+func (m *Member) BeginUpdate(zone wire.Domain) (acknowledge func() error) {
+	return m.takeover.auto.BeginUpdate(zone.String())
 }
 
 // Confirm implements transfer.Members.

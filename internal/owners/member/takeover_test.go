@@ -9,6 +9,7 @@ import (
 	"geodns/internal/base/problem"
 	"geodns/internal/cluster/role"
 	"geodns/internal/config"
+	"geodns/internal/dns/zonefile"
 	"geodns/internal/owners/persist"
 )
 
@@ -69,7 +70,7 @@ func TestStartingPrimaryHoldsBackANewKey(t *testing.T) {
 	fleetOf(sg.Settings).Self = "ns1"
 	fleetOf(sg.Settings).Servers = []config.Member{{Name: "ns1", Signer: true}, {Name: "ns2", Signer: true}}
 	sg.Settings.SetRole(role.State{Phase: role.Starting})
-	if got := sg.UnstoredOnSuccessors("a.", "13+1"); len(got) != 1 || got[0] != "ns2" {
+	if got := sg.UnstoredOnSuccessors(zonefile.Apex("a."), "13+1"); len(got) != 1 || got[0] != "ns2" {
 		t.Errorf("the key waits for %q, want ns2", got)
 	}
 }

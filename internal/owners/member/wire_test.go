@@ -11,6 +11,7 @@ import (
 	"geodns/internal/cluster/role"
 	"geodns/internal/dns/lineage"
 	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zonefile"
 	"geodns/internal/owners/risk"
 )
 
@@ -96,11 +97,11 @@ func TestClockOnTheWire(t *testing.T) {
 
 func TestDecisionsOnTheWire(t *testing.T) {
 	p := fleettest.NewPair(t)
-	record := wire.RR{Owner: apexOf("db._state.a."), Type: wire.TypeTXT, Data: wire.AppendText(nil, "v=state1; active=nyc")}
-	stuck := map[string][]wire.RR{"\x01a\x00": {record}}
+	record := wire.RR{Owner: []byte(zonefile.Apex("db._state.a.")), Type: wire.TypeTXT, Data: wire.AppendText(nil, "v=state1; active=nyc")}
+	stuck := map[wire.Domain][]wire.RR{"\x01a\x00": {record}}
 	send := func() { announceDecisions(p.Sender, stuck) }
 	p.ExpectBytes("decisions", send, map[string]string{"0": `{"zone":"a.","owner":"db._state.a.","text":"v=state1; active=nyc"}`})
-	fleettest.ExpectRead(t, send, func() map[string][]wire.RR { return hearDecisions(p.Receiver, "ns1") }, stuck)
+	fleettest.ExpectRead(t, send, func() map[wire.Domain][]wire.RR { return hearDecisions(p.Receiver, "ns1") }, stuck)
 	if got := hearDecisions(p.Receiver, "ns3"); len(got) > 0 {
 		t.Errorf("got %v from a server that is not the primary, want nothing", got)
 	}

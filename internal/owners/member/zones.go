@@ -23,7 +23,7 @@ type zoneSet struct {
 // all returns the served versions of the members' zones and of their catalog.
 func (zs *zoneSet) all() (list []*zone.Zone) {
 	for s := range zs.World.Load().Zones.Each {
-		if s.Zone != nil && zs.Settings.FromMembers(s.Apex()) {
+		if s.Zone != nil && zs.Settings.FromMembers(s.Domain()) {
 			list = append(list, s.Zone)
 		}
 	}
@@ -36,7 +36,7 @@ func (zs *zoneSet) isCatalog(z *zone.Zone) bool {
 
 // servedCatalog returns the zone that lists the members' zones, or nil if it is not here.
 func (zs *zoneSet) servedCatalog() *zone.Zone {
-	return zs.Publisher.Serving(apexOf(fleetOf(zs.Settings).Catalog))
+	return zs.Publisher.Serving(zonefile.Apex(fleetOf(zs.Settings).Catalog))
 }
 
 func (zs *zoneSet) versions() role.Versions {
@@ -53,7 +53,7 @@ func (zs *zoneSet) awaitsZones() bool {
 		return false
 	}
 	for s := range zs.World.Load().Zones.Each {
-		if s.Zone == nil && zs.Settings.FromMembers(s.Apex()) {
+		if s.Zone == nil && zs.Settings.FromMembers(s.Domain()) {
 			return true
 		}
 	}
@@ -63,10 +63,8 @@ func (zs *zoneSet) awaitsZones() bool {
 // applyCopiedDrains puts the drains in the zones in force, for zones that have just become copies.
 func (zs *zoneSet) applyCopiedDrains() {
 	for s := range zs.World.Load().Zones.Each {
-		if zs.Settings.FromMembers(s.Apex()) {
-			zs.Secondary.ApplyDrains(s.Apex())
+		if zs.Settings.FromMembers(s.Domain()) {
+			zs.Secondary.ApplyDrains(s.Domain())
 		}
 	}
 }
-
-func apexOf(name string) []byte { return []byte(zonefile.Apex(name)) }

@@ -160,9 +160,9 @@ func AddressesIn(z *zone.Zone, host []byte) (addrs []netip.Addr) {
 }
 
 // NameServers returns the hosts in the NS records that some zones have for apex, in lower case and without duplicates.
-func NameServers(apex []byte, sources ...*zone.Zone) (hosts [][]byte) {
+func NameServers(apex wire.Domain, sources ...*zone.Zone) (hosts [][]byte) {
 	for _, source := range sources {
-		for data := range wire.Records(source.Set(apex, wire.TypeNS).Records) {
+		for data := range wire.Records(source.Set([]byte(apex), wire.TypeNS).Records) {
 			host := wire.AppendLower(nil, data)
 			if !slices.ContainsFunc(hosts, func(h []byte) bool { return bytes.Equal(h, host) }) {
 				hosts = append(hosts, host)

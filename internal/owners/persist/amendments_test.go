@@ -62,7 +62,7 @@ func restored(t *testing.T, d *stateStore) (lines []string) {
 // changeState changes or removes one of several zones, the zone that they refer to, or a drain.
 func changeState(t *testing.T, d *stateStore, r *rand.Rand, act int) {
 	name := fmt.Sprintf("z%d.", r.IntN(8))
-	switch apex := []byte(zonefile.Apex(name)); act {
+	switch apex := zonefile.Apex(name); act {
 	case 0:
 		serveText(t, d.Publisher, "sites.", fmt.Sprintf(`c%d._check TXT "v=check1; type=tcp; port=%d; fall=1; rise=1"`, r.IntN(3)/2, 80+r.IntN(3)))
 	case 1:

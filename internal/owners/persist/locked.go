@@ -15,9 +15,9 @@ func (st *Store) Locked() bool { return errors.Is(st.Err, zonestore.ErrInUse) }
 func (st *Store) InUse() bool { return zonestore.InUse(st.Settings.Start.Store) }
 
 // interimBeyond returns the serials in Interim that are newer than the stored ones.
-func (st *Store) interimBeyond(stored map[string]uint32) map[string]uint32 {
+func (st *Store) interimBeyond(stored map[wire.Domain]uint32) map[wire.Domain]uint32 {
 	newer := maps.Clone(st.Interim)
-	maps.DeleteFunc(newer, func(apex string, serial uint32) bool {
+	maps.DeleteFunc(newer, func(apex wire.Domain, serial uint32) bool {
 		last, ok := stored[apex]
 		return ok && !wire.NewerSerial(serial, last)
 	})
@@ -31,13 +31,13 @@ func (st *Store) retireInterim() {
 	}
 	stored, _ := zonestore.Serials(st.Settings.Start.Store) // Open has just read the file
 	for apex, serial := range st.interimBeyond(stored) {
-		if noted, ok := st.DB.Unstored([]byte(apex)); ok && wire.NewerSerial(noted, serial) {
+		if noted, ok := st.DB.Unstored(apex); ok && wire.NewerSerial(noted, serial) {
 			continue
 		}
-		if err := st.DB.NoteUnstored([]byte(apex), serial); err != nil {
+		if err := st.DB.NoteUnstored(apex, serial); err != nil {
 			st.CountError()
 			st.Log.Warn("cannot record the serial that a zone had while the store was locked: its serial may go back",
-				"event", "serials-write-failed", "zone", wire.NameString([]byte(apex)), "error", err)
+				"event", "serials-write-failed", "zone", apex.String(), "error", err)
 		}
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strconv"
 
-	"geodns/internal/dns/zonefile"
+	"geodns/internal/dns/wire"
 	"geodns/internal/zonestore"
 )
 
@@ -16,8 +16,9 @@ import (
 // rankedMark is a mark with what decides whether it is stored.
 type rankedMark struct {
 	kind   MarkKind
-	zone   string
-	guards bool // it protects a secondary's only copy of updates
+	zone   wire.Domain
+	name   string // the zone as text, for sorting
+	guards bool   // it protects a secondary's only copy of updates
 	number uint64
 }
 
@@ -25,7 +26,7 @@ type rankedMark struct {
 func leastNeededFirst(a, b rankedMark) int {
 	switch {
 	case a.guards == b.guards:
-		return cmp.Or(cmp.Compare(a.number, b.number), cmp.Compare(b.zone, a.zone), cmp.Compare(a.kind, b.kind))
+		return cmp.Or(cmp.Compare(a.number, b.number), cmp.Compare(b.name, a.name), cmp.Compare(a.kind, b.kind))
 	case a.guards:
 		return 1
 	}
@@ -33,20 +34,20 @@ func leastNeededFirst(a, b rankedMark) int {
 }
 
 // surplus returns the least needed marks, as many as exceed the limit.
-func (st *Store) surplus(kind MarkKind, marks map[string]numberedMark, limit int) (list []rankedMark) {
+func (st *Store) surplus(kind MarkKind, marks map[wire.Domain]numberedMark, limit int) (list []rankedMark) {
 	if len(marks) <= limit {
 		return nil
 	}
 	for zone, mark := range marks {
-		list = append(list, rankedMark{kind, zone, kind == Diverged && st.guardsUpdates(zone, mark.Mark), mark.number})
+		list = append(list, rankedMark{kind, zone, storedName(zone), kind == Diverged && st.guardsUpdates(zone, mark.Mark), mark.number})
 	}
 	slices.SortFunc(list, leastNeededFirst)
 	return list[:len(list)-limit]
 }
 
-func (st *Store) guardsUpdates(zone string, diverged Mark) bool {
+func (st *Store) guardsUpdates(zone wire.Domain, diverged Mark) bool {
 	serial, err := strconv.ParseUint(diverged.Value, 10, 32)
-	return err == nil && st.LacksUpdates([]byte(zonefile.Apex(zone)), uint32(serial))
+	return err == nil && st.LacksUpdates(zone, uint32(serial))
 }
 
 // replaceEntries is replaceMakingRoom for a caller that does not hold markTable.writing.
@@ -71,7 +72,7 @@ func (st *Store) replaceMakingRoom(put []zonestore.Entry, forget []zonestore.Key
 	kinds, layouts := st.markTable().kinds, markLayouts()
 	var dropped []rankedMark
 	for kind, m := range kinds {
-		stored := make(map[string]numberedMark, len(m.stored))
+		stored := make(map[wire.Domain]numberedMark, len(m.stored))
 		for zone, mark := range m.stored {
 			stored[zone] = numberedMark{Mark: mark}
 		}

@@ -9,6 +9,8 @@ import (
 
 	"geodns/internal/base/due"
 	"geodns/internal/base/plain"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zonefile"
 	"geodns/internal/zonestore"
 )
 
@@ -40,7 +42,7 @@ const (
 )
 
 // AllZones takes the place of the zone in a mark about the whole server.
-const AllZones = ""
+const AllZones wire.Domain = ""
 
 // markLayout says how a kind of mark is stored. Other releases read the keys.
 type markLayout struct {
@@ -96,8 +98,17 @@ func markLayouts() map[MarkKind]markLayout {
 	}
 }
 
-func (l markLayout) key(kind MarkKind, zone string) zonestore.Key {
-	return zonestore.Key{Zone: zone, Subject: l.subject, Name: cmp.Or(l.name, zone), Kind: string(kind)}
+func (l markLayout) key(kind MarkKind, zone wire.Domain) zonestore.Key {
+	name := storedName(zone)
+	return zonestore.Key{Zone: name, Subject: l.subject, Name: cmp.Or(l.name, name), Kind: string(kind)}
+}
+
+// storedName returns the text that stands for a zone in a key. AllZones must differ from the root zone.
+func storedName(zone wire.Domain) string {
+	if zone == AllZones {
+		return ""
+	}
+	return zone.String()
 }
 
 // Mark is one fact about one zone.
@@ -113,12 +124,12 @@ type Marks struct {
 	changed due.Signal
 
 	mu    sync.Mutex
-	all   map[string]numberedMark
+	all   map[wire.Domain]numberedMark
 	count uint64 // of the calls of Set
 	dirty bool
 
 	// markTable.writing guards the rest.
-	stored map[string]Mark
+	stored map[wire.Domain]Mark
 	warned bool // some are not stored, and that has been logged
 }
 
@@ -144,10 +155,11 @@ func (st *Store) markTable() *markTable {
 		t.changed = due.NewSignal()
 		t.kinds = map[MarkKind]*Marks{}
 		for kind := range markLayouts() {
-			m := &Marks{changed: t.changed, all: map[string]numberedMark{}, stored: map[string]Mark{}}
+			m := &Marks{changed: t.changed, all: map[wire.Domain]numberedMark{}, stored: map[wire.Domain]Mark{}}
 			for _, e := range st.Entries(string(kind)) {
-				m.stored[e.Zone] = Mark{e.Value, e.Until}
-				m.all[e.Zone] = numberedMark{Mark: m.stored[e.Zone]}
+				apex := zonefile.Apex(e.Zone)
+				m.stored[apex] = Mark{e.Value, e.Until}
+				m.all[apex] = numberedMark{Mark: m.stored[apex]}
 			}
 			t.kinds[kind] = m
 		}
@@ -156,7 +168,7 @@ func (st *Store) markTable() *markTable {
 }
 
 // Get returns a zone's mark.
-func (m *Marks) Get(zone string) (Mark, bool) {
+func (m *Marks) Get(zone wire.Domain) (Mark, bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	x, ok := m.all[zone]
@@ -164,10 +176,10 @@ func (m *Marks) Get(zone string) (Mark, bool) {
 }
 
 // All returns a copy of the marks.
-func (m *Marks) All() map[string]Mark {
+func (m *Marks) All() map[wire.Domain]Mark {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	all := make(map[string]Mark, len(m.all))
+	all := make(map[wire.Domain]Mark, len(m.all))
 	for zone, x := range m.all {
 		all[zone] = x.Mark
 	}
@@ -175,7 +187,7 @@ func (m *Marks) All() map[string]Mark {
 }
 
 // Set adds or replaces a zone's mark.
-func (m *Marks) Set(zone string, mark Mark) {
+func (m *Marks) Set(zone wire.Domain, mark Mark) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if was, ok := m.all[zone]; ok && was.Mark == mark {
@@ -187,7 +199,7 @@ func (m *Marks) Set(zone string, mark Mark) {
 }
 
 // Clear deletes a zone's mark, if there is one.
-func (m *Marks) Clear(zone string) {
+func (m *Marks) Clear(zone wire.Domain) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if _, ok := m.all[zone]; ok {
@@ -202,7 +214,7 @@ func (m *Marks) noteChange() {
 }
 
 // takeChanged returns a copy of the marks, unless nothing has changed since the last call.
-func (m *Marks) takeChanged() (all map[string]numberedMark, changed bool) {
+func (m *Marks) takeChanged() (all map[wire.Domain]numberedMark, changed bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if !m.dirty {
@@ -236,7 +248,7 @@ func (st *Store) saveKind(m *Marks, kind MarkKind, layout markLayout) (err error
 	for _, x := range st.surplus(kind, all, limit) {
 		delete(all, x.zone)
 	}
-	wanted := make(map[string]Mark, len(all))
+	wanted := make(map[wire.Domain]Mark, len(all))
 	for zone, x := range all {
 		wanted[zone] = x.Mark
 	}
@@ -293,7 +305,7 @@ func (st *Store) writeMarks(ctx context.Context) {
 }
 
 // clearMarks deletes all marks of a zone.
-func (st *Store) clearMarks(zone string) {
+func (st *Store) clearMarks(zone wire.Domain) {
 	for _, m := range st.markTable().kinds {
 		m.Clear(zone)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"geodns/internal/change/publish"
 	"geodns/internal/config"
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/health"
 	"geodns/internal/owners/settings"
@@ -33,7 +34,7 @@ func TestMarksLeaveRoomForDrains(t *testing.T) {
 // restarted returns a Store that knows only what is in the database.
 func restarted(st *Store) *Store { return &Store{Parts: st.Parts, DB: st.DB} }
 
-func zoneName(i int) string { return fmt.Sprintf("z%d.example.", i) }
+func zoneName(i int) wire.Domain { return zonefile.Apex(fmt.Sprintf("z%d.example.", i)) }
 
 // Regression: the marks of 10,020 diverged zones filled the store, and a restart lost the next drain.
 func TestManyMarks(t *testing.T) {
@@ -57,7 +58,7 @@ func TestManyMarks(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := restarted(s.Store).Marks(Diverged).All(); len(got) != 1 || got[zoneName(0)].Value != "7" {
-		t.Errorf("after the other zones were repaired, %d marks are stored, want only that of %s", len(got), zoneName(0))
+		t.Errorf("after the other zones were repaired, %d marks are stored, want only that of %s", len(got), zoneName(0).String())
 	}
 }
 
@@ -75,7 +76,7 @@ func stateWithUpdates(t *testing.T, log *slog.Logger) *stateStore {
 	if s.Settings, err = settings.New(cfg); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.DB.Begin([]byte(zonefile.Apex(lastZone)), zonestore.Version{Serial: 5}, zonestore.Hash{}); err != nil {
+	if err := s.DB.Begin(zonefile.Apex(lastZone), zonestore.Version{Serial: 5}, zonestore.Hash{}); err != nil {
 		t.Fatal(err)
 	}
 	return s
@@ -85,7 +86,7 @@ func stateWithUpdates(t *testing.T, log *slog.Logger) *stateStore {
 func TestStoreFilledByOlderRelease(t *testing.T) {
 	var log strings.Builder
 	s := stateWithUpdates(t, slog.New(slog.NewTextHandler(&log, nil)))
-	full := []zonestore.Entry{{Key: markLayouts()[Diverged].key(Diverged, lastZone), Value: "7"}}
+	full := []zonestore.Entry{{Key: markLayouts()[Diverged].key(Diverged, zonefile.Apex(lastZone)), Value: "7"}}
 	for i := 1; i < zonestore.MaxEntries; i++ {
 		full = append(full, zonestore.Entry{Key: markLayouts()[Diverged].key(Diverged, zoneName(i)), Value: "7"})
 	}
@@ -95,7 +96,7 @@ func TestStoreFilledByOlderRelease(t *testing.T) {
 	wantStored := func(after string, err error, want int) {
 		t.Helper()
 		got := restarted(s.Store).Marks(Diverged).All()
-		if _, guarded := got[lastZone]; err != nil || len(got) != want || !guarded {
+		if _, guarded := got[zonefile.Apex(lastZone)]; err != nil || len(got) != want || !guarded {
 			t.Fatalf("after %s (error: %v), %d marks are stored, want %d; that of %s is among them: %t", after, err, len(got), want, lastZone, guarded)
 		}
 	}
@@ -106,7 +107,7 @@ func TestStoreFilledByOlderRelease(t *testing.T) {
 	wantStored("three drains", s.Save(conditions.SavedState{Drains: drains}), len(full)-3)
 	s.Marks(Strips).Set(AllZones, Mark{Value: "1"})
 	wantStored("a mark of another kind", s.SaveMarks(), len(full)-4)
-	s.Marks(Diverged).Set("new.example.", Mark{Value: "7"})
+	s.Marks(Diverged).Set(zonefile.Apex("new.example."), Mark{Value: "7"})
 	wantStored("a new divergence", s.SaveMarks(), len(full)-4)
 	if n := strings.Count(log.String(), "serial-store-failed"); n != 1 || len(s.Marks(Diverged).All()) != len(full) {
 		t.Errorf("got %d warnings and %d marks in memory, want 1 and %d", n, len(s.Marks(Diverged).All()), len(full))
@@ -141,12 +142,12 @@ func TestKeysOfMarks(t *testing.T) {
 		{Subject: "peers", Name: "transfer.allow", Kind: "strip"},
 	} {
 		s := testState(t, slog.New(slog.DiscardHandler), monitor.New(monitor.Options{}))
-		s.Marks(MarkKind(key.Kind)).Set(key.Zone, Mark{"7", until})
+		s.Marks(MarkKind(key.Kind)).Set(zonefile.Apex(key.Zone), Mark{"7", until})
 		err := s.SaveMarks()
 		if got := s.Entries(key.Kind); err != nil || len(got) != 1 || got[0].Key != key || got[0].Value != "7" {
 			t.Errorf("the mark is stored as %+v (%v), want the key %+v", got, err, key)
 		}
-		if got, _ := restarted(s.Store).Marks(MarkKind(key.Kind)).Get(key.Zone); got.Value != "7" || !got.Until.Equal(until) {
+		if got, _ := restarted(s.Store).Marks(MarkKind(key.Kind)).Get(zonefile.Apex(key.Zone)); got.Value != "7" || !got.Until.Equal(until) {
 			t.Errorf("the mark %s is read as %+v, want 7 until %v", key.Kind, got, until)
 		}
 	}

@@ -41,51 +41,51 @@ func (st *Store) PreviousZones() []zonestore.ZoneInfo {
 }
 
 // RestoreDrains restores the drains of a former secondary zone, which may now have a file.
-func (st *Store) RestoreDrains(apex []byte) {
+func (st *Store) RestoreDrains(apex wire.Domain) {
 	if z, err := st.DB.LoadZone(apex); err == nil { // errors are reported when the zone is served
 		program, _ := st.Publisher.Programs.Compile(z, nil)
-		name := wire.NameString(apex)
+		name := apex.String()
 		st.Conditions.SetForeign(name, publish.DrainsOf(program, name))
 	}
 }
 
 // InheritDrains adopts the drains of a removed secondary zone that is now served from a file.
-func (st *Store) InheritDrains(apex []byte) {
+func (st *Store) InheritDrains(apex wire.Domain) {
 	if !st.WasRemoved(apex) {
 		return
 	}
 	if info, err := st.DB.Zone(apex); err == nil && publish.WasTransferred(&info) {
 		st.RestoreDrains(apex)
-		st.Conditions.TakeOver(wire.NameString(apex))
+		st.Conditions.TakeOver(apex.String())
 	}
 }
 
 // NoteFormerCopies handles zones that were secondary zones in the previous run but no longer are.
-func (st *Store) NoteFormerCopies(copies [][]byte) {
+func (st *Store) NoteFormerCopies(copies []wire.Domain) {
 	for _, apex := range copies {
 		if st.Settings.Secondary(apex) {
 			continue
 		}
-		name := wire.NameString(apex)
-		if st.World.Load().Zones.Get(apex) != nil {
+		name := apex.String()
+		if st.World.Load().Zones.Named(apex) != nil {
 			st.Conditions.TakeOver(name)
 		}
 		st.Conditions.SetForeign(name, nil)
 	}
-	st.NoteRemoved(time.Now(), slices.DeleteFunc(copies, func(apex []byte) bool {
-		return st.World.Load().Zones.Get(apex) != nil
+	st.NoteRemoved(time.Now(), slices.DeleteFunc(copies, func(apex wire.Domain) bool {
+		return st.World.Load().Zones.Named(apex) != nil
 	})...)
 }
 
 // GuessFileName returns the most likely name of a zone's file.
 func (st *Store) GuessFileName(z *zonestore.ZoneInfo) string {
-	if c := st.Settings.Config().ZoneOf(wire.NameString(z.Apex)); c != nil && c.File != "" {
+	if c := st.Settings.Config().ZoneOf(z.Apex.String()); c != nil && c.File != "" {
 		return c.File
 	}
 	if z.Newest.Origin == zonestore.FromFile && z.Newest.By != "" {
 		return z.Newest.By
 	}
-	name := cmp.Or(strings.ReplaceAll(strings.TrimSuffix(wire.NameString(z.Apex), "."), "/", "_"), "root") + zonedir.Suffix
+	name := cmp.Or(strings.ReplaceAll(strings.TrimSuffix(z.Apex.String(), "."), "/", "_"), "root") + zonedir.Suffix
 	list, _ := st.DB.History(z.Apex, math.MaxInt32) // on error, use the default name
 	for i := range list {
 		if v := &list[i]; v.Origin == zonestore.FromFile && v.By != "" {
@@ -105,7 +105,7 @@ func (st *Store) hasFile(name string) bool {
 }
 
 // ZonesRemoved records removed zones, and logs the reason and how to restore them.
-func (st *Store) ZonesRemoved(apexes [][]byte, why, back string) {
+func (st *Store) ZonesRemoved(apexes []wire.Domain, why, back string) {
 	if len(apexes) == 0 {
 		return
 	}
@@ -115,7 +115,7 @@ func (st *Store) ZonesRemoved(apexes [][]byte, why, back string) {
 			st.Log.Warn("more zones were removed: see geodns status", "event", "more-zones-removed", "zones", len(apexes)-i)
 			break
 		}
-		name := wire.NameString(apex)
+		name := apex.String()
 		remedy := "if that was a mistake, " + back
 		if st.DB != nil && workflow == problem.InPlace {
 			remedy += ", or " + workflow.RestoreZone(name)
@@ -134,7 +134,7 @@ func (st *Store) ZonesRemoved(apexes [][]byte, why, back string) {
 }
 
 // NoteRemoved records when zones were removed. The zero time marks them as served again.
-func (st *Store) NoteRemoved(at time.Time, apexes ...[]byte) {
+func (st *Store) NoteRemoved(at time.Time, apexes ...wire.Domain) {
 	if st.DB == nil || len(apexes) == 0 {
 		return
 	}
@@ -148,7 +148,7 @@ func (st *Store) NoteRemoved(at time.Time, apexes ...[]byte) {
 }
 
 // Served takes a zone off the removed and lost lists once it is served again.
-func (st *Store) Served(apex []byte) {
+func (st *Store) Served(apex wire.Domain) {
 	if st.Publisher.Serving(apex) == nil {
 		return
 	}
@@ -159,24 +159,23 @@ func (st *Store) Served(apex []byte) {
 }
 
 // WasRemoved reports whether a zone was removed but is still in the store.
-func (st *Store) WasRemoved(apex []byte) bool { return !st.zones.Get(apex).removed.IsZero() }
+func (st *Store) WasRemoved(apex wire.Domain) bool { return !st.zones.Get(apex).removed.IsZero() }
 
 // ForgetRemoved deletes zones from the store after removedRetention, unless other zones still depend on
 // them.
 func (st *Store) ForgetRemoved() {
-	for key := range st.zones.Where(func(z zoneState) bool { return !z.removed.IsZero() && time.Since(z.removed) > removedRetention }) {
-		apex := []byte(key)
+	for apex := range st.zones.Where(func(z zoneState) bool { return !z.removed.IsZero() && time.Since(z.removed) > removedRetention }) {
 		if len(st.Publisher.Programs.Dependents(apex)) > 0 || st.Publisher.Serving(apex) != nil {
 			continue
 		}
 		if err := st.DB.Forget(apex); err != nil {
 			st.CountError()
 			st.Log.Warn("cannot delete a removed zone's history", "event", "history-delete-failed",
-				"zone", wire.NameString(apex), "error", err)
+				"zone", apex.String(), "error", err)
 			continue
 		}
 		st.Conditions.ForgetSteps(apex)
-		st.clearMarks(wire.NameString(apex))
+		st.clearMarks(apex)
 		st.zones.Edit(apex, func(z *zoneState) { z.removed = time.Time{} })
 	}
 }
@@ -185,7 +184,7 @@ func (st *Store) ForgetRemoved() {
 func (st *Store) RemovedSince(t time.Time) []control.Removed {
 	list := []control.Removed{}
 	for apex, z := range st.zones.Where(func(z zoneState) bool { return z.removed.After(t) }) {
-		list = append(list, control.Removed{Name: wire.NameString([]byte(apex)), At: z.removed})
+		list = append(list, control.Removed{Name: apex.String(), At: z.removed})
 	}
 	slices.SortFunc(list, func(a, b control.Removed) int {
 		return cmp.Or(b.At.Compare(a.At), strings.Compare(a.Name, b.Name))

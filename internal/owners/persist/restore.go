@@ -16,19 +16,19 @@ import (
 // Unavailable returns an error if a zone's newest version can't be loaded, so that queries get
 // SERVFAIL instead of stale data. For a dynamic zone, only the store has that version, because
 // updates are not written to the file.
-func (st *Store) Unavailable(apex []byte) error {
+func (st *Store) Unavailable(apex wire.Domain) error {
 	intact := st.Err == nil && st.Lost(apex) == nil
 	if intact || !st.mayHaveUpdates(apex) {
 		return nil
 	}
 	if st.Err != nil {
-		return fmt.Errorf("cannot load the dynamic updates for %s from the store: %w", wire.NameString(apex), st.Err)
+		return fmt.Errorf("cannot load the dynamic updates for %s from the store: %w", apex.String(), st.Err)
 	}
 	return st.Lost(apex)
 }
 
 // Lost returns why a local zone's newest version is corrupt, as long as nothing replaces it, or nil.
-func (st *Store) Lost(apex []byte) error { return st.zones.Get(apex).lost }
+func (st *Store) Lost(apex wire.Domain) error { return st.zones.Get(apex).lost }
 
 // AnyLost reports whether Lost returns an error for any zone.
 func (st *Store) AnyLost() bool {
@@ -36,7 +36,7 @@ func (st *Store) AnyLost() bool {
 }
 
 // lostRemedy puts better remedies before a restore, which would replace the members' whole copies.
-func (st *Store) lostRemedy(apex []byte, restore string) string {
+func (st *Store) lostRemedy(apex wire.Domain, restore string) string {
 	switch {
 	case !allowsLasting(st.Settings.Zones().Zone(apex).Granted) && !st.mayHaveUpdates(apex):
 		return "wait: this server takes it from another one, or from its file, once it accepts changes as the primary"
@@ -48,11 +48,13 @@ func (st *Store) lostRemedy(apex []byte, restore string) string {
 }
 
 // Recovered clears Lost.
-func (st *Store) Recovered(apex []byte) { st.zones.Edit(apex, func(z *zoneState) { z.lost = nil }) }
+func (st *Store) Recovered(apex wire.Domain) {
+	st.zones.Edit(apex, func(z *zoneState) { z.lost = nil })
+}
 
 // CheckLost detects lost dynamic updates before a zone is first served. Serving the file alone
 // would overwrite the secondaries' copies, which may be the only ones left.
-func (st *Store) CheckLost(apex []byte) {
+func (st *Store) CheckLost(apex wire.Domain) {
 	if st.Publisher.Serving(apex) != nil || !st.StoresUpdates(apex) {
 		return
 	}
@@ -62,8 +64,8 @@ func (st *Store) CheckLost(apex []byte) {
 }
 
 // noteLost handles a zone whose stored data is corrupt.
-func (st *Store) noteLost(apex []byte, err error) {
-	name := wire.NameString(apex)
+func (st *Store) noteLost(apex wire.Domain, err error) {
+	name := apex.String()
 	switch {
 	case st.mayHaveUpdates(apex):
 		if st.zones.Edit(apex, func(z *zoneState) { z.lost = err }).lost != nil {
@@ -93,7 +95,7 @@ func (st *Store) noteLost(apex []byte, err error) {
 
 // StoresUpdates reports whether a local zone may have dynamic updates, and has a store for them. ACME challenges do
 // not count, because their loss harms nobody.
-func (st *Store) StoresUpdates(apex []byte) bool {
+func (st *Store) StoresUpdates(apex wire.Domain) bool {
 	if st.DB == nil {
 		return false
 	}
@@ -104,7 +106,7 @@ func (st *Store) StoresUpdates(apex []byte) bool {
 }
 
 // grantsLastingUpdates reports whether some key may change more than ACME challenges.
-func (st *Store) grantsLastingUpdates(apex []byte) bool {
+func (st *Store) grantsLastingUpdates(apex wire.Domain) bool {
 	return allowsLasting(st.Settings.Zones().Zone(apex).Updates)
 }
 
@@ -118,7 +120,7 @@ func allowsLasting(keys map[string]update.Grants) bool {
 }
 
 // mayHaveUpdates is like StoresUpdates for a zone that is not served, and whose records or store may be lost.
-func (st *Store) mayHaveUpdates(apex []byte) bool {
+func (st *Store) mayHaveUpdates(apex wire.Domain) bool {
 	rules := st.Settings.Zones()
 	if st.grantsLastingUpdates(apex) {
 		return true
@@ -138,7 +140,7 @@ func (st *Store) mayHaveUpdates(apex []byte) bool {
 }
 
 // LacksUpdates reports whether a secondary's serial may stand for updates that the stored zone does not have.
-func (st *Store) LacksUpdates(apex []byte, theirs uint32) bool {
+func (st *Store) LacksUpdates(apex wire.Domain, theirs uint32) bool {
 	if !st.StoresUpdates(apex) {
 		return false
 	}
@@ -150,7 +152,7 @@ func (st *Store) LacksUpdates(apex []byte, theirs uint32) bool {
 
 // RestoreLocal loads a local zone from the store, which may have changes that are not in the file. It
 // does nothing if the zone is already served, or waits for geodns zone restore, and reports whether it is served afterwards.
-func (st *Store) RestoreLocal(apex []byte) bool {
+func (st *Store) RestoreLocal(apex wire.Domain) bool {
 	isRestorable := st.DB != nil && st.Publisher.Serving(apex) == nil && st.Lost(apex) == nil
 	if isRestorable && !st.Publisher.MustStayRemoved(apex) {
 		st.RestoreZone(apex, nil) // the file's problems were already logged
@@ -161,7 +163,7 @@ func (st *Store) RestoreLocal(apex []byte) bool {
 // RestoreZone serves the stored version of a zone. If the data is corrupt, a secondary zone is
 // transferred again, a dynamic zone waits for geodns zone restore, and any other zone is served
 // from its file with a newer serial.
-func (st *Store) RestoreZone(apex []byte, report func([]steer.Problem)) {
+func (st *Store) RestoreZone(apex wire.Domain, report func([]steer.Problem)) {
 	z, err := st.DB.LoadZone(apex)
 	switch {
 	case errors.Is(err, zonestore.ErrNotFound):
@@ -173,13 +175,13 @@ func (st *Store) RestoreZone(apex []byte, report func([]steer.Problem)) {
 }
 
 // CopyProblemLogger returns a function that logs a secondary zone's steering problems.
-func (st *Store) CopyProblemLogger(apex []byte) func([]steer.Problem) {
+func (st *Store) CopyProblemLogger(apex wire.Domain) func([]steer.Problem) {
 	return func(problems []steer.Problem) {
 		var texts []string
 		for i := range problems[:min(len(problems), 5)] {
 			texts = append(texts, problems[i].Error())
 		}
-		name, text := wire.NameString(apex), strings.Join(texts, "; ")
+		name, text := apex.String(), strings.Join(texts, "; ")
 		if st.zones.Edit(apex, func(z *zoneState) { z.problems = text }).problems != text {
 			message := "transferred zone has steering warnings: review them on the primary"
 			if slices.ContainsFunc(problems, func(p steer.Problem) bool { return !p.Warning || p.Rule == steer.RuleInstead }) {

@@ -96,7 +96,7 @@ func (s *stateStore) Load() (all conditions.SavedState, err error) {
 		case st.Kind == kindActive && rule:
 			s.Log.Info("active choice of a failover restored", "event", "failover-restored", "name", st.Name, "type", types,
 				"step", st.Value, "since", st.From.UTC(), "by", st.By, "reason", st.Reason)
-			owner := strings.TrimSuffix(zonefile.Apex(st.Name), zonefile.Apex(st.Zone))
+			owner := strings.TrimSuffix(string(zonefile.Apex(st.Name)), string(zonefile.Apex(st.Zone)))
 			restoreFailover(all.Zones, st.Zone, append([]byte{byte(parseTypes(types))}, owner...),
 				steer.FailoverState{Step: st.Value, Since: st.From, Back: st.Until, By: st.By, Reason: st.Reason})
 		}

@@ -57,7 +57,7 @@ type Store struct {
 	New bool
 	// Interim holds the serials, by apex, that this process gave its own zones while the store was locked. Set it
 	// before Open.
-	Interim map[string]uint32
+	Interim map[wire.Domain]uint32
 
 	found      fs.FileInfo            // of the file before Open, or nil
 	encodeSent func() json.RawMessage // see KeepSent; nil after Close
@@ -154,7 +154,7 @@ func (st *Store) Replace(put []zonestore.Entry, forget ...zonestore.Key) (err er
 }
 
 // Serials returns the serials that were last served, if the store is unusable.
-func (st *Store) Serials() map[string]uint32 {
+func (st *Store) Serials() map[wire.Domain]uint32 {
 	if st.Err == nil {
 		return nil
 	}
@@ -168,7 +168,7 @@ func (st *Store) Serials() map[string]uint32 {
 }
 
 // PublishFailed implements publish.Options.Failed.
-func (st *Store) PublishFailed(apex []byte, what publish.Trouble, err error) {
+func (st *Store) PublishFailed(apex wire.Domain, what publish.Trouble, err error) {
 	level, key := slog.LevelError, "error"
 	switch what {
 	case publish.StoreFailed:
@@ -178,7 +178,7 @@ func (st *Store) PublishFailed(apex []byte, what publish.Trouble, err error) {
 	case publish.CompactionFailed:
 		level = slog.LevelWarn
 	}
-	st.Log.Log(context.Background(), level, string(what), "event", what.Event(), "zone", wire.NameString(apex), key, err)
+	st.Log.Log(context.Background(), level, string(what), "event", what.Event(), "zone", apex.String(), key, err)
 }
 
 // SetLimits applies the configured journal limits.
@@ -199,8 +199,8 @@ func (st *Store) Problems() (list []problem.Problem) {
 		return list
 	}
 	for apex, z := range st.zones.Where(func(z zoneState) bool { return z.lost != nil }) {
-		name := wire.NameString([]byte(apex))
-		remedy := st.lostRemedy([]byte(apex), "run geodns zone restore "+name+" (try --dry-run first)")
+		name := apex.String()
+		remedy := st.lostRemedy(apex, "run geodns zone restore "+name+" (try --dry-run first)")
 		add(problem.UpdatesLost, name, z.lost.Error(), remedy)
 	}
 	if st.DB == nil {

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"geodns/internal/change/publish"
-	"geodns/internal/dns/wire"
 	"geodns/internal/zonestore"
 )
 
@@ -42,7 +41,7 @@ func (st *Store) ForgetUnpublished() {
 		if err := st.DB.Forget(z.Apex); err != nil {
 			st.CountError()
 			st.Log.Warn("cannot delete a version that the fleet has not published", "event", "history-delete-failed",
-				"zone", wire.NameString(z.Apex), "error", err)
+				"zone", z.Apex.String(), "error", err)
 		}
 	}
 }

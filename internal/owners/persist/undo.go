@@ -16,10 +16,10 @@ func (st *Store) ChangesBackTo(z *zone.Zone, serial uint32) (*zone.Changeset, er
 	if st.DB == nil {
 		return nil, ErrNone
 	}
-	st.Publisher.Storage.WaitStored(z.Apex())
+	st.Publisher.Storage.WaitStored(z.Domain())
 	var net zone.Net
 	reached := errors.New("the version was reached")
-	err := st.DB.Journal(z.Apex(), serial, func(c *zonestore.Change) error {
+	err := st.DB.Journal(z.Domain(), serial, func(c *zonestore.Change) error {
 		net.Add(&zone.Changeset{Del: c.Del, Add: c.Add})
 		if c.Serial == z.Serial() {
 			return reached // ignore versions newer than z

@@ -6,7 +6,6 @@ import (
 
 	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
-	"geodns/internal/dns/wire"
 )
 
 // refusalShown is how long a refused change is reported, if no later one shows that the store works again.
@@ -24,7 +23,7 @@ func (st *Store) WriteProblems() (list []problem.Problem) {
 		list = append(list, problem.Problem{Code: problem.StoreFailed, Text: text, Remedy: remedy})
 	}
 	if f := st.Publisher.Storage.LastWriteFailure(); f != nil && time.Since(f.At) < refusalShown {
-		zone := wire.NameString(f.Apex)
+		zone := f.Apex.String()
 		text := fmt.Sprintf("cannot write to the store %s, so the last update or command was refused (zone %s, at %s): %v",
 			path, zone, f.At.UTC().Format(time.RFC3339), f.Err)
 		list = append(list, problem.Problem{Code: problem.StoreRefusesChanges, Zone: zone, Text: text, Remedy: remedy})

@@ -22,17 +22,17 @@ import (
 )
 
 // logAhead logs the first zone in which a secondary ignores our changes.
-func (pr *Primary) logAhead(apex []byte, peer netip.AddrPort, serial uint32) {
+func (pr *Primary) logAhead(apex wire.Domain, peer netip.AddrPort, serial uint32) {
 	if _, logged := pr.loggedAhead.LoadOrStore(peer, nil); !logged {
 		pr.Log.Warn("secondary has a newer zone version and is ignoring local changes: check whether it was promoted to primary",
 			"event", "secondary-ahead",
-			"secondary", peer, "zone", wire.NameString(apex), "serial", serial, "remedy", "see geodns status --peers")
+			"secondary", peer, "zone", apex.String(), "serial", serial, "remedy", "see geodns status --peers")
 	}
 }
 
 // raiseSerial republishes a zone with a serial newer than the secondary's. It returns false if that fails.
-func (pr *Primary) raiseSerial(apex []byte, peer netip.AddrPort, serial uint32) bool {
-	name := wire.NameString(apex)
+func (pr *Primary) raiseSerial(apex wire.Domain, peer netip.AddrPort, serial uint32) bool {
+	name := apex.String()
 	var raised uint32
 	err := pr.Publisher.Edit(apex, publish.KindSerial, func(cur *zone.Zone) []publish.Version {
 		if dnssec.Presigned(cur) || !wire.NewerSerial(serial+1, cur.Serial()) {
@@ -65,17 +65,17 @@ func (pr *Primary) raiseSerial(apex []byte, peer netip.AddrPort, serial uint32) 
 
 // copiesAhead returns the copies that an edit would have to pass. It returns none if one of them must never be passed.
 func (pr *Primary) copiesAhead(z *zone.Zone) (list []converge.Lead) {
-	leads := pr.watcher.Leads(z.Apex())
+	leads := pr.watcher.Leads(z.Domain())
 	unpolled := func(c copies.Copy) bool { return !c.Polled && wire.NewerSerial(c.Serial, z.Serial()) }
-	for _, c := range pr.ledger.selectCopies(z.Apex(), unpolled) {
-		if pr.Settings.Zones().Zone(z.Apex()).Notifies(c.Peer) {
+	for _, c := range pr.ledger.selectCopies(z.Domain(), unpolled) {
+		if pr.Settings.Zones().Zone(z.Domain()).Notifies(c.Peer) {
 			leads = append(leads, converge.Lead{Peer: c.Peer, Serial: c.Serial})
 		}
 	}
 	for _, l := range leads {
 		switch {
 		case !wire.NewerSerial(l.Serial, z.Serial()), pr.Settings.GuardFor(l.Peer) != nil:
-		case pr.isCatalog(z.Apex()) && pr.isMember(l.Peer): // members compare their histories; see package role
+		case pr.isCatalog(z.Domain()) && pr.isMember(l.Peer): // members compare their histories; see package role
 		case pr.isFenced(z, l.Serial):
 			return nil
 		default:
@@ -86,7 +86,7 @@ func (pr *Primary) copiesAhead(z *zone.Zone) (list []converge.Lead) {
 }
 
 // NewerSerial implements publish.Secondaries.
-func (pr *Primary) NewerSerial(apex []byte) (serial uint32, newer bool) {
+func (pr *Primary) NewerSerial(apex wire.Domain) (serial uint32, newer bool) {
 	z := pr.Publisher.Serving(apex)
 	if z == nil {
 		return 0, false
@@ -105,7 +105,7 @@ func (pr *Primary) Ceiling(z *zone.Zone) (c publish.Ceiling) {
 		c.MemberAhead = c.MemberAhead || pr.isMember(l.Peer)
 	}
 	// The mark also protects a copy whose secondary has been away since the start.
-	if theirs := pr.diverged.serial(z.Apex()); theirs.ok && theirs.n-z.Serial() <= 1 && pr.store.LacksUpdates(z.Apex(), theirs.n) {
+	if theirs := pr.diverged.serial(z.Domain()); theirs.ok && theirs.n-z.Serial() <= 1 && pr.store.LacksUpdates(z.Domain(), theirs.n) {
 		c.Reached = true
 	}
 	return c
@@ -118,7 +118,7 @@ type Members interface {
 	// AllFollow reports whether all of them are heard, and have this server's term.
 	AllFollow() bool
 	// BeginUpdate is role.Auto.BeginUpdate. It requires fleet.etcd.
-	BeginUpdate(zone string) (acknowledge func() error)
+	BeginUpdate(zone wire.Domain) (acknowledge func() error)
 }
 
 // isFenced returns copies.Setting.Fenced for a secondary's serial.
@@ -136,7 +136,7 @@ func (pr *Primary) isChallenged(z *zone.Zone) bool {
 	}
 	var jumped time.Time
 	var memberJumped, memberFarAhead bool
-	for _, l := range pr.watcher.Leads(z.Apex()) {
+	for _, l := range pr.watcher.Leads(z.Domain()) {
 		if pr.Settings.GuardFor(l.Peer) == nil {
 			jumped = due.Later(jumped, l.Jumped)
 		}
@@ -150,7 +150,7 @@ func (pr *Primary) isChallenged(z *zone.Zone) bool {
 }
 
 // serialToWrite returns the lowest serial that passes theirs, and that of every other secondary.
-func (pr *Primary) serialToWrite(apex []byte, theirs uint32) uint32 {
+func (pr *Primary) serialToWrite(apex wire.Domain, theirs uint32) uint32 {
 	if newest, ok := pr.NewerSerial(apex); ok && wire.NewerSerial(newest, theirs) {
 		return newest + 1
 	}
@@ -159,7 +159,7 @@ func (pr *Primary) serialToWrite(apex []byte, theirs uint32) uint32 {
 
 // aheadRemedy says how to pass the serial of a secondary that was not promoted.
 func (pr *Primary) aheadRemedy(peer netip.AddrPort, name string, theirs uint32) string {
-	apex := []byte(zonefile.Apex(name))
+	apex := zonefile.Apex(name)
 	if pr.isCatalog(apex) {
 		return "list its zones with " + digCommand(peer, name) + ", and restore those that are missing here; " +
 			"geodns reload --force then raises the catalog's serial, and the secondaries delete all other zones"
@@ -174,7 +174,7 @@ func (pr *Primary) aheadRemedy(peer netip.AddrPort, name string, theirs uint32) 
 // ceilingWarnings lists the zones that have no serial left below a secondary's.
 func (pr *Primary) ceilingWarnings() (list []problem.Problem) {
 	for s := range pr.World.Load().Zones.Each {
-		if s.Zone == nil || pr.isCatalog(s.Apex()) {
+		if s.Zone == nil || pr.isCatalog(s.Domain()) {
 			continue
 		}
 		name, next := wire.NameString(s.Apex()), s.Zone.Serial()+1

@@ -13,6 +13,7 @@ import (
 	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/config"
+	"geodns/internal/dns/wire"
 	"geodns/internal/transfer/converge"
 	"geodns/internal/transfer/fetch"
 )
@@ -28,11 +29,11 @@ type surroundings struct {
 
 func (*surroundings) Unchallenged(after time.Time) bool { return time.Since(after) > time.Minute }
 
-func (*surroundings) Watched([]byte) []converge.Peer {
+func (*surroundings) Watched(wire.Domain) []converge.Peer {
 	return []converge.Peer{{Addr: memberAddr}, {Addr: outsideAddr}}
 }
 
-func (s *surroundings) Poll(_ context.Context, p converge.Peer, _ []byte) (fetch.SOAResult, error) {
+func (s *surroundings) Poll(_ context.Context, p converge.Peer, _ wire.Domain) (fetch.SOAResult, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return fetch.SOAResult{Serial: s.serials[p.Addr]}, nil
@@ -47,10 +48,10 @@ func (s *surroundings) setSerials(to serials) {
 }
 
 // startPrimary returns a primary that serves one zone with serial 10, and watches it on both servers.
-func (s *surroundings) startPrimary(t *testing.T) (pr *Primary, apex []byte) {
+func (s *surroundings) startPrimary(t *testing.T) (pr *Primary, apex wire.Domain) {
 	cfg := config.Default()
 	cfg.Fleet.Servers = []config.Member{{Name: "ns2", Address: memberAddr}}
-	cfg.Transfer.Notify = s.Watched(nil)
+	cfg.Transfer.Notify = s.Watched("")
 	pr = newPrimary(t, cfg, t.TempDir())
 	pr.Members = s
 	pr.watcher = converge.New(converge.Options{Peers: s})
@@ -59,10 +60,10 @@ func (s *surroundings) startPrimary(t *testing.T) (pr *Primary, apex []byte) {
 		t.Fatal(err)
 	}
 	z := zonedir.ReadFile(file).Zone
-	pr.Publisher.Publish([]publish.Change{{Apex: z.Apex(), Zone: z}})
+	pr.Publisher.Publish([]publish.Change{{Apex: z.Domain(), Zone: z}})
 	go pr.watcher.Run(t.Context())
-	pr.watcher.Published(z.Apex(), z.Serial())
-	return pr, z.Apex()
+	pr.watcher.Published(z.Domain(), z.Serial())
+	return pr, z.Domain()
 }
 
 // Regression: a thawed primary believed the reports that had waited in its socket, and passed its successor's serial.

@@ -35,7 +35,7 @@ type briefer struct {
 
 	mu sync.Mutex
 	// known holds, by apex, the newest serial whose drains this server has applied.
-	known map[string]uint32
+	known map[wire.Domain]uint32
 	asked sync.Map // the zones and secondaries that late need not ask again
 }
 
@@ -56,7 +56,7 @@ func (b *briefer) fetch(ctx context.Context, zones []*world.Served, absence time
 			continue
 		}
 		timers := s.Steering.MayMiss(absence)
-		z := rules.Zone(s.Apex())
+		z := rules.Zone(s.Domain())
 		for _, p := range z.Notify {
 			keys := briefingKeys(&z.Zone, p)
 			if len(keys) == 0 || s.Steering.Copy {
@@ -69,14 +69,14 @@ func (b *briefer) fetch(ctx context.Context, zones []*world.Served, absence time
 			if secondaries[p] == nil {
 				secondaries[p] = b.pr.secondaryAt(p.Addr, keys)
 			}
-			secondaries[p].Zones = append(secondaries[p].Zones, s.Apex())
+			secondaries[p].Zones = append(secondaries[p].Zones, s.Domain())
 		}
-		for _, p := range rules.Primaries[string(s.Apex())] {
+		for _, p := range rules.Primaries[s.Domain()] {
 			if primaries[p] == nil {
 				primaries[p] = &report.Peer{Server: b.Settings.Primary(p), Keys: []string{p.Key}}
 			}
 			if timers {
-				primaries[p].Zones = append(primaries[p].Zones, s.Apex())
+				primaries[p].Zones = append(primaries[p].Zones, s.Domain())
 			}
 		}
 	}
@@ -101,21 +101,21 @@ func briefingKeys(z *transfer.Zone, p notify.Peer) []string {
 }
 
 // decides reports whether a server in a zone's transfer.notify is asked with a key from transfer.decisions.
-func (b *briefer) decides(apex []byte, at netip.AddrPort) bool {
+func (b *briefer) decides(apex wire.Domain, at netip.AddrPort) bool {
 	z := b.Settings.Zones().Zone(apex)
 	return slices.ContainsFunc(z.Notify, func(p notify.Peer) bool { return p.Addr == at && len(gatherKeys(&z.Zone, p)) > 0 })
 }
 
 // late fetches the briefing of a secondary that is ahead, unless it has been applied. Call
 // the result once the serial has been dealt with.
-func (b *briefer) late(apex []byte, at netip.AddrPort) (apply func()) {
+func (b *briefer) late(apex wire.Domain, at netip.AddrPort) (apply func()) {
 	z := b.Settings.Zones().Zone(apex)
 	i := slices.IndexFunc(z.Notify, func(p notify.Peer) bool { return p.Addr == at && len(gatherKeys(&z.Zone, p)) > 0 })
-	if _, done := b.asked.LoadOrStore(at.String()+wire.NameString(apex), nil); done || i < 0 {
+	if _, done := b.asked.LoadOrStore(at.String()+apex.String(), nil); done || i < 0 {
 		return func() {}
 	}
 	peers := []*report.Peer{b.pr.secondaryAt(at, briefingKeys(&z.Zone, z.Notify[i]))}
-	peers[0].Zones = [][]byte{apex}
+	peers[0].Zones = []wire.Domain{apex}
 	ctx, cancel := context.WithTimeout(context.Background(), briefTimeout)
 	defer cancel()
 	list := report.Briefings(ctx, peers, b.Settings.Keys())
@@ -166,8 +166,8 @@ func (pr *Primary) CopyServed(z *zone.Zone) {
 	b, s := pr.briefer, pr.World.Load().Zones.Get(z.Apex())
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if _, ok := b.known[string(z.Apex())]; !ok && s.Program() != nil {
-		b.known[string(z.Apex())] = z.Serial()
+	if _, ok := b.known[z.Domain()]; !ok && s.Program() != nil {
+		b.known[z.Domain()] = z.Serial()
 		select {
 		case b.newZones <- s:
 		default: // the zone starts without the delays that are in progress elsewhere

@@ -33,11 +33,11 @@ type Catalog struct {
 	outdated due.Signal
 	held     atomic.Pointer[problem.Problem] // why the newest version was refused
 
-	mu       sync.Mutex      // held while building the catalog
-	name     string          // of the last produced catalog
-	complete *zone.Zone      // its last version, if that lists all zones taken from zonedir
-	excluded map[string]bool // settings.Zones.Listed when that version was made
-	unserved []string        // the zones that it omits, because their files are held or await keys
+	mu       sync.Mutex           // held while building the catalog
+	name     string               // of the last produced catalog
+	complete *zone.Zone           // its last version, if that lists all zones taken from zonedir
+	excluded map[wire.Domain]bool // settings.Zones.Listed when that version was made
+	unserved []string             // the zones that it omits, because their files are held or await keys
 }
 
 // Refresh schedules a call of Produce.
@@ -53,7 +53,7 @@ func (ct *Catalog) Rebuild() {
 
 // Produce updates the catalog of local zones. If force is set, it ignores shrink-limit, and passes the secondaries' serials.
 func (ct *Catalog) Produce(force bool) {
-	ct.produce(force, nil)
+	ct.produce(force, "")
 	if force {
 		ct.passSecondaries()
 	}
@@ -65,13 +65,13 @@ func (ct *Catalog) passSecondaries() {
 	if ct.name == "" {
 		return
 	}
-	if z := ct.Publisher.Serving([]byte(zonefile.Apex(ct.name))); z != nil {
+	if z := ct.Publisher.Serving(zonefile.Apex(ct.name)); z != nil {
 		for _, l := range ct.pr.copiesAhead(z) {
-			ct.pr.raiseSerial(z.Apex(), l.Peer, l.Serial)
+			ct.pr.raiseSerial(z.Domain(), l.Peer, l.Serial)
 		}
-		for _, c := range ct.pr.ledger.selectCopies(z.Apex(), isSuspect) {
+		for _, c := range ct.pr.ledger.selectCopies(z.Domain(), isSuspect) {
 			if c.Serial == z.Serial() && !ct.pr.isMember(c.Peer) {
-				ct.pr.raiseSerial(z.Apex(), c.Peer, c.Serial)
+				ct.pr.raiseSerial(z.Domain(), c.Peer, c.Serial)
 			}
 		}
 	}
@@ -85,31 +85,31 @@ func (ct *Catalog) nextSerial(old *zone.Zone) uint32 {
 	if old == nil {
 		return now
 	}
-	if ct.Settings.Config().Fleet.Self == "" && len(ct.pr.outsidePeers(old.Apex())) == 0 {
+	if ct.Settings.Config().Fleet.Self == "" && len(ct.pr.outsidePeers(old.Domain())) == 0 {
 		return now
 	}
 	return old.Serial() + 1
 }
 
 // AcceptRemoval updates the catalog, and ignores shrink-limit if the catalog loses no zone but this one.
-func (ct *Catalog) AcceptRemoval(apex []byte) { ct.produce(false, apex) }
+func (ct *Catalog) AcceptRemoval(apex wire.Domain) { ct.produce(false, apex) }
 
 // checkLoss applies shrink-limit to a new catalog. confirmed is a zone whose removal is intended, or nil.
-func (ct *Catalog) checkLoss(old, next *zone.Zone, confirmed []byte) error {
+func (ct *Catalog) checkLoss(old, next *zone.Zone, confirmed wire.Domain) error {
 	was, _ := catalog.Members(old)
 	is, _ := catalog.Members(next)
 	err := catalog.CheckLoss(was, is, ct.Settings.Config().ShrinkLimit, "geodns reload --force")
 	if err == nil {
 		return nil
 	}
-	if c := catalog.Compare(was, is); len(c.Reset) == 0 && len(c.Removed) == 1 && string(c.Removed[0].Name) == string(confirmed) {
+	if c := catalog.Compare(was, is); len(c.Reset) == 0 && len(c.Removed) == 1 && c.Removed[0].Name == confirmed {
 		return nil
 	}
 	ct.Reached.Add(limit.ZonesLost)
 	return err
 }
 
-func (ct *Catalog) produce(force bool, confirmed []byte) {
+func (ct *Catalog) produce(force bool, confirmed wire.Domain) {
 	ct.mu.Lock()
 	defer ct.mu.Unlock()
 	if !ct.Settings.Role().Phase.Writes() {
@@ -123,7 +123,7 @@ func (ct *Catalog) produce(force bool, confirmed []byte) {
 	if name == "" {
 		return
 	}
-	apex := []byte(zonefile.Apex(name))
+	apex := zonefile.Apex(name)
 	served := ct.Publisher.Serving(apex)
 	r := ct.Settings.Zones()
 	if ct.extend(served, r) {
@@ -175,7 +175,7 @@ func (ct *Catalog) passUnstored(z *zone.Zone, changes *zone.Changeset) (*zone.Zo
 	if ct.store.DB == nil {
 		return z, changes, nil
 	}
-	unstored, ok := ct.store.DB.Unstored(z.Apex())
+	unstored, ok := ct.store.DB.Unstored(z.Domain())
 	if !ok || wire.NewerSerial(z.Serial(), unstored) {
 		return z, changes, nil
 	}
@@ -206,10 +206,10 @@ func (ct *Catalog) members(r *settings.Zones, names []string) (list []catalog.Me
 	for _, name := range names {
 		switch apex := zonefile.Apex(name); {
 		case r.Lists(apex):
-		case leads && ct.World.Load().Zones.Get([]byte(apex)) == nil:
+		case leads && ct.World.Load().Zones.Named(apex) == nil:
 			ct.unserved = append(ct.unserved, name)
 		default:
-			list = append(list, catalog.Member{Name: []byte(apex)})
+			list = append(list, catalog.Member{Name: apex})
 		}
 	}
 	return list
@@ -221,7 +221,7 @@ func (ct *Catalog) inherited() (names []string) {
 		return nil
 	}
 	for s := range ct.World.Load().Zones.Each {
-		if ct.Settings.FromMembers(s.Apex()) {
+		if ct.Settings.FromMembers(s.Domain()) {
 			names = append(names, wire.NameString(s.Apex()))
 		}
 	}
@@ -233,14 +233,14 @@ func (ct *Catalog) install(z *zone.Zone, steps []*zone.Changeset) {
 	ct.pr.Numbered(z)
 	ct.Publisher.Install(z, steps, zonestore.FromCommand, ByCatalog, nil)
 	if ct.complete == z {
-		ct.complete = ct.Publisher.Serving(z.Apex())
+		ct.complete = ct.Publisher.Serving(z.Domain())
 	}
 }
 
 // end stops serving a produced catalog that was renamed or disabled. It stays in the store
 // so that members keep their labels if it is enabled again.
 func (ct *Catalog) end(name string) {
-	apex := []byte(zonefile.Apex(name))
+	apex := zonefile.Apex(name)
 	ct.held.Store(nil)
 	if !ct.Settings.Secondary(apex) && !ct.Dir.HasZone(name) {
 		ct.Publisher.Publish([]publish.Change{{Apex: apex}})

@@ -21,8 +21,8 @@ const (
 
 // readCopy transfers a secondary's copy, and compares it with our versions. It returns Unread if the copy has been replaced.
 func (pr *Primary) readCopy(z *zone.Zone, c copies.Copy) (*zone.Zone, copies.Contents) {
-	theirs := pr.fetchCopy(z.Apex(), c.Peer)
-	z = cmp.Or(pr.Publisher.Serving(z.Apex()), z)
+	theirs := pr.fetchCopy(z.Domain(), c.Peer)
+	z = cmp.Or(pr.Publisher.Serving(z.Domain()), z)
 	behind := wire.NewerSerial(z.Serial(), c.Serial)
 	replaced := theirs != nil && theirs.Serial() != c.Serial && !wire.NewerSerial(theirs.Serial(), z.Serial())
 	switch {
@@ -30,12 +30,12 @@ func (pr *Primary) readCopy(z *zone.Zone, c copies.Copy) (*zone.Zone, copies.Con
 		return nil, copies.Unread
 	case theirs == nil, replaced:
 		return nil, copies.Unreadable
-	case pr.isCatalog(z.Apex()):
+	case pr.isCatalog(z.Domain()):
 		return theirs, copies.CompareCatalogs(theirs, z)
 	}
 	var serials []uint32
 	var madeHere bool
-	pr.ledger.edit(z.Apex(), func(x *copies.Ledger) {
+	pr.ledger.edit(z.Domain(), func(x *copies.Ledger) {
 		serials = x.References(c)
 		madeHere = x.IsMadeHere(c.Serial)
 	})
@@ -54,7 +54,7 @@ func (pr *Primary) readCopy(z *zone.Zone, c copies.Copy) (*zone.Zone, copies.Con
 }
 
 // fetchCopy returns nil if the transfer fails. Many secondaries refuse it.
-func (pr *Primary) fetchCopy(apex []byte, peer netip.AddrPort) *zone.Zone {
+func (pr *Primary) fetchCopy(apex wire.Domain, peer netip.AddrPort) *zone.Zone {
 	listed, ok := pr.findOutsidePeer(apex, peer)
 	if !ok {
 		return nil
@@ -89,6 +89,6 @@ func (pr *Primary) remembersSerial(z *zone.Zone, serial uint32, madeHere bool) b
 	if !madeHere && !pr.isAlone() {
 		return pr.loadVersion(z, serial) != nil
 	}
-	info, err := pr.store.DB.Zone(z.Apex())
+	info, err := pr.store.DB.Zone(z.Domain())
 	return err == nil && info.Changes > 0 && !wire.NewerSerial(info.Oldest, serial)
 }

@@ -28,14 +28,14 @@ func (pr *Primary) gatherDecisions(ctx context.Context) {
 	choose.localOnly = true // another operator could replay the signed request
 	for _, z := range pr.primaryZonesWith((*steer.Rule).Shared) {
 		for _, p := range choose.peers(z) {
-			keys := gatherKeys(&pr.Settings.Zones().Zone(z.Apex()).Zone, p)
+			keys := gatherKeys(&pr.Settings.Zones().Zone(z.Domain()).Zone, p)
 			if len(keys) == 0 {
 				continue
 			}
 			if peers[p] == nil {
 				peers[p] = pr.secondaryAt(p.Addr, keys)
 			}
-			peers[p].Zones = append(peers[p].Zones, z.Apex())
+			peers[p].Zones = append(peers[p].Zones, z.Domain())
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, pr.Settings.Start.StartWait)
@@ -70,14 +70,14 @@ func gatherKeys(z *transfer.Zone, p notify.Peer) []string {
 }
 
 // adoptGathered adopts a secondary's failover decisions.
-func (pr *Primary) adoptGathered(apex []byte, serial uint32, records []wire.RR, from netip.AddrPort) error {
+func (pr *Primary) adoptGathered(apex wire.Domain, serial uint32, records []wire.RR, from netip.AddrPort) error {
 	pr.judgeBriefedSerial(apex, from, serial)
 	return pr.Conditions.Adopt(apex, records, from.Addr().String())
 }
 
 // judgeBriefedSerial acts on a secondary's serial before its decisions and drains are published. Otherwise they might get
 // a serial that the secondary already has, and never be transferred, or replace a version that is ahead.
-func (pr *Primary) judgeBriefedSerial(apex []byte, from netip.AddrPort, serial uint32) {
+func (pr *Primary) judgeBriefedSerial(apex wire.Domain, from netip.AddrPort, serial uint32) {
 	if z := pr.Publisher.Serving(apex); z != nil && serial != 0 && (pr.store.New || wire.NewerSerial(serial, z.Serial())) {
 		pr.judgeSighting(apex, copies.Sighting{Peer: from, Serial: serial})
 	}

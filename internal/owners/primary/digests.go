@@ -14,7 +14,7 @@ import (
 )
 
 // askSecondary queries a secondary's serial, and compares digests unless its copy is meant to differ.
-func (pr *Primary) askSecondary(ctx context.Context, p converge.Peer, apex []byte) (fetch.SOAResult, error) {
+func (pr *Primary) askSecondary(ctx context.Context, p converge.Peer, apex wire.Domain) (fetch.SOAResult, error) {
 	server := pr.Settings.Server(p.Addr, p.Key)
 	if z := pr.Publisher.Serving(apex); z != nil && pr.Settings.Access(apex).SendsAll(p.Addr.Addr(), p.Key) {
 		return fetch.Compare(ctx, server, z, pr.Settings.Keys())
@@ -43,9 +43,8 @@ func differing(peers []control.Peer) (list []problem.Problem) {
 // abandonedWarnings lists the secondaries that got a version here which has lost to another primary's. That primary
 // sees only their serials, so it cannot tell.
 func (pr *Primary) abandonedWarnings() (list []problem.Problem) {
-	for key, deliveries := range collect(pr.ledger, (*copies.Ledger).Abandoned) {
-		apex := []byte(key)
-		z, name := pr.Publisher.Serving(apex), wire.NameString(apex)
+	for apex, deliveries := range collect(pr.ledger, (*copies.Ledger).Abandoned) {
+		z, name := pr.Publisher.Serving(apex), apex.String()
 		for _, d := range deliveries {
 			listed := slices.ContainsFunc(pr.outsidePeers(apex), func(p converge.Peer) bool { return p.Addr.Addr() == d.To })
 			if z == nil || !listed || !d.ConflictsWith(z) {

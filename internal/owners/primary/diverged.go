@@ -16,26 +16,26 @@ import (
 // AcceptZone.
 
 // diverge records that a secondary has a zone version unknown to this server.
-func (pr *Primary) diverge(apex []byte, peer netip.AddrPort, serial uint32) {
+func (pr *Primary) diverge(apex wire.Domain, peer netip.AddrPort, serial uint32) {
 	if !pr.diverged.raiseTo(apex, serial) {
 		return
 	}
 	if !pr.Settings.Role().Phase.Writes() {
 		return // another member probably has that version
 	}
-	name := wire.NameString(apex)
+	name := apex.String()
 	pr.Log.Error("secondary has a zone version unknown to this server: the local store may have been lost or restored from a backup",
 		"event", "zone-diverged",
 		"zone", name, "secondary", peer, "serial", serial, "remedy", pr.divergedRemedy(apex, serial))
 }
 
 // reviewDivergence ends a divergence once the copies of all listed secondaries are safe.
-func (pr *Primary) reviewDivergence(apex []byte) {
+func (pr *Primary) reviewDivergence(apex wire.Domain) {
 	if !pr.diverged.serial(apex).ok || pr.Settings.Secondary(apex) || !pr.HasZone(apex) {
 		return
 	}
 	if len(pr.peersUnless(apex, pr.outsidePeers(apex), copies.Copy.IsSafe)) == 0 {
-		pr.diverged.Clear(wire.NameString(apex))
+		pr.diverged.Clear(apex)
 		pr.Publisher.State.Refresh()
 		pr.Files.Retry(apex)
 	}
@@ -48,8 +48,8 @@ func (pr *Primary) reviewDivergences() {
 	}
 }
 
-func (pr *Primary) divergedRemedy(apex []byte, serial uint32) string {
-	name := wire.NameString(apex)
+func (pr *Primary) divergedRemedy(apex wire.Domain, serial uint32) string {
+	name := apex.String()
 	var peer netip.AddrPort
 	for _, c := range pr.ledger.selectCopies(apex, func(c copies.Copy) bool { return c.Serial == serial }) {
 		if c.Origin == copies.Foreign || !peer.IsValid() {
@@ -78,18 +78,18 @@ func digCommand(peer netip.AddrPort, name string) string {
 
 // DivergenceError returns an error if a secondary's newer version may hold the only copy of a
 // zone's dynamic records. Publishing a new version would destroy those records.
-func (pr *Primary) DivergenceError(apex []byte) (theirs uint32, err error) {
+func (pr *Primary) DivergenceError(apex wire.Domain) (theirs uint32, err error) {
 	theirs, refuses := pr.findRefusal(apex)
 	if !refuses {
 		return 0, nil
 	}
-	name := wire.NameString(apex)
+	name := apex.String()
 	return theirs,
 		fmt.Errorf("updates and edits to %s are refused: this server's store is new or may come from a backup, "+
 			"and serial %d on a secondary may be the only copy of the dynamic records; %s", name, theirs, pr.divergedRemedy(apex, theirs))
 }
 
-func (pr *Primary) findRefusal(apex []byte) (theirs uint32, refuses bool) {
+func (pr *Primary) findRefusal(apex wire.Domain) (theirs uint32, refuses bool) {
 	known := pr.diverged.serial(apex)
 	if !known.ok || pr.Settings.Secondary(apex) {
 		return 0, false
@@ -102,7 +102,7 @@ func (pr *Primary) findRefusal(apex []byte) (theirs uint32, refuses bool) {
 func (pr *Primary) divergedProblems() (list []problem.Problem) {
 	for _, apex := range pr.diverged.apexes() {
 		theirs := pr.diverged.serial(apex)
-		p := problem.Problem{Code: problem.ZoneDiverged, Zone: wire.NameString(apex)}
+		p := problem.Problem{Code: problem.ZoneDiverged, Zone: apex.String()}
 		if _, err := pr.DivergenceError(apex); err != nil {
 			p.Text = err.Error()
 			list = append(list, p)
@@ -122,9 +122,8 @@ func (pr *Primary) divergedProblems() (list []problem.Problem) {
 // equalSerialWarnings lists the copies that may differ under our serial, and cause no divergence.
 func (pr *Primary) equalSerialWarnings() (list []problem.Problem) {
 	isStale := func(c copies.Copy) bool { return c.Stale }
-	for key, all := range collect(pr.ledger, func(x *copies.Ledger) []copies.Copy { return x.Select(isStale) }) {
-		apex := []byte(key)
-		z, name := pr.Publisher.Serving(apex), wire.NameString(apex)
+	for apex, all := range collect(pr.ledger, func(x *copies.Ledger) []copies.Copy { return x.Select(isStale) }) {
+		z, name := pr.Publisher.Serving(apex), apex.String()
 		for _, c := range all {
 			if z == nil || c.Serial != z.Serial() || pr.diverged.serial(apex).ok || !pr.Settings.Zones().Zone(apex).Notifies(c.Peer) {
 				continue

@@ -27,7 +27,7 @@ const (
 
 // BeforeTransfer implements transfer.Zones.
 func (pr *Primary) BeforeTransfer(z *zone.Zone, to netip.Addr, key string, has *uint32) (ours bool) {
-	apex := z.Apex()
+	apex := z.Domain()
 	pr.Publisher.Storage.WaitStored(apex)
 	member := pr.Settings.IsMemberKey(key)
 	peers := pr.outsidePeers(apex)
@@ -64,13 +64,13 @@ func isSuspect(c copies.Copy) bool { return c.Pending && c.Origin == copies.Fore
 
 // WasSentWhole implements transfer.Zones.
 func (pr *Primary) WasSentWhole(z *zone.Zone, to netip.Addr, serial uint32) (sent bool) {
-	pr.ledger.edit(z.Apex(), func(x *copies.Ledger) { sent = x.WasSentWhole(z, to, serial) })
+	pr.ledger.edit(z.Domain(), func(x *copies.Ledger) { sent = x.WasSentWhole(z, to, serial) })
 	return sent
 }
 
 // lookBeforeUpdate asks the secondaries before a zone's first update, unless it comes from another primary. Later
 // updates wait only for the verdicts on foreign serials.
-func (pr *Primary) lookBeforeUpdate(apex []byte) {
+func (pr *Primary) lookBeforeUpdate(apex wire.Domain) {
 	first := !pr.zones.Edit(apex, func(z *zoneState) { z.updated = true }).updated
 	pr.ledger.edit(apex, func(x *copies.Ledger) { first = first && x.Start != copies.Inherited })
 	peers := pr.peersUnless(apex, pr.outsidePeers(apex), func(c copies.Copy) bool { return !first && !isSuspect(c) })
@@ -78,7 +78,7 @@ func (pr *Primary) lookBeforeUpdate(apex []byte) {
 }
 
 // outsidePeers returns a zone's listed secondaries, except the members.
-func (pr *Primary) outsidePeers(apex []byte) (peers []notify.Peer) {
+func (pr *Primary) outsidePeers(apex wire.Domain) (peers []notify.Peer) {
 	for _, p := range pr.Settings.Zones().Zone(apex).Notify {
 		if !pr.Settings.IsMemberKey(p.Key) && pr.Settings.Concerns(apex, p) {
 			peers = append(peers, p)
@@ -87,7 +87,7 @@ func (pr *Primary) outsidePeers(apex []byte) (peers []notify.Peer) {
 	return peers
 }
 
-func (pr *Primary) findOutsidePeer(apex []byte, addr netip.AddrPort) (notify.Peer, bool) {
+func (pr *Primary) findOutsidePeer(apex wire.Domain, addr netip.AddrPort) (notify.Peer, bool) {
 	for _, p := range pr.outsidePeers(apex) {
 		if p.Addr == addr {
 			return p, true
@@ -97,11 +97,11 @@ func (pr *Primary) findOutsidePeer(apex []byte, addr netip.AddrPort) (notify.Pee
 }
 
 // unheard includes the secondaries without a copy, because one that is still loading its copy gives the same answer.
-func (pr *Primary) unheard(apex []byte, peers []notify.Peer) []notify.Peer {
+func (pr *Primary) unheard(apex wire.Domain, peers []notify.Peer) []notify.Peer {
 	return pr.peersUnless(apex, peers, copies.Copy.IsJudged)
 }
 
-func (pr *Primary) peersUnless(apex []byte, peers []notify.Peer, omit func(copies.Copy) bool) (list []notify.Peer) {
+func (pr *Primary) peersUnless(apex wire.Domain, peers []notify.Peer, omit func(copies.Copy) bool) (list []notify.Peer) {
 	pr.ledger.edit(apex, func(x *copies.Ledger) {
 		list = slices.DeleteFunc(slices.Clone(peers), func(p notify.Peer) bool { return omit(*x.CopyAt(p.Addr)) })
 	})
@@ -109,7 +109,7 @@ func (pr *Primary) peersUnless(apex []byte, peers []notify.Peer, omit func(copie
 }
 
 // askUnheard asks those of the peers that have shown no serial of a zone, while a client waits.
-func (pr *Primary) askUnheard(apex []byte, peers []notify.Peer, client netip.Addr) {
+func (pr *Primary) askUnheard(apex wire.Domain, peers []notify.Peer, client netip.Addr) {
 	var asking sync.WaitGroup
 	for _, p := range pr.unheard(apex, peers) {
 		look := lookKey{p.Addr, client}
@@ -130,8 +130,8 @@ func (pr *Primary) askUnheard(apex []byte, peers []notify.Peer, client netip.Add
 }
 
 // lookAgain schedules a poll of a zone's secondaries. Otherwise one that is not behind would wait for minutes.
-func (pr *Primary) lookAgain(apex []byte) {
-	pr.looks.Store(string(apex), nil)
+func (pr *Primary) lookAgain(apex wire.Domain) {
+	pr.looks.Store(apex, nil)
 	pr.looksDue.Wake()
 }
 
@@ -144,10 +144,10 @@ func (pr *Primary) repeatLooks(ctx context.Context) {
 			return
 		case <-pr.looksDue:
 		}
-		var apexes [][]byte
+		var apexes []wire.Domain
 		for key := range pr.looks.Range {
 			pr.looks.Delete(key)
-			apexes = append(apexes, []byte(key.(string)))
+			apexes = append(apexes, key.(wire.Domain))
 		}
 		due.Sleep(ctx, pause)
 		for _, apex := range apexes {

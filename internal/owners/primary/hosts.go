@@ -12,6 +12,7 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/internal/base/due"
+	"geodns/internal/dns/wire"
 	"geodns/internal/owners/aliases"
 )
 
@@ -34,7 +35,7 @@ type hostTable struct {
 	loop due.Loop
 
 	mu       sync.Mutex
-	zones    map[string][]string // the hosts of each zone, by apex
+	zones    map[wire.Domain][]string // the hosts of each zone, by apex
 	hosts    map[string]*followedHost
 	queue    due.Queue
 	inFlight int
@@ -43,7 +44,7 @@ type hostTable struct {
 // hostSources connects a hostTable to the server.
 type hostSources struct {
 	// wanted returns the hosts that a zone needs now, in lower-case wire form. It is called with the table locked.
-	wanted func(apex []byte) []string
+	wanted func(apex wire.Domain) []string
 	// local returns a host's addresses from the zones here, or else the name to ask a resolver for.
 	local func(host string) (addrs []netip.Addr, outside string)
 	ask   func(ctx context.Context, name string, t uint16) (aliases.Reply, error)
@@ -67,14 +68,14 @@ type lookup struct {
 }
 
 func newHostTable(sources hostSources) *hostTable {
-	return &hostTable{hostSources: sources, loop: due.NewLoop(), zones: map[string][]string{}, hosts: map[string]*followedHost{}}
+	return &hostTable{hostSources: sources, loop: due.NewLoop(), zones: map[wire.Domain][]string{}, hosts: map[string]*followedHost{}}
 }
 
 // Follow adopts the hosts of a zone that is new, has changed or is gone.
-func (t *hostTable) Follow(apex []byte) {
+func (t *hostTable) Follow(apex wire.Domain) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	before := t.zones[string(apex)]
+	before := t.zones[apex]
 	now := t.wanted(apex)
 	if slices.Equal(before, now) {
 		return
@@ -97,9 +98,9 @@ func (t *hostTable) Follow(apex []byte) {
 		}
 	}
 	if len(now) == 0 {
-		delete(t.zones, string(apex))
+		delete(t.zones, apex)
 	} else {
-		t.zones[string(apex)] = now
+		t.zones[apex] = now
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"geodns/internal/dns/wire"
 	"geodns/internal/owners/aliases"
 )
 
@@ -38,7 +39,7 @@ func TestHostTable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &hostWorld{zones: map[string][]string{"a": {"ns"}, "b": {"ns"}}, failing: map[uint16]bool{dns.TypeA: true}}
 		table := newHostTable(hostSources{
-			wanted: func(apex []byte) []string { return w.zones[string(apex)] },
+			wanted: func(apex wire.Domain) []string { return w.zones[string(apex)] },
 			local:  func(host string) ([]netip.Addr, string) { return nil, host },
 			ask:    w.ask,
 			changed: func() {
@@ -53,8 +54,8 @@ func TestHostTable(t *testing.T) {
 			w.replies = map[uint16][]netip.Addr{dns.TypeA: {netip.MustParseAddr(a)}, dns.TypeAAAA: {netip.MustParseAddr(aaaa)}}
 		}
 		follow := func() {
-			table.Follow([]byte("a"))
-			table.Follow([]byte("b"))
+			table.Follow("a")
+			table.Follow("b")
 		}
 		drop := func(zone string) func() {
 			return func() {

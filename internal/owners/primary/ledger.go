@@ -12,7 +12,7 @@ import (
 // ledgers holds the copies.Ledger of each zone.
 type ledgers struct {
 	mu    sync.Mutex
-	zones map[string]*zoneLedger // by apex
+	zones map[wire.Domain]*zoneLedger // by apex
 	// kept is what the last clean stop has saved, by the zone's name, or nil. See persist.Store.KeepSent.
 	kept     map[string]copies.Kept
 	complete bool
@@ -27,7 +27,7 @@ type zoneLedger struct {
 }
 
 func newLedgers(kept json.RawMessage, complete bool) *ledgers {
-	l := &ledgers{zones: map[string]*zoneLedger{}, complete: complete}
+	l := &ledgers{zones: map[wire.Domain]*zoneLedger{}, complete: complete}
 	if json.Unmarshal(kept, &l.kept) != nil {
 		l.kept = nil
 		l.complete = false
@@ -35,39 +35,39 @@ func newLedgers(kept json.RawMessage, complete bool) *ledgers {
 	return l
 }
 
-func (l *ledgers) find(apex []byte) *zoneLedger {
+func (l *ledgers) find(apex wire.Domain) *zoneLedger {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	x := l.zones[string(apex)]
+	x := l.zones[apex]
 	if x == nil {
 		x = &zoneLedger{}
 		// An incomplete file may be older than the zone, and then says nothing about it.
-		if kept, ok := l.kept[wire.NameString(apex)]; ok || l.complete {
+		if kept, ok := l.kept[apex.String()]; ok || l.complete {
 			x.Ledger = copies.Resume(kept, l.complete)
 		}
-		l.zones[string(apex)] = x
+		l.zones[apex] = x
 	}
 	return x
 }
 
 // edit calls f with a zone's ledger. f must not block.
-func (l *ledgers) edit(apex []byte, f func(*copies.Ledger)) {
+func (l *ledgers) edit(apex wire.Domain, f func(*copies.Ledger)) {
 	x := l.find(apex)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	f(&x.Ledger)
 }
 
-func (l *ledgers) selectCopies(apex []byte, wanted func(copies.Copy) bool) (list []copies.Copy) {
+func (l *ledgers) selectCopies(apex wire.Domain, wanted func(copies.Copy) bool) (list []copies.Copy) {
 	l.edit(apex, func(x *copies.Ledger) { list = x.Select(wanted) })
 	return list
 }
 
 // collect returns the lists that are not empty, by apex.
-func collect[T any](l *ledgers, list func(*copies.Ledger) []T) map[string][]T {
+func collect[T any](l *ledgers, list func(*copies.Ledger) []T) map[wire.Domain][]T {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	all := map[string][]T{}
+	all := map[wire.Domain][]T{}
 	for apex, x := range l.zones {
 		if entries := list(&x.Ledger); entries != nil {
 			all[apex] = entries
@@ -88,7 +88,7 @@ func (pr *Primary) encodeLedgers() json.RawMessage {
 		}
 		pr.ledger.edit(apex, func(x *copies.Ledger) {
 			if kept := x.Keep(listed...); len(kept.Sent)+len(kept.Followers)+len(kept.Known) > 0 {
-				all[wire.NameString(apex)] = kept
+				all[apex.String()] = kept
 			}
 		})
 	}

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"geodns/internal/dns/wire"
-	"geodns/internal/dns/zonefile"
 	"geodns/internal/owners/persist"
 )
 
@@ -16,19 +15,19 @@ type serialMarks struct {
 	prefix string
 }
 
-func (m serialMarks) serial(apex []byte) optionalSerial {
-	mark, _ := m.Get(wire.NameString(apex))
+func (m serialMarks) serial(apex wire.Domain) optionalSerial {
+	mark, _ := m.Get(apex)
 	digits, found := strings.CutPrefix(mark.Value, m.prefix)
 	n, err := strconv.ParseUint(digits, 10, 32)
 	return optionalSerial{uint32(n), found && err == nil}
 }
 
-func (m serialMarks) setSerial(apex []byte, serial uint32) {
-	m.Set(wire.NameString(apex), persist.Mark{Value: m.prefix + strconv.FormatUint(uint64(serial), 10)})
+func (m serialMarks) setSerial(apex wire.Domain, serial uint32) {
+	m.Set(apex, persist.Mark{Value: m.prefix + strconv.FormatUint(uint64(serial), 10)})
 }
 
 // raiseTo sets a zone's mark, and returns false if that has this serial or a newer one already.
-func (m serialMarks) raiseTo(apex []byte, serial uint32) bool {
+func (m serialMarks) raiseTo(apex wire.Domain, serial uint32) bool {
 	if was := m.serial(apex); was.ok && !wire.NewerSerial(serial, was.n) {
 		return false
 	}
@@ -36,15 +35,15 @@ func (m serialMarks) raiseTo(apex []byte, serial uint32) bool {
 	return true
 }
 
-func (m serialMarks) apexes() (list [][]byte) {
+func (m serialMarks) apexes() (list []wire.Domain) {
 	for name := range m.All() {
-		list = append(list, []byte(zonefile.Apex(name)))
+		list = append(list, name)
 	}
 	return list
 }
 
 // clearPassedMarks deletes a zone's marks once its stored version is newer than their serials.
-func (pr *Primary) clearPassedMarks(apex []byte) {
+func (pr *Primary) clearPassedMarks(apex wire.Domain) {
 	passed := func(theirs optionalSerial) bool {
 		if !theirs.ok || pr.store.DB == nil {
 			return false
@@ -54,7 +53,7 @@ func (pr *Primary) clearPassedMarks(apex []byte) {
 	}
 	for _, marks := range []serialMarks{pr.recovered, pr.diverged, pr.passable} {
 		if passed(marks.serial(apex)) {
-			marks.Clear(wire.NameString(apex))
+			marks.Clear(apex)
 		}
 	}
 }

@@ -36,7 +36,7 @@ func secondaryHosts(z *zone.Zone) (hosts []string) {
 }
 
 // followedHosts implements hostSources.wanted.
-func (pr *Primary) followedHosts(apex []byte) []string {
+func (pr *Primary) followedHosts(apex wire.Domain) []string {
 	if !pr.Settings.Zones().Zone(apex).NotifyNS {
 		return nil
 	}
@@ -47,7 +47,7 @@ func (pr *Primary) followedHosts(apex []byte) []string {
 	hosts := secondaryHosts(z)
 	return slices.DeleteFunc(hosts[:min(len(hosts), maxNameServers)], func(host string) bool {
 		addrs, home := pr.World.Load().Addresses([]byte(host))
-		return len(addrs) > 0 && string(home.Apex()) == string(apex)
+		return len(addrs) > 0 && home.Domain() == apex
 	})
 }
 
@@ -144,7 +144,7 @@ func (s *selector) addresses(host string) lookup {
 // covered reports whether an address needs no "ns": it is this server's, a configured peer's, or in
 // fleet.servers, whose primary notifies the others.
 func (s *selector) covered(z *zone.Zone, a netip.Addr) bool {
-	listed := s.pr.Settings.Zones().Zone(z.Apex()).Notify
+	listed := s.pr.Settings.Zones().Zone(z.Domain()).Notify
 	member := s.pr.Settings.Config().Fleet.MemberWith(a) != nil
 	return member || s.isOwn(a) || slices.ContainsFunc(listed, func(p notify.Peer) bool { return p.Addr.Addr() == a })
 }

@@ -18,9 +18,9 @@ import (
 // announce sends NOTIFY to a zone's current peers, and stops notifying any that were removed.
 func (pr *Primary) announce(z *zone.Zone) {
 	if peers := pr.peersToNotify(z); len(peers) > 0 {
-		pr.notifier.Notify(z.Apex(), z.SOA(), peers)
+		pr.notifier.Notify(z.Domain(), z.SOA(), peers)
 	} else {
-		pr.notifier.Forget(z.Apex())
+		pr.notifier.Forget(z.Domain())
 	}
 }
 
@@ -28,7 +28,7 @@ func (pr *Primary) announce(z *zone.Zone) {
 // the previous process may have exited before secondaries got its last version.
 func (pr *Primary) announceAll(chosen func(*zone.Zone) bool) {
 	for s := range pr.World.Load().Zones.Each {
-		apex := s.Apex()
+		apex := s.Domain()
 		// Repeat if a new version appeared, so that the newest one is announced last.
 		for z, announced := pr.Publisher.Serving(apex), (*zone.Zone)(nil); z != announced; announced, z = z, pr.Publisher.Serving(apex) {
 			if z != nil && chosen(z) {
@@ -50,7 +50,7 @@ func (pr *Primary) peersToNotify(z *zone.Zone) []notify.Peer {
 func (pr *Primary) possibleConsumers(z *zone.Zone, known []notify.Peer) (peers []notify.Peer) {
 	cfg, rules := pr.Settings.Config(), pr.Settings.Zones()
 	name := wire.NameString(z.Apex())
-	if name != cfg.Catalog.Produce || cfg.Fleet.IsInternal(name) || !rules.Zone(z.Apex()).NotifyNS {
+	if name != cfg.Catalog.Produce || cfg.Fleet.IsInternal(name) || !rules.Zone(z.Domain()).NotifyNS {
 		return nil
 	}
 	for _, at := range pr.watcher.Addresses() {
@@ -64,7 +64,7 @@ func (pr *Primary) possibleConsumers(z *zone.Zone, known []notify.Peer) (peers [
 
 func (s *selector) peers(z *zone.Zone) []notify.Peer {
 	settings := s.pr.Settings
-	r := settings.Zones().Zone(z.Apex())
+	r := settings.Zones().Zone(z.Domain())
 	peers := slices.Clone(r.Notify)
 	if fleet := &settings.Config().Fleet; fleet.Self != "" && fleet.IsInternal(wire.NameString(z.Apex())) {
 		return slices.DeleteFunc(peers, func(p notify.Peer) bool { return !fleet.IsMemberKey(p.Key) })
@@ -74,7 +74,7 @@ func (s *selector) peers(z *zone.Zone) []notify.Peer {
 			peers = append(peers, notify.Peer{Addr: netip.AddrPortFrom(a, dnsPort)})
 		}
 	}
-	return slices.DeleteFunc(peers, func(p notify.Peer) bool { return !settings.Concerns(z.Apex(), p) })
+	return slices.DeleteFunc(peers, func(p notify.Peer) bool { return !settings.Concerns(z.Domain(), p) })
 }
 
 // reloadPeers gives each zone the peers that it should have now, and notifies those of the zones that differ.
@@ -90,7 +90,7 @@ func (pr *Primary) reloadPeers() {
 // followAll looks up the name servers that the zones need under the current settings.
 func (pr *Primary) followAll() {
 	for s := range pr.World.Load().Zones.Each {
-		pr.hosts.Follow(s.Apex())
+		pr.hosts.Follow(s.Domain())
 	}
 }
 
@@ -131,7 +131,7 @@ func (pr *Primary) peersChanged(z *zone.Zone) bool {
 	for _, p := range pr.peersToNotify(z) {
 		now[p] = true
 	}
-	for _, s := range pr.notifier.Status(z.Apex()) {
+	for _, s := range pr.notifier.Status(z.Domain()) {
 		last[notify.Peer{Addr: netip.MustParseAddrPort(s.Server), Key: s.Key}] = true
 	}
 	return !maps.Equal(now, last)
@@ -144,10 +144,12 @@ func (pr *Primary) Notify(z *zone.Zone) error {
 		return fmt.Errorf("no servers to notify for %s: %s", wire.NameString(z.Apex()),
 			pr.Settings.Workflows().Config.Apply("list its secondaries under transfer.notify in the configuration"))
 	}
-	pr.Publisher.Storage.WaitStored(z.Apex())
-	pr.notifier.Notify(z.Apex(), z.SOA(), peers)
+	pr.Publisher.Storage.WaitStored(z.Domain())
+	pr.notifier.Notify(z.Domain(), z.SOA(), peers)
 	return nil
 }
 
 // NotifyStatus returns the state of a zone's last NOTIFY to each peer.
-func (pr *Primary) NotifyStatus(apex []byte) []control.NotifyStatus { return pr.notifier.Status(apex) }
+func (pr *Primary) NotifyStatus(apex wire.Domain) []control.NotifyStatus {
+	return pr.notifier.Status(apex)
+}

@@ -47,7 +47,7 @@ type Primary struct {
 	// Members is set before Start on a server in fleet.servers.
 	Members Members
 	// Files is set before the zones are loaded. Retry reads a zone's file again, and does not block.
-	Files interface{ Retry(apex []byte) }
+	Files interface{ Retry(apex wire.Domain) }
 
 	store    *persist.Store
 	notifier *notify.Notifier
@@ -70,7 +70,7 @@ type Primary struct {
 	looksDue     due.Signal
 	failedLooks  failedLooks
 	atStart      *settings.Zones
-	notedSerials func() map[string]uint32 // see persist.Store.Serials
+	notedSerials func() map[wire.Domain]uint32 // see persist.Store.Serials
 
 	reconfigured due.Signal
 	loggedAhead  sync.Map // the secondaries that logAhead has logged
@@ -130,12 +130,12 @@ func New(parts *owners.Parts, store *persist.Store, write func(io.Writer, *zone.
 		Peers: pr, Notifier: pr.notifier, OnNoLongerAhead: func() { pr.Publisher.State.Refresh() }, Log: pr.Log,
 		IsCopy: pr.Settings.Secondary, Recheck: recheckDelay,
 	})
-	pr.updater = update.NewUpdater(pr.applyUpdates, func(apex []byte, updates int, err error) {
+	pr.updater = update.NewUpdater(pr.applyUpdates, func(apex wire.Domain, updates int, err error) {
 		if !errors.Is(err, publish.ErrHeld) {
 			store.CountError()
 		}
 		pr.Log.Error("dynamic updates failed with SERVFAIL", "event", "updates-failed",
-			"zone", wire.NameString(apex), "updates", updates, "error", err)
+			"zone", apex.String(), "updates", updates, "error", err)
 	}, func() int64 { return pr.Settings.Config().Limits.ZoneFile })
 	pr.updater.Reached = pr.Reached
 	return pr
@@ -152,7 +152,7 @@ func (pr *Primary) Start(ctx context.Context, work *sync.WaitGroup, reloading sy
 	work.Go(func() { pr.hosts.Run(ctx) })
 	for z := range pr.World.Load().Zones.Each {
 		if z.Zone != nil {
-			pr.watcher.Served(z.Apex(), z.Zone.Serial())
+			pr.watcher.Served(z.Domain(), z.Zone.Serial())
 		}
 	}
 	done, first := make(chan struct{}), pr.Settings.Zones() // a reload may replace them before the goroutine runs
@@ -202,30 +202,30 @@ func (pr *Primary) Watcher() *converge.Watcher { return pr.watcher }
 func (pr *Primary) Served(z *zone.Zone) {
 	moves := pr.moves.Load()
 	behind := pr.recordVersion(z)
-	if pr.ledger.selectCopies(z.Apex(), func(c copies.Copy) bool { return isSuspect(c) && !pr.isMember(c.Peer) }) != nil {
-		pr.lookAgain(z.Apex()) // this version may change the verdict
+	if pr.ledger.selectCopies(z.Domain(), func(c copies.Copy) bool { return isSuspect(c) && !pr.isMember(c.Peer) }) != nil {
+		pr.lookAgain(z.Domain()) // this version may change the verdict
 	}
 	pr.announce(z)
-	pr.clearPassedMarks(z.Apex())
-	pr.watcher.Published(z.Apex(), z.Serial())
+	pr.clearPassedMarks(z.Domain())
+	pr.watcher.Published(z.Domain(), z.Serial())
 	if pr.moves.Load() != moves {
 		pr.moved.Wake() // these calls may have undone the work of reloadPeers
 	}
-	pr.hosts.Follow(z.Apex())
+	pr.hosts.Follow(z.Domain())
 	if behind {
 		pr.Publisher.State.Refresh() // publish any drains that were held back while a secondary was ahead
 	}
 }
 
 // Gone stops notifying and watching secondaries for a zone that is no longer served.
-func (pr *Primary) Gone(apex []byte) {
+func (pr *Primary) Gone(apex wire.Domain) {
 	pr.notifier.Forget(apex)
 	pr.watcher.Forget(apex)
 	pr.hosts.Follow(apex)
 }
 
 // Watched implements converge.Peers. The secondaries of a local zone are the servers that get NOTIFY.
-func (pr *Primary) Watched(apex []byte) []converge.Peer {
+func (pr *Primary) Watched(apex wire.Domain) []converge.Peer {
 	switch z := pr.Publisher.Serving(apex); {
 	case z == nil:
 		return nil
@@ -238,7 +238,7 @@ func (pr *Primary) Watched(apex []byte) []converge.Peer {
 }
 
 // Poll implements converge.Peers.
-func (pr *Primary) Poll(ctx context.Context, p converge.Peer, apex []byte) (fetch.SOAResult, error) {
+func (pr *Primary) Poll(ctx context.Context, p converge.Peer, apex wire.Domain) (fetch.SOAResult, error) {
 	seen, err := pr.askSecondary(ctx, p, apex)
 	if hasAnswered(err) {
 		pr.failedLooks.forgetPeer(p.Addr)
@@ -248,7 +248,7 @@ func (pr *Primary) Poll(ctx context.Context, p converge.Peer, apex []byte) (fetc
 }
 
 // Changes implements send.Journal.
-func (pr *Primary) Changes(apex []byte, from uint32, f func(*send.Change) error) error {
+func (pr *Primary) Changes(apex wire.Domain, from uint32, f func(*send.Change) error) error {
 	return pr.store.DB.Journal(apex, from, func(c *zonestore.Change) error {
 		if c.NeedsFullTransfer() {
 			return errors.New(c.Note)
@@ -258,13 +258,13 @@ func (pr *Primary) Changes(apex []byte, from uint32, f func(*send.Change) error)
 }
 
 // Update queues a dynamic update, unless its zone is about to be removed.
-func (pr *Primary) Update(apex []byte, req *update.Request, key string, grants update.Grants, done func(wire.Rcode, error)) {
+func (pr *Primary) Update(apex wire.Domain, req *update.Request, key string, grants update.Grants, done func(wire.Rcode, error)) {
 	if pr.Settings.IsUnwanted(apex) {
 		done(wire.RcodeRefused, errors.New("this secondary zone is being removed; send updates to its primary"))
 		return
 	}
 	if pr.Settings.Role().Auto {
-		done = onceConfirmed(pr.Members.BeginUpdate(wire.NameString(apex)), done)
+		done = onceConfirmed(pr.Members.BeginUpdate(apex), done)
 	}
 	pr.updater.Submit(apex, req, key, grants, done)
 }
@@ -286,12 +286,12 @@ func onceConfirmed(acknowledge func() error, done func(wire.Rcode, error)) func(
 }
 
 // applyUpdates edits a zone, and schedules an update of its _state records if it may need one.
-func (pr *Primary) applyUpdates(apex []byte, edit func(*zone.Zone) []publish.Version) error {
+func (pr *Primary) applyUpdates(apex wire.Domain, edit func(*zone.Zone) []publish.Version) error {
 	if pr.store.DB == nil {
 		return cmp.Or(pr.store.Err, persist.ErrNone) // an acknowledged update must never be lost
 	}
 	pr.lookBeforeUpdate(apex)
-	program := func() *steer.Program { return pr.World.Load().Zones.Get(apex).Program() }
+	program := func() *steer.Program { return pr.World.Load().Zones.Named(apex).Program() }
 	before := program()
 	err := pr.Publisher.Edit(apex, publish.KindUpdate, edit)
 	if after := program(); after != before && pr.affectsState(after.RevisionOf(before)) {

@@ -106,8 +106,8 @@ func TestProducedCatalogFollowsFiles(t *testing.T) {
 		for _, s := range f.Dir.States() {
 			names = append(names, s.Zone)
 		}
-		z := f.Publisher.Serving([]byte(zonefile.Apex("cat.")))
-		if _, changes, err := catalog.Make(z, z.Apex(), 0, f.members(current.Zones(), names)); err != nil || !changes.Empty() {
+		z := f.Publisher.Serving(zonefile.Apex("cat."))
+		if _, changes, err := catalog.Make(z, z.Domain(), 0, f.members(current.Zones(), names)); err != nil || !changes.Empty() {
 			t.Fatalf("act %d: the catalog needs %v (%v)", i, changes, err)
 		}
 	}

@@ -14,45 +14,45 @@ import (
 // when the store was lost or replaced by a backup. Any other copy may have cancelled ones.
 
 func newBriefer(pr *Primary) *briefer {
-	b := &briefer{Parts: pr.Parts, pr: pr, known: map[string]uint32{}, newZones: make(chan *world.Served, 1024)}
+	b := &briefer{Parts: pr.Parts, pr: pr, known: map[wire.Domain]uint32{}, newZones: make(chan *world.Served, 1024)}
 	if pr.store.DB == nil {
 		return b
 	}
 	zones, _ := pr.store.DB.Zones() // errors are reported when the zones and drains are loaded
 	for i := range zones {
 		z := &zones[i]
-		b.known[string(z.Apex)] = z.Newest.Serial
+		b.known[z.Apex] = z.Newest.Serial
 		if pr.store.DB.Rebuilt() {
 			if records, _ := pr.store.DB.Records(z.Apex); records == 0 {
-				b.known[string(z.Apex)]-- // only the serial of that version is left
+				b.known[z.Apex]-- // only the serial of that version is left
 			}
 		}
 	}
 	for _, apex := range pr.recovered.apexes() {
-		if theirs := pr.recovered.serial(apex); theirs.ok && b.isNews(string(apex), theirs.n) {
-			b.known[string(apex)] = theirs.n
+		if theirs := pr.recovered.serial(apex); theirs.ok && b.isNews(apex, theirs.n) {
+			b.known[apex] = theirs.n
 		}
 	}
 	return b
 }
 
-func (b *briefer) isNews(apex string, serial uint32) bool {
+func (b *briefer) isNews(apex wire.Domain, serial uint32) bool {
 	known, ok := b.known[apex]
 	return !ok || wire.NewerSerial(serial, known)
 }
 
 // newest returns, by apex, the briefings with the newest serial that this server does not know.
 // complete lists the zones whose stored drains they supersede.
-func (b *briefer) newest(list []report.Briefing) (best map[string]*report.Briefing, complete map[string]bool) {
+func (b *briefer) newest(list []report.Briefing) (best map[wire.Domain]*report.Briefing, complete map[wire.Domain]bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	best, complete = map[string]*report.Briefing{}, map[string]bool{}
+	best, complete = map[wire.Domain]*report.Briefing{}, map[wire.Domain]bool{}
 	// Among equal serials the first wins, and an older release omits the drains of single names.
 	older := func(x report.Briefing) bool { return x.NameDrains == nil }
 	list = append(slices.DeleteFunc(slices.Clone(list), older),
 		slices.DeleteFunc(slices.Clone(list), func(x report.Briefing) bool { return !older(x) })...)
 	for i := range list {
-		x, apex := &list[i], string(list[i].Apex)
+		x, apex := &list[i], list[i].Apex
 		if x.Copy && b.decides(x.Apex, x.From) && !b.Settings.Secondary(x.Apex) && b.isNews(apex, x.Serial) {
 			if best[apex] == nil {
 				_, complete[apex] = b.known[apex]
@@ -68,7 +68,7 @@ func (b *briefer) recoverDrains(list []report.Briefing) {
 	b.recovering.Lock()
 	defer b.recovering.Unlock()
 	for i := range list {
-		b.asked.Store(list[i].From.String()+wire.NameString(list[i].Apex), nil)
+		b.asked.Store(list[i].From.String()+list[i].Apex.String(), nil)
 	}
 	best, complete := b.newest(list)
 	if len(best) == 0 {
@@ -80,8 +80,8 @@ func (b *briefer) recoverDrains(list []report.Briefing) {
 	theirs := map[*world.Served]health.Drains{}
 	for apex, x := range best {
 		b.pr.judgeBriefedSerial(x.Apex, x.From, x.Serial)
-		s := b.World.Load().Zones.Get(x.Apex)
-		name := wire.NameString(x.Apex)
+		s := b.World.Load().Zones.Named(x.Apex)
+		name := x.Apex.String()
 		if s == nil || s.Zone == nil || s.Steering == nil {
 			continue
 		}
@@ -115,8 +115,8 @@ func (b *briefer) recoverDrains(list []report.Briefing) {
 
 // DrainsAhead returns the drains in force for a zone, if they were recovered from a copy that is newer than the served
 // version. That version's own drains may have been cancelled since.
-func (pr *Primary) DrainsAhead(apex []byte) (list health.Drains, ahead bool) {
-	s := pr.World.Load().Zones.Get(apex)
+func (pr *Primary) DrainsAhead(apex wire.Domain) (list health.Drains, ahead bool) {
+	s := pr.World.Load().Zones.Named(apex)
 	if s == nil || s.Zone == nil || s.Steering == nil {
 		return nil, false
 	}
@@ -126,7 +126,7 @@ func (pr *Primary) DrainsAhead(apex []byte) (list health.Drains, ahead bool) {
 	local, _ := pr.Conditions.Drains()
 	list = unpublished(s, local, nil)
 	for i := range list {
-		list[i].Zone = wire.NameString(apex)
+		list[i].Zone = apex.String()
 	}
 	return list, true
 }

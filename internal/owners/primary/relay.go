@@ -7,14 +7,15 @@ import (
 	"slices"
 
 	"geodns/internal/config"
+	"geodns/internal/dns/wire"
 	"geodns/internal/transfer/fetch"
 )
 
 // Relays implements transfer.Relay. A member of the fleet relays updates for the zones that it gets
 // from the fleet's primary.
-func (pr *Primary) Relays(apex []byte) bool {
+func (pr *Primary) Relays(apex wire.Domain) bool {
 	to := pr.Settings.Config().Relay
-	return slices.ContainsFunc(pr.Settings.Zones().Primaries[string(apex)], func(p config.Primary) bool { return p.Addr == to })
+	return slices.ContainsFunc(pr.Settings.Zones().Primaries[apex], func(p config.Primary) bool { return p.Addr == to })
 }
 
 // Relay implements transfer.Relay.

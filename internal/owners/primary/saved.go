@@ -40,18 +40,19 @@ const (
 )
 
 // nameCopy returns the same name for the equal copies of several secondaries.
-func nameCopy(apex []byte, serial uint32, s copies.Summary) string {
-	return fmt.Sprintf("%sserial-%d.%016x.zone", url.PathEscape(wire.NameString(apex)), serial, s.Hash())
+func nameCopy(apex wire.Domain, serial uint32, s copies.Summary) string {
+	return fmt.Sprintf("%sserial-%d.%016x.zone", url.PathEscape(apex.String()), serial, s.Hash())
 }
 
 // listCopies returns the paths of the files in a folder, by the name of their zone.
-func listCopies(dir string) map[string][]string {
-	all := map[string][]string{}
+func listCopies(dir string) map[wire.Domain][]string {
+	all := map[wire.Domain][]string{}
 	entries, _ := os.ReadDir(dir) // it exists only after the first copy
 	for _, e := range entries {
 		if i := strings.LastIndex(e.Name(), ".serial-"); i >= 0 && strings.HasSuffix(e.Name(), ".zone") {
 			name, _ := url.PathUnescape(e.Name()[:i+1])
-			all[name] = append(all[name], filepath.Join(dir, e.Name()))
+			apex := zonefile.Apex(name)
+			all[apex] = append(all[apex], filepath.Join(dir, e.Name()))
 		}
 	}
 	return all
@@ -62,7 +63,7 @@ func (sc savedCopies) save(theirs *zone.Zone, c copies.Copy, s copies.Summary) (
 	if sc.dir == "" {
 		return false
 	}
-	name, file := wire.NameString(theirs.Apex()), nameCopy(theirs.Apex(), c.Serial, s)
+	name, file := wire.NameString(theirs.Apex()), nameCopy(theirs.Domain(), c.Serial, s)
 	if _, err := os.Stat(filepath.Join(sc.dir, settledFolder, file)); err == nil {
 		return true
 	}
@@ -72,7 +73,7 @@ func (sc savedCopies) save(theirs *zone.Zone, c copies.Copy, s copies.Summary) (
 		return cmp.Or(err, sc.write(f, theirs))
 	}))
 	if err == nil {
-		trimCopies(sc.dir, name)
+		trimCopies(sc.dir, theirs.Domain())
 		sc.log.Warn("a secondary has other records than this server: saved its copy",
 			"event", "secondary-copy-saved", "zone", name, "secondary", c.Peer, "serial", c.Serial, "file", path)
 	} else if !errors.Is(err, fs.ErrExist) {
@@ -83,7 +84,7 @@ func (sc savedCopies) save(theirs *zone.Zone, c copies.Copy, s copies.Summary) (
 }
 
 // trimCopies keeps a zone's newest files, and its first, which a secondary that keeps changing must not push out.
-func trimCopies(dir, name string) {
+func trimCopies(dir string, name wire.Domain) {
 	paths := listCopies(dir)[name]
 	written := func(path string) (at time.Time) {
 		if info, err := os.Stat(path); err == nil {
@@ -98,7 +99,7 @@ func trimCopies(dir, name string) {
 }
 
 // settle ends the warning about some files of a zone, and keeps them.
-func (sc savedCopies) settle(name string, paths ...string) {
+func (sc savedCopies) settle(name wire.Domain, paths ...string) {
 	dir := filepath.Join(sc.dir, settledFolder)
 	for _, path := range paths {
 		// After a failure, the warning stays, and advises deleting the file.
@@ -111,14 +112,14 @@ func (sc savedCopies) settle(name string, paths ...string) {
 func (sc savedCopies) settleIfServed(z *zone.Zone, c copies.Copy) bool {
 	served := c.Summary != copies.Summary{} && c.Summary.CompareWith(z) != copies.Different
 	if served && sc.dir != "" {
-		_ = os.Remove(filepath.Join(sc.dir, nameCopy(z.Apex(), c.Serial, c.Summary))) // the operator may have deleted it
+		_ = os.Remove(filepath.Join(sc.dir, nameCopy(z.Domain(), c.Serial, c.Summary))) // the operator may have deleted it
 	}
 	return served
 }
 
 func (pr *Primary) savedWarnings() (list []problem.Problem) {
-	for name, paths := range listCopies(pr.saved.dir) {
-		apex := []byte(zonefile.Apex(name))
+	for apex, paths := range listCopies(pr.saved.dir) {
+		name := apex.String()
 		p := problem.Problem{
 			Code: problem.CopySaved, Zone: name,
 			Text: "a secondary had other records in " + name + " than this server, which has saved that copy as " + plain.List(paths, maxSaved),

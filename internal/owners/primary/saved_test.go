@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"geodns/internal/dns/zone"
+	"geodns/internal/dns/zonefile"
 	"geodns/internal/transfer/copies"
 )
 
@@ -24,7 +25,7 @@ func TestSavedCopiesAreBounded(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if got, want := listCopies(sc.dir)["a.test."], slices.Delete(paths, 1, 6); !slices.Equal(got, want) {
+	if got, want := listCopies(sc.dir)[zonefile.Apex("a.test.")], slices.Delete(paths, 1, 6); !slices.Equal(got, want) {
 		t.Errorf("got the files %q, want the first and the newest: %q", got, want)
 	}
 }

@@ -17,8 +17,8 @@ import (
 
 // Numbered implements publish.Secondaries. It notes what the store had before a zone's first version.
 func (pr *Primary) Numbered(z *zone.Zone) {
-	b := pr.findBeginning(z.Apex())
-	pr.ledger.edit(z.Apex(), func(x *copies.Ledger) {
+	b := pr.findBeginning(z.Domain())
+	pr.ledger.edit(z.Domain(), func(x *copies.Ledger) {
 		if b.Start == copies.NewZone {
 			*x = copies.Ledger{}
 		}
@@ -28,13 +28,13 @@ func (pr *Primary) Numbered(z *zone.Zone) {
 	})
 }
 
-func (pr *Primary) findBeginning(apex []byte) copies.Beginning {
+func (pr *Primary) findBeginning(apex wire.Domain) copies.Beginning {
 	b := copies.Beginning{Start: copies.Stored}
 	removed := false
 	if z := pr.Publisher.Serving(apex); z != nil {
 		b.Base, b.HasBase = z.Serial(), true
 	} else if pr.store.DB == nil {
-		b.Base, b.HasBase = pr.notedSerials()[string(apex)]
+		b.Base, b.HasBase = pr.notedSerials()[apex]
 	} else {
 		info, err := pr.store.DB.Zone(apex)
 		b.Base, b.HasBase = info.Newest.Serial, err == nil
@@ -53,7 +53,7 @@ func (pr *Primary) findBeginning(apex []byte) copies.Beginning {
 // recordVersion updates the ledger and the marks for a version that is served. It reports whether a secondary was
 // ahead of the previous version.
 func (pr *Primary) recordVersion(z *zone.Zone) (wasBehind bool) {
-	apex := z.Apex()
+	apex := z.Domain()
 	if !pr.Settings.Secondary(apex) {
 		return pr.passCopies(z) || pr.diverged.serial(apex).ok
 	}
@@ -66,7 +66,7 @@ func (pr *Primary) recordVersion(z *zone.Zone) (wasBehind bool) {
 	}
 	pr.ledger.edit(apex, func(x *copies.Ledger) { x.Follow(z, start) })
 	if pr.diverged.serial(apex) == (optionalSerial{z.Serial(), true}) {
-		pr.diverged.Clear(wire.NameString(apex)) // another server had the missing version
+		pr.diverged.Clear(apex) // another server had the missing version
 	}
 	return false
 }
@@ -77,7 +77,7 @@ func isAtRisk(c copies.Copy) bool { return c.AtRisk }
 func hasAnswered(err error) bool { return err == nil || fetch.CauseOf(err) == fetch.Denied }
 
 // recordAnswer handles the result of an SOA query to a secondary.
-func (pr *Primary) recordAnswer(apex []byte, s copies.Sighting, seen fetch.SOAResult, err error) {
+func (pr *Primary) recordAnswer(apex wire.Domain, s copies.Sighting, seen fetch.SOAResult, err error) {
 	switch {
 	case pr.Settings.GuardFor(s.Peer) != nil: // only the zone's data name it
 	case err == nil:
@@ -90,7 +90,7 @@ func (pr *Primary) recordAnswer(apex []byte, s copies.Sighting, seen fetch.SOARe
 }
 
 // judgeSighting records a secondary's serial, and acts on it.
-func (pr *Primary) judgeSighting(apex []byte, s copies.Sighting) {
+func (pr *Primary) judgeSighting(apex wire.Domain, s copies.Sighting) {
 	if pr.isMember(s.Peer) {
 		pr.recordSighting(apex, s) // members compare their histories; see package role
 		return
@@ -111,7 +111,7 @@ func (pr *Primary) judgeSighting(apex []byte, s copies.Sighting) {
 }
 
 // recordSighting returns the served version and the secondary's copy, or nothing if this server does not judge the zone.
-func (pr *Primary) recordSighting(apex []byte, s copies.Sighting) (z *zone.Zone, c copies.Copy) {
+func (pr *Primary) recordSighting(apex wire.Domain, s copies.Sighting) (z *zone.Zone, c copies.Copy) {
 	z = pr.Publisher.Serving(apex)
 	if z == nil || pr.Settings.Secondary(apex) || pr.Paused.Load() {
 		return nil, c // during an upgrade, a transfer can outlast the store
@@ -122,7 +122,7 @@ func (pr *Primary) recordSighting(apex []byte, s copies.Sighting) (z *zone.Zone,
 }
 
 func (pr *Primary) gatherFacts(z *zone.Zone, c copies.Copy) (f copies.Facts) {
-	apex := z.Apex()
+	apex := z.Domain()
 	pr.Publisher.Storage.WaitStored(apex) // the baseline must be that of z
 	s := copies.Setting{
 		Dynamic: pr.store.StoresUpdates(apex), FixedSerial: pr.hasFixedSerial(z), Catalog: pr.isCatalog(apex),
@@ -143,7 +143,7 @@ func (pr *Primary) gatherFacts(z *zone.Zone, c copies.Copy) (f copies.Facts) {
 
 // judgeCopy reads a copy if necessary, and carries out the verdict.
 func (pr *Primary) judgeCopy(z *zone.Zone, c copies.Copy, f copies.Facts) {
-	apex := z.Apex()
+	apex := z.Domain()
 	// Until this server writes, it may yet get the copy's version from a member. Only a refusal cannot wait for that.
 	final := pr.Settings.Role().Phase.Writes()
 	if !final {
@@ -187,7 +187,7 @@ func (pr *Primary) judgeCopy(z *zone.Zone, c copies.Copy, f copies.Facts) {
 	}
 }
 
-func (pr *Primary) passNow(apex []byte, c copies.Copy) (done bool) {
+func (pr *Primary) passNow(apex wire.Domain, c copies.Copy) (done bool) {
 	if pr.isCatalog(apex) {
 		pr.Catalog.mu.Lock()
 		defer pr.Catalog.mu.Unlock()
@@ -198,11 +198,11 @@ func (pr *Primary) passNow(apex []byte, c copies.Copy) (done bool) {
 func (pr *Primary) isAlone() bool { return len(pr.Settings.Config().Fleet.Servers) <= 1 }
 
 func (pr *Primary) hasFixedSerial(z *zone.Zone) bool {
-	return !pr.isCatalog(z.Apex()) && (pr.Settings.Zones().Zone(z.Apex()).Strict || dnssec.Presigned(z))
+	return !pr.isCatalog(z.Domain()) && (pr.Settings.Zones().Zone(z.Domain()).Strict || dnssec.Presigned(z))
 }
 
-func (pr *Primary) isCatalog(apex []byte) bool {
-	return wire.NameString(apex) == pr.Settings.Config().Catalog.Produce
+func (pr *Primary) isCatalog(apex wire.Domain) bool {
+	return apex.String() == pr.Settings.Config().Catalog.Produce
 }
 
 // isMember reports whether a listed secondary is in fleet.servers.

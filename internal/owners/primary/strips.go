@@ -44,7 +44,7 @@ func stripFingerprint(allow []transfer.Peer) string {
 // such peers, all of them count, because each gets only the entries of its own zones.
 func viewsFingerprint(r *settings.Zones, catalog string) string {
 	common := stripFingerprint(r.All.Allow[:len(r.All.Allow)-r.All.Own])
-	filtered := catalog != "" && r.Zone([]byte(zonefile.Apex(catalog))).Own > 0
+	filtered := catalog != "" && r.Zone(zonefile.Apex(catalog)).Own > 0
 	var own []byte
 	for name, z := range r.WithOwnPeers() {
 		if filtered || stripFingerprint(z.Allow) != common {
@@ -88,16 +88,16 @@ func (pr *Primary) applyStripChanges(before string, r *settings.Zones) (now stri
 
 // renewZones gives every local steered zone a new serial, and a catalog that has peers of its own.
 func (pr *Primary) renewZones() {
-	var list [][]byte
+	var list []wire.Domain
 	var others []string // zones whose serial we can't raise
 	for s := range pr.World.Load().Zones.Each {
-		rules := pr.Settings.Access(s.Apex())
+		rules := pr.Settings.Access(s.Domain())
 		catalogWithOwnPeers := rules.Catalog && rules.Own != 0
 		switch {
 		case s.Zone == nil:
 		case s.Steering == nil && !catalogWithOwnPeers:
-		case !dnssec.Presigned(s.Zone) && !pr.Settings.Secondary(s.Apex()):
-			list = append(list, s.Apex())
+		case !dnssec.Presigned(s.Zone) && !pr.Settings.Secondary(s.Domain()):
+			list = append(list, s.Domain())
 		case len(others) < maxKeptSerials:
 			others = append(others, wire.NameString(s.Apex()))
 		}
@@ -117,7 +117,7 @@ func (pr *Primary) renewZones() {
 		if err != nil {
 			pr.Log.Error("cannot raise the zone serial after the \"strip\" option in transfer.allow changed: "+
 				"run geodns zone retransfer --full on its secondaries", "event", "strip-renewal-failed",
-				"zone", wire.NameString(apex), "error", err)
+				"zone", apex.String(), "error", err)
 		}
 	}
 }

@@ -46,11 +46,11 @@ func (pr *Primary) unnotified(matches func(omission) bool) (list []omission) {
 	choose := pr.newSelector()
 	for s := range pr.World.Load().Zones.Each {
 		var omitted []omission
-		switch rules := r.Zone(s.Apex()); {
+		switch rules := r.Zone(s.Domain()); {
 		case s.Zone == nil || len(rules.Allow) == 0:
 		case rules.NotifyNS:
 			omitted = choose.nameServers(s.Zone).omitted
-		case !r.Secondary(s.Apex()) && pr.allowsOutsiders(rules.Allow):
+		case !r.Secondary(s.Domain()) && pr.allowsOutsiders(rules.Allow):
 			omitted = choose.unlisted(s.Zone)
 		}
 		for _, o := range omitted {

@@ -28,13 +28,14 @@ func (j *Judge) Removed(was *world.Served, file string) {
 	if hadClients && j.World.Load().Zones.Get(was.Apex()) == nil {
 		h := &harm{id: removesZone, text: removesZone, lasts: func(s *world.Served) bool { return s == nil }}
 		undo := j.Settings.Workflows().Zones.Revert("restore the file, or " + problem.InPlace.RestoreZone(wire.NameString(was.Apex())))
-		j.warn(was.Apex(), "deleting or editing "+file, h, undo)
+		j.warn(was.Domain(), "deleting or editing "+file, h, undo)
 	}
 }
 
 // Closing is a zone whose clients a new configuration turns away.
 type Closing struct {
-	Zone, Text string
+	Zone wire.Domain
+	Text string
 	// Held is true if the configuration waits for a confirmation because of this zone.
 	Held bool
 	// BecomesPrivate is true for a public zone that gets a query-allow.
@@ -61,9 +62,9 @@ func (j *Judge) FindClosings(cfg *config.Config, zones []*world.Served) (list []
 		if h == nil {
 			continue
 		}
-		c := Closing{Zone: wire.NameString(s.Apex()), Text: "the new configuration " + h.text, served: s, harm: h}
+		c := Closing{Zone: s.Domain(), Text: "the new configuration " + h.text, served: s, harm: h}
 		c.BecomesPrivate = h.id != removesZone && s.Access.IsPublic()
-		c.exempt = c.BecomesPrivate && !j.Publisher.Audiences.Memory(s.Apex()).Opened.IsZero()
+		c.exempt = c.BecomesPrivate && !j.Publisher.Audiences.Memory(s.Domain()).Opened.IsZero()
 		c.Held = refuses && !c.exempt
 		list = append(list, c)
 	}
@@ -80,10 +81,10 @@ func (j *Judge) ReviewConfig(cfg *config.Config) (reloaded func(), err error) {
 	var texts, open []string
 	for _, c := range closings {
 		if c.Held {
-			texts = append(texts, c.Zone+": "+c.Text)
+			texts = append(texts, c.Zone.String()+": "+c.Text)
 		}
 		if c.Held && c.BecomesPrivate {
-			open = append(open, c.Zone)
+			open = append(open, c.Zone.String())
 		}
 	}
 	if texts != nil {
@@ -97,7 +98,7 @@ func (j *Judge) ReviewConfig(cfg *config.Config) (reloaded func(), err error) {
 			needsWarning := s.QueryCount() > 0 || c.exempt
 			if needsWarning && h.lasts(j.World.Load().Zones.Get(s.Apex())) {
 				h.local = true
-				j.warn(s.Apex(), "the configuration of "+cfg.ServerName(), h, j.describeConfigRevert())
+				j.warn(s.Domain(), "the configuration of "+cfg.ServerName(), h, j.describeConfigRevert())
 			}
 		}
 	}, nil
@@ -122,16 +123,16 @@ func describeOpen(zones []string) string {
 // repairWindow is how long after its opening a zone is closed again without a warning.
 const repairWindow = 24 * time.Hour
 
-func (j *Judge) wasJustOpened(apex []byte) bool {
+func (j *Judge) wasJustOpened(apex wire.Domain) bool {
 	return time.Since(j.Publisher.Audiences.Memory(apex).Opened) < repairWindow
 }
 
 // restoresPrivacy reports whether a new query-allow only follows the served version, or undoes a recent opening.
 func (j *Judge) restoresPrivacy(s *world.Served, next *world.Access) bool {
 	if s.Access.IsPublic() {
-		return j.wasJustOpened(s.Apex())
+		return j.wasJustOpened(s.Domain())
 	}
-	return j.Settings.Zones().Zone(s.Apex()).Access.IsPublic() || next.Equal(publish.CarriedList(s.Zone))
+	return j.Settings.Zones().Zone(s.Domain()).Access.IsPublic() || next.Equal(publish.CarriedList(s.Zone))
 }
 
 // rollbackHarm returns how the list that a rollback restores turns the zone's clients away, or nil.
@@ -149,16 +150,16 @@ func staysShut(was *world.Access) func(*world.Served) bool {
 }
 
 // closes returns how new settings turn a zone's clients away, or nil.
-func (j *Judge) closes(s *world.Served, next *settings.Zones, files func() map[string]bool) *harm {
+func (j *Judge) closes(s *world.Served, next *settings.Zones, files func() map[wire.Domain]bool) *harm {
 	const text = "sets a query-allow that refuses the zone's clients"
-	apex := s.Apex()
+	apex := s.Domain()
 	was := s.Access
 	if was != nil && was.Catalog {
 		return nil
 	}
 	now := j.Settings.Zones()
-	secondaryRemoved := now.Secondary(apex) && now.Lists(string(apex)) && !next.Lists(string(apex))
-	if secondaryRemoved && !files()[string(apex)] { // with a file, it stays as a local zone
+	secondaryRemoved := now.Secondary(apex) && now.Lists(apex) && !next.Lists(apex)
+	if secondaryRemoved && !files()[apex] { // with a file, it stays as a local zone
 		return &harm{id: removesZone, text: removesZone, lasts: func(s *world.Served) bool { return s == nil }}
 	}
 	if is := next.Zone(apex).Access; shutsOut(was, is) && !j.restoresPrivacy(s, is) {

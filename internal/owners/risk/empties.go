@@ -32,7 +32,7 @@ func (j *Judge) awaitsTarget(p *publish.Proposal, f mistake.Flaw) bool {
 		return true
 	}
 	z := p.After.Zone
-	for _, grants := range j.Settings.Zones().Zone(z.Apex()).Granted {
+	for _, grants := range j.Settings.Zones().Zone(z.Domain()).Granted {
 		if grants.NameAddressesOf(z, []byte(f.MissingTarget)) {
 			return true
 		}

@@ -18,16 +18,16 @@ func (j *Judge) findMoves(p *publish.Proposal, scope Scope) []moves.Move {
 	if p.Kind == publish.KindUpdate {
 		return nil // programs delete an address before they add the next
 	}
-	was := p.Former().Zone(p.After.Zone.Apex())
+	was := p.Former().Zone(p.After.Zone.Domain())
 	if was == nil || was.Zone == nil {
 		return nil // it has just left service
 	}
 	list := j.compareRoutes(p, was, serveCandidate(p.After), scope.Names)
 	for _, n := range scope.Neighbours {
-		program := p.After.Others().Get([]byte(n.Apex)).Program()
+		program := p.After.Others().Named(n.Apex).Program()
 		// An automatic failover that an ALIAS has copied fares like the original.
 		if (n.Borrows && program.HasFailover()) || (n.Follows && program.HasManualFailover()) {
-			list = append(list, j.findNeighboursMoves(p, []byte(n.Apex))...)
+			list = append(list, j.findNeighboursMoves(p, n.Apex)...)
 		}
 	}
 	moves.Sort(list)
@@ -42,7 +42,7 @@ func (j *Judge) Added(zones []*world.Served, before *world.Table) {
 	for _, s := range zones {
 		if list := moves.Find(former, now, moves.ListSuspects(nil, s, nil)); list != nil {
 			list[0].Remedy = "" // the name is served, so no new order= would move it
-			j.warn(s.Apex(), "the new zone", j.moveHarm(list, 0), "switch its names with geodns failback")
+			j.warn(s.Domain(), "the new zone", j.moveHarm(list, 0), "switch its names with geodns failback")
 		}
 	}
 }
@@ -91,7 +91,7 @@ func (j *Judge) findRepaired(next *moves.Version) nameSet {
 }
 
 // findNeighboursMoves returns the moves in a zone that takes sites, hosts or the targets of aliases from the changed one.
-func (j *Judge) findNeighboursMoves(p *publish.Proposal, apex []byte) []moves.Move {
+func (j *Judge) findNeighboursMoves(p *publish.Proposal, apex wire.Domain) []moves.Move {
 	was := p.Former().Zone(apex)
 	if was.Program() == nil {
 		return nil
@@ -103,7 +103,7 @@ func (j *Judge) findNeighboursMoves(p *publish.Proposal, apex []byte) []moves.Mo
 		}
 	}
 	compare := func(z *zone.Zone) []moves.Move {
-		is := j.Publisher.CompileBeside(z, map[string]*zone.Zone{string(p.After.Zone.Apex()): p.After.Zone})
+		is := j.Publisher.CompileBeside(z, map[wire.Domain]*zone.Zone{p.After.Zone.Domain(): p.After.Zone})
 		if is.Steering == nil {
 			return nil // after an error, a server keeps the policies that it has
 		}
@@ -112,11 +112,11 @@ func (j *Judge) findNeighboursMoves(p *publish.Proposal, apex []byte) []moves.Mo
 	if len(compare(was.Zone)) == 0 {
 		return nil
 	}
-	return compare(p.After.Others().Get(apex).Zone) // its file may change too, and make up for the harm
+	return compare(p.After.Others().Named(apex).Zone) // its file may change too, and make up for the harm
 }
 
 // listNeededZones returns the zones from which the same commit removes the policies that some names still use.
-func listNeededZones(list []moves.Move) (apexes []string) {
+func listNeededZones(list []moves.Move) (apexes []wire.Domain) {
 	for _, m := range list {
 		if m.PolicyLeaves != "" {
 			apexes = lists.AppendNew(apexes, m.PolicyLeaves)

@@ -23,7 +23,10 @@ const (
 
 // pointer is the owner of records that point into another zone. All policies of a zone that have the same with=
 // share one pointer, whose owner is "".
-type pointer struct{ apex, owner string }
+type pointer struct {
+	apex  wire.Domain
+	owner string
+}
 
 func comparePointers(a, b pointer) int {
 	if a.apex != b.apex {
@@ -40,9 +43,9 @@ type neighbours struct {
 	// fresh is the number of pointers when none was outdated.
 	fresh int
 	// read has the digest of the version of each zone that was read last.
-	read map[string]zone.Digest
+	read map[wire.Domain]zone.Digest
 	// parents lists the zones that must be read again, because a zone has appeared below them.
-	parents []string
+	parents []wire.Domain
 	// last is weak, so that the index keeps no replaced zone in memory.
 	last weak.Pointer[world.Table]
 }
@@ -56,8 +59,8 @@ func (n *neighbours) affected(zones *world.Table, z *zone.Zone, s Scope, r reach
 	defer n.mu.Unlock()
 	n.catchUp(zones)
 	declarations := declarationsOf(z.Apex())
-	targets := n.changedTargets(z.Apex(), s, r)
-	found := map[string]Neighbour{}
+	targets := n.changedTargets(z.Domain(), s, r)
+	found := map[wire.Domain]Neighbour{}
 	seen := nameSet{}
 	for i := 0; i < len(targets); i++ { // the list grows along CNAME and DNAME records
 		target := targets[i]
@@ -65,7 +68,7 @@ func (n *neighbours) affected(zones *world.Table, z *zone.Zone, s Scope, r reach
 			continue
 		}
 		seen[target] = true
-		n.eachPointer(zones, z.Apex(), target, func(p pointer, t wire.Type) {
+		n.eachPointer(zones, z.Domain(), target, func(p pointer, t wire.Type) {
 			other := found[p.apex]
 			other.Apex = p.apex
 			switch t {
@@ -90,13 +93,13 @@ func (n *neighbours) affected(zones *world.Table, z *zone.Zone, s Scope, r reach
 }
 
 // changedTargets returns the targets of pointers that a change to a zone can affect. It may repeat some.
-func (n *neighbours) changedTargets(apex []byte, s Scope, r reach) []string {
+func (n *neighbours) changedTargets(apex wire.Domain, s Scope, r reach) []string {
 	targets := n.pointers.below(r.subtrees...)
 	for _, name := range s.Names {
 		targets = append(targets, n.pointers.matching(name)...)
 	}
 	if r.declarations {
-		targets = append(targets, declarationsOf(apex))
+		targets = append(targets, declarationsOf([]byte(apex)))
 	}
 	if s.AllAnswers {
 		targets = append(targets, string(apex))
@@ -106,12 +109,12 @@ func (n *neighbours) changedTargets(apex []byte, s Scope, r reach) []string {
 }
 
 // eachPointer calls f for the records outside the changed zone that still point to a target.
-func (n *neighbours) eachPointer(zones *world.Table, changed []byte, target string, f func(pointer, wire.Type)) {
+func (n *neighbours) eachPointer(zones *world.Table, changed wire.Domain, target string, f func(pointer, wire.Type)) {
 	left := maxPointers
 	// The order is fixed, so that the limit always leaves the same sample.
 	for _, p := range slices.SortedFunc(maps.Keys(n.pointers.to[target]), comparePointers) {
-		s := zones.Get([]byte(p.apex))
-		if s == nil || s.Zone == nil || p.apex == string(changed) {
+		s := zones.Named(p.apex)
+		if s == nil || s.Zone == nil || p.apex == changed {
 			continue
 		}
 		if p.owner == "" { // a with= is not looked up again: if it is outdated, the zone is only tested in vain
@@ -139,7 +142,7 @@ func (n *neighbours) catchUp(zones *world.Table) {
 	rebuild := n.read == nil || n.pointers.count > 2*n.fresh+spareLinks
 	if rebuild {
 		n.pointers = links[pointer]{}
-		n.read = map[string]zone.Digest{}
+		n.read = map[wire.Domain]zone.Digest{}
 	}
 	if last := n.last.Value(); last != nil && !rebuild {
 		zones.EachChanged(last, func(was, is *world.Served) { n.readZone(was.Zone, is.Zone) })
@@ -149,7 +152,7 @@ func (n *neighbours) catchUp(zones *world.Table) {
 		}
 	}
 	for _, apex := range n.parents {
-		if s := zones.Get([]byte(apex)); s != nil {
+		if s := zones.Named(apex); s != nil {
 			n.readZone(nil, s.Zone)
 		}
 	}
@@ -165,17 +168,17 @@ func (n *neighbours) readZone(was, z *zone.Zone) {
 	if z == nil {
 		return
 	}
-	digest, known := n.read[string(z.Apex())]
+	digest, known := n.read[z.Domain()]
 	if known && digest == z.Digest() {
 		return
 	}
-	apex := string(z.Apex())
+	apex := z.Domain()
 	if !known {
 		// The parent's pointers to names in this zone were internal so far, and are missing from the index.
-		if parent := n.zoneOf(z.Apex()); parent != nil {
+		if parent := n.zoneOf(z.Apex()); parent != "" {
 			var unread zone.Digest
-			n.read[string(parent)] = unread
-			n.parents = append(n.parents, string(parent))
+			n.read[parent] = unread
+			n.parents = append(n.parents, parent)
 		}
 	}
 	n.read[apex] = z.Digest()
@@ -200,12 +203,12 @@ func (n *neighbours) readZone(was, z *zone.Zone) {
 	}
 }
 
-// zoneOf returns the apex of the closest zone that contains a name and has been read, or nil.
-func (n *neighbours) zoneOf(name []byte) []byte {
+// zoneOf returns the apex of the closest zone that contains a name and has been read, or "".
+func (n *neighbours) zoneOf(name []byte) wire.Domain {
 	for ; name != nil; name = wire.Parent(name) {
-		if _, known := n.read[string(name)]; known {
-			return name
+		if _, known := n.read[wire.Domain(name)]; known {
+			return wire.Domain(name)
 		}
 	}
-	return nil
+	return ""
 }

@@ -1,11 +1,11 @@
 package risk
 
 import (
-	"slices"
 	"strings"
 	"time"
 
 	"geodns/internal/base/problem"
+	"geodns/internal/dns/wire"
 	"geodns/internal/steer/world"
 )
 
@@ -56,7 +56,7 @@ func (j *Judge) Notices() (list []Notice) {
 // Adopt continues the warning of a lost primary. A loss lasts until the zone has n.Needs records. The evidence of
 // other harm is lost too, so the zone's next edit or rollback counts as the repair.
 // Members of other releases send removesZone and ifIntended, so neither may be reworded.
-func (j *Judge) Adopt(apex []byte, n Notice) {
+func (j *Judge) Adopt(apex wire.Domain, n Notice) {
 	removed := n.Removed || strings.HasSuffix(n.Text, removesZone)
 	h := &harm{id: n.Text, broken: n.Broken, rollback: n.Rollback, lasts: func(s *world.Served) bool { return (s == nil) == removed }}
 	if n.Needs > 0 {
@@ -68,6 +68,6 @@ func (j *Judge) Adopt(apex []byte, n Notice) {
 	}
 }
 
-func (j *Judge) endAdopted(apex []byte) {
-	j.warnings.remove(func(w *warning) bool { return w.adopted && w.needs == 0 && slices.Equal(w.apex, apex) })
+func (j *Judge) endAdopted(apex wire.Domain) {
+	j.warnings.remove(func(w *warning) bool { return w.adopted && w.needs == 0 && w.apex == apex })
 }

@@ -12,7 +12,7 @@ import (
 
 // warnRefused reports a refused update, and any loss that preceded it. The repair of that loss ends both warnings.
 func (j *Judge) warnRefused(p *publish.Proposal, h *harm, e *publish.RiskError) {
-	apex, by := slices.Clone(p.After.Zone.Apex()), author(p)
+	apex, by := p.After.Zone.Domain(), author(p)
 	key := p.By[0]
 	granted := func() bool { return j.Settings.Zones().Zone(apex).Granted[key] != nil }
 	wasGranted := granted()
@@ -37,7 +37,7 @@ func (j *Judge) lifted(p *publish.Proposal, e *publish.RiskError) func() bool {
 	case e.Lasts != nil:
 		return func() bool { return !e.Lasts() }
 	case e == p.Refusal:
-		apex := slices.Clone(p.After.Zone.Apex())
+		apex := p.After.Zone.Domain()
 		return func() bool { return !j.Settings.ZoneSettings(apex).RefuseDrift }
 	}
 	was := j.Settings.Config().Mistakes()

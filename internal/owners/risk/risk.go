@@ -117,11 +117,11 @@ func (j *Judge) Review(p *publish.Proposal) (served func(), err error) {
 		if p.Kind == publish.KindUpdate {
 			t.advance(p, names, size)
 		} else if len(names) > 0 { // an edit or a rollback counts as the repair; see Adopt
-			j.endAdopted(p.After.Zone.Apex())
+			j.endAdopted(p.After.Zone.Domain())
 		}
 		for _, h := range harms {
 			h.rollback = p.Kind == publish.KindRollback
-			j.warn(p.After.Zone.Apex(), author(p), h, j.undo(p, h))
+			j.warn(p.After.Zone.Domain(), author(p), h, j.undo(p, h))
 		}
 	}, nil
 }
@@ -229,7 +229,7 @@ func (j *Judge) refuse(p *publish.Proposal, harms []*harm) error {
 	}
 	switch p.Kind {
 	case publish.KindFile:
-		e.Remedy = publish.FileRemedy(j.Settings.Workflows().Zones, p.After.Zone.Apex())
+		e.Remedy = publish.FileRemedy(j.Settings.Workflows().Zones, p.After.Zone.Domain())
 	case publish.KindRollback:
 		e.Remedy = "if that is intended, add --force"
 	default:
@@ -256,7 +256,7 @@ func author(p *publish.Proposal) string {
 // undo says how to get the last good version back.
 func (j *Judge) undo(p *publish.Proposal, h *harm) string {
 	z := p.After.Zone
-	rules := j.Settings.ZoneSettings(z.Apex())
+	rules := j.Settings.ZoneSettings(z.Domain())
 	text := fmt.Sprintf("run geodns zone rollback %s %d", wire.NameString(z.Apex()), h.good)
 	if rules.Member {
 		text += " on the primary"

@@ -25,7 +25,7 @@ type Scope struct {
 
 // Neighbour is another zone that a change can affect.
 type Neighbour struct {
-	Apex string
+	Apex wire.Domain
 	// Names has the owners of its NS, MX and SRV records that point to the change.
 	Names []string
 	// Follows is true if its answers depend on the change. Borrows is true if they do so through with=.

@@ -45,7 +45,7 @@ type peak struct {
 }
 
 // Replaced implements publish.Judge.
-func (j *Judge) Replaced(apex []byte) { j.tallies.Edit(apex, func(t **tally) { *t = nil }) }
+func (j *Judge) Replaced(apex wire.Domain) { j.tallies.Edit(apex, func(t **tally) { *t = nil }) }
 
 // tallyFor returns the tally of the version before a change. Only that of updates is complete, and kept.
 func (j *Judge) tallyFor(p *publish.Proposal, r reach) *tally {
@@ -56,16 +56,16 @@ func (j *Judge) tallyFor(p *publish.Proposal, r reach) *tally {
 	if p.Kind != publish.KindUpdate {
 		return newTally(z, nil)
 	}
-	t := j.tallies.Get(z.Apex())
+	t := j.tallies.Get(z.Domain())
 	if t == nil {
 		t = newTally(z, nil)
-		j.tallies.Edit(z.Apex(), func(kept **tally) { *kept = t })
+		j.tallies.Edit(z.Domain(), func(kept **tally) { *kept = t })
 	}
 	return t
 }
 
 func (j *Judge) sizeOf(z *zone.Zone) int {
-	t := j.tallies.Get(z.Apex())
+	t := j.tallies.Get(z.Domain())
 	if t == nil {
 		t = newTally(z, nameSet{})
 	}

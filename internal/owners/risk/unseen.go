@@ -27,7 +27,7 @@ func isClosed(s *world.Served) bool { return s != nil && shutsOut(nil, s.Access)
 func (j *Judge) ReviewStart() {
 	const text = "has applied a query-allow that closes this public zone"
 	for _, apex := range j.Publisher.Audiences.ClosedByStart {
-		if !isClosed(j.World.Load().Zones.Get(apex)) || j.wasJustOpened(apex) {
+		if !isClosed(j.World.Load().Zones.Named(apex)) || j.wasJustOpened(apex) {
 			continue
 		}
 		h := &harm{id: text, text: text, local: true, lasts: isClosed}
@@ -40,13 +40,13 @@ func (j *Judge) ReviewStart() {
 }
 
 // isClosedByPrimary reports whether another member has closed a zone. That server has judged the closing.
-func (j *Judge) isClosedByPrimary(apex []byte) bool {
+func (j *Judge) isClosedByPrimary(apex wire.Domain) bool {
 	return j.Settings.Config().Fleet.Follows() && !publish.CarriedList(j.Publisher.Serving(apex)).IsPublic()
 }
 
 // Closed implements publish.Judge.
-func (j *Judge) Closed(apex []byte) {
-	apex = slices.Clone(apex)
+func (j *Judge) Closed(apex wire.Domain) {
+	apex = apex
 	j.unannounced.Edit(apex, func(pending *bool) { *pending = true })
 	isConfigured := func() bool { return !j.Settings.Zones().Zone(apex).Access.IsPublic() }
 	passedGate := publish.HasRestoredList(j.Publisher.Serving(apex)) // see rollbackHarm
@@ -60,11 +60,10 @@ func (j *Judge) Closed(apex []byte) {
 
 // AnnounceClosed returns a line for each zone that has closed since the last call, for the output of a reload.
 func (j *Judge) AnnounceClosed() (lines []string) {
-	for _, key := range slices.Sorted(maps.Keys(j.unannounced.Where(func(pending bool) bool { return pending }))) {
-		apex := []byte(key)
+	for _, apex := range slices.Sorted(maps.Keys(j.unannounced.Where(func(pending bool) bool { return pending }))) {
 		j.unannounced.Edit(apex, func(pending *bool) { *pending = false })
-		if isClosed(j.World.Load().Zones.Get(apex)) {
-			lines = append(lines, wire.NameString(apex)+" was public, and is now closed to all clients outside its query-allow")
+		if isClosed(j.World.Load().Zones.Named(apex)) {
+			lines = append(lines, apex.String()+" was public, and is now closed to all clients outside its query-allow")
 		}
 	}
 	return plain.Top(lines)

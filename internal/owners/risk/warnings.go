@@ -26,7 +26,7 @@ type warnings struct {
 type warning struct {
 	problem.Problem
 	*harm
-	apex []byte
+	apex wire.Domain
 	at   time.Time // in the future during the grace
 	// unlogged is true until a warning that is news has been logged.
 	unlogged atomic.Bool
@@ -49,7 +49,7 @@ func (w *warning) stillApplies(zones *world.Table) bool {
 	if w.moot != nil && w.moot() {
 		return false
 	}
-	s := zones.Get(w.apex)
+	s := zones.Named(w.apex)
 	if s == nil {
 		return w.lasts(nil)
 	}
@@ -92,7 +92,7 @@ func (w *warning) expired() bool { return time.Since(w.at) >= shownFor }
 
 func (w *warning) isDue() bool { return w.grace == 0 || !time.Now().Before(w.at) }
 
-func (j *Judge) warn(apex []byte, author string, h *harm, undo string) {
+func (j *Judge) warn(apex wire.Domain, author string, h *harm, undo string) {
 	j.report(apex, h, problem.RiskyChange, author+" "+h.text, "to undo it, "+undo)
 }
 
@@ -117,10 +117,10 @@ func (j *Judge) problem(w *warning) problem.Problem {
 	return p
 }
 
-func (j *Judge) report(apex []byte, h *harm, code problem.Code, text, remedy string) {
-	name := wire.NameString(apex)
+func (j *Judge) report(apex wire.Domain, h *harm, code problem.Code, text, remedy string) {
+	name := apex.String()
 	p := problem.Problem{Code: code, Zone: name, Text: plain.Text(name + ": " + text), Remedy: remedy}
-	j.raise(&warning{Problem: p, harm: h, apex: slices.Clone(apex), at: time.Now().Add(h.grace)})
+	j.raise(&warning{Problem: p, harm: h, apex: apex, at: time.Now().Add(h.grace)})
 }
 
 func (j *Judge) raise(w *warning) {
@@ -161,12 +161,12 @@ func (j *Judge) current() (list []*warning) {
 
 // Lines returns the warnings about served changes for a command's output: those of one zone, or all for "".
 // It reads the expectations again.
-func (j *Judge) Lines(zone string) (lines []string) {
+func (j *Judge) Lines(zone wire.Domain) (lines []string) {
 	for _, w := range j.warnings.remove((*warning).expired) {
 		w.confirmed.Store(nil)
 	}
 	for _, p := range j.Problems() {
-		if p.Code == problem.RiskyChange && (zone == "" || p.Zone == zone) {
+		if p.Code == problem.RiskyChange && (zone == "" || p.Zone == zone.String()) {
 			lines = append(lines, p.String())
 		}
 	}
@@ -174,8 +174,8 @@ func (j *Judge) Lines(zone string) (lines []string) {
 }
 
 // AcceptZone is like Accept for one zone.
-func (j *Judge) AcceptZone(apex []byte) {
-	j.warnings.remove(func(w *warning) bool { return slices.Equal(w.apex, apex) })
+func (j *Judge) AcceptZone(apex wire.Domain) {
+	j.warnings.remove(func(w *warning) bool { return w.apex == apex })
 	j.Replaced(apex)
 }
 
@@ -184,6 +184,6 @@ func (j *Judge) Accept() {
 	// A closing by a carried list stays, because the operator has not seen it yet.
 	j.warnings.remove(func(w *warning) bool { return w.isDue() || w.grace != pullGrace })
 	for apex := range j.tallies.Where(func(*tally) bool { return true }) {
-		j.Replaced([]byte(apex))
+		j.Replaced(apex)
 	}
 }

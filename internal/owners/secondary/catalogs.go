@@ -27,35 +27,35 @@ type consumed struct {
 	forced bool
 	// mayReplace lists the members, by apex, that may replace a removed local zone with updates. Each has the time of the
 	// version to replace, so that the permission applies once. It is not stored: after a restart, the operator confirms again.
-	mayReplace map[string]time.Time
-	dropped    map[string]bool    // the members, by apex, that the refused version no longer lists
-	skipped    [3]problem.Problem // warnings about members that are not served; see overlaps
+	mayReplace map[wire.Domain]time.Time
+	dropped    map[wire.Domain]bool // the members, by apex, that the refused version no longer lists
+	skipped    [3]problem.Problem   // warnings about members that are not served; see overlaps
 }
 
 // edit changes a catalog's state. The caller holds sec.mu.
-func (sec *Secondary) edit(apex string, change func(*consumed)) {
+func (sec *Secondary) edit(apex wire.Domain, change func(*consumed)) {
 	c := sec.catalogs[apex]
 	change(&c)
 	sec.catalogs[apex] = c
 }
 
 // lastCatalog returns the latest version of a consumed catalog, or nil.
-func (sec *Secondary) lastCatalog(apex []byte) *catalog.Catalog {
+func (sec *Secondary) lastCatalog(apex wire.Domain) *catalog.Catalog {
 	sec.mu.Lock()
 	defer sec.mu.Unlock()
-	return sec.catalogs[string(apex)].last
+	return sec.catalogs[apex].last
 }
 
 // acceptCatalog validates a new version of a consumed catalog. On error, the last good version
 // stays in use (RFC 9432 5.1), and stays in the store so that it survives a restart.
 func (sec *Secondary) acceptCatalog(z *zone.Zone) error {
-	c, problems := sec.lastCatalog(z.Apex()).Next(z)
+	c, problems := sec.lastCatalog(z.Domain()).Next(z)
 	if c == nil {
 		return fmt.Errorf("invalid catalog: %w; fix it on the primary", problems[0])
 	}
 	sec.mu.Lock()
 	defer sec.mu.Unlock()
-	apex := string(z.Apex())
+	apex := z.Domain()
 	// A catalog that is already over the limit may still change, but not grow.
 	if most, old := sec.Settings.Config().Limits.CatalogZones, sec.catalogs[apex].last; len(c.Members) > most &&
 		(old == nil || len(c.Members) > len(old.Members)) {
@@ -81,25 +81,25 @@ func (sec *Secondary) acceptCatalog(z *zone.Zone) error {
 
 // hold records why a version of a catalog was refused. The caller holds sec.mu.
 func (sec *Secondary) hold(refused *catalog.Catalog, why error) {
-	sec.edit(string(refused.Apex), func(c *consumed) {
+	sec.edit(refused.Apex, func(c *consumed) {
 		c.held = why
-		c.dropped = map[string]bool{}
+		c.dropped = map[wire.Domain]bool{}
 		for _, m := range catalog.Compare(c.last, refused).Removed {
-			c.dropped[string(m.Name)] = true
+			c.dropped[m.Name] = true
 		}
 	})
 }
 
 // isRefusal reports whether apex is a catalog whose newest version was refused, and err is that refusal.
-func (sec *Secondary) isRefusal(apex []byte, err error) bool {
+func (sec *Secondary) isRefusal(apex wire.Domain, err error) bool {
 	sec.mu.Lock()
 	defer sec.mu.Unlock()
-	held := sec.catalogs[string(apex)].held
+	held := sec.catalogs[apex].held
 	return held != nil && errors.Is(err, held)
 }
 
 // Dropped reports whether a zone is only still here because the version of its catalog that removes it was refused.
-func (sec *Secondary) Dropped(apex string) bool {
+func (sec *Secondary) Dropped(apex wire.Domain) bool {
 	sec.mu.Lock()
 	defer sec.mu.Unlock()
 	return sec.catalogs[sec.owners[apex].Catalog].dropped[apex]
@@ -109,18 +109,18 @@ func (sec *Secondary) Dropped(apex string) bool {
 // message for each one that is transferred again.
 func (sec *Secondary) Force() (fetched []string) {
 	sec.mu.Lock()
-	held := slices.DeleteFunc(slices.Collect(maps.Keys(sec.catalogs)), func(apex string) bool { return sec.catalogs[apex].held == nil })
+	held := slices.DeleteFunc(slices.Collect(maps.Keys(sec.catalogs)), func(apex wire.Domain) bool { return sec.catalogs[apex].held == nil })
 	for _, apex := range held {
 		if err := sec.setForced(apex); err != nil {
 			fetched = append(fetched,
 				fmt.Sprintf("cannot store --force for catalog %s: %v; repeat the command if the server restarts before the transfer",
-					wire.NameString([]byte(apex)), err))
+					apex.String(), err))
 		}
 	}
 	sec.mu.Unlock()
 	for _, apex := range held {
-		if err := sec.refresher.Retransfer([]byte(apex), false); err == nil {
-			fetched = append(fetched, "catalog "+wire.NameString([]byte(apex))+
+		if err := sec.refresher.Retransfer(apex, false); err == nil {
+			fetched = append(fetched, "catalog "+apex.String()+
 				" is being fetched again: zones that it no longer lists will be removed")
 		}
 	}
@@ -129,7 +129,7 @@ func (sec *Secondary) Force() (fetched []string) {
 
 // readCatalog records a version of a consumed catalog and returns the changes to its members.
 func (sec *Secondary) readCatalog(z *zone.Zone) (changes catalog.Changes) {
-	c, problems := sec.lastCatalog(z.Apex()).Next(z)
+	c, problems := sec.lastCatalog(z.Domain()).Next(z)
 	for _, p := range problems[:min(len(problems), plain.MaxListed)] {
 		sec.Log.Error("catalog zone has errors: fix it on the primary", "event", "catalog-invalid",
 			"catalog", wire.NameString(z.Apex()), "problem", p.Error())
@@ -139,7 +139,7 @@ func (sec *Secondary) readCatalog(z *zone.Zone) (changes catalog.Changes) {
 	}
 	sec.mu.Lock()
 	defer sec.mu.Unlock()
-	apex := string(z.Apex())
+	apex := z.Domain()
 	sec.endForced(apex)
 	changes = catalog.Compare(sec.catalogs[apex].last, c)
 	if sec.catalogs[apex].last == nil || len(changes.Added) > 0 {
@@ -157,7 +157,7 @@ func (sec *Secondary) readCatalog(z *zone.Zone) (changes catalog.Changes) {
 // Waiting for their next version could take months.
 func (sec *Secondary) readServed(cfg *config.Config) {
 	for i := range cfg.Catalog.Consume {
-		apex := []byte(zonefile.Apex(cfg.Catalog.Consume[i].Zone))
+		apex := zonefile.Apex(cfg.Catalog.Consume[i].Zone)
 		z := sec.Publisher.Serving(apex)
 		if z == nil || !sec.Settings.Secondary(apex) || !sec.storedCopy(apex) {
 			continue
@@ -178,22 +178,22 @@ const forcedLifetime = 24 * time.Hour
 func forcedValue(c *catalog.Catalog) string { return strconv.FormatUint(uint64(c.Serial), 10) }
 
 // setForced lets a catalog's next version bypass the limits. The caller holds sec.mu.
-func (sec *Secondary) setForced(apex string) error {
+func (sec *Secondary) setForced(apex wire.Domain) error {
 	sec.edit(apex, func(c *consumed) { c.forced = true })
 	c := sec.catalogs[apex].last
 	if c == nil {
 		return nil
 	}
 	mark := persist.Mark{Value: forcedValue(c), Until: time.Now().Add(forcedLifetime)}
-	sec.store.Marks(persist.Forced).Set(wire.NameString([]byte(apex)), mark)
+	sec.store.Marks(persist.Forced).Set(apex, mark)
 	return sec.store.SaveMarks()
 }
 
 // endForced undoes setForced. The caller holds sec.mu.
-func (sec *Secondary) endForced(apex string) {
+func (sec *Secondary) endForced(apex wire.Domain) {
 	if sec.catalogs[apex].forced {
 		sec.edit(apex, func(c *consumed) { c.forced = false })
-		sec.store.Marks(persist.Forced).Clear(wire.NameString([]byte(apex)))
+		sec.store.Marks(persist.Forced).Clear(apex)
 		_ = sec.store.SaveMarks() // else restoreForced clears it once the catalog has changed
 	}
 }
@@ -204,8 +204,8 @@ func (sec *Secondary) restoreForced() {
 	defer sec.mu.Unlock()
 	marks := sec.store.Marks(persist.Forced)
 	for name, s := range marks.All() {
-		if c := sec.catalogs[zonefile.Apex(name)].last; c != nil && s.Value == forcedValue(c) && time.Now().Before(s.Until) {
-			sec.edit(zonefile.Apex(name), func(c *consumed) { c.forced = true })
+		if c := sec.catalogs[name].last; c != nil && s.Value == forcedValue(c) && time.Now().Before(s.Until) {
+			sec.edit(name, func(c *consumed) { c.forced = true })
 		} else {
 			marks.Clear(name)
 		}

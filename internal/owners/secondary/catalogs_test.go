@@ -32,7 +32,7 @@ func TestForcedCatalogSurvivesRestart(t *testing.T) {
 			f.stop()
 			f.start(f.Settings.Start)
 		}
-		served := func(name string) bool { return f.Publisher.Serving([]byte(zonefile.Apex(name))) != nil }
+		served := func(name string) bool { return f.Publisher.Serving(zonefile.Apex(name)) != nil }
 		relist("x", "b.")
 		f.suppliers[0].dead = true
 		if len(f.Force()) != 1 {
@@ -75,9 +75,9 @@ func TestMemberLabels(t *testing.T) {
 	suite.Slow(t)
 	apex := zonefile.Apex("a.")
 	relist := func(p *supplier, t *testing.T, id, coo string) {
-		m := catalog.Member{Name: []byte(apex), ID: id}
+		m := catalog.Member{Name: apex, ID: id}
 		if coo != "" {
-			m.Coo = []byte(zonefile.Apex(coo))
+			m.Coo = zonefile.Apex(coo)
 		}
 		p.members[apex] = m
 		p.list(t)
@@ -90,7 +90,7 @@ func TestMemberLabels(t *testing.T) {
 			f.t.Fatal(err)
 		}
 		v := zonestore.Version{Serial: p.catalog.Serial(), At: time.Now(), Origin: zonestore.FromTransfer}
-		if err := errors.Join(store.PutContent(p.catalog.Apex(), zonestore.Current, v, zonestore.Hash{}, zonestore.RecordsOf(p.catalog)), store.Close()); err != nil {
+		if err := errors.Join(store.PutContent(p.catalog.Domain(), zonestore.Current, v, zonestore.Hash{}, zonestore.RecordsOf(p.catalog)), store.Close()); err != nil {
 			f.t.Fatal(err)
 		}
 	}
@@ -130,14 +130,14 @@ func TestMemberLabels(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f := &follower{t: t}
 				for i, name := range []string{"one", "two"} {
-					p := &supplier{name: name, at: netip.AddrPortFrom(netip.AddrFrom4([4]byte{192, 0, 2, byte(i)}), 53), serial: 100, members: map[string]catalog.Member{}}
+					p := &supplier{name: name, at: netip.AddrPortFrom(netip.AddrFrom4([4]byte{192, 0, 2, byte(i)}), 53), serial: 100, members: map[wire.Domain]catalog.Member{}}
 					p.list(t)
 					f.suppliers = append(f.suppliers, p)
 					cfg.Catalog.Consume = append(cfg.Catalog.Consume, config.Secondary{Zone: name + ".", Primaries: p.from()})
 				}
 				expect := func(when string, want uint32) {
 					var got uint32
-					if z := f.Publisher.Serving([]byte(apex)); z != nil {
+					if z := f.Publisher.Serving(apex); z != nil {
 						got = z.Serial()
 					}
 					if got != want {
@@ -164,8 +164,8 @@ func TestMemberLabels(t *testing.T) {
 }
 
 // unlabel leaves a zone as layout 1.3 stored it.
-func unlabel(f *follower, apex string) {
-	if err := f.store.DB.SetMembers(map[string]zonestore.Member{apex: {}}); err != nil {
+func unlabel(f *follower, apex wire.Domain) {
+	if err := f.store.DB.SetMembers(map[wire.Domain]zonestore.Member{apex: {}}); err != nil {
 		f.t.Fatal(err)
 	}
 }
@@ -183,9 +183,9 @@ func withCatalog(t *testing.T, test func(f *follower, relist func(label string, 
 		defer func() { f.stop() }() // the test may restart f
 		relist := func(label string, names ...string) {
 			synctest.Wait()
-			p.members = map[string]catalog.Member{}
+			p.members = map[wire.Domain]catalog.Member{}
 			for _, name := range names {
-				p.members[zonefile.Apex(name)] = catalog.Member{Name: []byte(zonefile.Apex(name)), ID: label + name[:1]}
+				p.members[zonefile.Apex(name)] = catalog.Member{Name: zonefile.Apex(name), ID: label + name[:1]}
 			}
 			p.list(t)
 			f.pass(3 * time.Hour)
@@ -251,11 +251,11 @@ func TestCatalogResetsAll(t *testing.T) {
 func TestCatalogListsRemovedZone(t *testing.T) {
 	withCatalog(t, func(f *follower, relist func(string, ...string)) {
 		f.removeUpdated("v.", 7)
-		f.dropSecondaries([]config.Secondary{{Zone: "v."}}, nil, func([]byte) bool { return false })
+		f.dropSecondaries([]config.Secondary{{Zone: "v."}}, nil, func(wire.Domain) bool { return false })
 		f.wantStored("dropped before any transfer", "v.", 7)
 		relist("x", "a.", "v.", "w.")
 		f.wantStored("listed", "v.", 7)
-		if f.Publisher.Serving([]byte(zonefile.Apex("w."))) == nil {
+		if f.Publisher.Serving(zonefile.Apex("w.")) == nil {
 			f.t.Error("w. is not served, want that the conflict about v. holds back no other zone")
 		}
 		if got := f.catalogProblems(); len(got) != 1 || got[0].Code != problem.CatalogMembersRefused {
@@ -269,8 +269,8 @@ func TestCatalogListsRemovedZone(t *testing.T) {
 
 // removeUpdated leaves a removed local zone with updates in the store.
 func (f *follower) removeUpdated(name string, serial uint32) {
-	apex := []byte(zonefile.Apex(name))
-	local := &supplier{name: "local", serial: serial, members: map[string]catalog.Member{string(apex): {}}}
+	apex := zonefile.Apex(name)
+	local := &supplier{name: "local", serial: serial, members: map[wire.Domain]catalog.Member{apex: {}}}
 	f.Publisher.Install(local.zone(f.t, apex), nil, zonestore.FromUpdate, "key", nil)
 	f.Publisher.Publish([]publish.Change{{Apex: apex}})
 	f.store.NoteRemoved(time.Now(), apex)
@@ -278,7 +278,7 @@ func (f *follower) removeUpdated(name string, serial uint32) {
 
 func (f *follower) wantStored(when, name string, serial uint32) {
 	f.t.Helper()
-	if z, err := f.store.DB.Zone([]byte(zonefile.Apex(name))); err != nil || z.Newest.Serial != serial {
+	if z, err := f.store.DB.Zone(zonefile.Apex(name)); err != nil || z.Newest.Serial != serial {
 		f.t.Errorf("%s: serial %d of %s is stored, want %d: %v", when, z.Newest.Serial, name, serial, err)
 	}
 }
@@ -328,7 +328,7 @@ func TestUnusedReplacementEnds(t *testing.T) {
 // After each change to a consumed catalog, a pass over all members must find nothing left to do.
 func TestJoiningMatchesFollowing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := &supplier{name: "one", at: netip.MustParseAddrPort("192.0.2.1:53"), serial: 1, members: map[string]catalog.Member{}}
+		p := &supplier{name: "one", at: netip.MustParseAddrPort("192.0.2.1:53"), serial: 1, members: map[wire.Domain]catalog.Member{}}
 		p.list(t)
 		cfg, r := config.Default(), suite.Rand(t, 1)
 		cfg.Store, cfg.ShrinkLimit = filepath.Join(t.TempDir(), "geodns.db"), 0
@@ -340,7 +340,7 @@ func TestJoiningMatchesFollowing(t *testing.T) {
 			f.pass(time.Minute)
 			zones := map[string]string{}
 			for s := range f.World.Load().Zones.Each {
-				settings := f.Settings.ZoneSettings(s.Apex())
+				settings := f.Settings.ZoneSettings(s.Domain())
 				access := fmt.Sprint(settings.Access)
 				settings.Access = nil // its address differs
 				zones[wire.NameString(s.Apex())] = fmt.Sprint(s.Zone != nil, settings, access)
@@ -349,11 +349,11 @@ func TestJoiningMatchesFollowing(t *testing.T) {
 		}
 		for range 25 {
 			apex := zonefile.Apex([]string{"a.", "b.", "c.", "d.a.", "e.one."}[r.IntN(5)])
-			if p.members[apex] = (catalog.Member{Name: []byte(apex)}); r.IntN(3) == 0 {
+			if p.members[apex] = (catalog.Member{Name: apex}); r.IntN(3) == 0 {
 				delete(p.members, apex)
 			}
 			p.list(t)
-			_ = f.refresher.Retransfer(p.catalog.Apex(), false)
+			_ = f.refresher.Retransfer(p.catalog.Domain(), false)
 			got := settled()
 			f.Refresh()
 			if want := settled(); got != want {
@@ -365,9 +365,9 @@ func TestJoiningMatchesFollowing(t *testing.T) {
 
 // Regression: a zone file that was loaded while the same name joined from a catalog went out of service.
 func TestFileLoadedWhileJoining(t *testing.T) {
-	p := &supplier{name: "one", at: netip.MustParseAddrPort("192.0.2.1:53"), serial: 1, members: map[string]catalog.Member{}}
+	p := &supplier{name: "one", at: netip.MustParseAddrPort("192.0.2.1:53"), serial: 1, members: map[wire.Domain]catalog.Member{}}
 	apex, dir, cfg := zonefile.Apex("a."), t.TempDir(), config.Default()
-	p.members[apex] = catalog.Member{Name: []byte(apex)}
+	p.members[apex] = catalog.Member{Name: apex}
 	p.list(t)
 	cfg.Store, cfg.Catalog.Consume = filepath.Join(t.TempDir(), "geodns.db"), []config.Secondary{{Zone: "one.", Primaries: p.from()}}
 	f := &follower{t: t}
@@ -396,7 +396,7 @@ func TestFileLoadedWhileJoining(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.DropLeaving(false)
-	if err := f.load(); err != nil || f.Publisher.Serving([]byte(apex)) == nil {
+	if err := f.load(); err != nil || f.Publisher.Serving(apex) == nil {
 		t.Errorf("the zone has a valid file, but answers SERVFAIL (%v)", err)
 	}
 }
@@ -414,7 +414,7 @@ func TestCatalogZoneLimit(t *testing.T) {
 				f.refresher.RetryFailed() // as a plain reload does
 			}
 			f.pass(time.Hour)
-			served := func(name string) bool { return f.Publisher.Serving([]byte(zonefile.Apex(name))) != nil }
+			served := func(name string) bool { return f.Publisher.Serving(zonefile.Apex(name)) != nil }
 			if reasons := f.refusedCatalogs(); !served("a.") || served("c.") != (most == 3) || len(reasons) != 3-most || f.Reached[limit.CatalogZones].Load() == 0 {
 				f.t.Errorf("limit %d: a. served: %v, c. served: %v, reasons: %q", most, served("a."), served("c."), reasons)
 			}

@@ -8,6 +8,7 @@ import (
 
 	"geodns/internal/base/plain"
 	"geodns/internal/dns/catalog"
+	"geodns/internal/dns/wire"
 	"geodns/internal/owners"
 )
 
@@ -18,7 +19,7 @@ func TestClashesKeepTheLogLimit(t *testing.T) {
 	var now catalog.Ownership
 	for range 2 {
 		for range plain.MaxListed + 1 {
-			now.Clashes = append(now.Clashes, fmt.Sprintf("\x04%04d\x00", len(now.Clashes)))
+			now.Clashes = append(now.Clashes, wire.Domain(fmt.Sprintf("\x04%04d\x00", len(now.Clashes))))
 		}
 		sec.logClashes(now)
 		if got := strings.Count(log.String(), "\n"); got != plain.MaxListed {

@@ -17,7 +17,7 @@ import (
 // copies implements refresh.Copies and refresh.Store.
 type copies struct{ *Secondary }
 
-func (sec copies) Serial(ctx context.Context, p fetch.Primary, apex []byte) (fetch.SOAResult, error) {
+func (sec copies) Serial(ctx context.Context, p fetch.Primary, apex wire.Domain) (fetch.SOAResult, error) {
 	if err := sec.mayTransfer(apex); err != nil {
 		return fetch.SOAResult{}, err
 	}
@@ -26,7 +26,7 @@ func (sec copies) Serial(ctx context.Context, p fetch.Primary, apex []byte) (fet
 	return fetch.Serial(ctx, p, apex, sec.Settings.Keys())
 }
 
-func (sec copies) Fetch(ctx context.Context, p fetch.Primary, apex []byte, have *zone.Zone, progress func()) (*fetch.Result, error) {
+func (sec copies) Fetch(ctx context.Context, p fetch.Primary, apex wire.Domain, have *zone.Zone, progress func()) (*fetch.Result, error) {
 	if err := sec.mayTransfer(apex); err != nil {
 		return nil, err
 	}
@@ -36,7 +36,7 @@ func (sec copies) Fetch(ctx context.Context, p fetch.Primary, apex []byte, have 
 	return got, sec.excuse(apex, err)
 }
 
-func (sec copies) fetch(ctx context.Context, p fetch.Primary, apex []byte, have *zone.Zone, progress func()) (*fetch.Result, error) {
+func (sec copies) fetch(ctx context.Context, p fetch.Primary, apex wire.Domain, have *zone.Zone, progress func()) (*fetch.Result, error) {
 	got, err := fetch.Fetch(ctx, p, apex, have, fetch.Options{
 		Keys: sec.Settings.Keys(), Budget: sec.room, MaxOctets: sec.Settings.Config().Limits.TransferZone,
 		OnProgress: progress, Reached: sec.Reached,
@@ -47,30 +47,30 @@ func (sec copies) fetch(ctx context.Context, p fetch.Primary, apex []byte, have 
 	return got, err
 }
 
-func (sec copies) Have(apex []byte) *zone.Zone {
+func (sec copies) Have(apex wire.Domain) *zone.Zone {
 	if sec.Publisher.Serving(apex) == nil || !sec.storedCopy(apex) {
 		return nil // a transfer replaces a version from a file, regardless of serial
 	}
 	return sec.Publisher.Serving(apex)
 }
 
-func (sec copies) Expire(apex []byte) { sec.Publisher.Vacate(apex) }
+func (sec copies) Expire(apex wire.Domain) { sec.Publisher.Vacate(apex) }
 
-func (sec copies) Monitored(apex []byte) bool {
-	s := sec.World.Load().Zones.Get(apex)
+func (sec copies) Monitored(apex wire.Domain) bool {
+	s := sec.World.Load().Zones.Named(apex)
 	return s != nil && s.Steering != nil && s.Steering.HasDecisions()
 }
 
-func (sec copies) Unsettled(apex []byte) bool {
-	s := sec.World.Load().Zones.Get(apex)
+func (sec copies) Unsettled(apex wire.Domain) bool {
+	s := sec.World.Load().Zones.Named(apex)
 	return s != nil && s.Steering != nil && slices.ContainsFunc(s.Steering.States.Slice(), (*steer.RuleState).Unsettled)
 }
 
-func (sec copies) Accept(apex []byte, got *fetch.Result) error {
+func (sec copies) Accept(apex wire.Domain, got *fetch.Result) error {
 	if !sec.Settings.Secondary(apex) {
 		return errors.New("the zone is no longer configured as a secondary")
 	}
-	if sec.Settings.Config().Consumes(wire.NameString(apex)) {
+	if sec.Settings.Config().Consumes(apex.String()) {
 		if err := sec.acceptCatalog(got.Zone); err != nil {
 			return err
 		}
@@ -79,17 +79,17 @@ func (sec copies) Accept(apex []byte, got *fetch.Result) error {
 		return errors.New(r.Text) // RFC 8976 4
 	} else if r.Status != zonemd.None {
 		sec.Log.Debug("checked ZONEMD digest of transferred zone", "event", "digest-checked",
-			"zone", wire.NameString(apex), "status", r.Status.String(), "text", r.Text)
+			"zone", apex.String(), "status", r.Status.String(), "text", r.Text)
 	}
 	return sec.acceptFromMember(apex, got.Zone)
 }
 
-func (sec copies) Install(apex []byte, got *fetch.Result) {
+func (sec copies) Install(apex wire.Domain, got *fetch.Result) {
 	if s := got.Skipped; s.Count > 0 {
 		sec.Log.Warn("transfer contains records outside the zone, which were skipped: remove them on the primary",
-			"event", "foreign-records-skipped", "zone", wire.NameString(apex), "count", s.Count, "first", s.First)
+			"event", "foreign-records-skipped", "zone", apex.String(), "count", s.Count, "first", s.First)
 	}
-	if sec.Publisher.Serving(apex) == nil && sec.Settings.Zones().Lists(string(apex)) {
+	if sec.Publisher.Serving(apex) == nil && sec.Settings.Zones().Lists(apex) {
 		defer sec.Refresh() // the zone may delegate catalog members to this server
 	}
 	sec.trustFirstCatalog(got.Zone)
@@ -104,18 +104,18 @@ func (sec copies) Install(apex []byte, got *fetch.Result) {
 	}
 }
 
-func (sec copies) Load(apex []byte) (refresh.Timers, bool) {
+func (sec copies) Load(apex wire.Domain) (refresh.Timers, bool) {
 	t, ok, err := sec.store.DB.Timers(apex)
 	if err != nil {
 		sec.Log.Warn("cannot read stored refresh timers: the secondary zone is treated as fresh and may be served past its expiry",
-			"event", "timers-read-failed", "zone", wire.NameString(apex), "error", err)
+			"event", "timers-read-failed", "zone", apex.String(), "error", err)
 	}
 	return t, ok && err == nil
 }
 
-func (sec copies) Save(apex []byte, t refresh.Timers) {
+func (sec copies) Save(apex wire.Domain, t refresh.Timers) {
 	if err := sec.store.DB.PutTimers(apex, t); err != nil {
 		sec.Log.Warn("cannot store refresh timers: the secondary zone may expire early after a restart",
-			"event", "timers-store-failed", "zone", wire.NameString(apex), "error", err)
+			"event", "timers-store-failed", "zone", apex.String(), "error", err)
 	}
 }

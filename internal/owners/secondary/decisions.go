@@ -24,8 +24,8 @@ func (sec *Secondary) takeDecisions(ctx context.Context, from fetch.Primary, z *
 	}
 	ctx, cancel := context.WithTimeout(ctx, decisionsTimeout)
 	defer cancel()
-	member := &report.Peer{Server: from, Keys: []string{from.Key}, Zones: [][]byte{z.Apex()}}
-	adopt := func(apex []byte, _ uint32, records []wire.RR, _ netip.AddrPort) error {
+	member := &report.Peer{Server: from, Keys: []string{from.Key}, Zones: []wire.Domain{z.Domain()}}
+	adopt := func(apex wire.Domain, _ uint32, records []wire.RR, _ netip.AddrPort) error {
 		return sec.Conditions.AdoptEarly(apex, records)
 	}
 	report.Gather(ctx, steer.StateLabel, []*report.Peer{member}, sec.Settings.Keys(), adopt)

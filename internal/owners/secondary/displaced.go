@@ -16,7 +16,7 @@ const maxDisplaced = 100
 // displaced returns the records that a transfer is about to remove, although the primary may never
 // have had them, and the version that has them. These are the updates of a former local zone, or the
 // records of a copy that came from another history.
-func (sec *Secondary) displaced(apex []byte, got *fetch.Result) (gone []wire.RR, old *zone.Zone) {
+func (sec *Secondary) displaced(apex wire.Domain, got *fetch.Result) (gone []wire.RR, old *zone.Zone) {
 	if got.Kind != fetch.KindAXFR {
 		return nil, nil
 	}
@@ -48,7 +48,7 @@ func (sec *Secondary) logDisplaced(gone []wire.RR, old, now *zone.Zone) {
 	name := wire.NameString(old.Apex())
 	remedy := "to keep them, add them on the primary"
 	if sec.store.DB != nil && wire.NewerSerial(now.Serial(), old.Serial()) {
-		if info, err := sec.store.DB.Zone(old.Apex()); err == nil && !wire.NewerSerial(info.Oldest, old.Serial()) {
+		if info, err := sec.store.DB.Zone(old.Domain()); err == nil && !wire.NewerSerial(info.Oldest, old.Serial()) {
 			remedy += fmt.Sprintf("; geodns zone export %s --serial %d prints the replaced version here", name, old.Serial())
 		}
 	}

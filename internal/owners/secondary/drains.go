@@ -8,10 +8,10 @@ import (
 )
 
 // ApplyDrains puts the drains in a copy's served version in force. Transfers may run meanwhile.
-func (sec *Secondary) ApplyDrains(apex []byte) {
+func (sec *Secondary) ApplyDrains(apex wire.Domain) {
 	sec.draining.Lock()
 	defer sec.draining.Unlock()
-	served, name := sec.World.Load().Zones.Get(apex), wire.NameString(apex)
+	served, name := sec.World.Load().Zones.Named(apex), apex.String()
 	if served == nil || served.Zone == nil {
 		return
 	}

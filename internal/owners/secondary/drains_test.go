@@ -21,8 +21,8 @@ import (
 // transfer, and went on answering with a drained node.
 func TestOlderDrainsNeverReplaceNewer(t *testing.T) {
 	suite.Slow(t)
-	apex := []byte(zonefile.Apex("a."))
-	p := &supplier{name: "one", at: netip.MustParseAddrPort("192.0.2.1:53"), members: map[string]catalog.Member{string(apex): {}}}
+	apex := zonefile.Apex("a.")
+	p := &supplier{name: "one", at: netip.MustParseAddrPort("192.0.2.1:53"), members: map[wire.Domain]catalog.Member{apex: {}}}
 	withDrains := func(n int) *zone.Zone {
 		p.serial, p.extra = p.serial+1, drainRecords(n)
 		return p.zone(t, apex)

@@ -29,14 +29,14 @@ func (sec *Secondary) ownership(cfg *config.Config) catalog.Ownership {
 }
 
 // Catalogued reports whether a consumed catalog lists the zone.
-func (sec *Secondary) Catalogued(apex string) bool {
+func (sec *Secondary) Catalogued(apex wire.Domain) bool {
 	sec.mu.Lock()
 	defer sec.mu.Unlock()
 	for _, c := range sec.catalogs {
 		if c.last == nil {
 			continue
 		}
-		if _, ok := c.last.Find([]byte(apex)); ok {
+		if _, ok := c.last.Find(apex); ok {
 			return true
 		}
 	}
@@ -44,12 +44,12 @@ func (sec *Secondary) Catalogued(apex string) bool {
 }
 
 // AwaitedCatalog returns the name of a consumed catalog whose members are not known yet, or "".
-func (sec *Secondary) AwaitedCatalog() string {
+func (sec *Secondary) AwaitedCatalog() wire.Domain {
 	sec.mu.Lock()
 	defer sec.mu.Unlock()
 	for _, from := range sec.Settings.Config().Catalog.Consume {
 		if sec.catalogs[zonefile.Apex(from.Zone)].last == nil {
-			return from.Zone
+			return zonefile.Apex(from.Zone)
 		}
 	}
 	return ""
@@ -57,7 +57,7 @@ func (sec *Secondary) AwaitedCatalog() string {
 
 // restoreOwners restores the previous run's owners and returns the current ones. A zone that several
 // catalogs list and that has no stored label goes to the catalog whose primary supplied the copy.
-func (sec *Secondary) restoreOwners(cfg *config.Config) map[string]catalog.Owner {
+func (sec *Secondary) restoreOwners(cfg *config.Config) map[wire.Domain]catalog.Owner {
 	if len(cfg.Catalog.Consume) == 0 {
 		return nil
 	}
@@ -67,15 +67,15 @@ func (sec *Secondary) restoreOwners(cfg *config.Config) map[string]catalog.Owner
 		if _, ok := sec.owners[name]; ok {
 			continue
 		}
-		t, _, _ := sec.store.DB.Timers([]byte(name)) // on error, the first catalog is the owner
+		t, _, _ := sec.store.DB.Timers(name) // on error, the first catalog is the owner
 		for i := range cfg.Catalog.Consume {
 			from := &cfg.Catalog.Consume[i]
 			c := sec.catalogs[zonefile.Apex(from.Zone)].last
 			if c == nil || !slices.ContainsFunc(from.Primaries, func(p config.Primary) bool { return p.Addr.String() == t.Primary }) {
 				continue
 			}
-			if m, ok := c.Find([]byte(name)); ok {
-				sec.owners[name] = catalog.Owner{Catalog: string(c.Apex), Member: *m}
+			if m, ok := c.Find(name); ok {
+				sec.owners[name] = catalog.Owner{Catalog: c.Apex, Member: *m}
 				break
 			}
 		}
@@ -91,21 +91,21 @@ func (sec *Secondary) restoreOwners(cfg *config.Config) map[string]catalog.Owner
 
 // wantedSecondaries returns all secondary zones: configured zones, consumed catalogs and their members. A
 // member never overrides an existing zone (RFC 9432 5.2) or the names below it.
-func (sec *Secondary) wantedSecondaries(cfg *config.Config, owners map[string]catalog.Owner) []config.Secondary {
+func (sec *Secondary) wantedSecondaries(cfg *config.Config, owners map[wire.Domain]catalog.Owner) []config.Secondary {
 	list := cfg.Secondaries()
 	taken := namesOf(list)
-	taken[cfg.Catalog.Produce] = true
-	primaries := map[string][]config.Primary{}
+	taken[zonefile.Apex(cfg.Catalog.Produce)] = true
+	primaries := map[wire.Domain][]config.Primary{}
 	for _, from := range cfg.Catalog.Consume {
 		primaries[zonefile.Apex(from.Zone)] = from.Primaries
 	}
 	o := sec.newOverlaps(cfg, taken, owners)
 	defer o.logChanged()
 	for _, name := range slices.Sorted(maps.Keys(owners)) {
-		by, text := owners[name].Catalog, wire.NameString([]byte(name))
-		if sec.isLocal(cfg, text) {
+		by, text := owners[name].Catalog, name.String()
+		if sec.isLocal(cfg, name) {
 			o.hidden[by] = append(o.hidden[by], text)
-		} else if !taken[text] && !o.refuses(name) && !o.wouldErase(cfg, name) {
+		} else if !taken[name] && !o.refuses(name) && !o.wouldErase(cfg, name) {
 			list = append(list, config.Secondary{Zone: text, Primaries: primaries[by]})
 		}
 	}
@@ -132,7 +132,7 @@ func (sec *Secondary) Follow(cfg *config.Config) error {
 	sec.Settings.Set(cfg, r)
 	sec.mu.Lock()
 	for apex := range sec.catalogs {
-		if !cfg.Consumes(wire.NameString([]byte(apex))) {
+		if !cfg.Consumes(apex.String()) {
 			// Discard the catalog's state, so that it starts clean if it is added back.
 			sec.endForced(apex)
 			delete(sec.catalogs, apex)
@@ -142,7 +142,7 @@ func (sec *Secondary) Follow(cfg *config.Config) error {
 	sec.mu.Unlock()
 	sec.logClashes(now)
 	labels := labelsOf(cfg, list, now.Owners)
-	reset, moved := map[string]bool{}, map[string]zonestore.Member{}
+	reset, moved := map[wire.Domain]bool{}, map[wire.Domain]zonestore.Member{}
 	for _, name := range now.Reset {
 		reset[name] = labels[name].Label != ""
 	}
@@ -157,14 +157,14 @@ func (sec *Secondary) Follow(cfg *config.Config) error {
 	again := slices.DeleteFunc(slices.Clone(old), isReset)
 	if len(again) < len(old) {
 		sec.setSecondaries(slices.DeleteFunc(slices.Clone(list), isReset))
-		sec.dropSecondaries(old, again, func([]byte) bool { return false })
+		sec.dropSecondaries(old, again, func(wire.Domain) bool { return false })
 	}
 	sec.storeLabels(labels, false)
 	sec.setSecondaries(list)
 	sec.leaving = slices.Concat(sec.leaving, again)
 	for name := range moved {
 		// Serials from different providers can't be compared.
-		_ = sec.refresher.Retransfer([]byte(name), true) // the zone was just added
+		_ = sec.refresher.Retransfer(name, true) // the zone was just added
 	}
 	sec.storeLabels(moved, true)
 	sec.logSecondaries(len(old))
@@ -174,10 +174,10 @@ func (sec *Secondary) Follow(cfg *config.Config) error {
 // noteUnwanted marks the secondary zones that next omits and no file provides. They are served until
 // DropLeaving runs, and must not be treated as local zones meanwhile.
 func (sec *Secondary) noteUnwanted(cfg *config.Config, next *settings.Zones) {
-	all := map[string]bool{}
+	all := map[wire.Domain]bool{}
 	maps.Copy(all, sec.unwanted)
 	for apex := range sec.Settings.Zones().Primaries {
-		if !next.Secondary([]byte(apex)) && !sec.isLocal(cfg, wire.NameString([]byte(apex))) {
+		if !next.Secondary(apex) && !sec.isLocal(cfg, apex) {
 			all[apex] = true
 		}
 	}
@@ -190,10 +190,10 @@ func (sec *Secondary) noteUnwanted(cfg *config.Config, next *settings.Zones) {
 //
 // It returns the zones that stay in the store. After a configuration change (edited), all of them
 // stay. A member removed from a catalog is deleted (RFC 9432 5.3) unless other zones depend on it.
-func (sec *Secondary) DropLeaving(edited bool) (kept [][]byte) {
+func (sec *Secondary) DropLeaving(edited bool) (kept []wire.Domain) {
 	sec.following.Lock()
 	defer sec.following.Unlock()
-	kept = sec.dropSecondaries(sec.leaving, sec.zones, func(apex []byte) bool {
+	kept = sec.dropSecondaries(sec.leaving, sec.zones, func(apex wire.Domain) bool {
 		return edited || len(sec.Publisher.Programs.Dependents(apex)) > 0
 	})
 	sec.leaving = nil
@@ -202,7 +202,7 @@ func (sec *Secondary) DropLeaving(edited bool) (kept [][]byte) {
 		sec.Settings.Set(sec.Settings.Config(), sec.Settings.Zones().With(nil))
 	}
 	for apex := range sec.unwanted {
-		if sec.Publisher.Serving([]byte(apex)) != nil {
+		if sec.Publisher.Serving(apex) != nil {
 			sec.Publisher.State.Refresh() // a file has taken over
 		}
 	}
@@ -222,7 +222,7 @@ func (sec *Secondary) logClashes(now catalog.Ownership) {
 		sec.Log.Error("zone is listed in multiple catalogs and stays in its current one: "+
 			"to move the zone, remove it from the current catalog or add a change-of-ownership (coo) record that "+
 			"points to the new catalog (RFC 9432 4.4.1)", "event", "catalog-member-duplicated",
-			"zone", wire.NameString([]byte(name)), "catalog", wire.NameString([]byte(now.Owners[name].Catalog)))
+			"zone", name.String(), "catalog", now.Owners[name].Catalog.String())
 	}
 	sec.clashes = now.Clashes
 }
@@ -235,8 +235,8 @@ func (sec *Secondary) TakeOver(results []zonedir.Result) error {
 	rules := sec.Settings.Zones()
 	sec.following.Unlock()
 	if !slices.ContainsFunc(results, func(r zonedir.Result) bool {
-		memberGotFile := r.Zone != nil && rules.Secondary(r.Apex) && !rules.Lists(string(r.Apex))
-		return memberGotFile || (r.Gone && sec.Catalogued(string(r.Apex)))
+		memberGotFile := r.Zone != nil && rules.Secondary(r.Apex) && !rules.Lists(r.Apex)
+		return memberGotFile || (r.Gone && sec.Catalogued(r.Apex))
 	}) {
 		return nil
 	}
@@ -249,12 +249,12 @@ func (sec *Secondary) TakeOver(results []zonedir.Result) error {
 
 // storedOwners returns the owners of the stored copies. A copy without a stored label is left out,
 // and keeps its data under whatever label it has now.
-func storedOwners(store *zonestore.Store) map[string]catalog.Owner {
-	owners := map[string]catalog.Owner{}
+func storedOwners(store *zonestore.Store) map[wire.Domain]catalog.Owner {
+	owners := map[wire.Domain]catalog.Owner{}
 	zones, _ := store.Zones() // persist.Store.PreviousZones reports the error
 	for i := range zones {
 		if z := &zones[i]; z.Member.Label != "" && z.Removed.IsZero() && publish.WasTransferred(z) {
-			owners[string(z.Apex)] = catalog.Owner{Catalog: z.Member.Catalog, Member: catalog.Member{Name: z.Apex, ID: z.Member.Label}}
+			owners[z.Apex] = catalog.Owner{Catalog: z.Member.Catalog, Member: catalog.Member{Name: z.Apex, ID: z.Member.Label}}
 		}
 	}
 	return owners
@@ -262,8 +262,8 @@ func storedOwners(store *zonestore.Store) map[string]catalog.Owner {
 
 // labelsOf returns the catalog entry of each secondary zone in list. It is zero for a configured
 // zone, which catalogs can't affect (RFC 9432 5.2).
-func labelsOf(cfg *config.Config, list []config.Secondary, owners map[string]catalog.Owner) map[string]zonestore.Member {
-	labels := make(map[string]zonestore.Member, len(list))
+func labelsOf(cfg *config.Config, list []config.Secondary, owners map[wire.Domain]catalog.Owner) map[wire.Domain]zonestore.Member {
+	labels := make(map[wire.Domain]zonestore.Member, len(list))
 	for i := range list {
 		apex := zonefile.Apex(list[i].Zone)
 		labels[apex] = zonestore.Member{Catalog: owners[apex].Catalog, Label: owners[apex].ID}
@@ -276,7 +276,7 @@ func labelsOf(cfg *config.Config, list []config.Secondary, owners map[string]cat
 
 // storeLabels stores the catalog entries of zones. It first writes any pending request for a full
 // transfer if flush is set, since the new entry removes the last trace of a move.
-func (sec *Secondary) storeLabels(labels map[string]zonestore.Member, flush bool) {
+func (sec *Secondary) storeLabels(labels map[wire.Domain]zonestore.Member, flush bool) {
 	if sec.store.DB == nil || len(labels) == 0 {
 		return
 	}

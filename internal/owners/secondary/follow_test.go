@@ -42,7 +42,7 @@ type supplier struct {
 	dead    bool
 	serial  uint32 // shared by all its zones
 	catalog *zone.Zone
-	members map[string]catalog.Member
+	members map[wire.Domain]catalog.Member
 	extra   []wire.RR // added to member zones
 }
 
@@ -55,23 +55,23 @@ func (p *supplier) list(t *testing.T) {
 		members = append(members, m)
 	}
 	var err error
-	if p.catalog, _, err = catalog.Make(p.catalog, []byte(zonefile.Apex(p.name+".")), 0, members); err != nil {
+	if p.catalog, _, err = catalog.Make(p.catalog, zonefile.Apex(p.name+"."), 0, members); err != nil {
 		t.Fatal(err)
 	}
 }
 
 // zone returns the supplier's version of a zone, or nil if it has none.
-func (p *supplier) zone(t *testing.T, apex []byte) *zone.Zone {
-	if string(apex) == zonefile.Apex(p.name+".") {
+func (p *supplier) zone(t *testing.T, apex wire.Domain) *zone.Zone {
+	if apex == zonefile.Apex(p.name+".") {
 		return p.catalog
 	}
-	if _, ok := p.members[string(apex)]; !ok {
+	if _, ok := p.members[apex]; !ok {
 		return nil
 	}
 	b := zone.NewBuilder()
 	soa := []byte{0, 0, 0, 0, byte(p.serial >> 8), byte(p.serial), 0, 0, 14, 16, 0, 0, 2, 88, 0, 9, 58, 128, 0, 0, 0, 60}
 	for _, rr := range []wire.RR{{Type: wire.TypeSOA, Data: soa}, {Type: wire.TypeNS, Data: []byte{0}}, {Type: wire.TypeTXT, Data: wire.AppendText(nil, p.name)}} {
-		rr.Owner, rr.TTL = apex, 60
+		rr.Owner, rr.TTL = []byte(apex), 60
 		if p := b.Add(&rr); p != nil {
 			t.Errorf("cannot add a record at the apex: %v", p)
 		}
@@ -107,7 +107,7 @@ type supplied struct {
 	f *follower
 }
 
-func (s supplied) Serial(_ context.Context, p fetch.Primary, apex []byte) (fetch.SOAResult, error) {
+func (s supplied) Serial(_ context.Context, p fetch.Primary, apex wire.Domain) (fetch.SOAResult, error) {
 	z, err := s.f.ask(p, apex)
 	if err != nil {
 		return fetch.SOAResult{}, err
@@ -115,7 +115,7 @@ func (s supplied) Serial(_ context.Context, p fetch.Primary, apex []byte) (fetch
 	return fetch.SOAResult{Serial: z.Serial()}, nil
 }
 
-func (s supplied) Fetch(_ context.Context, p fetch.Primary, apex []byte, _ *zone.Zone, _ func()) (*fetch.Result, error) {
+func (s supplied) Fetch(_ context.Context, p fetch.Primary, apex wire.Domain, _ *zone.Zone, _ func()) (*fetch.Result, error) {
 	z, err := s.f.ask(p, apex)
 	if err != nil {
 		return nil, err
@@ -138,7 +138,7 @@ func (f *follower) start(cfg *config.Config) {
 	f.Secondary = sec
 	sec.Conditions = conditions.New(sec.World, conditions.Options{})
 	sec.Publisher = publish.New(sec.Conditions, publish.Options{Store: store.DB, Rules: current, Served: func(z *zone.Zone) {
-		if store.Served(z.Apex()); current.Secondary(z.Apex()) {
+		if store.Served(z.Domain()); current.Secondary(z.Domain()) {
 			sec.Served(z)
 		}
 	}})
@@ -168,7 +168,7 @@ func (f *follower) load() error {
 	return err
 }
 
-func (f *follower) ask(p fetch.Primary, apex []byte) (*zone.Zone, error) {
+func (f *follower) ask(p fetch.Primary, apex wire.Domain) (*zone.Zone, error) {
 	time.Sleep(time.Millisecond)
 	f.turns.Add(1)
 	for _, s := range f.suppliers {
@@ -217,7 +217,7 @@ func followInOrder(t *testing.T, acts []string, which []int) (wrong string) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &follower{t: t}
 		for i, name := range []string{"one", "two"} {
-			f.suppliers = append(f.suppliers, &supplier{name: name, at: netip.AddrPortFrom(netip.AddrFrom4([4]byte{192, 0, 2, byte(i)}), 53), serial: 10, members: map[string]catalog.Member{}})
+			f.suppliers = append(f.suppliers, &supplier{name: name, at: netip.AddrPortFrom(netip.AddrFrom4([4]byte{192, 0, 2, byte(i)}), 53), serial: 10, members: map[wire.Domain]catalog.Member{}})
 			f.suppliers[i].list(t)
 		}
 		configured := func(direct *supplier, consume ...*supplier) *config.Config {
@@ -239,7 +239,7 @@ func followInOrder(t *testing.T, acts []string, which []int) (wrong string) {
 			m, listed := p.members[apex]
 			switch act {
 			case "list":
-				p.members[apex] = catalog.Member{Name: []byte(apex), ID: "x" + apex[1:2]}
+				p.members[apex] = catalog.Member{Name: apex, ID: "x" + string(apex)[1:2]}
 			case "unlist":
 				delete(p.members, apex)
 			case "another label":
@@ -247,7 +247,7 @@ func followInOrder(t *testing.T, acts []string, which []int) (wrong string) {
 					p.members[apex] = m
 				}
 			case "hand over":
-				if m.Coo = []byte(zonefile.Apex(other.name + ".")); listed {
+				if m.Coo = zonefile.Apex(other.name + "."); listed {
 					p.members[apex] = m
 				}
 			case "change":
@@ -295,11 +295,11 @@ func followInOrder(t *testing.T, acts []string, which []int) (wrong string) {
 
 // judge describes any problem with how a zone is served.
 func (f *follower) judge(cfg *config.Config, name string) string {
-	apex := []byte(zonefile.Apex(name))
+	apex := zonefile.Apex(name)
 	var from []string // suppliers whose data is acceptable
 	direct := len(cfg.Secondary) > 0 && cfg.Secondary[0].Zone == name
 	for _, p := range f.suppliers {
-		_, has := p.members[string(apex)]
+		_, has := p.members[apex]
 		follows := cfg.Consumes(p.name + ".")
 		if direct {
 			follows = cfg.Secondary[0].Primaries[0].Addr == p.at
@@ -308,7 +308,7 @@ func (f *follower) judge(cfg *config.Config, name string) string {
 			from = append(from, p.name)
 		}
 	}
-	s := f.World.Load().Zones.Get(apex)
+	s := f.World.Load().Zones.Named(apex)
 	switch {
 	case s == nil && len(from) == 0, direct && len(from) == 0:
 		return "" // a configured zone missing from its primary keeps its old data or returns SERVFAIL
@@ -335,7 +335,7 @@ func TestHandedOverBeforeRestart(t *testing.T) {
 		cfg, apex := config.Default(), zonefile.Apex("a.")
 		cfg.Store = store
 		for i, name := range []string{"one", "two"} {
-			p := &supplier{name: name, at: netip.AddrPortFrom(netip.AddrFrom4([4]byte{192, 0, 2, byte(i)}), 53), members: map[string]catalog.Member{}}
+			p := &supplier{name: name, at: netip.AddrPortFrom(netip.AddrFrom4([4]byte{192, 0, 2, byte(i)}), 53), members: map[wire.Domain]catalog.Member{}}
 			p.list(t)
 			f.suppliers = append(f.suppliers, p)
 			cfg.Catalog.Consume = append(cfg.Catalog.Consume, config.Secondary{Zone: name + ".", Primaries: p.from()})
@@ -343,21 +343,21 @@ func TestHandedOverBeforeRestart(t *testing.T) {
 		one, two := f.suppliers[0], f.suppliers[1]
 		one.serial, two.serial = 100, 10
 		serial := func() uint32 {
-			if z := f.Publisher.Serving([]byte(apex)); z != nil {
+			if z := f.Publisher.Serving(apex); z != nil {
 				return z.Serial()
 			}
 			return 0
 		}
 		f.start(cfg)
 		for _, p := range f.suppliers {
-			p.members[apex] = catalog.Member{Name: []byte(apex), ID: "x"}
+			p.members[apex] = catalog.Member{Name: apex, ID: "x"}
 			p.list(t)
 			f.pass(3 * time.Hour)
 		}
 		if serial() != 100 {
 			t.Fatalf("serial %d is served before the handover, want 100", serial())
 		}
-		one.members[apex] = catalog.Member{Name: []byte(apex), ID: "x", Coo: []byte(zonefile.Apex("two."))}
+		one.members[apex] = catalog.Member{Name: apex, ID: "x", Coo: zonefile.Apex("two.")}
 		one.list(t)
 		two.dead = true
 		f.pass(3 * time.Hour)
@@ -393,7 +393,7 @@ func TestOlderConfigurationFollowsNewer(t *testing.T) {
 	}
 	f.following.Unlock()
 	both.Wait()
-	if f.Settings.Secondary([]byte(zonefile.Apex("a."))) {
+	if f.Settings.Secondary(zonefile.Apex("a.")) {
 		t.Error("the zone is still a secondary zone, as in the older configuration")
 	}
 }

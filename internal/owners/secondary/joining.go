@@ -41,11 +41,11 @@ func (sec *Secondary) joinMembers(added []catalog.Member) bool {
 	}
 	before, primaries := len(sec.zones), sec.primariesOf(consumed[0].Primaries, sec.primaries)
 	var zones []refresh.Zone
-	var apexes [][]byte
-	labels := map[string]zonestore.Member{}
+	var apexes []wire.Domain
+	labels := map[wire.Domain]zonestore.Member{}
 	for _, m := range added {
-		labels[string(m.Name)] = zonestore.Member{Catalog: zonefile.Apex(consumed[0].Zone), Label: m.ID}
-		sec.zones = append(sec.zones, config.Secondary{Zone: wire.NameString(m.Name), Primaries: consumed[0].Primaries})
+		labels[m.Name] = zonestore.Member{Catalog: zonefile.Apex(consumed[0].Zone), Label: m.ID}
+		sec.zones = append(sec.zones, config.Secondary{Zone: m.Name.String(), Primaries: consumed[0].Primaries})
 		zones, apexes = append(zones, refresh.Zone{Apex: m.Name, Primaries: primaries}), append(apexes, m.Name)
 	}
 	sec.Settings.Set(sec.Settings.Config(), sec.Settings.Zones().With(sec.zones[before:]))
@@ -58,16 +58,16 @@ func (sec *Secondary) joinMembers(added []catalog.Member) bool {
 
 // contested reports whether a member is or was served, or is at or below a local or configured zone.
 func (sec *Secondary) contested(m catalog.Member) bool {
-	for name := m.Name; len(name) > 0; name = name[1+int(name[0]):] {
-		if sec.Settings.Zones().Lists(string(name)) || sec.isLocal(sec.Settings.Config(), wire.NameString(name)) {
+	for name := m.Name; name != ""; name = name.Parent() {
+		if sec.Settings.Zones().Lists(name) || sec.isLocal(sec.Settings.Config(), name) {
 			return true
 		}
 	}
-	return sec.store.WasRemoved(m.Name) || sec.World.Load().Zones.Get(m.Name) != nil
+	return sec.store.WasRemoved(m.Name) || sec.World.Load().Zones.Named(m.Name) != nil
 }
 
 // claimMembers makes a catalog the owner of members, provided that it still lists them all unchanged.
-func (sec *Secondary) claimMembers(apex string, members []catalog.Member) bool {
+func (sec *Secondary) claimMembers(apex wire.Domain, members []catalog.Member) bool {
 	sec.mu.Lock()
 	defer sec.mu.Unlock()
 	c := sec.catalogs[apex].last
@@ -78,7 +78,7 @@ func (sec *Secondary) claimMembers(apex string, members []catalog.Member) bool {
 		return false
 	}
 	for _, m := range members {
-		sec.owners[string(m.Name)] = catalog.Owner{Catalog: apex, Member: m}
+		sec.owners[m.Name] = catalog.Owner{Catalog: apex, Member: m}
 	}
 	return true
 }

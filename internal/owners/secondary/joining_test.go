@@ -16,11 +16,11 @@ import (
 )
 
 // consumerOfOneZone starts a consumer that has not yet read p's catalog, which lists apex.
-func consumerOfOneZone(t *testing.T) (f *follower, p *supplier, apex []byte) {
-	apex = []byte(zonefile.Apex("a."))
+func consumerOfOneZone(t *testing.T) (f *follower, p *supplier, apex wire.Domain) {
+	apex = zonefile.Apex("a.")
 	p = &supplier{
 		name: "one", at: netip.MustParseAddrPort("192.0.2.1:53"), serial: 1,
-		members: map[string]catalog.Member{string(apex): {Name: apex, ID: "x"}},
+		members: map[wire.Domain]catalog.Member{apex: {Name: apex, ID: "x"}},
 	}
 	p.list(t)
 	cfg := config.Default()
@@ -35,7 +35,7 @@ func consumerOfOneZone(t *testing.T) (f *follower, p *supplier, apex []byte) {
 func TestJoiningKeepsTakenCopy(t *testing.T) {
 	f, p, apex := consumerOfOneZone(t)
 	defer f.stop()
-	added := f.readCatalog(p.zone(t, []byte(zonefile.Apex("one.")))).Added
+	added := f.readCatalog(p.zone(t, zonefile.Apex("one."))).Added
 
 	joined := make(chan bool)
 	f.mu.Lock()
@@ -77,9 +77,9 @@ func TestCatalogThatArrivesDuringFollowDropsNoZone(t *testing.T) {
 		cfg.Fleet.Catalog = p.name + "."
 		cfg.Fleet.MemberKeys = []string{""} // the supplier has no key
 		f.Settings.Set(&cfg, f.Settings.Zones())
-		var ownersBeforeArrival map[string]catalog.Owner
-		if got := namesOf(f.wantedSecondaries(&cfg, ownersBeforeArrival)); !got[wire.NameString(apex)] {
-			t.Errorf("the secondary zones are %v, want %s among them", got, wire.NameString(apex))
+		var ownersBeforeArrival map[wire.Domain]catalog.Owner
+		if got := namesOf(f.wantedSecondaries(&cfg, ownersBeforeArrival)); !got[apex] {
+			t.Errorf("the secondary zones are %v, want %s among them", got, apex.String())
 		}
 	})
 }

@@ -33,7 +33,7 @@ type Members interface {
 }
 
 // mayTransfer returns an error if a zone must not be taken from the primary in the configuration.
-func (sec *Secondary) mayTransfer(apex []byte) error {
+func (sec *Secondary) mayTransfer(apex wire.Domain) error {
 	s, fleet := sec.Settings.Role(), &sec.Settings.Config().Fleet
 	switch {
 	case !sec.Settings.FromMembers(apex):
@@ -50,7 +50,7 @@ func (sec *Secondary) mayTransfer(apex []byte) error {
 
 // whilePrimary ends a request when the primary changes. With fleet.etcd, updates would otherwise wait until a
 // connection to the lost one times out.
-func (sec *Secondary) whilePrimary(ctx context.Context, apex []byte) (context.Context, func()) {
+func (sec *Secondary) whilePrimary(ctx context.Context, apex wire.Domain) (context.Context, func()) {
 	if sec.Settings.Role().Auto && sec.Settings.FromMembers(apex) {
 		return sec.Settings.WhileRoleLasts(ctx)
 	}
@@ -63,7 +63,7 @@ type expected struct{ error }
 func (expected) Is(target error) bool { return target == refresh.ErrMoving }
 
 // excuse marks a failed transfer as expected while a new primary may still be taking over its zones.
-func (sec *Secondary) excuse(apex []byte, err error) error {
+func (sec *Secondary) excuse(apex wire.Domain, err error) error {
 	if err != nil && sec.Settings.FromMembers(apex) && time.Since(sec.Settings.Role().Since) < role.HeardFor {
 		return fmt.Errorf("%w: %w", refresh.ErrMoving, err)
 	}
@@ -71,7 +71,7 @@ func (sec *Secondary) excuse(apex []byte, err error) error {
 }
 
 // acceptFromMember refuses a transfer that a change of role has overtaken, and saves what it would destroy.
-func (sec *Secondary) acceptFromMember(apex []byte, next *zone.Zone) error {
+func (sec *Secondary) acceptFromMember(apex wire.Domain, next *zone.Zone) error {
 	if !sec.Settings.FromMembers(apex) {
 		return nil
 	}
@@ -83,7 +83,7 @@ func (sec *Secondary) acceptFromMember(apex []byte, next *zone.Zone) error {
 	}
 	old := sec.Publisher.Newest(apex)
 	dynamic := lineage.Of(old).Content == lineage.Updated || sec.Settings.Zones().Zone(apex).Granted != nil
-	guarded := dynamic || wire.NameString(apex) == sec.Settings.Config().Fleet.Catalog
+	guarded := dynamic || apex.String() == sec.Settings.Config().Fleet.Catalog
 	if guarded && !sec.store.WasRemoved(apex) && sec.Settings.Role().Keeps(lineage.VersionOf(old), lineage.VersionOf(next)) {
 		return errors.New("it is older than this server's copy, which may have acknowledged updates")
 	}
@@ -93,15 +93,15 @@ func (sec *Secondary) acceptFromMember(apex []byte, next *zone.Zone) error {
 // primaryHasJudged reports whether next is the members' catalog, and was made from this server's version of it. The
 // primary has then applied shrink-limit to each step, or the operator has confirmed the step there.
 func (sec *Secondary) primaryHasJudged(next *zone.Zone) bool {
-	if !sec.Settings.FromMembers(next.Apex()) {
+	if !sec.Settings.FromMembers(next.Domain()) {
 		return false
 	}
-	relation, _ := lineage.Relate(lineage.VersionOf(next), lineage.VersionOf(sec.Publisher.Serving(next.Apex())))
+	relation, _ := lineage.Relate(lineage.VersionOf(next), lineage.VersionOf(sec.Publisher.Serving(next.Domain())))
 	return lineage.Of(next).Term != 0 && relation.Includes()
 }
 
 // Take fetches one version from a member, outside the schedule, and serves it.
-func (sec *Secondary) Take(ctx context.Context, from fetch.Primary, apex []byte, want zone.Digest) error {
+func (sec *Secondary) Take(ctx context.Context, from fetch.Primary, apex wire.Domain, want zone.Digest) error {
 	sec.refresher.AwaitInstall(apex) // from the former primary
 	c, have := copies{sec}, sec.Publisher.Serving(apex)
 	if have != nil && have.Digest() == want {
@@ -132,31 +132,30 @@ func (sec *Secondary) Take(ctx context.Context, from fetch.Primary, apex []byte,
 }
 
 // isLocal reports whether this server is the primary of a zone. In fleet.servers, that needs no file.
-func (sec *Secondary) isLocal(cfg *config.Config, name string) bool {
-	if hasFile := sec.Dir.HasZone(name); hasFile || !cfg.Fleet.Leads {
+func (sec *Secondary) isLocal(cfg *config.Config, apex wire.Domain) bool {
+	if hasFile := sec.Dir.HasZone(apex.String()); hasFile || !cfg.Fleet.Leads {
 		return hasFile
 	}
-	apex := []byte(zonefile.Apex(name))
 	return sec.Settings.FromMembers(apex) && (sec.Publisher.Serving(apex) != nil || sec.store.Lost(apex) != nil)
 }
 
 // unlisted returns the served zones of the members that list lacks, as long as this server has no
 // catalog from another member. A former primary keeps answering for them. One that gathers the newest copies
 // also needs the stored zones that are out of service, because a local zone with the wrong keys takes no copy.
-func (sec *Secondary) unlisted(cfg *config.Config, list []config.Secondary, owners map[string]catalog.Owner) (more []config.Secondary) {
+func (sec *Secondary) unlisted(cfg *config.Config, list []config.Secondary, owners map[wire.Domain]catalog.Owner) (more []config.Secondary) {
 	defer func() { sec.keepsUnlisted.Store(len(more) > 0) }()
 	if !cfg.Fleet.Follows() || sec.followsMembersCatalog(cfg, owners) {
 		return nil
 	}
 	listed := namesOf(list)
 	for s := range sec.World.Load().Zones.Each {
-		name := wire.NameString(s.Apex())
-		if listed[name] || !sec.Settings.FromMembers(s.Apex()) {
+		name := s.Domain()
+		if listed[name] || !sec.Settings.FromMembers(s.Domain()) {
 			continue
 		}
-		lost := sec.store.Lost(s.Apex()) != nil // it must leave like the others if the catalog lacks it
-		if s.Zone != nil || lost || (sec.Settings.Role().Phase == role.Gathering && sec.Publisher.Newest(s.Apex()) != nil) {
-			more = append(more, config.Secondary{Zone: name, Primaries: cfg.Catalog.Consume[0].Primaries})
+		lost := sec.store.Lost(s.Domain()) != nil // it must leave like the others if the catalog lacks it
+		if s.Zone != nil || lost || (sec.Settings.Role().Phase == role.Gathering && sec.Publisher.Newest(s.Domain()) != nil) {
+			more = append(more, config.Secondary{Zone: name.String(), Primaries: cfg.Catalog.Consume[0].Primaries})
 		}
 	}
 	return more
@@ -164,8 +163,8 @@ func (sec *Secondary) unlisted(cfg *config.Config, list []config.Secondary, owne
 
 // followsMembersCatalog reports whether this server has a catalog from another member, and owners was derived from it.
 // The first such catalog can arrive after owners was made.
-func (sec *Secondary) followsMembersCatalog(cfg *config.Config, owners map[string]catalog.Owner) bool {
-	apex := []byte(zonefile.Apex(cfg.Fleet.Catalog))
+func (sec *Secondary) followsMembersCatalog(cfg *config.Config, owners map[wire.Domain]catalog.Owner) bool {
+	apex := zonefile.Apex(cfg.Fleet.Catalog)
 	z := sec.Publisher.Serving(apex)
 	if z == nil || !sec.storedCopy(apex) {
 		return false
@@ -174,7 +173,7 @@ func (sec *Secondary) followsMembersCatalog(cfg *config.Config, owners map[strin
 	if served == nil || len(served.Members) == 0 {
 		return true
 	}
-	return slices.ContainsFunc(served.Members, func(m catalog.Member) bool { return owners[string(m.Name)].Catalog != "" })
+	return slices.ContainsFunc(served.Members, func(m catalog.Member) bool { return owners[m.Name].Catalog != "" })
 }
 
 // preserveRemoved exports a zone that the catalog of a later term does not list.
@@ -183,7 +182,7 @@ func (sec *Secondary) preserveRemoved(s *config.Secondary) (failed bool) {
 	if !sec.isFromMember(s) {
 		return false
 	}
-	z, catalog := sec.Publisher.Serving([]byte(zonefile.Apex(s.Zone))), sec.Publisher.Serving([]byte(zonefile.Apex(cfg.Fleet.Catalog)))
+	z, catalog := sec.Publisher.Serving(zonefile.Apex(s.Zone)), sec.Publisher.Serving(zonefile.Apex(cfg.Fleet.Catalog))
 	if stamp := lineage.Of(z); stamp.Term == 0 || stamp.Role == lineage.Of(catalog).Role {
 		return false
 	}

@@ -17,19 +17,19 @@ import (
 // override names in a parent zone from another source, or would erase a removed zone's updates.
 type overlaps struct {
 	sec    *Secondary
-	taken  map[string]bool // configured zones, by name
-	owners map[string]catalog.Owner
-	order  map[string]int // each catalog's index in the configuration; the lowest wins
+	taken  map[wire.Domain]bool // configured zones, by name
+	owners map[wire.Domain]catalog.Owner
+	order  map[wire.Domain]int // each catalog's index in the configuration; the lowest wins
 	// found lists members that would override other zones, and hidden lists those with a local
 	// file. Both are keyed by catalog.
-	found, hidden map[string][]string
-	erasing       map[string][]string // see wouldErase
+	found, hidden map[wire.Domain][]string
+	erasing       map[wire.Domain][]string // see wouldErase
 }
 
-func (sec *Secondary) newOverlaps(cfg *config.Config, taken map[string]bool, owners map[string]catalog.Owner) *overlaps {
+func (sec *Secondary) newOverlaps(cfg *config.Config, taken map[wire.Domain]bool, owners map[wire.Domain]catalog.Owner) *overlaps {
 	o := &overlaps{
-		sec: sec, taken: taken, owners: owners, order: map[string]int{}, found: map[string][]string{}, hidden: map[string][]string{},
-		erasing: map[string][]string{},
+		sec: sec, taken: taken, owners: owners, order: map[wire.Domain]int{}, found: map[wire.Domain][]string{}, hidden: map[wire.Domain][]string{},
+		erasing: map[wire.Domain][]string{},
 	}
 	for i, from := range cfg.Catalog.Consume {
 		o.order[zonefile.Apex(from.Zone)] = i
@@ -39,19 +39,19 @@ func (sec *Secondary) newOverlaps(cfg *config.Config, taken map[string]bool, own
 
 // refuses reports whether a catalog member must not be served. A member is only allowed if its
 // closest parent zone (local, configured or from an earlier catalog) delegates it to this server.
-func (o *overlaps) refuses(name string) bool {
+func (o *overlaps) refuses(name wire.Domain) bool {
 	by := o.owners[name].Catalog
 	for above := name; len(above) > 1; {
-		above = above[1+int(above[0]):]
+		above = above.Parent()
 		other, member := o.owners[above]
-		if text := wire.NameString([]byte(above)); !o.taken[text] && !o.sec.isLocal(o.sec.Settings.Config(), text) &&
+		if !o.taken[above] && !o.sec.isLocal(o.sec.Settings.Config(), above) &&
 			(!member || o.order[other.Catalog] >= o.order[by]) {
 			continue
 		}
-		if o.sec.delegatesHere([]byte(above), []byte(name)) {
+		if o.sec.delegatesHere(above, []byte(name)) {
 			return false
 		}
-		o.found[by] = append(o.found[by], wire.NameString([]byte(name))+" in "+wire.NameString([]byte(above)))
+		o.found[by] = append(o.found[by], name.String()+" in "+above.String())
 		return true
 	}
 	return false
@@ -59,48 +59,48 @@ func (o *overlaps) refuses(name string) bool {
 
 // wouldErase reports whether a catalog member must wait, because its first transfer would replace updates that exist only
 // in the store. The members' catalog never waits: their zone was removed on purpose, and Members.Preserve keeps a copy.
-func (o *overlaps) wouldErase(cfg *config.Config, name string) bool {
+func (o *overlaps) wouldErase(cfg *config.Config, name wire.Domain) bool {
 	by := o.owners[name].Catalog
-	if !o.sec.hasRemovedUpdates([]byte(name)) || by == zonefile.Apex(cfg.Fleet.Catalog) && cfg.Fleet.Self != "" {
+	if !o.sec.hasRemovedUpdates(name) || by == zonefile.Apex(cfg.Fleet.Catalog) && cfg.Fleet.Self != "" {
 		return false
 	}
 	o.sec.mu.Lock()
 	defer o.sec.mu.Unlock()
-	if version, ok := o.sec.catalogs[by].mayReplace[name]; ok && version.Equal(o.sec.newestAt([]byte(name))) {
+	if version, ok := o.sec.catalogs[by].mayReplace[name]; ok && version.Equal(o.sec.newestAt(name)) {
 		return false
 	}
-	o.erasing[by] = append(o.erasing[by], wire.NameString([]byte(name)))
+	o.erasing[by] = append(o.erasing[by], name.String())
 	return true
 }
 
 // hasRemovedUpdates reports whether the store has a removed local zone with changes that its file lacked.
-func (sec *Secondary) hasRemovedUpdates(apex []byte) bool {
+func (sec *Secondary) hasRemovedUpdates(apex wire.Domain) bool {
 	return sec.store.WasRemoved(apex) && !sec.storedCopy(apex) && sec.Publisher.Storage.DiffersFromFile(apex)
 }
 
 // newestAt returns when the newest stored version of a zone was made.
-func (sec *Secondary) newestAt(apex []byte) time.Time {
+func (sec *Secondary) newestAt(apex wire.Domain) time.Time {
 	z, _ := sec.store.DB.Zone(apex) // hasRemovedUpdates has just read it
 	return z.Newest.At
 }
 
 // allowReplacements lets a catalog's current members replace removed zones, and returns those that do so. The caller holds sec.mu.
 func (sec *Secondary) allowReplacements(c *catalog.Catalog) (names []string) {
-	allowed := map[string]time.Time{}
+	allowed := map[wire.Domain]time.Time{}
 	for _, m := range c.Members {
 		if sec.hasRemovedUpdates(m.Name) {
-			allowed[string(m.Name)] = sec.newestAt(m.Name)
-			names = append(names, wire.NameString(m.Name))
+			allowed[m.Name] = sec.newestAt(m.Name)
+			names = append(names, m.Name.String())
 		}
 	}
-	sec.edit(string(c.Apex), func(c *consumed) { c.mayReplace = allowed })
+	sec.edit(c.Apex, func(c *consumed) { c.mayReplace = allowed })
 	return names
 }
 
 // trustFirstCatalog lets the first version of a consumed catalog replace removed zones, because the operator has just
 // configured that catalog. It ignores other zones.
 func (sec *Secondary) trustFirstCatalog(z *zone.Zone) {
-	if !sec.Settings.Config().Consumes(wire.NameString(z.Apex())) || sec.lastCatalog(z.Apex()) != nil {
+	if !sec.Settings.Config().Consumes(wire.NameString(z.Apex())) || sec.lastCatalog(z.Domain()) != nil {
 		return
 	}
 	if c, _ := catalog.Members(z); c != nil {
@@ -127,9 +127,9 @@ func (sec *Secondary) forceReplacements() (messages []string) {
 }
 
 // delegatesHere reports whether a zone delegates a name to one of its own name servers.
-func (sec *Secondary) delegatesHere(apex, name []byte) bool {
+func (sec *Secondary) delegatesHere(apex wire.Domain, name []byte) bool {
 	var n wire.Name
-	s := sec.World.Load().Zones.Get(apex)
+	s := sec.World.Load().Zones.Named(apex)
 	if s == nil || s.Zone == nil || !n.Set(name) {
 		return false
 	}
@@ -152,7 +152,7 @@ func (sec *Secondary) delegatesHere(apex, name []byte) bool {
 // logChanged records the skipped members for status, and logs them if they changed.
 func (o *overlaps) logChanged() {
 	for i, kind := range [...]struct {
-		found        map[string][]string
+		found        map[wire.Domain][]string
 		code         problem.Code
 		text, remedy string
 	}{
@@ -172,7 +172,7 @@ func (o *overlaps) logChanged() {
 		},
 	} {
 		for apex := range o.order {
-			name := wire.NameString([]byte(apex))
+			name := apex.String()
 			zones := plain.List(kind.found[apex], plain.MaxListed)
 			var warning problem.Problem
 			if zones != "" {

@@ -57,13 +57,13 @@ type Secondary struct {
 	following sync.Mutex
 	zones     []config.Secondary
 	leaving   []config.Secondary               // zones that DropLeaving may have to remove
-	unwanted  map[string]bool                  // see noteUnwanted
+	unwanted  map[wire.Domain]bool             // see noteUnwanted
 	primaries map[config.Primary]fetch.Primary // those in use
-	clashes   []string                         // zones already logged as being in several catalogs
+	clashes   []wire.Domain                    // zones already logged as being in several catalogs
 
 	mu       sync.Mutex
-	catalogs map[string]consumed      // by apex
-	owners   map[string]catalog.Owner // by the member's apex
+	catalogs map[wire.Domain]consumed      // by apex
+	owners   map[wire.Domain]catalog.Owner // by the member's apex
 }
 
 // New returns a Secondary without any zones.
@@ -71,7 +71,7 @@ func New(parts *owners.Parts, store *persist.Store) *Secondary {
 	sec := &Secondary{
 		Parts: parts, store: store, room: fetch.NewBudget(parts.Settings.Start.Limits.TransferMemory),
 		Listed: due.NewSignal(), outdated: due.NewSignal(), joining: make(chan []catalog.Member, maxJoining),
-		catalogs: map[string]consumed{}, owners: map[string]catalog.Owner{},
+		catalogs: map[wire.Domain]consumed{}, owners: map[wire.Domain]catalog.Owner{},
 	}
 	sec.refresher = refresh.New(sec.refreshOptions(copies{sec}))
 	return sec
@@ -79,7 +79,7 @@ func New(parts *owners.Parts, store *persist.Store) *Secondary {
 
 func (sec *Secondary) refreshOptions(c refresh.Copies) refresh.Options {
 	o := refresh.Options{
-		Copies: c, OnLinkChange: func(apexes ...[]byte) { sec.Conditions.ApplyLinks(apexes...) },
+		Copies: c, OnLinkChange: func(apexes ...wire.Domain) { sec.Conditions.ApplyLinks(apexes...) },
 		Reached: sec.Reached, MaxConcurrent: sec.Settings.Start.Transfer.Max, Log: sec.Log,
 	}
 	if sec.store.DB != nil {
@@ -144,7 +144,7 @@ func (sec *Secondary) Served(z *zone.Zone) {
 	if name == sec.Settings.Config().Fleet.Catalog && sec.keepsUnlisted.Load() {
 		sec.Refresh()
 	}
-	sec.ApplyDrains(z.Apex())
+	sec.ApplyDrains(z.Domain())
 }
 
 // reportDecisions sends this secondary's failover decisions to its primaries until ctx is
@@ -152,10 +152,10 @@ func (sec *Secondary) Served(z *zone.Zone) {
 func (sec *Secondary) reportDecisions(ctx context.Context) {
 	s := report.Sender{
 		Unreported: sec.Conditions.Unreported, Abandon: sec.Conditions.Yield, Log: sec.Log,
-		Primaries: func(apex []byte) []fetch.Primary {
-			return sec.primariesOf(sec.Settings.Zones().Primaries[string(apex)], map[config.Primary]fetch.Primary{})
+		Primaries: func(apex wire.Domain) []fetch.Primary {
+			return sec.primariesOf(sec.Settings.Zones().Primaries[apex], map[config.Primary]fetch.Primary{})
 		},
-		Update: func(ctx context.Context, p fetch.Primary, apex []byte, records []wire.RR) error {
+		Update: func(ctx context.Context, p fetch.Primary, apex wire.Domain, records []wire.RR) error {
 			return fetch.Update(ctx, p, apex, records, sec.Settings.Keys())
 		},
 	}
@@ -164,7 +164,7 @@ func (sec *Secondary) reportDecisions(ctx context.Context) {
 
 // storedCopy reports whether the served or stored version of a secondary zone came from a transfer.
 // It returns true if the origin is unknown.
-func (sec *Secondary) storedCopy(apex []byte) bool {
+func (sec *Secondary) storedCopy(apex wire.Domain) bool {
 	if sec.store.DB == nil {
 		return !sec.made.Get(apex)
 	}
@@ -182,7 +182,7 @@ func (sec *Secondary) Restore() {
 	}
 	// Serve the stored catalogs' members without waiting for their primaries.
 	for _, s := range sec.Settings.Start.Catalog.Consume {
-		if z := sec.Publisher.Serving([]byte(zonefile.Apex(s.Zone))); z != nil {
+		if z := sec.Publisher.Serving(zonefile.Apex(s.Zone)); z != nil {
 			sec.readCatalog(z)
 		}
 	}
@@ -209,16 +209,16 @@ func (sec *Secondary) followRestored() error {
 
 // restoreCopy serves the stored version of a secondary zone if it came from a transfer.
 func (sec *Secondary) restoreCopy(s *config.Secondary) {
-	if apex := []byte(zonefile.Apex(s.Zone)); sec.storedCopy(apex) {
+	if apex := zonefile.Apex(s.Zone); sec.storedCopy(apex) {
 		sec.store.RestoreZone(apex, sec.store.CopyProblemLogger(apex))
 	}
 }
 
 // namesOf returns the set of the zones' names.
-func namesOf(list []config.Secondary) map[string]bool {
-	names := make(map[string]bool, len(list))
+func namesOf(list []config.Secondary) map[wire.Domain]bool {
+	names := make(map[wire.Domain]bool, len(list))
 	for i := range list {
-		names[list[i].Zone] = true
+		names[zonefile.Apex(list[i].Zone)] = true
 	}
 	return names
 }
@@ -227,10 +227,10 @@ func namesOf(list []config.Secondary) map[string]bool {
 func (sec *Secondary) setSecondaries(list []config.Secondary) {
 	was := namesOf(sec.zones)
 	var zones []refresh.Zone
-	var back, vacant [][]byte
+	var back, vacant []wire.Domain
 	sec.primaries = map[config.Primary]fetch.Primary{}
 	for i := range list {
-		apex := []byte(zonefile.Apex(list[i].Zone))
+		apex := zonefile.Apex(list[i].Zone)
 		zones = append(zones, refresh.Zone{Apex: apex, Primaries: sec.primariesOf(list[i].Primaries, sec.primaries)})
 		if sec.store.WasRemoved(apex) {
 			if !sec.Settings.FromMembers(apex) { // a member's old copy would compete with the zone that has returned
@@ -238,10 +238,10 @@ func (sec *Secondary) setSecondaries(list []config.Secondary) {
 			}
 			back = append(back, apex)
 		}
-		if sec.Publisher.Serving(apex) == nil && sec.World.Load().Zones.Get(apex) == nil {
+		if sec.Publisher.Serving(apex) == nil && sec.World.Load().Zones.Named(apex) == nil {
 			vacant = append(vacant, apex)
 		}
-		if !was[list[i].Zone] && sec.Publisher.Serving(apex) != nil {
+		if !was[apex] && sec.Publisher.Serving(apex) != nil {
 			sec.made.Edit(apex, func(made *bool) { *made = true })
 		}
 	}
@@ -255,20 +255,20 @@ func (sec *Secondary) setSecondaries(list []config.Secondary) {
 
 // dropSecondaries stops serving secondary zones that are no longer wanted. Zones selected by keep
 // stay in the store as removed zones, and are returned.
-func (sec *Secondary) dropSecondaries(old, now []config.Secondary, keep func(apex []byte) bool) (removed [][]byte) {
+func (sec *Secondary) dropSecondaries(old, now []config.Secondary, keep func(apex wire.Domain) bool) (removed []wire.Domain) {
 	wanted := namesOf(now)
 	for _, s := range old {
-		if wanted[s.Zone] {
+		apex := zonefile.Apex(s.Zone)
+		if wanted[apex] {
 			continue
 		}
-		if sec.isLocal(sec.Settings.Config(), s.Zone) {
+		if sec.isLocal(sec.Settings.Config(), apex) {
 			sec.Conditions.TakeOver(s.Zone)
 			continue // the zone stays in service, now from its file
 		}
 		if s.Zone == sec.Settings.Config().Catalog.Produce {
 			continue // the next version is made here
 		}
-		apex := []byte(zonefile.Apex(s.Zone))
 		unsaved := sec.preserveRemoved(&s)
 		hasUpdates := sec.isFromMember(&s) && lineage.Of(sec.Publisher.Serving(apex)).Content == lineage.Updated
 		sec.Publisher.Publish([]publish.Change{{Apex: apex}})

@@ -38,7 +38,7 @@ func (sec *Secondary) states(want func(*refresh.State) bool) []refresh.State {
 func (sec *Secondary) Count() (zones int) {
 	catalog := zonefile.Apex(sec.Settings.Config().Fleet.Catalog)
 	sec.states(func(s *refresh.State) bool {
-		if copyState(s) == control.StateServing && string(s.Apex) != catalog {
+		if copyState(s) == control.StateServing && s.Apex != catalog {
 			zones++
 		}
 		return false
@@ -57,7 +57,7 @@ func (sec *Secondary) unserved(states []refresh.State) (list []problem.Problem) 
 			more++
 			continue
 		}
-		name := wire.NameString(s.Apex)
+		name := s.Apex.String()
 		if !s.Expired && sec.Settings.Config().Fleet.IsInternal(name) {
 			list = append(list, sec.awaitedZones(name, s.LastError))
 			continue
@@ -106,7 +106,7 @@ func (sec *Secondary) catalogProblems() (list []problem.Problem) {
 	sec.mu.Lock()
 	defer sec.mu.Unlock()
 	for apex, c := range sec.catalogs {
-		name := wire.NameString([]byte(apex))
+		name := apex.String()
 		if c.held != nil {
 			text := "catalog " + name + " was not updated: " + c.held.Error() + c.describeDropped()
 			list = append(list, problem.Problem{Code: problem.CatalogApplyFailed, Zone: name, Text: text})
@@ -125,7 +125,7 @@ func (c *consumed) describeDropped() string {
 	}
 	var names []string
 	for apex := range c.dropped {
-		names = append(names, wire.NameString([]byte(apex)))
+		names = append(names, apex.String())
 	}
 	slices.Sort(names)
 	return " (no longer in the catalog, but still served here: " + plain.List(names, plain.MaxListed) + ")"
@@ -140,7 +140,7 @@ func (sec *Secondary) unrefreshed(states []refresh.State, now time.Time, lost bo
 		if !s.Held || s.LastError == "" || s.Lost != lost {
 			continue
 		}
-		if sec.Dropped(string(s.Apex)) {
+		if sec.Dropped(s.Apex) {
 			continue // the primary has removed the zone, so no transfer helps
 		}
 		if sec.isRefusal(s.Apex, s.Cause) {
@@ -157,13 +157,13 @@ func (sec *Secondary) unrefreshed(states []refresh.State, now time.Time, lost bo
 	if n == 0 {
 		return nil
 	}
-	code, means, remedy := problem.RefreshFailed, "", refreshRemedy(wire.NameString(first.Apex))
+	code, means, remedy := problem.RefreshFailed, "", refreshRemedy(first.Apex.String())
 	if lost {
 		code, means = problem.PrimaryLost, ", so the primary is considered lost"
 		remedy = "this server keeps trying, and catches up by itself once a primary responds" // a lost primary is polled
 	}
 	text := fmt.Sprintf("%s not refreshed for %s%s; the first to expire is %s, in %s: %s",
-		plain.Count(n, "zone"), plain.Age(now.Sub(since)), means, wire.NameString(first.Apex),
+		plain.Count(n, "zone"), plain.Age(now.Sub(since)), means, first.Apex.String(),
 		plain.Age(first.Expires.Sub(now)), first.LastError)
 	return []problem.Problem{{Code: code, Text: text, Remedy: remedy}}
 }
@@ -174,11 +174,11 @@ func refreshRemedy(zone string) string {
 }
 
 // Zones returns the status of the secondary zones selected by want.
-func (sec *Secondary) Zones(want func(apex []byte) bool) []control.Zone {
+func (sec *Secondary) Zones(want func(apex wire.Domain) bool) []control.Zone {
 	out := []control.Zone{}
 	for _, s := range sec.states(func(s *refresh.State) bool { return want(s.Apex) }) {
 		z := control.Zone{
-			Name: wire.NameString(s.Apex), State: copyState(&s), Findings: []control.Finding{}, Serial: s.Serial, Copy: copyInfo(&s),
+			Name: s.Apex.String(), State: copyState(&s), Findings: []control.Finding{}, Serial: s.Serial, Copy: copyInfo(&s),
 		}
 		if have := sec.Publisher.Serving(s.Apex); have != nil {
 			z.Serial, z.Records = have.Serial(), have.Records()
@@ -200,7 +200,7 @@ func copyState(s *refresh.State) string {
 
 func copyInfo(s *refresh.State) *control.TransferStatus {
 	c := &control.TransferStatus{
-		Zone: wire.NameString(s.Apex), Kind: s.Kind, Confirmed: s.LastOK, LastAttempt: s.LastTry, Next: s.Next, Expires: s.Expires,
+		Zone: s.Apex.String(), Kind: s.Kind, Confirmed: s.LastOK, LastAttempt: s.LastTry, Next: s.Next, Expires: s.Expires,
 		Behind: s.Behind, Seen: s.SeenSerial, Lost: s.Lost, Error: s.LastError, Warning: s.Warning, FailingSince: s.FailingSince,
 	}
 	if s.Primary != (netip.AddrPort{}) {

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"geodns/internal/config"
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/steer/world"
 	"geodns/internal/transfer"
@@ -40,7 +41,7 @@ func (z *Zone) Notifies(at netip.AddrPort) bool {
 // Concerns reports whether a server should hear of a zone's changes from this one. Members get only their
 // own zones from each other, and only from the primary. Their catalog is for them alone, unless
 // catalog.produce names it.
-func (c *Current) Concerns(apex []byte, p notify.Peer) bool {
+func (c *Current) Concerns(apex wire.Domain, p notify.Peer) bool {
 	fleet := &c.Config().Fleet
 	switch {
 	case fleet.Self == "":
@@ -48,7 +49,7 @@ func (c *Current) Concerns(apex []byte, p notify.Peer) bool {
 	case fleet.IsMember(p.Addr):
 		return fleet.Leads && (c.FromMembers(apex) || !fleet.IsMemberKey(p.Key))
 	}
-	return string(apex) != zonefile.Apex(config.MembersCatalog)
+	return apex != zonefile.Apex(config.MembersCatalog)
 }
 
 // markCatalogs gives each catalog settings of its own, which keep its entries from those who may not see them.
@@ -58,7 +59,7 @@ func (zs *Zones) markCatalogs(cfg *config.Config) {
 		names = append(names, s.Zone)
 	}
 	for _, name := range slices.DeleteFunc(names, func(name string) bool { return name == "" }) {
-		z := new(*zs.Zone([]byte(zonefile.Apex(name))))
+		z := new(*zs.Zone(zonefile.Apex(name)))
 		z.Access = new(*cmp.Or(z.Access, &world.Access{}))
 		z.Catalog, z.Access.Catalog = true, true
 		zs.zones[zonefile.Apex(name)] = z
@@ -71,11 +72,11 @@ func (zs *Zones) WithOwnPeers() iter.Seq2[string, *Zone] {
 	return func(yield func(string, *Zone) bool) {
 		all := map[string]*Zone{"*": zs.All}
 		for apex, z := range zs.below {
-			all["*"+apex] = z
+			all["*"+string(apex)] = z
 		}
 		for apex, z := range zs.zones {
 			if z.Own > 0 && z.Primaries == nil {
-				all[apex] = z
+				all[string(apex)] = z
 			}
 		}
 		for _, name := range slices.Sorted(maps.Keys(all)) {
@@ -88,10 +89,10 @@ func (zs *Zones) WithOwnPeers() iter.Seq2[string, *Zone] {
 
 // Knows implements resolver.Permissions.
 func (c *Current) Knows(apex []byte, served *world.Access, from netip.Addr, key string) bool {
-	return c.Zones().Zone(apex).Knows(served, from, key)
+	return findZone(c.Zones(), apex).Knows(served, from, key)
 }
 
 // MayUpdate implements resolver.Permissions.
 func (c *Current) MayUpdate(apex []byte, key string) bool {
-	return len(c.Zones().Zone(apex).Granted[key]) > 0
+	return len(findZone(c.Zones(), apex).Granted[key]) > 0
 }

@@ -37,7 +37,7 @@ func TestConcerns(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := c.Concerns([]byte(zonefile.Apex(tt.zone)), tt.to); got != tt.want {
+		if got := c.Concerns(zonefile.Apex(tt.zone), tt.to); got != tt.want {
 			t.Errorf("%+v: got %t", tt, got)
 		}
 	}

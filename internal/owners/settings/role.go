@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"geodns/internal/cluster/role"
+	"geodns/internal/dns/wire"
 )
 
 // standing is a role, and a channel that is closed when the next one replaces it.
@@ -62,7 +63,7 @@ func (c *Current) WhileRoleLasts(ctx context.Context) (context.Context, func()) 
 func (c *Current) IsMemberKey(name string) bool { return c.Config().Fleet.IsMemberKey(name) }
 
 // HasOutsideSecondary reports whether a server that is no member may transfer a zone.
-func (c *Current) HasOutsideSecondary(apex []byte) bool {
+func (c *Current) HasOutsideSecondary(apex wire.Domain) bool {
 	for _, peer := range c.Zones().Zone(apex).Allow {
 		if !c.IsMemberKey(peer.Key) {
 			return true
@@ -77,20 +78,22 @@ func (c *Current) Withholds(key string) bool {
 }
 
 // FromMembers reports whether a zone is the members', as opposed to a copy of another server's zone.
-func (c *Current) FromMembers(apex []byte) bool {
+func (c *Current) FromMembers(apex wire.Domain) bool { return fromMembers(c, apex) }
+
+func fromMembers[N zoneName](c *Current, apex N) bool {
 	fleet := &c.Config().Fleet
-	keys := c.Zones().Zone(apex).PrimaryKeys
+	keys := findZone(c.Zones(), apex).PrimaryKeys
 	switch {
 	case fleet.Self == "":
 		return false
 	case len(keys) == 0:
-		return !c.IsUnwanted(apex)
+		return !isUnwanted(c, apex)
 	}
 	return c.IsMemberKey(keys[0])
 }
 
 // PrimaryOf returns the name of the server in fleet.servers that a zone is copied from, or "".
-func (c *Current) PrimaryOf(apex []byte) string {
+func (c *Current) PrimaryOf(apex wire.Domain) string {
 	if f := &c.Config().Fleet; f.Follows() && c.FromMembers(apex) {
 		return f.Primary
 	}

@@ -19,6 +19,7 @@ import (
 	"geodns/internal/cluster/role"
 	"geodns/internal/config"
 	"geodns/internal/dns/tsig"
+	"geodns/internal/dns/wire"
 	"geodns/internal/transfer"
 	"geodns/internal/transfer/fetch"
 )
@@ -39,7 +40,7 @@ type Current struct {
 	// connections holds the connections to primaries.
 	connections fetch.Pool
 	// unwanted holds the apexes of former secondary zones that no file provides.
-	unwanted atomic.Pointer[map[string]bool]
+	unwanted atomic.Pointer[map[wire.Domain]bool]
 }
 
 // New returns the settings in cfg. It changes nothing else, so it can also validate cfg.
@@ -70,16 +71,16 @@ func (c *Current) Config() *config.Config { return c.config.Load() }
 func (c *Current) Zones() *Zones { return c.zones.Load() }
 
 // Secondary reports whether apex is a secondary zone.
-func (c *Current) Secondary(apex []byte) bool { return c.Zones().Secondary(apex) }
+func (c *Current) Secondary(apex wire.Domain) bool { return c.Zones().Secondary(apex) }
 
 // Access implements transfer.Rules.
-func (c *Current) Access(apex []byte) *transfer.Zone { return &c.Zones().Zone(apex).Zone }
+func (c *Current) Access(apex wire.Domain) *transfer.Zone { return &c.Zones().Zone(apex).Zone }
 
 // UpdateRate implements transfer.Rules.
 func (c *Current) UpdateRate() int { return c.Config().Limits.UpdateRate }
 
 // ZoneSettings implements publish.Rules.
-func (c *Current) ZoneSettings(apex []byte) publish.ZoneSettings {
+func (c *Current) ZoneSettings(apex wire.Domain) publish.ZoneSettings {
 	s := c.Zones().Settings(apex)
 	s.Leaving = c.IsUnwanted(apex)
 	r := c.Role()
@@ -90,21 +91,23 @@ func (c *Current) ZoneSettings(apex []byte) publish.ZoneSettings {
 }
 
 // Lends implements publish.Rules.
-func (c *Current) Lends(apex, to []byte) bool { return c.Zones().lends(apex, to) }
+func (c *Current) Lends(apex, to wire.Domain) bool { return c.Zones().lends(apex, to) }
 
 // HasPrimary implements publish.Rules.
-func (c *Current) HasPrimary(apex []byte, addr string) bool {
-	return slices.ContainsFunc(c.Zones().Primaries[string(apex)], func(p config.Primary) bool { return p.Addr.String() == addr })
+func (c *Current) HasPrimary(apex wire.Domain, addr string) bool {
+	return slices.ContainsFunc(c.Zones().Primaries[apex], func(p config.Primary) bool { return p.Addr.String() == addr })
 }
 
 // SetUnwanted marks the former secondary zones that are still served, and must not be treated as local
 // zones meanwhile. all must not be modified afterwards.
-func (c *Current) SetUnwanted(all map[string]bool) { c.unwanted.Store(&all) }
+func (c *Current) SetUnwanted(all map[wire.Domain]bool) { c.unwanted.Store(&all) }
 
 // IsUnwanted reports whether SetUnwanted has marked a zone. It does not allocate.
-func (c *Current) IsUnwanted(apex []byte) bool {
+func (c *Current) IsUnwanted(apex wire.Domain) bool { return isUnwanted(c, apex) }
+
+func isUnwanted[N zoneName](c *Current, apex N) bool {
 	all := c.unwanted.Load()
-	return all != nil && (*all)[string(apex)]
+	return all != nil && (*all)[wire.Domain(apex)]
 }
 
 // Keys returns the configured TSIG keys, or nil.
@@ -133,15 +136,15 @@ func (c *Current) keyVisibility(cfg *config.Config, name string) func(apex []byt
 		return func([]byte) (stored, steering bool) { return true, true }
 	}
 	return func(apex []byte) (stored, steering bool) {
-		z := c.Zones().Zone(apex)
+		z := findZone(c.Zones(), apex)
 		if allowed, strip := z.Allows(netip.Addr{}, name); allowed && !strip {
 			return true, true
 		}
 		grants := z.Updates[name]
-		if c.FromMembers(apex) {
+		if fromMembers(c, apex) {
 			grants = z.Granted[name] // also on a member that relays the key's updates
 		}
-		if c.IsUnwanted(apex) {
+		if isUnwanted(c, apex) {
 			return false, false // wildcard grants don't extend to a former secondary zone
 		}
 		return len(grants) > 0, slices.ContainsFunc(grants, func(g update.Grant) bool { return g.Steering })

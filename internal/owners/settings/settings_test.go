@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"geodns/internal/config"
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 )
 
@@ -51,24 +52,24 @@ zone:
 		"copy.test":       "[] false false",
 		"copy.shop.test":  "[] false true",
 	} {
-		apex := []byte(zonefile.Apex(name))
+		apex := zonefile.Apex(name)
 		z := r.Zone(apex)
 		if got := fmt.Sprint(slices.Collect(maps.Keys(z.Updates)), z.Strict, z.Shared); got != want {
 			t.Errorf("%s: %s, want %s", name, got, want)
 		}
-		if stored, steering := sees(apex); steering || stored != strings.Contains(want, "all.") {
+		if stored, steering := sees([]byte(apex)); steering || stored != strings.Contains(want, "all.") {
 			t.Errorf("%s: the key sees stored records: %t, steering: %t", name, stored, steering)
 		}
 	}
 	former := zonefile.Apex("shop.test")
-	c.SetUnwanted(map[string]bool{former: true})
+	c.SetUnwanted(map[wire.Domain]bool{former: true})
 	if stored, _ := sees([]byte(former)); stored {
 		t.Error("an update key may read a former secondary zone")
 	}
 	if name := r.All.Updates["all."][0].Names[0].Name; string(name) != "\x03www" {
 		t.Errorf("the granted name is %q, want it relative to any zone", name)
 	}
-	if list := cfg.UnservedZones(func(func([]byte) bool) {}); len(list) != 3 {
+	if list := cfg.UnservedZones(func(func(wire.Domain) bool) {}); len(list) != 3 {
 		t.Errorf("reported as not served: %v", list)
 	}
 }
@@ -94,7 +95,7 @@ func TestGrantCoversPrimaryZonesOnly(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, want := range map[string]int{"copy.": 0, "own.": 1} {
-		if got := r.Zone([]byte(zonefile.Apex(name))).Deciders; len(got) != want {
+		if got := r.Zone(zonefile.Apex(name)).Deciders; len(got) != want {
 			t.Errorf("%s takes decisions from %v, want %d keys", name, got, want)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"geodns/internal/change/publish"
 	"geodns/internal/change/update"
 	"geodns/internal/config"
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/steer/world"
 	"geodns/internal/transfer"
@@ -17,16 +18,16 @@ import (
 
 // Zones holds the configured permissions and zone settings. It is immutable.
 type Zones struct {
-	All   *Zone            // default for zones without a matching entry
-	zones map[string]*Zone // by apex
-	below map[string]*Zone // wildcards, by their parent name
+	All   *Zone                 // default for zones without a matching entry
+	zones map[wire.Domain]*Zone // by apex
+	below map[wire.Domain]*Zone // wildcards, by their parent name
 	// Primaries lists the primaries of each secondary zone, by apex.
-	Primaries map[string][]config.Primary
+	Primaries map[wire.Domain][]config.Primary
 	// Any has the peers of all zones together. It grants nothing.
 	Any *Zone
 	// Listed holds the configured secondary zones and the produced catalog, which files can't
 	// override. It excludes catalog members.
-	Listed map[string]bool
+	Listed map[wire.Domain]bool
 	// Shares is true if any zone may be transferred.
 	Shares bool
 }
@@ -47,20 +48,25 @@ type Zone struct {
 
 // Zone returns the settings for apex, falling back to the closest wildcard entry. It does not
 // allocate.
-func (zs *Zones) Zone(apex []byte) *Zone {
-	z := zs.zones[string(apex)]
+func (zs *Zones) Zone(apex wire.Domain) *Zone { return findZone(zs, apex) }
+
+// zoneName also admits the bytes that a query has, because converting a long name would allocate.
+type zoneName interface{ wire.Domain | []byte }
+
+func findZone[N zoneName](zs *Zones, apex N) *Zone {
+	z := zs.zones[wire.Domain(apex)]
 	for z == nil && len(apex) > 1 {
 		apex = apex[1+int(apex[0]):]
-		z = zs.below[string(apex)]
+		z = zs.below[wire.Domain(apex)]
 	}
 	return cmp.Or(z, zs.All)
 }
 
 // Secondary reports whether apex is a secondary zone.
-func (zs *Zones) Secondary(apex []byte) bool { return len(zs.Zone(apex).Primaries) > 0 }
+func (zs *Zones) Secondary(apex wire.Domain) bool { return len(zs.Zone(apex).Primaries) > 0 }
 
 // Primary returns the first primary of a zone, or zero for a local zone.
-func (zs *Zones) Primary(apex string) netip.AddrPort {
+func (zs *Zones) Primary(apex wire.Domain) netip.AddrPort {
 	if list := zs.Primaries[apex]; len(list) > 0 {
 		return list[0].Addr
 	}
@@ -70,8 +76,8 @@ func (zs *Zones) Primary(apex string) netip.AddrPort {
 // lends reports whether policies in one zone (to) may use names from another (apex). Answers reveal
 // the contents of apex, so a secondary zone may only do so if apex is shared, or if one of its
 // primaries also serves apex or is allowed to transfer it.
-func (zs *Zones) lends(apex, to []byte) bool {
-	from, own := zs.Primaries[string(to)], zs.Primaries[string(apex)]
+func (zs *Zones) lends(apex, to wire.Domain) bool {
+	from, own := zs.Primaries[to], zs.Primaries[apex]
 	return len(from) == 0 || zs.Zone(apex).Shared || slices.ContainsFunc(from, func(p config.Primary) bool {
 		if allowed, strip := zs.Zone(apex).Allows(p.Addr.Addr(), p.Key); allowed && !strip {
 			return true
@@ -84,20 +90,23 @@ func (zs *Zones) lends(apex, to []byte) bool {
 }
 
 // Lists reports whether apex is in Listed.
-func (zs *Zones) Lists(apex string) bool { return zs.Listed[apex] }
+func (zs *Zones) Lists(apex wire.Domain) bool { return zs.Listed[apex] }
 
 // Settings returns what publishing needs to know of a zone.
-func (zs *Zones) Settings(apex []byte) publish.ZoneSettings {
+func (zs *Zones) Settings(apex wire.Domain) publish.ZoneSettings {
 	z := zs.Zone(apex)
 	return publish.ZoneSettings{
-		Copy: zs.Secondary(apex), Primary: zs.Primary(string(apex)), Updates: z.Updates != nil, Strict: z.Strict, Sealed: z.Sealed,
+		Copy: zs.Secondary(apex), Primary: zs.Primary(apex), Updates: z.Updates != nil, Strict: z.Strict, Sealed: z.Sealed,
 		Transferable: len(z.Allow) > 0, Access: z.Access, RefuseDrift: z.Drift == config.DriftRefuse,
 	}
 }
 
 // NewZones returns the settings in cfg, given all secondary zones.
 func NewZones(cfg *config.Config, secondaries []config.Secondary) (*Zones, error) {
-	zs := &Zones{zones: map[string]*Zone{}, below: map[string]*Zone{}, Listed: map[string]bool{}, Primaries: map[string][]config.Primary{}}
+	zs := &Zones{
+		zones: map[wire.Domain]*Zone{}, below: map[wire.Domain]*Zone{},
+		Listed: map[wire.Domain]bool{}, Primaries: map[wire.Domain][]config.Primary{},
+	}
 	common := &Zone{Zone: transfer.Zone{Deciders: cfg.Transfer.Decisions}}
 	common.addPeers(config.ZoneTransfer{Allow: cfg.Transfer.Allow, Notify: cfg.Transfer.Notify, NotifyNS: cfg.Transfer.NotifyNS})
 	zs.All, zs.Any = common, &Zone{}
@@ -143,7 +152,7 @@ func (zs *Zones) addEntry(z *config.Zone, common *Zone) (err error) {
 		zs.below[zonefile.Apex(name)] = t
 	}
 	if len(z.Updates) > 0 {
-		t.Granted, err = update.GrantsOf(z, []byte(zonefile.Apex(z.Name)))
+		t.Granted, err = update.GrantsOf(z, zonefile.Apex(z.Name))
 	}
 	if !zs.Listed[zonefile.Apex(z.Name)] {
 		t.Updates = t.Granted
@@ -158,7 +167,7 @@ func (zs *Zones) addSecondaries(list []config.Secondary) {
 	var z, base *Zone
 	for i, s := range list {
 		apex := zonefile.Apex(s.Zone)
-		if entry := zs.Zone([]byte(apex)); entry != base || !slices.Equal(s.Primaries, list[i-1].Primaries) {
+		if entry := zs.Zone(apex); entry != base || !slices.Equal(s.Primaries, list[i-1].Primaries) {
 			base = entry
 			z = new(*entry)
 			z.Updates, z.Deciders = nil, nil

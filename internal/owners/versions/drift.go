@@ -29,7 +29,7 @@ func (vs *Commands) Diff(name string) (control.ZoneDiff, error) {
 		return control.ZoneDiff{}, err
 	}
 	d := control.ZoneDiff{
-		Zone: wire.NameString(apex), Serial: z.Serial(),
+		Zone: apex.String(), Serial: z.Serial(),
 		Missing: allOf(c.Missing), Replaced: allOf(c.Replaced), StandIns: allOf(c.StandIns), Added: allOf(c.Added),
 	}
 	if state := vs.Dir.StateOf(d.Zone); !state.Broken.IsZero() {
@@ -44,9 +44,9 @@ func (vs *Commands) compareWithFile(z *zone.Zone) (*publish.FileComparison, erro
 	name := wire.NameString(z.Apex())
 	c, err := vs.Publisher.Storage.CompareWithFile(z)
 	switch {
-	case errors.Is(err, publish.ErrNoBaseline) && vs.Settings.Secondary(z.Apex()):
+	case errors.Is(err, publish.ErrNoBaseline) && vs.Settings.Secondary(z.Domain()):
 		return nil, fmt.Errorf("%s is a secondary zone; run this command on its primary%s",
-			name, plain.Aside(vs.Settings.PrimaryOf(z.Apex())))
+			name, plain.Aside(vs.Settings.PrimaryOf(z.Domain())))
 	case errors.Is(err, publish.ErrNoBaseline):
 		return nil, fmt.Errorf("cannot compare %s with its file: %w; compare the file with geodns zone export %[1]s instead", name, err)
 	}
@@ -63,7 +63,7 @@ func (vs *Commands) Revert(name string, o control.RevertRequest, by string) (con
 	if err != nil {
 		return control.RevertResult{}, err
 	}
-	res := control.RevertResult{Zone: wire.NameString(apex), DryRun: o.DryRun, Removed: allOf(nil), Added: allOf(nil)}
+	res := control.RevertResult{Zone: apex.String(), DryRun: o.DryRun, Removed: allOf(nil), Added: allOf(nil)}
 	if vs.Settings.Secondary(apex) {
 		return res, fmt.Errorf("cannot revert %s: it is a secondary zone; revert it on the primary%s",
 			res.Zone, plain.Aside(vs.Settings.PrimaryOf(apex)))
@@ -119,14 +119,14 @@ func (vs *Commands) reverted(cur *zone.Zone, owners [][]byte, dropAll bool, res 
 }
 
 // ownersIn parses names as a zone file would, except that one which ends with the zone's name needs no final dot.
-func ownersIn(apex []byte, names []string) (owners [][]byte, err error) {
+func ownersIn(apex wire.Domain, names []string) (owners [][]byte, err error) {
 	for _, name := range names {
 		owner, err := zonefile.ParseNameLower(name, []byte{0})
-		if err != nil || !wire.HasSuffix(owner, apex) {
-			owner, err = zonefile.ParseNameLower(name, apex)
+		if err != nil || !wire.HasSuffix(owner, []byte(apex)) {
+			owner, err = zonefile.ParseNameLower(name, []byte(apex))
 		}
-		if err != nil || !wire.HasSuffix(owner, apex) {
-			return nil, fmt.Errorf("%q is not a name in %s; expected something like www or @", name, wire.NameString(apex))
+		if err != nil || !wire.HasSuffix(owner, []byte(apex)) {
+			return nil, fmt.Errorf("%q is not a name in %s; expected something like www or @", name, apex.String())
 		}
 		owners = append(owners, owner)
 	}

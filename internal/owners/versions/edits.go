@@ -30,7 +30,7 @@ type EditFinder struct {
 }
 
 type versionKey struct {
-	apex   string
+	apex   wire.Domain
 	serial uint32
 	at     int64
 }
@@ -43,10 +43,10 @@ func (f *EditFinder) FindNewest(db *zonestore.Store, z *zone.Zone, dir string, n
 	if f.known == nil || len(f.known) > maxRemembered {
 		f.known = map[versionKey]control.Version{}
 	}
-	stored, _ := db.History(z.Apex(), searchedVersions) // store errors are reported separately
+	stored, _ := db.History(z.Domain(), searchedVersions) // store errors are reported separately
 	for i := 0; i < len(stored) && len(list) < n; i++ {
 		s := &stored[i]
-		key := versionKey{string(z.Apex()), s.Serial, s.At.UnixMicro()}
+		key := versionKey{z.Domain(), s.Serial, s.At.UnixMicro()}
 		v, known := f.known[key]
 		if !known {
 			v = countEdits(db, z, s)
@@ -74,7 +74,7 @@ func countEdits(db *zonestore.Store, z *zone.Zone, s *zonestore.Summary) control
 		return rr.Type == wire.TypeSOA || rr.Type == wire.TypeZONEMD || isSignature(rr) || dnssec.IsProof(rr.Type) ||
 			dnssec.Generated(z, rr.Owner, rr.Type) || alias.Generated(z, rr.Owner, rr.Type) || publish.IsStateName(z, rr.Owner)
 	}
-	err := db.Journal(z.Apex(), s.From, func(c *zonestore.Change) error {
+	err := db.Journal(z.Domain(), s.From, func(c *zonestore.Change) error {
 		v.Added = len(slices.DeleteFunc(c.Add, generated))
 		v.Deleted = len(slices.DeleteFunc(c.Del, generated))
 		return errStopScan

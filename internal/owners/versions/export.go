@@ -77,7 +77,7 @@ func (vs *Commands) Export(name string, o control.ExportRequest) (func(io.Writer
 			return nil, err
 		}
 		if z, err = z.Apply(undo); err != nil {
-			return nil, fmt.Errorf("the stored history of %s does not go back to serial %d: %w", wire.NameString(apex), *o.Serial, err)
+			return nil, fmt.Errorf("the stored history of %s does not go back to serial %d: %w", apex.String(), *o.Serial, err)
 		}
 	}
 	return func(w io.Writer) error {
@@ -156,7 +156,7 @@ func (vs *Commands) WriteZone(name string) (out control.WriteResult, err error) 
 	if err != nil {
 		return out, err
 	}
-	out.Zone = wire.NameString(apex)
+	out.Zone = apex.String()
 	if vs.Settings.Secondary(apex) {
 		return out, fmt.Errorf("%s is a secondary zone and has no file here", out.Zone)
 	}
@@ -209,7 +209,7 @@ func (vs *Commands) fileOf(name string) (string, error) {
 
 // writeFile writes the current version under the zone's lock. Otherwise, reading the file back
 // could undo a concurrent update.
-func (vs *Commands) writeFile(apex []byte, out *control.WriteResult) error {
+func (vs *Commands) writeFile(apex wire.Domain, out *control.WriteResult) error {
 	path, err := vs.fileOf(out.Zone)
 	if err != nil {
 		return err
@@ -250,7 +250,7 @@ func (vs *Commands) writeFile(apex []byte, out *control.WriteResult) error {
 // asFile returns a zone without its _state records, and without what sealing and signing added.
 func (vs *Commands) asFile(cur *zone.Zone) (*zone.Zone, error) {
 	c := &zone.Changeset{}
-	sealed := vs.Settings.Zones().Zone(cur.Apex()).Sealed
+	sealed := vs.Settings.Zones().Zone(cur.Domain()).Sealed
 	for owner, s := range cur.Each {
 		sealDigest := sealed && s.Type == zonemd.Type && len(owner) == len(cur.Apex())
 		if !(exportFilter{}).takes(cur, owner, s.Type) || sealDigest {

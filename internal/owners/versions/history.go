@@ -34,14 +34,15 @@ type Commands struct {
 }
 
 // Find looks up a zone by name. z is nil if the zone exists but has no version.
-func (vs *Commands) Find(name string) (apex []byte, z *zone.Zone, err error) {
-	apex, err = zonefile.ParseNameLower(name, []byte{0})
+func (vs *Commands) Find(name string) (apex wire.Domain, z *zone.Zone, err error) {
+	parsed, err := zonefile.ParseNameLower(name, []byte{0})
 	if err != nil {
-		return nil, nil, fmt.Errorf("%q is not a valid zone name: %w", name, err)
+		return "", nil, fmt.Errorf("%q is not a valid zone name: %w", name, err)
 	}
-	if vs.World.Load().Zones.Get(apex) == nil {
+	apex = wire.Domain(parsed)
+	if vs.World.Load().Zones.Named(apex) == nil {
 		if !vs.Store.WasRemoved(apex) {
-			return nil, nil, &control.NotServedError{Zone: wire.NameString(apex)}
+			return "", nil, &control.NotServedError{Zone: apex.String()}
 		}
 		vs.Publisher.Storage.WaitStored(apex)
 		z, err = vs.Store.DB.LoadZone(apex)
@@ -54,9 +55,9 @@ func (vs *Commands) Find(name string) (apex []byte, z *zone.Zone, err error) {
 }
 
 // ErrNoVersion returns the error for a zone without records.
-func ErrNoVersion(apex []byte) error {
+func ErrNoVersion(apex wire.Domain) error {
 	return fmt.Errorf("%s has no records yet: its file has errors or it has not been transferred; see geodns zone status",
-		wire.NameString(apex))
+		apex.String())
 }
 
 // allVersions is a limit large enough to select a zone's entire history.
@@ -68,7 +69,7 @@ func (vs *Commands) History(name string, n int) (control.History, error) {
 	if err != nil {
 		return control.History{}, err
 	}
-	h := control.History{Zone: wire.NameString(apex), Versions: []control.Version{}}
+	h := control.History{Zone: apex.String(), Versions: []control.Version{}}
 	if z != nil {
 		h.Serial = z.Serial()
 	}
@@ -85,7 +86,7 @@ func (vs *Commands) History(name string, n int) (control.History, error) {
 }
 
 // summaries waits for pending writes and returns a zone's stored history, which may be empty.
-func (vs *Commands) summaries(apex []byte, n int) ([]zonestore.Summary, error) {
+func (vs *Commands) summaries(apex wire.Domain, n int) ([]zonestore.Summary, error) {
 	if vs.Store.DB == nil {
 		return nil, persist.ErrNone
 	}
@@ -112,7 +113,7 @@ const searchedVersions = 20
 // if this server cannot roll back to such a version. It does not wait for writes.
 func (vs *Commands) SerialWith(name string, record func(wire.RR) bool) (serial uint32, found bool) {
 	apex, z, err := vs.Find(name)
-	if err != nil || vs.Store.DB == nil || vs.mayRollBack(apex, z, &control.RollbackResult{Zone: wire.NameString(apex)}) != nil {
+	if err != nil || vs.Store.DB == nil || vs.mayRollBack(apex, z, &control.RollbackResult{Zone: apex.String()}) != nil {
 		return 0, false
 	}
 	list, _ := vs.Store.DB.History(apex, searchedVersions) // an unreadable history has no such version
@@ -146,7 +147,7 @@ func (vs *Commands) Change(name string, serial uint32) (control.ZoneChange, erro
 	if err != nil {
 		return control.ZoneChange{}, err
 	}
-	shown := wire.NameString(apex)
+	shown := apex.String()
 	i := slices.IndexFunc(list, func(s zonestore.Summary) bool { return s.Serial == serial })
 	switch {
 	case i < 0:
@@ -158,7 +159,7 @@ func (vs *Commands) Change(name string, serial uint32) (control.ZoneChange, erro
 		Zone: shown, Version: Describe(&list[i], !slices.ContainsFunc(list[:i], func(s zonestore.Summary) bool { return s.Cut })),
 	}
 	err = vs.Store.DB.Journal(apex, list[i].From, func(c *zonestore.Change) error {
-		if dnssec.HasMarker(apex, c.Del) || dnssec.HasMarker(apex, c.Add) {
+		if dnssec.HasMarker([]byte(apex), c.Del) || dnssec.HasMarker([]byte(apex), c.Add) {
 			c.Del, c.Add = slices.DeleteFunc(c.Del, isSignature), slices.DeleteFunc(c.Add, isSignature)
 		}
 		out.DelAll, out.AddAll = len(c.Del), len(c.Add)
@@ -177,13 +178,13 @@ func (vs *Commands) Change(name string, serial uint32) (control.ZoneChange, erro
 	return out, err
 }
 
-func errSerialNotStored(apex []byte, serial uint32) error {
+func errSerialNotStored(apex wire.Domain, serial uint32) error {
 	return fmt.Errorf("serial %d of %s is not stored; run geodns zone history to list the available versions",
-		serial, wire.NameString(apex))
+		serial, apex.String())
 }
 
 // undoChanges returns the changes that revert z to an older serial.
-func (vs *Commands) undoChanges(apex []byte, z *zone.Zone, serial uint32) (*zone.Changeset, error) {
+func (vs *Commands) undoChanges(apex wire.Domain, z *zone.Zone, serial uint32) (*zone.Changeset, error) {
 	changes, err := vs.Store.ChangesBackTo(z, serial)
 	if errors.Is(err, zonestore.ErrNotFound) {
 		return nil, errSerialNotStored(apex, serial)

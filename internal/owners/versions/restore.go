@@ -42,7 +42,7 @@ func (vs *Commands) Restore(name string, o control.RestoreRequest, by string) (c
 	if err != nil {
 		return res, err
 	}
-	res.Zone = wire.NameString(apex)
+	res.Zone = apex.String()
 	if vs.Store.WasRemoved(apex) && vs.Store.Lost(apex) == nil {
 		return vs.restoreRemoved(kept, res)
 	}
@@ -59,7 +59,7 @@ func (vs *Commands) Restore(name string, o control.RestoreRequest, by string) (c
 }
 
 // restoreLost serves a zone that has lost updates. The caller must hold vs.Files.
-func (vs *Commands) restoreLost(apex []byte, res control.RestoreResult, by string) (control.RestoreResult, error) {
+func (vs *Commands) restoreLost(apex wire.Domain, res control.RestoreResult, by string) (control.RestoreResult, error) {
 	info, err := vs.Store.DB.Zone(apex)
 	if err != nil {
 		return res, err
@@ -145,7 +145,7 @@ func (vs *Commands) restoreRemoved(z *zone.Zone, res control.RestoreResult) (con
 	case vs.Settings.Config().Fleet.Follows(): // the file would not be loaded, and would stand in the way of a pull
 		return res, fmt.Errorf("only the primary can restore %s: %s",
 			res.Zone, res.Workflow.Revert("run geodns promote here first, or bring its file back from git"))
-	case vs.Publisher.Audiences.Memory(z.Apex()).Closed && vs.Settings.Zones().Zone(z.Apex()).Access.IsPublic():
+	case vs.Publisher.Audiences.Memory(z.Domain()).Closed && vs.Settings.Zones().Zone(z.Domain()).Access.IsPublic():
 		return res, fmt.Errorf("%s was private, and would come back open to everyone: %s; geodns zone export %[1]s prints its records",
 			res.Zone, res.Workflow.Revert(problem.InPlace.Apply("first restore its query-allow")))
 	}
@@ -153,7 +153,7 @@ func (vs *Commands) restoreRemoved(z *zone.Zone, res control.RestoreResult) (con
 	if err != nil {
 		return res, err
 	}
-	info, err := vs.Store.DB.Zone(z.Apex())
+	info, err := vs.Store.DB.Zone(z.Domain())
 	if err != nil {
 		return res, err
 	}
@@ -173,7 +173,7 @@ func (vs *Commands) restoreRemoved(z *zone.Zone, res control.RestoreResult) (con
 		return res, fmt.Errorf("%w; %s", err, res.Workflow.Revert("run geodns zone export "+res.Zone+" to print the zone"))
 	}
 	vs.Files.ReloadZones(files.Options{ScanOptions: zonedir.ScanOptions{Names: []string{name}}})
-	if served := vs.Publisher.Serving(z.Apex()); served != nil {
+	if served := vs.Publisher.Serving(z.Domain()); served != nil {
 		res.Serial = served.Serial()
 		return res, nil
 	}
@@ -206,7 +206,7 @@ func (vs *Commands) zoneFile(name string, scan zonedir.ScanOptions, anySize bool
 // zoneIn returns a zone from the results of a scan, or why its file was refused.
 func (vs *Commands) zoneIn(results []zonedir.Result, name string) (*zone.Zone, error) {
 	for i := range results {
-		if r := &results[i]; r.Zone != nil && wire.NameString(r.Apex) == name {
+		if r := &results[i]; r.Zone != nil && r.Apex.String() == name {
 			return r.Zone, nil
 		}
 	}

@@ -27,7 +27,7 @@ func (vs *Commands) Rollback(name string, o control.RollbackRequest, by string) 
 	if err != nil {
 		return res, err
 	}
-	res.Zone = wire.NameString(apex)
+	res.Zone = apex.String()
 	res.Workflow = vs.Settings.Workflows().Zones
 	if err := vs.mayRollBack(apex, z, &res); err != nil {
 		return res, err
@@ -64,20 +64,20 @@ func (vs *Commands) Rollback(name string, o control.RollbackRequest, by string) 
 		vs.Publisher.Storage.WaitStored(apex)
 		res.Merged = vs.Files.Merges(apex)
 		res.OnlyUpdates = res.Merged && !vs.Publisher.Storage.Rewound(apex)
-		res.Warnings = append(vs.Judge.Lines(res.Zone), vs.Files.PrivacyWarnings(res.Zone)...)
+		res.Warnings = append(vs.Judge.Lines(apex), vs.Files.PrivacyWarnings(apex)...)
 		res.Warnings = append(res.Warnings, before.WarnOfLostManual(editions[0].Zone, vs.servedProgram(apex))...)
 		vs.Publisher.State.Refresh() // drained sites may have been added or removed
 	}
 	return res, nil
 }
 
-func (vs *Commands) servedProgram(apex []byte) *steer.Program {
-	return vs.World.Load().Zones.Get(apex).Program()
+func (vs *Commands) servedProgram(apex wire.Domain) *steer.Program {
+	return vs.World.Load().Zones.Named(apex).Program()
 }
 
 // mayRollBack returns an error if a zone can't be rolled back. It also sets res.File and
 // res.Merged.
-func (vs *Commands) mayRollBack(apex []byte, z *zone.Zone, res *control.RollbackResult) error {
+func (vs *Commands) mayRollBack(apex wire.Domain, z *zone.Zone, res *control.RollbackResult) error {
 	rules := vs.Settings.Zones()
 	if rules.Secondary(apex) {
 		return fmt.Errorf(
@@ -91,14 +91,14 @@ func (vs *Commands) mayRollBack(apex []byte, z *zone.Zone, res *control.Rollback
 		return fmt.Errorf("cannot roll back %s: the zone was removed; %s first", res.Zone, res.Workflow.RestoreZone(res.Zone))
 	case z == nil:
 		return ErrNoVersion(apex)
-	case res.File == "" && !rules.Lists(string(apex)):
+	case res.File == "" && !rules.Lists(apex):
 		return fmt.Errorf("cannot roll back %s: it has no file here; see geodns status", res.Zone)
 	case res.File == "":
 		return fmt.Errorf("cannot roll back %s: it is a generated catalog zone (catalog.produce)", res.Zone)
 	case dnssec.Presigned(z):
 		return fmt.Errorf("cannot roll back %s: the zone is signed, so a new serial would invalidate the SOA signature; "+
 			"export the older version, sign it, and save it as %s", res.Zone, res.File)
-	case z.Set(apex, zonemd.Type).Records != nil && !rules.Zone(apex).Sealed:
+	case z.Set([]byte(apex), zonemd.Type).Records != nil && !rules.Zone(apex).Sealed:
 		return fmt.Errorf("cannot roll back %s: a new serial would invalidate its ZONEMD record; "+
 			"set \"zonemd: make\" for the zone in the configuration, or export the older version and save it as %s", res.Zone, res.File)
 	case !res.Merged && rules.Zone(apex).Strict:
@@ -110,7 +110,7 @@ func (vs *Commands) mayRollBack(apex []byte, z *zone.Zone, res *control.Rollback
 
 // rolledBack builds the rollback version and records its changes in res. It returns nil if nothing
 // changes.
-func (vs *Commands) rolledBack(apex []byte, cur *zone.Zone, res *control.RollbackResult) (*zone.Zone, *zone.Changeset, error) {
+func (vs *Commands) rolledBack(apex wire.Domain, cur *zone.Zone, res *control.RollbackResult) (*zone.Zone, *zone.Changeset, error) {
 	res.Before, res.After = cur.Serial(), cur.Serial()
 	undo, err := vs.undoChanges(apex, cur, res.To)
 	if err != nil {

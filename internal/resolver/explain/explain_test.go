@@ -100,7 +100,7 @@ func serve(t *testing.T, text string, table *geo.Table, s situation) *world.Worl
 			served.Steering.Drained[p.SiteUnit(i)/64] |= 1 << (p.SiteUnit(i) % 64)
 		}
 	}
-	w.Zones = w.Zones.With(world.Change{Put: []*world.Served{served, world.Unavailable([]byte("\x06broken\x07example\x00"))}})
+	w.Zones = w.Zones.With(world.Change{Put: []*world.Served{served, world.Unavailable("\x06broken\x07example\x00")}})
 	return w
 }
 

@@ -37,7 +37,7 @@ type Query struct {
 	// Vote, if set, describes the fleet's vote on a verdict slot, or returns "" if it is not voted on.
 	Vote func(slot uint32) (text string, disputed bool)
 	// Unavailable, if set, returns why a configured zone is not served, or "".
-	Unavailable func(apex []byte) string
+	Unavailable func(apex wire.Domain) string
 }
 
 // ParseQuestion parses the parameters of a request. draw is the random value for steering, which is

@@ -94,7 +94,7 @@ func (e *explainer) end() string {
 
 func (e *explainer) unavailable() (why string) {
 	if e.asked.Unavailable != nil {
-		why = e.asked.Unavailable(e.trace.Zone.Apex())
+		why = e.asked.Unavailable(e.trace.Zone.Domain())
 	}
 	return cmp.Or(why, "its file has errors, or it has not been loaded or transferred")
 }

@@ -135,8 +135,8 @@ func (d *IdleDeclarations) note(p *steer.Program, idle map[uint32][]idleTag, uni
 			continue
 		}
 		apex := p.Zone().Apex()
-		if at := slices.IndexFunc(p.With(), func(w []byte) bool { return wire.NameString(w) == k.zone }); at >= 0 {
-			apex = p.With()[at]
+		if at := slices.IndexFunc(p.With(), func(w wire.Domain) bool { return w.String() == k.zone }); at >= 0 {
+			apex = []byte(p.With()[at])
 		}
 		needs, remedy := x.needs, x.remedy
 		if k.row == 0 && p.Maps() != nil {

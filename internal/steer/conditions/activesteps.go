@@ -33,9 +33,9 @@ func (s *ActiveStep) findStandIns(v *health.Verdicts, c *steer.Chooser) {
 	}
 }
 
-func activeStep(apex []byte, b *steer.LiveProgram, r *steer.Rule) ActiveStep {
+func activeStep(apex wire.Domain, b *steer.LiveProgram, r *steer.Rule) ActiveStep {
 	return ActiveStep{
-		Zone: wire.NameString(apex), Owner: ownerOf(apex, r), Types: r.Types().String(),
+		Zone: apex.String(), Owner: ownerOf(apex, r), Types: r.Types().String(),
 		FailoverState: b.ActiveStep(r), Rule: r, program: b,
 	}
 }
@@ -79,10 +79,10 @@ func (k *WorldKeeper) UrgentSteps(limit int) (list []ActiveStep, all int) {
 			}
 			all++
 			// Describing a failover is costly, so skip those that cannot make the list.
-			if last.Rule != nil && sortsAfter(&state.FailoverState, s.Apex(), &last) {
+			if last.Rule != nil && sortsAfter(&state.FailoverState, s.Domain(), &last) {
 				continue
 			}
-			list = append(list, activeStep(s.Apex(), s.Steering, s.Steering.Rule(i)))
+			list = append(list, activeStep(s.Domain(), s.Steering, s.Steering.Rule(i)))
 			if len(list)/2 >= limit { // sort only when the list has doubled
 				trim()
 			}
@@ -97,17 +97,19 @@ func (k *WorldKeeper) UrgentSteps(limit int) (list []ActiveStep, all int) {
 }
 
 // sortsAfter reports whether a failover's urgency and zone alone put it after other in UrgentSteps.
-func sortsAfter(s *steer.FailoverState, apex []byte, other *ActiveStep) bool {
-	return cmp.Or(urgency(s)-urgency(&other.FailoverState), strings.Compare(wire.NameString(apex), other.Zone)) > 0
+func sortsAfter(s *steer.FailoverState, apex wire.Domain, other *ActiveStep) bool {
+	return cmp.Or(urgency(s)-urgency(&other.FailoverState), strings.Compare(apex.String(), other.Zone)) > 0
 }
 
-func fullName(apex, owner []byte) string { return wire.NameString(slices.Concat(owner, apex)) }
+func fullName(apex wire.Domain, owner []byte) string {
+	return wire.NameString(slices.Concat(owner, []byte(apex)))
+}
 
-func ownerOf(apex []byte, r *steer.Rule) string { return fullName(apex, r.Owner) }
+func ownerOf(apex wire.Domain, r *steer.Rule) string { return fullName(apex, r.Owner) }
 
 // PreviousPolicies returns a function that looks up the previous policies of an owner (relative to the
 // apex). They come from the most recently served version or from the store.
-func (k *WorldKeeper) PreviousPolicies(apex []byte) func(owner []byte) []steer.FallbackPolicy {
+func (k *WorldKeeper) PreviousPolicies(apex wire.Domain) func(owner []byte) []steer.FallbackPolicy {
 	x := k.snapshot(apex)
 	stored := map[string][]steer.FallbackPolicy{}
 	for _, state := range x.states {
@@ -121,7 +123,7 @@ func (k *WorldKeeper) PreviousPolicies(apex []byte) func(owner []byte) []steer.F
 }
 
 // ForgetSteps drops the state of a zone that was permanently removed.
-func (k *WorldKeeper) ForgetSteps(apex []byte) {
+func (k *WorldKeeper) ForgetSteps(apex wire.Domain) {
 	k.replace(func(n *change) bool {
 		k.dropAway(apex)
 		k.Pending.set(true)
@@ -131,14 +133,15 @@ func (k *WorldKeeper) ForgetSteps(apex []byte) {
 
 // turn is a change in a rule's state. Either state may be nil.
 type turn struct {
-	apex    []byte
+	apex    wire.Domain
 	was, is *steer.RuleState
 }
 
 // ruleID identifies a rule across all zones.
 type ruleID struct {
-	apex, owner string
-	types       steer.TypeSet
+	apex  wire.Domain
+	owner string
+	types steer.TypeSet
 }
 
 // noteTurn queues a change for logging and reports whether other servers need to know about it.
@@ -148,7 +151,7 @@ func (k *WorldKeeper) noteTurn(t turn) bool {
 		return false
 	}
 	owner, types := cmp.Or(t.is, t.was).Of()
-	id := ruleID{string(t.apex), string(owner), types}
+	id := ruleID{t.apex, string(owner), types}
 	if before, ok := k.unlogged[id]; ok {
 		t.was = before.was
 	}
@@ -161,7 +164,7 @@ func (k *WorldKeeper) logTurn(id ruleID, t turn) {
 	was, s := t.was.Serves(), t.is.Serves()
 	log := k.o.Log
 	name := fullName(t.apex, []byte(id.owner))
-	about := []any{"name", name, "zone", wire.NameString(t.apex), "type", id.types.String()}
+	about := []any{"name", name, "zone", t.apex.String(), "type", id.types.String()}
 	if t.is == nil {
 		if !was.Alarm.IsZero() {
 			log.With("event", "writer-alarm-ended").Info("writer alarm cleared: the failover no longer exists", about...)
@@ -180,7 +183,7 @@ func (k *WorldKeeper) logTurn(id ruleID, t turn) {
 		// A secondary that only followed its primary had no decision of its own to lose.
 		decidedHere := was.Server == "" && (was.Ahead || !was.Copy)
 		if s.Server != "" && decidedHere {
-			k.logOverruled(wire.NameString(t.apex), name, &was, &s)
+			k.logOverruled(t.apex.String(), name, &was, &s)
 		}
 	}
 	about = append(about, "writers", strings.ReplaceAll(s.Writers, ",", " "), "answered", s.Step)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"geodns/internal/dns/wire"
 	"geodns/internal/health"
 	"geodns/internal/health/healthtest"
 	"geodns/internal/steer"
@@ -96,7 +97,7 @@ func TestRebuiltServerYieldsToOlderChoice(t *testing.T) {
 	m.load("order=nyc,lon; failover=manual")
 	m.expect("with a new order", "192.0.2.1 192.0.2.2")
 	rebuilt := newMailboxes(t, "order=nyc,lon; failover=manual")
-	if err := rebuilt.Adopt([]byte(manualApex), m.Decisions([]byte(manualApex)), "ns2"); err != nil {
+	if err := rebuilt.Adopt(wire.Domain(manualApex), m.Decisions(wire.Domain(manualApex)), "ns2"); err != nil {
 		t.Fatal(err)
 	}
 	rebuilt.expect("on the rebuilt server", "192.0.2.1 192.0.2.2")
@@ -114,7 +115,7 @@ func TestSecondaryKeepsUnpublishedCommand(t *testing.T) {
 	if len(sent) != 1 {
 		t.Fatalf("the secondary reports %v, want its command", sent)
 	}
-	m.Yield([]byte(manualApex), sent)
+	m.Yield(wire.Domain(manualApex), sent)
 	m.expect("after the primary has failed to publish the command", "192.0.2.129")
 }
 

@@ -3,14 +3,15 @@ package conditions
 import (
 	"slices"
 
+	"geodns/internal/dns/wire"
 	"geodns/internal/health"
 	"geodns/internal/steer"
 )
 
 // CatchUp merges another server's failback delays and ramps for a zone; see steer.LiveProgram.CaughtUp.
-func (k *WorldKeeper) CatchUp(apex []byte, timers []steer.SavedRule) {
+func (k *WorldKeeper) CatchUp(apex wire.Domain, timers []steer.SavedRule) {
 	k.replace(func(n *change) bool {
-		z := k.zones[string(apex)]
+		z := k.zones[apex]
 		if z == nil || len(timers) == 0 {
 			return false
 		}

@@ -15,7 +15,7 @@ import (
 // steered tracks a served zone that has steering, from one full compilation through its incremental
 // revisions.
 type steered struct {
-	apex []byte
+	apex wire.Domain
 	// due holds the rules with a scheduled update, by rule number.
 	due     map[int]*due.Item
 	ramping int  // number of rules with a ramp in progress
@@ -49,12 +49,12 @@ func (k *WorldKeeper) watch(z *steered, b *steer.LiveProgram, r *steer.Rule) {
 
 // noteState queues a zone for saving, or for reporting to its primary, if a rule's state requires
 // it. k.mu is held.
-func (k *WorldKeeper) noteState(apex []byte, state *steer.RuleState) {
+func (k *WorldKeeper) noteState(apex wire.Domain, state *steer.RuleState) {
 	if state.Stored() {
 		k.markUnsaved(apex)
 	}
 	if state != nil && unreported(&state.FailoverState) {
-		k.toReport[string(apex)] = true
+		k.toReport[apex] = true
 	}
 }
 
@@ -213,7 +213,7 @@ func (k *WorldKeeper) noteTurns(turns []turn) (save, publish bool) {
 		concernsOthers := k.noteTurn(t)
 		if concernsOthers && stored {
 			publish = true
-			k.toPublish[string(t.apex)] = true
+			k.toPublish[t.apex] = true
 		}
 	}
 	return save, publish
@@ -323,13 +323,13 @@ func (n *change) served(z *steered) *world.Served {
 	if s := n.put[z]; s != nil {
 		return s
 	}
-	return n.w.Zones.Get(z.apex)
+	return n.w.Zones.Named(z.apex)
 }
 
 // writable returns a modifiable copy of a zone's steering in the pending World.
 func (n *change) writable(z *steered) *steer.LiveProgram {
 	if n.put[z] == nil {
-		n.put[z] = n.w.Zones.Get(z.apex).With(func(*steer.LiveProgram) {})
+		n.put[z] = n.w.Zones.Named(z.apex).With(func(*steer.LiveProgram) {})
 	}
 	return n.put[z].Steering
 }
@@ -391,7 +391,7 @@ func (n *change) nextOf(
 		if r := recover(); r != nil {
 			n.k.o.Log.Error("internal error: panic in a steering policy; keeping its previous state; please report this bug",
 				"event", "policy-panicked", "name", ownerOf(z.apex, b.Rule(rule)),
-				"zone", wire.NameString(z.apex), "panic", r, "stack", string(debug.Stack()))
+				"zone", z.apex.String(), "panic", r, "stack", string(debug.Stack()))
 			state, now = b.States.At(rule), before
 		}
 	}()

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/health/probe"
 	"geodns/internal/steer"
@@ -62,7 +63,7 @@ func TestComparisonsFollowRevisions(t *testing.T) {
 		f.wantNodes(5*time.Minute, "lb", "1 2 3")
 
 		last := f.World().Zones.Get([]byte("\x01a\x07example\x00"))
-		f.Serve(world.Change{Remove: [][]byte{last.Apex()}})
+		f.Serve(world.Change{Remove: []wire.Domain{last.Domain()}})
 		f.mon.Unbind(last.Steering.Slots)
 		sleep(time.Minute)
 		f.setFaults(nil)

@@ -55,9 +55,9 @@ type Health interface {
 type Links interface {
 	// Link reports whether a zone's primary is reachable. Changes take effect at the next
 	// ApplyLinks, or when a rule of the zone is updated.
-	Link(apex []byte) decision.Link
+	Link(apex wire.Domain) decision.Link
 	// Verify is called when a failover in the zone needs a fresh answer from Link.
-	Verify(apex []byte)
+	Verify(apex wire.Domain)
 }
 
 // Options configures a WorldKeeper. Any field may be zero. Health and Links are called while the World
@@ -101,20 +101,20 @@ type WorldKeeper struct {
 
 	mu sync.Mutex // held while the World is replaced
 	// zones holds the served zones that have steering, by apex.
-	zones map[string]*steered
+	zones map[wire.Domain]*steered
 	// away holds the state of zones that are not currently served, by name. For served zones, it
 	// holds the decisions of removed failovers (see steer.Dormant).
 	away map[string]zoneState
 	// early holds the decisions that arrived before their zones, by apex: see AdoptEarly.
-	early map[string]steer.Decisions
+	early map[wire.Domain]steer.Decisions
 	// copies is the set of secondary zones whose answers depend on the link to their primary.
 	copies map[*steered]struct{}
 	// users lists the rules whose state depends on each verdict slot.
 	users [][]user
 	// toSave and toReport hold the apexes of zones that may have unsaved state or unreported decisions.
-	toSave, toReport map[string]bool
+	toSave, toReport map[wire.Domain]bool
 	// toPublish and publishAll accumulate changes until TakeUnpublished is called.
-	toPublish  map[string]bool
+	toPublish  map[wire.Domain]bool
 	publishAll bool
 	// waiting is the set of rules that are waiting for probe results.
 	waiting map[ruleRef]bool
@@ -155,10 +155,10 @@ func New(h *world.Current, o Options) *WorldKeeper {
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
 	return &WorldKeeper{
 		o: o, served: h, Pending: Pending{due.NewSignal(), due.NewSignal(), due.NewSignal(), due.NewSignal(), due.NewSignal()},
-		zones: map[string]*steered{}, away: map[string]zoneState{}, copies: map[*steered]struct{}{},
-		early:  map[string]steer.Decisions{},
+		zones: map[wire.Domain]*steered{}, away: map[string]zoneState{}, copies: map[*steered]struct{}{},
+		early:  map[wire.Domain]steer.Decisions{},
 		meters: steer.NewMeters(lanesEach * runtime.GOMAXPROCS(0)), unlogged: map[ruleID]turn{}, waiting: map[ruleRef]bool{},
-		toSave: map[string]bool{}, toReport: map[string]bool{}, toPublish: map[string]bool{}, commanded: map[string]bool{},
+		toSave: map[wire.Domain]bool{}, toReport: map[wire.Domain]bool{}, toPublish: map[wire.Domain]bool{}, commanded: map[string]bool{},
 		lastToken: map[string]string{}, metered: map[*steered]bool{}, loads: loads{places: map[steer.Unit]*load{}},
 	}
 }
@@ -221,7 +221,7 @@ func (n *change) putAll(list []*world.Served) {
 		}
 		n.put[z] = s
 		fresh[z] = v
-		n.k.toPublish[string(z.apex)] = true
+		n.k.toPublish[z.apex] = true
 	}
 	n.applyVerdicts(slices.Collect(maps.Keys(fresh))...)
 	for z, v := range fresh {
@@ -245,11 +245,11 @@ func (k *WorldKeeper) ApplyVerdicts() {
 
 // ApplyLinks re-evaluates the given secondary zones after their primary's reachability
 // (Options.Links) has changed.
-func (k *WorldKeeper) ApplyLinks(apexes ...[]byte) {
+func (k *WorldKeeper) ApplyLinks(apexes ...wire.Domain) {
 	k.replace(func(n *change) bool {
 		var zones []*steered
 		for _, apex := range apexes {
-			if z := k.zones[string(apex)]; z != nil {
+			if z := k.zones[apex]; z != nil {
 				zones = append(zones, z)
 			}
 		}
@@ -259,16 +259,16 @@ func (k *WorldKeeper) ApplyLinks(apexes ...[]byte) {
 }
 
 // known returns the state of a zone, whether or not it is served. k.mu is held.
-func (k *WorldKeeper) known(apex []byte) zoneState {
+func (k *WorldKeeper) known(apex wire.Domain) zoneState {
 	x := k.awayState(apex)
-	if s := k.served.Load().Zones.Get(apex); s != nil && s.Steering != nil {
+	if s := k.served.Load().Zones.Named(apex); s != nil && s.Steering != nil {
 		return zoneState{append(s.Steering.States.Slice(), x.states...), s.Steering.Program}
 	}
 	return x
 }
 
 // snapshot locks k.mu and returns the result of known.
-func (k *WorldKeeper) snapshot(apex []byte) zoneState {
+func (k *WorldKeeper) snapshot(apex wire.Domain) zoneState {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.known(apex)
@@ -276,8 +276,8 @@ func (k *WorldKeeper) snapshot(apex []byte) zoneState {
 
 // awayState returns the state retained for a zone in k.away, excluding expired failover decisions.
 // k.mu is held.
-func (k *WorldKeeper) awayState(apex []byte) zoneState {
-	x := k.away[wire.NameString(apex)]
+func (k *WorldKeeper) awayState(apex wire.Domain) zoneState {
+	x := k.away[apex.String()]
 	x.states = unexpired(x.states)
 	return x
 }
@@ -287,16 +287,16 @@ func unexpired(states []*steer.RuleState) []*steer.RuleState {
 }
 
 // setAway keeps the state of a zone that is not served.
-func (k *WorldKeeper) setAway(apex []byte, x zoneState) {
+func (k *WorldKeeper) setAway(apex wire.Domain, x zoneState) {
 	if x.states != nil || x.program != nil {
-		k.away[wire.NameString(apex)] = x
+		k.away[apex.String()] = x
 		k.markUnsaved(apex)
 	}
 }
 
 // dropAway discards the state kept by setAway.
-func (k *WorldKeeper) dropAway(apex []byte) {
-	name := wire.NameString(apex)
+func (k *WorldKeeper) dropAway(apex wire.Domain) {
+	name := apex.String()
 	if _, ok := k.away[name]; ok {
 		delete(k.away, name)
 		k.markUnsaved(apex)
@@ -304,9 +304,9 @@ func (k *WorldKeeper) dropAway(apex []byte) {
 }
 
 // unfollow stops tracking a version of a zone and returns its state.
-func (n *change) unfollow(apex []byte) zoneState {
+func (n *change) unfollow(apex wire.Domain) zoneState {
 	x := n.k.known(apex)
-	if z := n.k.zones[string(apex)]; z != nil {
+	if z := n.k.zones[apex]; z != nil {
 		n.k.ramping -= z.ramping
 		for _, it := range z.due {
 			n.k.due.Set(it, time.Time{})
@@ -314,16 +314,16 @@ func (n *change) unfollow(apex []byte) zoneState {
 		z.ended = true // invalidates the remaining references in k.users
 		delete(n.k.copies, z)
 		delete(n.k.metered, z)
-		delete(n.k.zones, string(apex))
+		delete(n.k.zones, apex)
 		n.k.markUnsaved(apex)
-		delete(n.k.toPublish, string(apex))
+		delete(n.k.toPublish, apex)
 	}
 	n.k.dropAway(apex)
 	return x
 }
 
 // noteEnded records the rules whose state does not carry over to the next version of a zone.
-func (n *change) noteEnded(apex []byte, states, next []*steer.RuleState) {
+func (n *change) noteEnded(apex wire.Domain, states, next []*steer.RuleState) {
 	left := map[*steer.RuleState]bool{nil: true}
 	for _, state := range next {
 		left[state] = true
@@ -337,7 +337,7 @@ func (n *change) noteEnded(apex []byte, states, next []*steer.RuleState) {
 
 // carryOver drops the rule states that the new zone version did not inherit. Their failover
 // decisions are retained in case the edit is reverted.
-func (n *change) carryOver(apex []byte, states, next []*steer.RuleState) {
+func (n *change) carryOver(apex wire.Domain, states, next []*steer.RuleState) {
 	n.noteEnded(apex, states, next)
 	n.k.setAway(apex, zoneState{states: steer.Dormant(states, next, n.clock)})
 }
@@ -346,7 +346,7 @@ func (n *change) carryOver(apex []byte, states, next []*steer.RuleState) {
 func (n *change) follow(s *world.Served) *steered {
 	k := n.k
 	b := s.Steering
-	apex := s.Apex()
+	apex := s.Domain()
 	x := n.unfollow(apex)
 	if s.Zone == nil { // the zone is only temporarily unavailable, so keep its state
 		k.setAway(apex, x)
@@ -358,13 +358,13 @@ func (n *change) follow(s *world.Served) *steered {
 		n.mergeEarly(b, next)
 		b.States = paged.Of(next)
 	}
-	delete(k.early, string(apex))
+	delete(k.early, apex)
 	n.carryOver(apex, x.states, next)
 	if b == nil {
 		return nil
 	}
 	z := &steered{apex: apex}
-	k.zones[string(apex)] = z
+	k.zones[apex] = z
 	n.own[z] = true
 	drained, until := b.DrainedBy(k.index)
 	b.Drained, b.Until = drained, paged.Of(until)

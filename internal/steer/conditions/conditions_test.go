@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"testing"
 
+	"geodns/internal/dns/wire"
 	"geodns/internal/health"
 	"geodns/internal/health/healthtest"
 	"geodns/internal/steer/world"
@@ -23,7 +24,7 @@ func TestZonesAreLetGo(t *testing.T) {
 	}
 	first := serve()
 	serve()
-	k.Serve(world.Change{Remove: [][]byte{first.Apex()}})
+	k.Serve(world.Change{Remove: []wire.Domain{first.Domain()}})
 	for _, x := range k.away {
 		if x.program != nil {
 			t.Error("a zone that is served no more is still there")

@@ -62,7 +62,7 @@ func (k *WorldKeeper) ToPublish(program *steer.Program) (records []wire.RR) {
 	if program == nil || !slices.ContainsFunc(program.Rules(), (*steer.Rule).Shared) {
 		return nil
 	}
-	apex := program.Zone().Apex()
+	apex := program.Zone().Domain()
 	x := k.snapshot(apex)
 	if x.program != program {
 		x.states = program.Inherit(x.states)
@@ -91,31 +91,31 @@ func (k *WorldKeeper) ToPublish(program *steer.Program) (records []wire.RR) {
 
 // TakeUnpublished returns the apexes of the steered zones whose records or decisions have changed
 // since the last call. all is true if local drains have changed, which can affect any zone.
-func (k *WorldKeeper) TakeUnpublished() (apexes map[string]bool, all bool) {
+func (k *WorldKeeper) TakeUnpublished() (apexes map[wire.Domain]bool, all bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	apexes, all = k.toPublish, k.publishAll
-	k.toPublish, k.publishAll = map[string]bool{}, false
+	k.toPublish, k.publishAll = map[wire.Domain]bool{}, false
 	return apexes, all
 }
 
 // Decisions returns a zone's current failover decisions, even if the zone has expired.
-func (k *WorldKeeper) Decisions(apex []byte) []wire.RR {
+func (k *WorldKeeper) Decisions(apex wire.Domain) []wire.RR {
 	x := k.snapshot(apex)
 	return k.records(apex, x.states, func(s *steer.FailoverState) bool { return s.Step != "" })
 }
 
 // Unreported returns, by apex, the local failover decisions that supersede those published by a
 // reachable primary.
-func (k *WorldKeeper) Unreported() map[string][]wire.RR {
+func (k *WorldKeeper) Unreported() map[wire.Domain][]wire.RR {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	all := map[string][]wire.RR{}
+	all := map[wire.Domain][]wire.RR{}
 	for apex := range k.toReport {
 		var list []wire.RR
 		z := k.zones[apex]
 		if _, follows := k.copies[z]; follows {
-			list = k.records(z.apex, k.served.Load().Zones.Get(z.apex).Steering.States.Slice(), unreported)
+			list = k.records(z.apex, k.served.Load().Zones.Named(z.apex).Steering.States.Slice(), unreported)
 		}
 		if len(list) > 0 {
 			all[apex] = list
@@ -128,7 +128,7 @@ func (k *WorldKeeper) Unreported() map[string][]wire.RR {
 
 func unreported(s *steer.FailoverState) bool { return s.Ahead && s.Link == decision.Connected }
 
-func (k *WorldKeeper) records(apex []byte, states []*steer.RuleState, wanted func(*steer.FailoverState) bool) (list []wire.RR) {
+func (k *WorldKeeper) records(apex wire.Domain, states []*steer.RuleState, wanted func(*steer.FailoverState) bool) (list []wire.RR) {
 	for _, state := range states {
 		if state == nil || state.IsDormant() || !wanted(&state.FailoverState) {
 			continue
@@ -143,13 +143,13 @@ func (k *WorldKeeper) records(apex []byte, states []*steer.RuleState, wanted fun
 
 // Adopt merges the decisions that another server reports for a zone. It ignores those for
 // failovers or steps that the zone no longer has.
-func (k *WorldKeeper) Adopt(apex []byte, records []wire.RR, from string) error {
+func (k *WorldKeeper) Adopt(apex wire.Domain, records []wire.RR, from string) error {
 	all, err := readDecisions(apex, records)
 	if err != nil {
 		return err
 	}
 	k.replace(func(n *change) bool {
-		z := k.zones[string(apex)]
+		z := k.zones[apex]
 		if z == nil {
 			return false
 		}
@@ -178,20 +178,20 @@ func (n *change) adopt(z *steered, r *steer.Rule, reported steer.FailoverState) 
 
 // AdoptEarly is like Adopt for a zone that is about to be served, so that even its first answers obey the decisions.
 // It applies only to failover=manual.
-func (k *WorldKeeper) AdoptEarly(apex []byte, records []wire.RR) error {
+func (k *WorldKeeper) AdoptEarly(apex wire.Domain, records []wire.RR) error {
 	all, err := readDecisions(apex, records)
 	if err != nil {
 		return err
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.early[string(apex)] = all
+	k.early[apex] = all
 	return nil
 }
 
 // mergeEarly applies the decisions of AdoptEarly to the states that a program has inherited.
 func (n *change) mergeEarly(p *steer.LiveProgram, states []*steer.RuleState) {
-	all := n.k.early[string(p.Zone().Apex())]
+	all := n.k.early[p.Zone().Domain()]
 	if all == nil {
 		return
 	}
@@ -208,13 +208,13 @@ func (n *change) mergeEarly(p *steer.LiveProgram, states []*steer.RuleState) {
 
 // SetAnnounced replaces the decisions that a copy's primary has sent outside the zone. They count as published. Once
 // they are withdrawn, a failover keeps its step, and reports it to the primary unless the zone has it by then.
-func (k *WorldKeeper) SetAnnounced(apex []byte, records []wire.RR) error {
+func (k *WorldKeeper) SetAnnounced(apex wire.Domain, records []wire.RR) error {
 	all, err := readDecisions(apex, records)
 	if err != nil {
 		return err
 	}
 	k.replace(func(n *change) bool {
-		z := k.zones[string(apex)]
+		z := k.zones[apex]
 		if _, follows := k.copies[z]; !follows || reflect.DeepEqual(n.served(z).Steering.Announced, all) {
 			return false
 		}
@@ -227,10 +227,10 @@ func (k *WorldKeeper) SetAnnounced(apex []byte, records []wire.RR) error {
 
 // Yield discards the decisions from Unreported that the zone's primary did not accept. It returns
 // the commands that would restore them. A command for failover=manual is kept, and reported again.
-func (k *WorldKeeper) Yield(apex []byte, records []wire.RR) (commands []string) {
+func (k *WorldKeeper) Yield(apex wire.Domain, records []wire.RR) (commands []string) {
 	sent, _ := readDecisions(apex, records) // generated locally, so always valid
 	k.replace(func(n *change) bool {
-		z := k.zones[string(apex)]
+		z := k.zones[apex]
 		if z == nil {
 			return false
 		}
@@ -261,12 +261,12 @@ func (k *WorldKeeper) logOverruled(zone, name string, lost, won *steer.FailoverS
 }
 
 // readDecisions reads the records that another server reports for a zone.
-func readDecisions(apex []byte, records []wire.RR) (steer.Decisions, error) {
+func readDecisions(apex wire.Domain, records []wire.RR) (steer.Decisions, error) {
 	all := steer.Decisions{}
-	subtree := slices.Concat([]byte(steer.StateLabel), apex)
+	subtree := slices.Concat([]byte(steer.StateLabel), []byte(apex))
 	for _, rr := range records {
 		text, ok := wire.JoinText(rr.Data)
-		s, problems := steertxt.ParseState(text, steertxt.Origin{Apex: apex, Lenient: true})
+		s, problems := steertxt.ParseState(text, steertxt.Origin{Apex: []byte(apex), Lenient: true})
 		stateRecord := ok && rr.Type == wire.TypeTXT && wire.HasSuffix(rr.Owner, subtree)
 		namesStep := s.Active != "" && !s.Drain
 		if !stateRecord || !namesStep || steertxt.Failed(problems) {

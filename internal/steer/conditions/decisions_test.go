@@ -13,7 +13,7 @@ import (
 func (w *waiting) report(tags string) error {
 	const apex = "\x01a\x07example\x00"
 	rr := wire.RR{Owner: []byte("\x02db\x06_state" + apex), Type: wire.TypeTXT, Data: wire.AppendText(nil, "v=state1; "+tags)}
-	return w.Adopt([]byte(apex), []wire.RR{rr}, "ns2")
+	return w.Adopt(wire.Domain(apex), []wire.RR{rr}, "ns2")
 }
 
 func TestAdopt(t *testing.T) {
@@ -43,7 +43,7 @@ func TestAdoptedStepWithStaleVerdict(t *testing.T) {
 		w := wait(t)
 		pass := func(d time.Duration) { w.turns.Add(1); time.Sleep(d); synctest.Wait() }
 		w.states[1] = health.Down
-		w.ApplyLinks([]byte("\x01a\x07example\x00"))
+		w.ApplyLinks("\x01a\x07example\x00")
 		pass(time.Second)
 		if err := w.report("active=192.0.2.2; turns=2"); err != nil {
 			t.Fatal(err)
@@ -73,7 +73,7 @@ func TestLossyStandbyTakesOver(t *testing.T) {
 			synctest.Wait()
 			w.silent[1] = i%4 == 0
 			w.answer()
-			w.ApplyLinks([]byte("\x01a\x07example\x00"))
+			w.ApplyLinks("\x01a\x07example\x00")
 		}
 		w.serves(t, "after ten seconds", "192.0.2.2")
 	})

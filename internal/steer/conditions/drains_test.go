@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"geodns/internal/dns/wire"
 	"geodns/internal/health"
 	"geodns/internal/steer/world"
 	"geodns/tests/harness/suite"
@@ -69,7 +70,7 @@ func start(t *testing.T, s Store) *bench {
 
 // vanish removes all zones.
 func (b *bench) vanish() {
-	b.Serve(world.Change{Remove: [][]byte{[]byte("\x01a\x07example\x00"), []byte("\x01b\x07example\x00")}})
+	b.Serve(world.Change{Remove: []wire.Domain{wire.Domain("\x01a\x07example\x00"), "\x01b\x07example\x00"}})
 }
 
 // drained reports whether a site or node is currently drained.

@@ -118,9 +118,9 @@ func (k *WorldKeeper) Failback(o FailbackOrder) (out Outcome, err error) {
 
 // failback applies a command to one failover in the pending change, even if it will be refused.
 func (n *change) failback(f failover, o *FailbackOrder) (*Failback, error) {
-	z, r := n.k.zones[string(f.served.Apex())], f.rule
+	z, r := n.k.zones[f.served.Domain()], f.rule
 	n.refreshLink(z)
-	before := n.world().Zones.Get(z.apex).Steering
+	before := n.world().Zones.Named(z.apex).Steering
 	next, refused, err := before.Failback(n.w.Verdicts, r, strings.ToLower(o.To), o.Force)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", ownerOf(z.apex, r), err)
@@ -160,7 +160,7 @@ func (n *change) failback(f failover, o *FailbackOrder) (*Failback, error) {
 }
 
 // failbackOf describes how a change affects a failover and its answers of the given types.
-func failbackOf(apex []byte, r *steer.Rule, before, after *steer.LiveProgram, v *health.Verdicts, types ...wire.Type) *Failback {
+func failbackOf(apex wire.Domain, r *steer.Rule, before, after *steer.LiveProgram, v *health.Verdicts, types ...wire.Type) *Failback {
 	out := &Failback{Policy: report.FailbackName(r), Before: activeStep(apex, before, r), After: activeStep(apex, after, r)}
 	c := steer.NewChooser()
 	if r.Kind() == steer.Aliases {
@@ -191,11 +191,11 @@ func failbackOf(apex []byte, r *steer.Rule, before, after *steer.LiveProgram, v 
 
 // CopiesWith returns the apexes of the secondary zones that have a failover with the given name. A
 // command's effect there depends on whether the primary is reachable.
-func (k *WorldKeeper) CopiesWith(zone, name string) (list [][]byte) {
+func (k *WorldKeeper) CopiesWith(zone, name string) (list []wire.Domain) {
 	found, _ := failovers(k.served.Load(), zone, name)
 	for _, s := range found {
-		if apex := s.served.Apex(); s.served.Steering.Copy &&
-			!slices.ContainsFunc(list, func(b []byte) bool { return string(b) == string(apex) }) {
+		if apex := s.served.Domain(); s.served.Steering.Copy &&
+			!slices.ContainsFunc(list, func(b wire.Domain) bool { return b == apex }) {
 			list = append(list, apex)
 		}
 	}
@@ -226,7 +226,7 @@ func failovers(w *world.World, zoneName, name string) (found []failover, o sugge
 			continue
 		}
 		for _, r := range s.Steering.Rules() {
-			owner := ownerOf(s.Apex(), r)
+			owner := ownerOf(s.Domain(), r)
 			is := owner == full || (zoneName != "" && isRelativeName(name, zoneName, owner))
 			switch {
 			case is && r.FailsOver():
@@ -239,7 +239,7 @@ func failovers(w *world.World, zoneName, name string) (found []failover, o sugge
 		}
 	}
 	slices.SortFunc(found, func(a, b failover) int {
-		return cmp.Or(cmp.Compare(ownerOf(a.served.Apex(), a.rule), ownerOf(b.served.Apex(), b.rule)),
+		return cmp.Or(cmp.Compare(ownerOf(a.served.Domain(), a.rule), ownerOf(b.served.Domain(), b.rule)),
 			cmp.Compare(a.rule.Types(), b.rule.Types()))
 	})
 	slices.Sort(o.failovers)

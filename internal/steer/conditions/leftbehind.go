@@ -20,7 +20,7 @@ type LeftBehind struct {
 func (f failover) hasStep(name string) bool { return slices.Contains(f.rule.Order(), name) }
 
 func (f failover) readActiveStep() ActiveStep {
-	return activeStep(f.served.Apex(), f.served.Steering, f.rule)
+	return activeStep(f.served.Domain(), f.served.Steering, f.rule)
 }
 
 // splitByStep sets aside the failovers of a name that lack a step of one with failover=manual. If A and AAAA each have an

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"geodns/internal/dns/wire"
 	"geodns/internal/steer"
 	"geodns/internal/steer/spill"
 )
@@ -261,9 +260,9 @@ func (k *WorldKeeper) Ramping() (list []Ramping) {
 		if z.ramping == 0 {
 			continue
 		}
-		for _, r := range k.served.Load().Zones.Get(z.apex).Steering.Ramping() {
+		for _, r := range k.served.Load().Zones.Named(z.apex).Steering.Ramping() {
 			list = append(list, Ramping{
-				Zone: wire.NameString(z.apex), Name: ownerOf(z.apex, r.Rule),
+				Zone: z.apex.String(), Name: ownerOf(z.apex, r.Rule),
 				Site: r.Site, Address: r.Address, Share: r.Share, End: r.End,
 			})
 		}

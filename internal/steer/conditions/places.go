@@ -51,9 +51,9 @@ func effects(before, after *world.World) (list []Effect) {
 				if sameCensus && lost == (report.Families{}) {
 					continue
 				}
-				e := Effect{Zone: wire.NameString(is.Apex()), Name: ownerOf(is.Apex(), r), Rule: r, Before: b, After: a, LostFamilies: lost}
+				e := Effect{Zone: wire.NameString(is.Apex()), Name: ownerOf(is.Domain(), r), Rule: r, Before: b, After: a, LostFamilies: lost}
 				if r.FailsOver() {
-					e.Failover = failbackOf(is.Apex(), r, from.LiveProgram, to.LiveProgram, after.Verdicts, b.Type)
+					e.Failover = failbackOf(is.Domain(), r, from.LiveProgram, to.LiveProgram, after.Verdicts, b.Type)
 					e.Failover.Same = e.Failover.Before.Step == e.Failover.After.Step
 				}
 				// A writable database stays active until another takes over.

@@ -12,7 +12,7 @@ import (
 func (n *change) revise(s *world.Served) (*steered, *steer.Revision) {
 	k := n.k
 	b := s.Steering
-	z := k.zones[string(s.Apex())]
+	z := k.zones[s.Domain()]
 	if b == nil || z == nil {
 		return nil, nil
 	}

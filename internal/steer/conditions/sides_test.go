@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"geodns/internal/dns/wire"
 	"geodns/internal/steer"
 	"geodns/internal/steer/world"
 )
@@ -17,7 +18,7 @@ func TestTold(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		out := &bytes.Buffer{}
 		k := New(world.NewCurrent(), Options{Log: slog.New(slog.NewTextHandler(out, nil))})
-		now := map[string]*steer.RuleState{}
+		now := map[wire.Domain]*steer.RuleState{}
 		side := func(step string, alarm bool, writers string) *steer.RuleState {
 			x := &steer.RuleState{}
 			if x.Step = step; alarm {
@@ -28,9 +29,9 @@ func TestTold(t *testing.T) {
 		// are sets the state of the db and www failovers.
 		are := func(db, www *steer.RuleState) {
 			k.replace(func(n *change) bool {
-				for apex, is := range map[string]*steer.RuleState{"\x02db\x00": db, "\x03www\x00": www} {
+				for apex, is := range map[wire.Domain]*steer.RuleState{"\x02db\x00": db, "\x03www\x00": www} {
 					if now[apex].Serves() != is.Serves() {
-						n.turns = append(n.turns, turn{[]byte(apex), now[apex], is})
+						n.turns = append(n.turns, turn{apex, now[apex], is})
 						now[apex] = is
 					}
 				}

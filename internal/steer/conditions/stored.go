@@ -77,10 +77,10 @@ func (k *WorldKeeper) Start() error {
 
 // takeUnsaved returns the drains, the spill, and the apexes of the zones that have changed since
 // the last call. k.mu is held.
-func (k *WorldKeeper) takeUnsaved() (s SavedState, apexes map[string]bool) {
+func (k *WorldKeeper) takeUnsaved() (s SavedState, apexes map[wire.Domain]bool) {
 	s.Spill = k.spilling()
 	s.Drains = slices.DeleteFunc(slices.Clone(k.local), func(d health.Drain) bool { return d.Isolated })
-	apexes, k.toSave = k.toSave, map[string]bool{}
+	apexes, k.toSave = k.toSave, map[wire.Domain]bool{}
 	return s, apexes
 }
 
@@ -95,10 +95,10 @@ func (k *WorldKeeper) changedState() SavedState {
 }
 
 // statesOf returns the state of some zones, by name. k.mu is held.
-func (k *WorldKeeper) statesOf(apexes map[string]bool) map[string][]*steer.RuleState {
+func (k *WorldKeeper) statesOf(apexes map[wire.Domain]bool) map[string][]*steer.RuleState {
 	zones := map[string][]*steer.RuleState{}
 	for apex := range apexes {
-		zones[wire.NameString([]byte(apex))] = k.known([]byte(apex)).states
+		zones[apex.String()] = k.known(apex).states
 	}
 	return zones
 }
@@ -141,9 +141,9 @@ func (k *WorldKeeper) wholeState() SavedState {
 }
 
 // markUnsaved records that the stored state of a zone may have changed. k.mu is held.
-func (k *WorldKeeper) markUnsaved(apex []byte) {
+func (k *WorldKeeper) markUnsaved(apex wire.Domain) {
 	if k.o.Store != nil {
-		k.toSave[string(apex)] = true
+		k.toSave[apex] = true
 	}
 }
 

@@ -1,9 +1,6 @@
 package conditions
 
-import (
-	"geodns/internal/dns/wire"
-	"geodns/internal/steer"
-)
+import "geodns/internal/steer"
 
 // During an upgrade, the old process goes on applying verdicts after it has closed the store. The new one
 // starts from the store, and then continues from what has changed since.
@@ -33,7 +30,7 @@ func (k *WorldKeeper) Continue(latest steer.Remembered) {
 	k.replace(func(n *change) bool {
 		n.applyVerdicts()
 		for _, z := range k.zones {
-			name := wire.NameString(z.apex)
+			name := z.apex.String()
 			if _, changed := latest.Zones[name]; changed {
 				n.continueZone(z, states[name])
 				delete(states, name)

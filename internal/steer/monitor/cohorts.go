@@ -32,7 +32,10 @@ type comparisons struct {
 }
 
 // steeredName is the owner of some policies, in wire form.
-type steeredName struct{ rel, apex string }
+type steeredName struct {
+	rel  string
+	apex wire.Domain
+}
 
 func newComparisons(hosts *Hosts, tours *tours) *comparisons {
 	return &comparisons{
@@ -71,7 +74,7 @@ func (m *Monitor) updateCohorts(w *world.World) (added map[*cohort]bool) {
 		}
 		owners := map[string]bool{}
 		steer.EachChanged(was.Steering, is.Steering, func(r *steer.Rule) { owners[string(r.Owner)] = true })
-		apex := string(is.Apex())
+		apex := is.Domain()
 		for rel := range owners {
 			m.mu.Lock()
 			cs.replaceCohorts(steeredName{rel, apex}, m.targets.formCohorts(is.Steering, []byte(rel)), added)

@@ -149,7 +149,7 @@ func TestHostInServedZone(t *testing.T) {
 		put := func(s *world.Served) {
 			b.m.o.Hosts.served.Store(&world.World{Zones: world.NewTable().With(world.Change{Put: []*world.Served{s}})})
 		}
-		put(world.Unavailable([]byte("\x07example\x00")))
+		put(world.Unavailable("\x07example\x00"))
 		slot := b.m.Bind(hostProgram(t, cdn), nil)[0]
 		b.becomes(slot, health.Unknown, "not loaded")
 		const head = "$ORIGIN example.\n@ 60 SOA ns h 1 60 60 60 60\n@ 60 NS ns\nshop.cdn 60 CNAME a.edge\n"

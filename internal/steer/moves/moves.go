@@ -39,7 +39,7 @@ type Move struct {
 	// Active is the choice on which the verdict depends, or "".
 	Active string
 	// PolicyLeaves is the apex of the zone that had the name's manual failover and loses it, or "".
-	PolicyLeaves string
+	PolicyLeaves wire.Domain
 
 	was routes
 	// indirect is true if the name has only a CNAME, before and after.
@@ -80,7 +80,7 @@ func listVacated(before, after *Version, names []string) map[steer.Destination]b
 }
 
 // findLostPolicy returns Move.PolicyLeaves.
-func findLostPolicy(was routes, after *Version) string {
+func findLostPolicy(was routes, after *Version) wire.Domain {
 	for f, to := range was {
 		if to.manual && !after.follow(to.owner, steer.Family(f)).isManualAt(to.owner) {
 			return to.apex

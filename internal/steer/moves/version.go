@@ -13,7 +13,7 @@ import (
 // Version is all zones before or after a change. It is not safe for concurrent use.
 type Version struct {
 	world    world.World
-	statesOf func(apex []byte) []*steer.RuleState
+	statesOf func(apex wire.Domain) []*steer.RuleState
 	routers  map[*steer.Program]*steer.Router
 	chooser  func() *steer.Chooser
 	// switched lists the manual failovers that have left their first choice, by their standbys. It is nil until needed.
@@ -21,7 +21,7 @@ type Version struct {
 }
 
 // NewVersion returns a Version whose failovers inherit their active choices from statesOf.
-func NewVersion(zones *world.Table, statesOf func(apex []byte) []*steer.RuleState) *Version {
+func NewVersion(zones *world.Table, statesOf func(apex wire.Domain) []*steer.RuleState) *Version {
 	return &Version{
 		world: world.World{Zones: zones}, statesOf: statesOf, routers: map[*steer.Program]*steer.Router{},
 		chooser: sync.OnceValue(steer.NewChooser),
@@ -29,13 +29,14 @@ func NewVersion(zones *world.Table, statesOf func(apex []byte) []*steer.RuleStat
 }
 
 // Zone returns the zone at an apex, or nil.
-func (v *Version) Zone(apex []byte) *world.Served { return v.world.Zones.Get(apex) }
+func (v *Version) Zone(apex wire.Domain) *world.Served { return v.world.Zones.Named(apex) }
 
 // route is where the clients of a name end up. Hosts are replaced by their addresses, as far as those are known.
 type route struct {
 	steer.Route
 	// owner is the name at the end of the CNAMEs, in the zone apex. order is nil unless that name has a failover.
-	owner, apex           string
+	owner                 string
+	apex                  wire.Domain
 	order                 []string
 	manual, hasLastResort bool
 }
@@ -73,7 +74,7 @@ func (v *Version) follow(owner string, f steer.Family) route {
 		}
 		to := v.readNode(s, m.Node, f)
 		to.owner = owner
-		to.apex = string(s.Apex())
+		to.apex = s.Domain()
 		alias, isAlias := m.Node.Set(wire.TypeCNAME)
 		if !isAlias || to.Given != nil {
 			return to
@@ -104,7 +105,7 @@ func (v *Version) readNode(s *world.Served, node zone.Node, f steer.Family) (to 
 		to.hasLastResort = records != nil || host != nil
 	}
 	if v.routers[p] == nil {
-		v.routers[p] = p.NewRouter(v.statesOf(s.Apex()), v.chooser())
+		v.routers[p] = p.NewRouter(v.statesOf(s.Domain()), v.chooser())
 	}
 	to.Route = v.routers[p].Route(r, f)
 	if r.Kind() == steer.Aliases {

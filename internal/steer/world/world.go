@@ -44,6 +44,8 @@ type Served struct {
 	// Queries counts the zone's queries across all its versions, or is nil if they are not counted.
 	// It never affects an answer.
 	Queries *atomic.Uint64
+	// domain equals apex, and is set only if Zone is nil. A pointer keeps the entry within 64 bytes.
+	domain *wire.Domain
 }
 
 // CountAfter makes s continue the query count of the entry that it replaces, or start one if before
@@ -83,12 +85,19 @@ func (s *Served) With(change func(*steer.LiveProgram)) *Served {
 	return &n
 }
 
-// Unavailable returns the table entry for a zone that cannot currently be served. apex is in
-// lower-case wire form.
-func Unavailable(apex []byte) *Served { return &Served{apex: apex} }
+// Unavailable returns the table entry for a zone that cannot currently be served.
+func Unavailable(apex wire.Domain) *Served { return &Served{apex: []byte(apex), domain: &apex} }
 
 // Apex returns the zone's name in lower-case wire form.
 func (s *Served) Apex() []byte { return s.apex }
+
+// Domain returns the zone's name. It does not allocate.
+func (s *Served) Domain() wire.Domain {
+	if s.Zone != nil {
+		return s.Zone.Domain()
+	}
+	return *s.domain
+}
 
 // records returns the number of records, which is 0 if the zone is unavailable.
 func (s *Served) records() int {
@@ -150,6 +159,12 @@ func (t *Table) Find(name *wire.Name, above bool) (s *Served, label int) {
 	return nil, 0
 }
 
+// Named returns the zone with the given name, or nil. It does not allocate.
+func (t *Table) Named(apex wire.Domain) *Served {
+	var buf [wire.MaxName]byte
+	return t.Get(append(buf[:0], apex...))
+}
+
 // Get returns the zone with the given apex (lower-case wire form), or nil.
 func (t *Table) Get(apex []byte) *Served {
 	h := maphash.Bytes(t.seed, apex)
@@ -191,14 +206,14 @@ func (t *Table) EachChanged(old *Table, f func(was, is *Served)) {
 				continue
 			}
 			if was := old.Get(s.zone.apex); was == nil {
-				f(Unavailable(s.zone.apex), s.zone)
+				f(Unavailable(s.zone.Domain()), s.zone)
 			} else if was != s.zone {
 				f(was, s.zone)
 			}
 		}
 		for j, s := range old.buckets[i].all() {
 			if s.zone != nil && !t.buckets[i].holds(j, s) && t.Get(s.zone.apex) == nil {
-				f(s.zone, Unavailable(s.zone.apex))
+				f(s.zone, Unavailable(s.zone.Domain()))
 			}
 		}
 	}
@@ -216,7 +231,7 @@ func (b *bucket) holds(i int, s slot) bool { return i < len(b.all()) && b.slots[
 // Change lists the zones to add or replace and the apexes to remove.
 type Change struct {
 	Put    []*Served
-	Remove [][]byte
+	Remove []wire.Domain
 }
 
 // With returns a copy of the table with c applied. Unchanged parts are shared.
@@ -224,7 +239,7 @@ func (t *Table) With(c Change) *Table {
 	n := *t
 	owned := map[uint64]bool{}
 	for _, apex := range c.Remove {
-		n.remove(apex, owned)
+		n.remove([]byte(apex), owned)
 	}
 	for _, s := range c.Put {
 		n.put(s, owned)
@@ -324,9 +339,9 @@ func (t *Table) tally(apex []byte, by int) {
 }
 
 // Apexes yields the apex of each zone.
-func (w *World) Apexes(yield func([]byte) bool) {
+func (w *World) Apexes(yield func(wire.Domain) bool) {
 	for s := range w.Zones.Each {
-		if !yield(s.Apex()) {
+		if !yield(s.Domain()) {
 			return
 		}
 	}

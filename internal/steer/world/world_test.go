@@ -15,19 +15,19 @@ import (
 )
 
 // name builds a wire-form name from labels.
-func name(labels ...string) string {
+func name(labels ...string) wire.Domain {
 	var b []byte
 	for _, l := range labels {
 		b = append(append(b, byte(len(l))), l...)
 	}
-	return string(append(b, 0))
+	return wire.Domain(append(b, 0))
 }
 
 var someLabels = rapid.SampledFrom([]string{"a", "b", "\x00", "*", "example"})
 
 func drawName(t *rapid.T) string {
 	labels := rapid.SliceOfN(someLabels, 0, 5).Draw(t, "labels")
-	n := name(labels...)
+	n := string(name(labels...))
 	if rapid.IntRange(0, 20).Draw(t, "deep") == 0 {
 		// Leave room for one more label, to query a subdomain.
 		for len(n)+4 <= wire.MaxName {
@@ -40,7 +40,7 @@ func drawName(t *rapid.T) string {
 // longest finds the longest matching zone by brute force.
 func longest(zones map[string]*Served, asked string, above bool) (*Served, int) {
 	if above {
-		if asked == name() {
+		if asked == string(name()) {
 			return nil, 0
 		}
 		s, label := longest(zones, asked[1+int(asked[0]):], false)
@@ -53,7 +53,7 @@ func longest(zones map[string]*Served, asked string, above bool) (*Served, int) 
 		if s := zones[asked]; s != nil {
 			return s, label
 		}
-		if asked == name() {
+		if asked == string(name()) {
 			return nil, 0
 		}
 		asked = asked[1+int(asked[0]):]
@@ -119,13 +119,13 @@ func TestTableEqualsMap(t *testing.T) {
 			for range rapid.IntRange(0, 6).Draw(t, "removed") {
 				n := drawName(t)
 				names = append(names, n)
-				c.Remove = append(c.Remove, []byte(n))
+				c.Remove = append(c.Remove, wire.Domain(n))
 				delete(zones, n)
 			}
 			for range rapid.IntRange(0, 12).Draw(t, "put") {
 				n := drawName(t)
 				names = append(names, n, "\x01x"+n)
-				s := Unavailable([]byte(n))
+				s := Unavailable(wire.Domain(n))
 				c.Put = append(c.Put, s)
 				zones[n] = s
 			}
@@ -144,7 +144,7 @@ func TestTableOfMany(t *testing.T) {
 	table, zones := NewTable(), map[string]*Served{}
 	var names []string
 	for i := range 20_000 {
-		names = append(names, name("host"+strconv.Itoa(i), []string{"example", "test", "a"}[i%3]))
+		names = append(names, string(name("host"+strconv.Itoa(i), []string{"example", "test", "a"}[i%3])))
 	}
 	old, oldZones := table, maps.Clone(zones)
 	for step, size := range []int{1, 10, 5000, 20_000, 1, 30_000, 30_000, 10} {
@@ -152,7 +152,7 @@ func TestTableOfMany(t *testing.T) {
 		for range size {
 			n := names[random.IntN(len(names))]
 			if remove := step == 5 || random.IntN(3) == 0; remove {
-				c.Remove = append(c.Remove, []byte(n))
+				c.Remove = append(c.Remove, wire.Domain(n))
 				delete(zones, n)
 			}
 		}
@@ -161,7 +161,7 @@ func TestTableOfMany(t *testing.T) {
 			if step == 5 {
 				break
 			}
-			s := Unavailable([]byte(n))
+			s := Unavailable(wire.Domain(n))
 			c.Put = append(c.Put, s)
 			zones[n] = s
 		}
@@ -177,10 +177,10 @@ func TestTableOfMany(t *testing.T) {
 
 func TestServed(t *testing.T) {
 	z := compiled(t, name("example"))
-	if s := Serve(z); s.Zone != z || string(s.Apex()) != name("example") {
+	if s := Serve(z); s.Zone != z || s.Domain() != name("example") {
 		t.Errorf("Serve: %v at %q", s.Zone, s.Apex())
 	}
-	if s := Unavailable([]byte(name("example"))); s.Zone != nil || string(s.Apex()) != name("example") {
+	if s := Unavailable(name("example")); s.Zone != nil || s.Domain() != name("example") {
 		t.Errorf("Vacant: %v at %q", s.Zone, s.Apex())
 	}
 	if n := New().Zones.Len(); n != 0 {
@@ -188,7 +188,7 @@ func TestServed(t *testing.T) {
 	}
 }
 
-func compiled(t testing.TB, apex string) *zone.Zone {
+func compiled(t testing.TB, apex wire.Domain) *zone.Zone {
 	t.Helper()
 	b := zone.NewBuilder()
 	b.Add(&wire.RR{Owner: []byte(apex), Type: wire.TypeSOA, TTL: 60, Data: append([]byte("\x00\x00"), make([]byte, 20)...)})
@@ -204,7 +204,7 @@ func compiled(t testing.TB, apex string) *zone.Zone {
 func many(n int) *Table {
 	var c Change
 	for i := range n {
-		c.Put = append(c.Put, Unavailable([]byte(name("zone"+strconv.Itoa(i), "example"))))
+		c.Put = append(c.Put, Unavailable(name("zone"+strconv.Itoa(i), "example")))
 	}
 	return NewTable().With(c)
 }
@@ -236,12 +236,12 @@ func TestChangeBudget(t *testing.T) {
 	table := many(100_000)
 	changes := map[string]func(i int) Change{
 		"new": func(i int) Change {
-			return Change{Put: []*Served{Unavailable([]byte(name("new"+strconv.Itoa(i), "example")))}}
+			return Change{Put: []*Served{Unavailable(name("new"+strconv.Itoa(i), "example"))}}
 		},
 		"exchanged": func(i int) Change {
-			return Change{Put: []*Served{Unavailable([]byte(name("zone"+strconv.Itoa(i), "example")))}}
+			return Change{Put: []*Served{Unavailable(name("zone"+strconv.Itoa(i), "example"))}}
 		},
-		"gone": func(i int) Change { return Change{Remove: [][]byte{[]byte(name("zone"+strconv.Itoa(i), "example"))}} },
+		"gone": func(i int) Change { return Change{Remove: []wire.Domain{name("zone"+strconv.Itoa(i), "example")}} },
 	}
 	var before, after runtime.MemStats
 	for what, change := range changes {
@@ -262,9 +262,9 @@ func TestChangeBudget(t *testing.T) {
 
 func BenchmarkChange(b *testing.B) {
 	table := many(100_000)
-	names := make([][]byte, 1024)
+	names := make([]wire.Domain, 1024)
 	for i := range names {
-		names[i] = []byte(name("zone"+strconv.Itoa(i*97), "example"))
+		names[i] = name("zone"+strconv.Itoa(i*97), "example")
 	}
 	b.ReportAllocs()
 	i := 0
@@ -302,8 +302,8 @@ func TestTableCountsRecords(t *testing.T) {
 		want   int
 	}{
 		{"adding", Change{Put: []*Served{Serve(a), Serve(b)}}, a.Records() + b.Records()},
-		{"replacing", Change{Put: []*Served{Unavailable(a.Apex())}}, b.Records()},
-		{"removing", Change{Remove: [][]byte{a.Apex(), b.Apex()}}, 0},
+		{"replacing", Change{Put: []*Served{Unavailable(a.Domain())}}, b.Records()},
+		{"removing", Change{Remove: []wire.Domain{a.Domain(), b.Domain()}}, 0},
 	} {
 		table = table.With(step.change)
 		if got := table.Records(); got != step.want {

@@ -19,7 +19,6 @@ import (
 	"geodns/internal/change/gitdir"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/control"
-	"geodns/internal/dns/wire"
 )
 
 // AcceptIfCurrent does at once what the next pull of a joined server would do about the held files.
@@ -161,8 +160,8 @@ func (j *Job) deletedZones(ctx context.Context) map[string]bool {
 		if os.WriteFile(path, []byte(text+"\n"), 0o600) != nil {
 			continue
 		}
-		if apex := zonedir.ReadFile(path).Apex; apex != nil {
-			zones[wire.NameString(apex)] = true
+		if apex := zonedir.ReadFile(path).Apex; apex != "" {
+			zones[apex.String()] = true
 		}
 	}
 	return zones

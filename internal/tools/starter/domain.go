@@ -113,7 +113,7 @@ func (s *Setup) readZones(c *config.Config) (served []*zone.Zone, parent *Parent
 	}
 	for _, r := range results {
 		switch {
-		case string(r.Apex) == zonefile.Apex(s.Zone+"."):
+		case r.Apex == zonefile.Apex(s.Zone+"."):
 			return nil, nil, fmt.Errorf("%s already exists and has the zone %s, so nothing was written; edit that file", r.File, s.Zone)
 		case r.Zone != nil && has(r.Zone, r.Zone.Apex(), wire.TypeNS):
 			served = append(served, r.Zone)

@@ -4,14 +4,15 @@ import (
 	"time"
 
 	"geodns/internal/base/due"
+	"geodns/internal/dns/wire"
 )
 
 // PollAgain polls a zone's peers before their turn, paced by SweepRate. It returns false if a poll is in flight, whose
 // result may be older than the caller's reason.
-func (w *Watcher) PollAgain(apex []byte) (scheduled bool) {
+func (w *Watcher) PollAgain(apex wire.Domain) (scheduled bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	z := w.zones[string(apex)]
+	z := w.zones[apex]
 	if z == nil {
 		return true
 	}

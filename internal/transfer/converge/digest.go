@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"geodns/internal/control"
-	"geodns/internal/dns/wire"
 	"geodns/internal/transfer/fetch"
 )
 
@@ -28,7 +27,7 @@ func (w *Watcher) logDifference(p *pair) []func() {
 		return nil
 	}
 	p.peer.differed = p.differs
-	z := control.PeerZone{Zone: wire.NameString(p.zone.apex), Ours: p.serial}
+	z := control.PeerZone{Zone: p.zone.apex.String(), Ours: p.serial}
 	return []func(){func() {
 		w.o.Log.Warn("secondary has different records under the same serial", "event", "secondary-differs",
 			"peer", p.peer.addr, "zone", z.Zone, "serial", z.Ours, "remedy", z.Repair())

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"geodns/internal/dns/wire"
 	"geodns/internal/transfer/fetch"
 )
 
@@ -16,11 +17,11 @@ type comparing struct {
 	atomic.Pointer[fetch.SOAResult]
 }
 
-func (*comparing) Watched([]byte) []Peer {
+func (*comparing) Watched(wire.Domain) []Peer {
 	return []Peer{{Addr: netip.MustParseAddrPort("192.0.2.1:53")}}
 }
 
-func (c *comparing) Poll(context.Context, Peer, []byte) (fetch.SOAResult, error) {
+func (c *comparing) Poll(context.Context, Peer, wire.Domain) (fetch.SOAResult, error) {
 	return *c.Load(), nil
 }
 

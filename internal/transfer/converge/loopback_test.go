@@ -13,6 +13,7 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/internal/control"
+	"geodns/internal/dns/wire"
 	"geodns/internal/transfer/fetch"
 	"geodns/tests/harness"
 )
@@ -52,8 +53,8 @@ func overUDP(peers ...netip.AddrPort) Options {
 		list = append(list, Peer{Addr: p})
 	}
 	return Options{Peers: fakePeers{
-		func([]byte) []Peer { return list },
-		func(ctx context.Context, p Peer, apex []byte) (uint32, error) {
+		func(wire.Domain) []Peer { return list },
+		func(ctx context.Context, p Peer, apex wire.Domain) (uint32, error) {
 			seen, err := fetch.Serial(ctx, fetch.Primary{Addr: p.Addr, Key: p.Key}, apex, nil)
 			return seen.Serial, err
 		},

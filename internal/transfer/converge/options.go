@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"geodns/internal/config"
+	"geodns/internal/dns/wire"
 	"geodns/internal/transfer/fetch"
 )
 
@@ -25,19 +26,19 @@ const (
 type Peers interface {
 	// Watched returns the peers that should serve a zone, given its apex in lower-case wire form.
 	// Duplicates are ignored.
-	Watched(apex []byte) []Peer
+	Watched(apex wire.Domain) []Peer
 	// Poll queries a peer for a zone's serial, like fetch.Compare. The cause of a fetch.Error
 	// determines whether the peer counts as unresponsive.
-	Poll(ctx context.Context, p Peer, apex []byte) (fetch.SOAResult, error)
+	Poll(ctx context.Context, p Peer, apex wire.Domain) (fetch.SOAResult, error)
 }
 
 // Notifier repeats notifications. notify.Notifier implements it.
 type Notifier interface {
 	// Resend is called when an unresponsive peer recovers, for each zone that is stale or missing there.
 	// It is also called, at a slow pace, while a peer stays behind.
-	Resend(apex []byte, peer netip.AddrPort)
+	Resend(apex wire.Domain, peer netip.AddrPort)
 	// RetryUnanswered is called whenever a peer answers with an outdated serial.
-	RetryUnanswered(apex []byte, peer netip.AddrPort)
+	RetryUnanswered(apex wire.Domain, peer netip.AddrPort)
 }
 
 // Options configures a Watcher. It calls out on any goroutine, with no lock held.
@@ -48,7 +49,7 @@ type Options struct {
 	OnNoLongerAhead func()
 	// IsCopy, if not nil, reports whether a zone comes from another primary. A peer may lack such a zone, or have it
 	// sooner, so it is reported only while it is behind.
-	IsCopy func(apex []byte) bool
+	IsCopy func(apex wire.Domain) bool
 	// Recheck, if not zero, is when other software is polled once more after a version has arrived. If NSD stops before it
 	// has saved that version, it returns with the previous one, and ignores NOTIFY.
 	Recheck time.Duration
@@ -69,7 +70,7 @@ func (o Options) withDefaults() Options {
 	o.Period = cmp.Or(o.Period, DefaultPeriod)
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
 	if o.IsCopy == nil {
-		o.IsCopy = func([]byte) bool { return false }
+		o.IsCopy = func(wire.Domain) bool { return false }
 	}
 	return o
 }

@@ -3,11 +3,13 @@ package converge
 import (
 	"testing"
 	"time"
+
+	"geodns/internal/dns/wire"
 )
 
 // Regression: NSD lost a new version in a restart, and nothing said so for a zone from an outside primary.
 func TestCopyIsReportedOnlyWhileBehind(t *testing.T) {
-	o := Options{IsCopy: func([]byte) bool { return true }, Recheck: 15 * time.Second}
+	o := Options{IsCopy: func(wire.Domain) bool { return true }, Recheck: 15 * time.Second}
 	run(t, 3, o, func(h *house, s []*server) {
 		s[0].serial = 5
 		s[1].serial = 9

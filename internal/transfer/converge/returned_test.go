@@ -22,10 +22,10 @@ func TestReturned(t *testing.T) {
 		clear(told)
 		return was
 	}
-	o := Options{Notifier: onRecovered(func(apex []byte, peer netip.AddrPort) {
+	o := Options{Notifier: onRecovered(func(apex wire.Domain, peer netip.AddrPort) {
 		mu.Lock()
 		defer mu.Unlock()
-		told[wire.NameString(apex)+" "+peer.Addr().String()]++
+		told[apex.String()+" "+peer.Addr().String()]++
 	})}
 	run(t, 2, o, func(h *house, s []*server) {
 		s[0].serial, s[1].serial = 1, 1
@@ -67,7 +67,7 @@ func TestReturned(t *testing.T) {
 // A peer that responds but stays behind is reported until it catches up.
 func TestStale(t *testing.T) {
 	var reports atomic.Int64
-	run(t, 1, Options{Notifier: onStale(func([]byte, netip.AddrPort) { reports.Add(1) })}, func(h *house, s []*server) {
+	run(t, 1, Options{Notifier: onStale(func(wire.Domain, netip.AddrPort) { reports.Add(1) })}, func(h *house, s []*server) {
 		s[0].serial = 1
 		h.Served(zoneA, 1)
 		h.sleep(time.Minute)
@@ -109,11 +109,11 @@ func TestZoneGoesWhileSilent(t *testing.T) {
 
 // onRecovered and onStale are Notifiers that observe one kind of call.
 type (
-	onRecovered func([]byte, netip.AddrPort)
-	onStale     func([]byte, netip.AddrPort)
+	onRecovered func(wire.Domain, netip.AddrPort)
+	onStale     func(wire.Domain, netip.AddrPort)
 )
 
-func (f onRecovered) Resend(apex []byte, peer netip.AddrPort)      { f(apex, peer) }
-func (onRecovered) RetryUnanswered([]byte, netip.AddrPort)         {}
-func (onStale) Resend([]byte, netip.AddrPort)                      {}
-func (f onStale) RetryUnanswered(apex []byte, peer netip.AddrPort) { f(apex, peer) }
+func (f onRecovered) Resend(apex wire.Domain, peer netip.AddrPort)      { f(apex, peer) }
+func (onRecovered) RetryUnanswered(wire.Domain, netip.AddrPort)         {}
+func (onStale) Resend(wire.Domain, netip.AddrPort)                      {}
+func (f onStale) RetryUnanswered(apex wire.Domain, peer netip.AddrPort) { f(apex, peer) }

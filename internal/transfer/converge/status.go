@@ -1,14 +1,12 @@
 package converge
 
 import (
-	"bytes"
 	"cmp"
 	"net/netip"
 	"slices"
 	"time"
 
 	"geodns/internal/control"
-	"geodns/internal/dns/wire"
 	"geodns/internal/transfer/fetch"
 )
 
@@ -135,18 +133,18 @@ func (p *pair) count(s *control.Peer, now time.Time) bool {
 func fillList(s *control.Peer, pairs []*pair, limit int, now time.Time) {
 	slices.SortFunc(pairs, func(a, b *pair) int {
 		return cmp.Or(cmp.Compare(a.order(now), b.order(now)), a.shownSince(now).Compare(b.shownSince(now)),
-			bytes.Compare(a.zone.apex, b.zone.apex))
+			cmp.Compare(a.zone.apex, b.zone.apex))
 	})
 	for _, p := range pairs {
 		if s.Error == "" && p.reason != "" {
-			s.Error = wire.NameString(p.zone.apex) + " " + p.reason
+			s.Error = p.zone.apex.String() + " " + p.reason
 			break
 		}
 	}
 	s.ListAll = len(pairs)
 	for _, p := range pairs[:min(limit, len(pairs))] {
 		z := control.PeerZone{
-			Zone: wire.NameString(p.zone.apex), State: p.state(now), Ours: p.zone.serial(), Since: p.shownSince(now), Error: p.reason,
+			Zone: p.zone.apex.String(), State: p.state(now), Ours: p.zone.serial(), Since: p.shownSince(now), Error: p.reason,
 		}
 		if p.known {
 			z.Serial = new(p.serial)

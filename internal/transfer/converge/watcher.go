@@ -21,7 +21,7 @@ type Watcher struct {
 	reloading sync.Mutex // keeps an earlier ReloadPeers from finishing last
 
 	mu     sync.Mutex
-	zones  map[string]*zoneState
+	zones  map[wire.Domain]*zoneState
 	peers  map[netip.AddrPort]*peerState
 	agenda due.Queue    // timers for polls and peer backoffs
 	turn   []*peerState // round-robin queue of peers that are ready for their next query
@@ -40,30 +40,30 @@ func New(o Options) *Watcher {
 	o = o.withDefaults()
 	return &Watcher{
 		o: o, loop: due.NewLoop(), tokens: bucket{interval: time.Second / time.Duration(o.Rate)},
-		zones: map[string]*zoneState{}, peers: map[netip.AddrPort]*peerState{},
+		zones: map[wire.Domain]*zoneState{}, peers: map[netip.AddrPort]*peerState{},
 	}
 }
 
 // Published records that a new version of a zone is being served and its peers were notified. The
 // Watcher polls each peer until it serves that version. apex is in lower-case wire form. Published
 // does not block. Before Run it acts like Served, since versions loaded at startup are not new.
-func (w *Watcher) Published(apex []byte, serial uint32) { w.serves(apex, serial, true) }
+func (w *Watcher) Published(apex wire.Domain, serial uint32) { w.serves(apex, serial, true) }
 
 // Served records a version that is being served but is not new, such as at startup. Peers are
 // polled at the normal sweep rate.
-func (w *Watcher) Served(apex []byte, serial uint32) { w.serves(apex, serial, false) }
+func (w *Watcher) Served(apex wire.Domain, serial uint32) { w.serves(apex, serial, false) }
 
-func (w *Watcher) serves(apex []byte, serial uint32, fresh bool) {
+func (w *Watcher) serves(apex wire.Domain, serial uint32, fresh bool) {
 	peers := w.o.Peers.Watched(apex)
 	isCopy := w.o.IsCopy(apex)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	now := time.Now()
 	fresh = fresh && w.running
-	z := w.zones[string(apex)]
+	z := w.zones[apex]
 	if z == nil {
-		z = &zoneState{apex: slices.Clone(apex)}
-		w.zones[string(apex)] = z
+		z = &zoneState{apex: apex}
+		w.zones[apex] = z
 	}
 	news := len(z.versions) == 0 || z.serial() != serial
 	if news {
@@ -107,14 +107,14 @@ func (w *Watcher) Addresses() []netip.AddrPort {
 }
 
 // Forget drops a zone that is no longer served.
-func (w *Watcher) Forget(apex []byte) {
+func (w *Watcher) Forget(apex wire.Domain) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if z := w.zones[string(apex)]; z != nil {
+	if z := w.zones[apex]; z != nil {
 		for _, p := range z.pairs {
 			w.remove(p)
 		}
-		delete(w.zones, string(apex))
+		delete(w.zones, apex)
 	}
 }
 
@@ -129,7 +129,7 @@ func (w *Watcher) ReloadPeers() {
 		peers := w.o.Peers.Watched(z.apex)
 		isCopy := w.o.IsCopy(z.apex)
 		w.mu.Lock()
-		if w.zones[string(z.apex)] == z {
+		if w.zones[z.apex] == z {
 			w.setPeers(z, peers, isCopy)
 			w.plan(z, time.Now())
 		}
@@ -412,7 +412,7 @@ func (w *Watcher) outcome(p *pair, seen fetch.SOAResult, err error, now time.Tim
 		peer.warned = now
 		news = append(news, func() {
 			w.o.Log.Warn("secondary is not serving the zone", "event", "secondary-zone-missing",
-				"peer", peer.addr, "zone", wire.NameString(p.zone.apex), "error", why)
+				"peer", peer.addr, "zone", p.zone.apex.String(), "error", why)
 		})
 	}
 	progress, ahead := false, !p.ahead.IsZero()

@@ -25,7 +25,9 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func apexOf(name string) []byte { return append(append([]byte{byte(len(name))}, name...), 0) }
+func apexOf(name string) wire.Domain {
+	return wire.Domain(append(append([]byte{byte(len(name))}, name...), 0))
+}
 
 var zoneA = apexOf("a")
 
@@ -50,7 +52,7 @@ type house struct {
 	t       *testing.T
 	mu      sync.Mutex
 	servers map[netip.AddrPort]*server
-	peers   func(apex []byte) []Peer
+	peers   func(apex wire.Domain) []Peer
 	now     int // queries in flight
 	most    int
 	begin   time.Time
@@ -69,8 +71,8 @@ func run(t *testing.T, n int, o Options, f func(h *house, s []*server)) {
 			list = append(list, s)
 			peers = append(peers, Peer{Addr: s.addr, Key: "xfer."})
 		}
-		h.peers = func([]byte) []Peer { return peers }
-		o.Peers = fakePeers{func(apex []byte) []Peer { return h.peers(apex) }, h.answer}
+		h.peers = func(wire.Domain) []Peer { return peers }
+		o.Peers = fakePeers{func(apex wire.Domain) []Peer { return h.peers(apex) }, h.answer}
 		h.Watcher = New(o)
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan struct{})
@@ -83,7 +85,7 @@ func run(t *testing.T, n int, o Options, f func(h *house, s []*server)) {
 }
 
 // answer implements Peers.Poll.
-func (h *house) answer(ctx context.Context, p Peer, apex []byte) (uint32, error) {
+func (h *house) answer(ctx context.Context, p Peer, apex wire.Domain) (uint32, error) {
 	h.mu.Lock()
 	s := h.servers[p.Addr]
 	s.asked = append(s.asked, time.Now())
@@ -202,8 +204,8 @@ func TestStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var peers []Peer
 		w := New(Options{Peers: fakePeers{
-			func([]byte) []Peer { return peers },
-			func(context.Context, Peer, []byte) (uint32, error) { return 7, nil },
+			func(wire.Domain) []Peer { return peers },
+			func(context.Context, Peer, wire.Domain) (uint32, error) { return 7, nil },
 		}})
 		w.Published(zoneA, 7)
 		peers = []Peer{{Addr: netip.MustParseAddrPort("[::ffff:192.0.2.1]:53")}}
@@ -465,8 +467,8 @@ func TestSweep(t *testing.T) {
 // Peers and zones can be added and removed while their queries are in flight.
 func TestPeersChange(t *testing.T) {
 	run(t, 3, Options{}, func(h *house, s []*server) {
-		all := h.peers(nil)
-		h.peers = func([]byte) []Peer { return []Peer{all[0], all[1], all[0]} }
+		all := h.peers("")
+		h.peers = func(wire.Domain) []Peer { return []Peer{all[0], all[1], all[0]} }
 		h.change(func() { s[1].dead = true })
 		h.Published(zoneA, 1)
 		h.Published(apexOf("b"), 1)
@@ -474,7 +476,7 @@ func TestPeersChange(t *testing.T) {
 		if st := h.Status(5); st.Pairs != 4 || len(st.Peers) != 2 {
 			t.Fatalf("status of two zones = %+v, want 4 pairs and 2 peers", st)
 		}
-		h.peers = func([]byte) []Peer { return []Peer{all[2], {Addr: all[0].Addr, Key: "other."}} }
+		h.peers = func(wire.Domain) []Peer { return []Peer{all[2], {Addr: all[0].Addr, Key: "other."}} }
 		h.ReloadPeers()
 		h.change(func() { s[0].serial, s[2].serial = 1, 1 })
 		h.sleep(time.Minute)
@@ -604,13 +606,13 @@ func TestPercentile(t *testing.T) {
 
 // fakePeers implements Peers with functions.
 type fakePeers struct {
-	list func([]byte) []Peer
-	poll func(context.Context, Peer, []byte) (uint32, error)
+	list func(wire.Domain) []Peer
+	poll func(context.Context, Peer, wire.Domain) (uint32, error)
 }
 
-func (f fakePeers) Watched(apex []byte) []Peer { return f.list(apex) }
+func (f fakePeers) Watched(apex wire.Domain) []Peer { return f.list(apex) }
 
-func (f fakePeers) Poll(ctx context.Context, p Peer, apex []byte) (fetch.SOAResult, error) {
+func (f fakePeers) Poll(ctx context.Context, p Peer, apex wire.Domain) (fetch.SOAResult, error) {
 	serial, err := f.poll(ctx, p, apex)
 	return fetch.SOAResult{Serial: serial}, err
 }

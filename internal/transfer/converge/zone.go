@@ -13,7 +13,7 @@ import (
 
 // zoneState is a monitored zone. apex is immutable.
 type zoneState struct {
-	apex []byte
+	apex wire.Domain
 	// versions lists the versions that a peer may still lack, oldest first. It always ends with the
 	// version served here.
 	versions []version
@@ -235,7 +235,7 @@ type Lead struct {
 }
 
 // Leads returns the peers that were last seen ahead in a zone.
-func (w *Watcher) Leads(apex []byte) (list []Lead) {
+func (w *Watcher) Leads(apex wire.Domain) (list []Lead) {
 	w.eachKnown(apex, func(p *pair) {
 		if p.zone.isCopy || !wire.NewerSerial(p.serial, p.zone.serial()) {
 			return
@@ -250,7 +250,7 @@ func (w *Watcher) Leads(apex []byte) (list []Lead) {
 }
 
 // PlainPeers returns the peers that serve a zone, but compare no digests. They run other software, or get it without steering.
-func (w *Watcher) PlainPeers(apex []byte) (list []netip.AddrPort) {
+func (w *Watcher) PlainPeers(apex wire.Domain) (list []netip.AddrPort) {
 	w.eachKnown(apex, func(p *pair) {
 		if p.match == fetch.SerialOnly {
 			list = append(list, p.peer.addr)
@@ -260,10 +260,10 @@ func (w *Watcher) PlainPeers(apex []byte) (list []netip.AddrPort) {
 }
 
 // eachKnown calls f, with the lock held, for each peer whose serial of a zone is known.
-func (w *Watcher) eachKnown(apex []byte, f func(*pair)) {
+func (w *Watcher) eachKnown(apex wire.Domain, f func(*pair)) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if z := w.zones[string(apex)]; z != nil {
+	if z := w.zones[apex]; z != nil {
 		for _, p := range z.pairs {
 			if p.known {
 				f(p)

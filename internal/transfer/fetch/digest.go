@@ -27,7 +27,7 @@ const (
 
 // Compare is like Serial, but also asks whether the server has the records of z; see wire.OptionDigest.
 func Compare(ctx context.Context, p Primary, z *zone.Zone, keys *tsig.Keyring) (SOAResult, error) {
-	q := soaQuery{p: &p, apex: z.Apex(), ours: z, keys: keys, edns: true}
+	q := soaQuery{p: &p, apex: z.Domain(), ours: z, keys: keys, edns: true}
 	return q.run(ctx)
 }
 

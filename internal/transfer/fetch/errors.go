@@ -39,7 +39,7 @@ const (
 type Error struct {
 	Cause Cause
 	From  netip.AddrPort
-	Apex  []byte
+	Apex  wire.Domain
 	// Request is the request type, such as SOA, IXFR or AXFR.
 	Request string
 	// Problem describes what went wrong, and Remedy suggests a fix.
@@ -52,7 +52,7 @@ type Error struct {
 
 // Error returns a message with the request, the primary, the problem and the remedy.
 func (e *Error) Error() string {
-	text := fmt.Sprintf("%s of %s from %s: %s", e.Request, wire.NameString(e.Apex), e.From, e.Problem)
+	text := fmt.Sprintf("%s of %s from %s: %s", e.Request, e.Apex.String(), e.From, e.Problem)
 	if e.Remedy != "" {
 		text += "; " + e.Remedy
 	}
@@ -97,7 +97,7 @@ const (
 func broken(format string, args ...any) *Error { return fault(Broken, seeLog, format, args...) }
 
 // withRequest adds the primary, zone and request type to an error.
-func withRequest(err error, p *Primary, apex []byte, asked string) error {
+func withRequest(err error, p *Primary, apex wire.Domain, asked string) error {
 	e := asError(err)
 	e.From = p.Addr
 	e.Apex = apex

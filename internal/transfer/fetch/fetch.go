@@ -20,7 +20,7 @@ import (
 // Fetch transfers a zone from a primary. have is the local copy, or nil, and is never modified.
 // Given a copy, Fetch tries IXFR and falls back to AXFR if IXFR is unsupported or faulty. apex is
 // in lower-case wire form. Errors have type *Error. Call Result.Done once the zone is installed.
-func Fetch(ctx context.Context, p Primary, apex []byte, have *zone.Zone, o Options) (*Result, error) {
+func Fetch(ctx context.Context, p Primary, apex wire.Domain, have *zone.Zone, o Options) (*Result, error) {
 	o = o.withDefaults()
 	if o.Budget == nil {
 		return fetch(ctx, p, apex, have, o)
@@ -43,7 +43,7 @@ func Fetch(ctx context.Context, p Primary, apex []byte, have *zone.Zone, o Optio
 }
 
 // fetch runs a transfer within its memory reservation.
-func fetch(ctx context.Context, p Primary, apex []byte, have *zone.Zone, o Options) (*Result, error) {
+func fetch(ctx context.Context, p Primary, apex wire.Domain, have *zone.Zone, o Options) (*Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, o.Timeout)
 	defer cancel()
 	whole := attempt{p: &p, apex: apex, have: have, o: &o, kind: wire.TypeAXFR}
@@ -70,7 +70,7 @@ func fetch(ctx context.Context, p Primary, apex []byte, have *zone.Zone, o Optio
 // attempt holds the state of a single AXFR or IXFR request.
 type attempt struct {
 	p      *Primary
-	apex   []byte
+	apex   wire.Domain
 	have   *zone.Zone
 	o      *Options
 	kind   wire.Type // AXFR or IXFR
@@ -142,7 +142,7 @@ func (f *attempt) exchange(ctx context.Context) (_ *Result, err error) {
 	f.id = id
 	f.x = x
 	f.sent = true
-	f.in = intake{apex: f.apex, have: f.have, o: f.o, pool: f.p.Pool, incremental: f.kind == wire.TypeIXFR}
+	f.in = intake{apex: []byte(f.apex), have: f.have, o: f.o, pool: f.p.Pool, incremental: f.kind == wire.TypeIXFR}
 	var r reader
 	for f.in.phase != atEnd {
 		msg, err := s.receive(ctx)
@@ -237,7 +237,7 @@ func withOption(msg []byte, code uint16, value ...byte) []byte {
 }
 
 // question builds a query with one question and no records.
-func question(id uint16, apex []byte, t wire.Type) []byte {
+func question(id uint16, apex wire.Domain, t wire.Type) []byte {
 	msg := make([]byte, wire.HeaderLen, 512)
 	binary.BigEndian.PutUint16(msg, id)
 	binary.BigEndian.PutUint16(msg[4:], 1)

@@ -316,7 +316,7 @@ func TestLargeTTL(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n, ok := got.Zone.Find(wireName("ttl.example."))
+	n, ok := got.Zone.Find([]byte(wireName("ttl.example.")))
 	if set, has := n.Set(wire.TypeA); !ok || !has || set.TTL != 0 {
 		t.Errorf("after a transfer with too large a TTL: name found %v, addresses found %v, set %+v; want TTL 0", ok, has, set)
 	}

@@ -43,7 +43,7 @@ func FuzzMessages(f *testing.F) {
 		if incremental {
 			fetch.have, fetch.kind = have, wire.TypeIXFR
 		}
-		fetch.in = intake{apex: fetch.apex, have: fetch.have, o: &o, incremental: incremental}
+		fetch.in = intake{apex: []byte(fetch.apex), have: fetch.have, o: &o, incremental: incremental}
 		if err := fetch.message(&reader{}, msg); err != nil || fetch.in.phase != atEnd {
 			return
 		}

@@ -115,7 +115,7 @@ func wrongAnswers() []hostile {
 }
 
 func malformed() []hostile {
-	ns := wireName("x.example.")
+	ns := []byte(wireName("x.example."))
 	apexPointer := []byte{0xc0, 12}
 	raw := func(record []byte) func(*conversation) { return func(c *conversation) { c.around(record) } }
 	data := func(t uint16, length int, octets string) func(*conversation) {

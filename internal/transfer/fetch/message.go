@@ -29,7 +29,7 @@ func (r *reader) open(msg []byte, id uint16) error {
 
 // question checks that the question section matches the query or is empty (RFC 5936 2.2.1 and
 // 2.2.2). apex is in lower case.
-func (r *reader) question(apex []byte, t wire.Type) error {
+func (r *reader) question(apex wire.Domain, t wire.Type) error {
 	switch n := r.Questions(); {
 	case n == 0:
 		return nil
@@ -40,7 +40,7 @@ func (r *reader) question(apex []byte, t wire.Type) error {
 	switch {
 	case err != nil:
 		return err
-	case string(q.Name) != string(apex):
+	case wire.Domain(q.Name) != apex:
 		return broken("the response is for the wrong name: %s", wire.NameString(q.Name))
 	case q.Type != t:
 		return broken("the response is for type %s, expected %s", wire.TypeString(q.Type), wire.TypeString(t))

@@ -25,13 +25,13 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 const apexText = "example."
 
 // wireName converts a name to wire form.
-func wireName(text string) []byte {
+func wireName(text string) wire.Domain {
 	b := make([]byte, 255)
 	n, err := dns.PackDomainName(text, b, 0, nil, false)
 	if err != nil {
 		panic(err)
 	}
-	return b[:n]
+	return wire.Domain(b[:n])
 }
 
 // rr parses a record.

@@ -41,7 +41,7 @@ var errTruncated = errors.New("truncated")
 // Serial queries a primary for a zone's serial. It uses UDP and falls back to TCP if the response
 // is truncated, incorrectly signed or missing. If p.TLS is set, it uses only TLS. apex is in
 // lower-case wire form. Errors have type *Error.
-func Serial(ctx context.Context, p Primary, apex []byte, keys *tsig.Keyring) (SOAResult, error) {
+func Serial(ctx context.Context, p Primary, apex wire.Domain, keys *tsig.Keyring) (SOAResult, error) {
 	q := soaQuery{p: &p, apex: apex, keys: keys, edns: true}
 	return q.run(ctx)
 }
@@ -61,7 +61,7 @@ func (q *soaQuery) run(ctx context.Context) (SOAResult, error) {
 
 type soaQuery struct {
 	p    *Primary
-	apex []byte
+	apex wire.Domain
 	ours *zone.Zone // the version to compare with, or nil
 	keys *tsig.Keyring
 	edns bool
@@ -224,7 +224,7 @@ func (q *soaQuery) read(r *reader) (SOAResult, error) {
 		if err != nil {
 			return SOAResult{}, err
 		}
-		if rr.Type == wire.TypeSOA && string(rr.Owner) == string(q.apex) {
+		if rr.Type == wire.TypeSOA && wire.Domain(rr.Owner) == q.apex {
 			seen.Serial, found = wire.SOASerial(rr.Data)
 		}
 	}

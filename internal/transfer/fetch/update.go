@@ -18,7 +18,7 @@ const updateSize = 48 << 10
 
 // Update sends records to a primary in signed dynamic updates (RFC 2136 2.5.1), over TCP or TLS.
 // Each record must be small; see updateSize. Errors have type *Error.
-func Update(ctx context.Context, p Primary, apex []byte, records []wire.RR, keys *tsig.Keyring) error {
+func Update(ctx context.Context, p Primary, apex wire.Domain, records []wire.RR, keys *tsig.Keyring) error {
 	for len(records) > 0 {
 		msg := question(uint16(rand.Uint32()), apex, wire.TypeSOA)
 		msg[2] = byte(wire.OpcodeUpdate) << 3

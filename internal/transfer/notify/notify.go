@@ -33,7 +33,7 @@ type Settings interface {
 	GuardFor(to netip.AddrPort) *guard.Guard
 	// Secondary reports whether a zone is a copy. Other zones are watched on their peers, so NOTAUTH
 	// for their first NOTIFY, which can overtake the catalog, is not logged.
-	Secondary(apex []byte) bool
+	Secondary(apex wire.Domain) bool
 }
 
 // Options configures a Notifier.
@@ -70,7 +70,7 @@ type Notifier struct {
 	loop due.Loop
 
 	mu       sync.Mutex
-	zones    map[string]*zoneState
+	zones    map[wire.Domain]*zoneState
 	queue    due.Queue // pending targets
 	rest     time.Time // earliest start of the next burst
 	unpaused int       // messages since the last pause
@@ -86,7 +86,8 @@ type Notifier struct {
 
 // zoneState is a version of a zone whose peers are notified.
 type zoneState struct {
-	apex, soa   string // soa is the RDATA
+	apex        wire.Domain
+	soa         string // soa is the RDATA
 	ttl, serial uint32
 	targets     []*target
 }
@@ -151,22 +152,22 @@ func New(o Options) *Notifier {
 		o.listen = listen
 	}
 	return &Notifier{
-		o: o, loop: due.NewLoop(), zones: map[string]*zoneState{}, asked: map[question]*target{},
+		o: o, loop: due.NewLoop(), zones: map[wire.Domain]*zoneState{}, asked: map[question]*target{},
 		warned: map[netip.AddrPort]time.Time{}, windows: map[netip.AddrPort]*window{}, conns: map[netip.Addr]Conn{},
 	}
 }
 
 // Notify queues a NOTIFY with the given SOA for each peer. It replaces the zone's pending NOTIFYs
 // and forgets peers that are no longer listed. It does not block.
-func (n *Notifier) Notify(apex []byte, soa wire.RR, peers []Peer) {
+func (n *Notifier) Notify(apex wire.Domain, soa wire.RR, peers []Peer) {
 	now := time.Now()
-	z := &zoneState{apex: string(apex), soa: string(soa.Data), ttl: soa.TTL}
+	z := &zoneState{apex: apex, soa: string(soa.Data), ttl: soa.TTL}
 	z.serial, _ = wire.SOASerial(soa.Data)
 	watched := !n.o.Settings.Secondary(apex)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	old := map[Peer]*target{}
-	if was := n.zones[string(apex)]; was != nil {
+	if was := n.zones[apex]; was != nil {
 		for _, t := range was.targets {
 			old[t.peer.Value()] = t
 		}
@@ -200,19 +201,19 @@ func (n *Notifier) Notify(apex []byte, soa wire.RR, peers []Peer) {
 
 // Resend resends a zone's latest NOTIFY to a peer that missed or lost it, unless an attempt is
 // imminent.
-func (n *Notifier) Resend(apex []byte, peer netip.AddrPort) {
+func (n *Notifier) Resend(apex wire.Domain, peer netip.AddrPort) {
 	n.resendIf(apex, peer, func(t *target, now time.Time) bool { return !t.Scheduled() || t.At.After(now.Add(minInterval)) })
 }
 
 // RetryUnanswered resends a zone's latest NOTIFY to a peer if all attempts have timed out.
-func (n *Notifier) RetryUnanswered(apex []byte, peer netip.AddrPort) {
+func (n *Notifier) RetryUnanswered(apex wire.Domain, peer netip.AddrPort) {
 	n.resendIf(apex, peer, func(t *target, _ time.Time) bool { return t.attempts == attempts && !t.Scheduled() && t.err != "" })
 }
 
-func (n *Notifier) resendIf(apex []byte, peer netip.AddrPort, needed func(*target, time.Time) bool) {
+func (n *Notifier) resendIf(apex wire.Domain, peer netip.AddrPort, needed func(*target, time.Time) bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	z := n.zones[string(apex)]
+	z := n.zones[apex]
 	if z == nil {
 		return
 	}
@@ -227,22 +228,22 @@ func (n *Notifier) resendIf(apex []byte, peer netip.AddrPort, needed func(*targe
 }
 
 // Forget drops a zone and its pending NOTIFYs.
-func (n *Notifier) Forget(apex []byte) {
+func (n *Notifier) Forget(apex wire.Domain) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if z := n.zones[string(apex)]; z != nil {
+	if z := n.zones[apex]; z != nil {
 		for _, t := range z.targets {
 			n.drop(t)
 		}
-		delete(n.zones, string(apex))
+		delete(n.zones, apex)
 	}
 }
 
 // Status returns the state of a zone's peers in the order they were listed. It is never nil.
-func (n *Notifier) Status(apex []byte) []control.NotifyStatus {
+func (n *Notifier) Status(apex wire.Domain) []control.NotifyStatus {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	z, list := n.zones[string(apex)], []control.NotifyStatus{}
+	z, list := n.zones[apex], []control.NotifyStatus{}
 	if z == nil {
 		return list
 	}
@@ -375,13 +376,13 @@ func (n *Notifier) fail(t *target, now time.Time, what, last string) {
 		clear(n.warned) // bound memory under peer churn
 	}
 	n.warned[t.addr()] = now
-	n.failures = append(n.failures, failure{t.addr(), []byte(t.zone.apex), t.zone.serial, what})
+	n.failures = append(n.failures, failure{t.addr(), t.zone.apex, t.zone.serial, what})
 }
 
 // failure is a failed NOTIFY that has not been logged yet.
 type failure struct {
 	peer   netip.AddrPort
-	apex   []byte
+	apex   wire.Domain
 	serial uint32
 	cause  string
 }
@@ -395,6 +396,6 @@ func (n *Notifier) logFailures() {
 	for _, f := range failures {
 		n.o.Log.Warn("cannot notify secondary; it will catch up at its next refresh (logged at most once a minute per peer)",
 			"event", "notify-failed",
-			"peer", f.peer, "zone", wire.NameString(f.apex), "serial", f.serial, "cause", f.cause)
+			"peer", f.peer, "zone", f.apex.String(), "serial", f.serial, "cause", f.cause)
 	}
 }

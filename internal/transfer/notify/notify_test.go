@@ -29,7 +29,7 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 var (
-	apex = []byte("\x07example\x00")
+	apex = wire.Domain("\x07example\x00")
 	one  = netip.MustParseAddrPort("192.0.2.1:53")
 	two  = netip.MustParseAddrPort("[2001:db8::2]:5300")
 )
@@ -37,7 +37,7 @@ var (
 func soa(serial uint32) wire.RR {
 	data := append([]byte("\x03ns1\x07example\x00\x00"), 0, 0, 0, 0)
 	binary.BigEndian.PutUint32(data[len(data)-4:], serial)
-	return wire.RR{Owner: apex, Type: wire.TypeSOA, TTL: 300, Data: append(data, make([]byte, 16)...)}
+	return wire.RR{Owner: []byte(apex), Type: wire.TypeSOA, TTL: 300, Data: append(data, make([]byte, 16)...)}
 }
 
 func keys() *tsig.Keyring {
@@ -174,7 +174,7 @@ func TestAcknowledged(t *testing.T) {
 				t.Errorf("status = %+v, want serial 7 acknowledged at once, at the first attempt", s)
 			}
 		}
-		if len(n.Status([]byte("\x05other\x00"))) > 0 {
+		if len(n.Status("\x05other\x00")) > 0 {
 			t.Error("an unknown zone has a status")
 		}
 	})
@@ -488,7 +488,7 @@ func TestLongNames(t *testing.T) {
 	long := append(slices.Concat(label, label, label, label), 0)
 	rr := wire.RR{Type: wire.TypeSOA, TTL: 1, Data: append(slices.Concat(long, long), make([]byte, 20)...)}
 	run(t, Options{Settings: fixed{keys: keys()}}, func(t *testing.T, w *world, n *Notifier) {
-		n.Notify(long, rr, []Peer{{Addr: one, Key: "xfer."}, {Addr: two}})
+		n.Notify(wire.Domain(long), rr, []Peer{{Addr: one, Key: "xfer."}, {Addr: two}})
 		time.Sleep(time.Millisecond)
 		synctest.Wait()
 		for _, s := range w.sent {
@@ -519,9 +519,9 @@ func TestMany(t *testing.T) {
 			}
 			return accept(s)
 		}
-		name := func(i int) []byte {
+		name := func(i int) wire.Domain {
 			label := fmt.Sprintf("z%d", i)
-			return append(append([]byte{byte(len(label))}, label...), 0)
+			return wire.Domain(append(append([]byte{byte(len(label))}, label...), 0))
 		}
 		for i := range zones {
 			n.Notify(name(i), soa(3), list)
@@ -581,7 +581,7 @@ func TestRetryUnanswered(t *testing.T) {
 func TestBurstSpansCalls(t *testing.T) {
 	n, now, total := New(Options{Settings: fixed{}}), time.Now().Add(time.Hour), 0
 	for i := range 2 * burst {
-		n.Notify(fmt.Appendf(nil, "\x03%03d\x00", i), soa(1), []Peer{{Addr: netip.AddrPortFrom(one.Addr(), uint16(1+i))}})
+		n.Notify(wire.Domain(fmt.Appendf(nil, "\x03%03d\x00", i)), soa(1), []Peer{{Addr: netip.AddrPortFrom(one.Addr(), uint16(1+i))}})
 		batch, _ := n.compose(now)
 		total += len(batch)
 	}
@@ -616,7 +616,7 @@ type fixed struct {
 
 func (s fixed) Keys() *tsig.Keyring                { return s.keys }
 func (fixed) GuardFor(netip.AddrPort) *guard.Guard { return nil }
-func (s fixed) Secondary([]byte) bool              { return !s.watched }
+func (s fixed) Secondary(wire.Domain) bool         { return !s.watched }
 
 func (s fixed) SourceFor(to netip.Addr) netip.Addr {
 	switch {

@@ -6,10 +6,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"geodns/internal/dns/wire"
 	"geodns/tests/harness/suite"
 )
 
-func numbered(i int) []byte { return fmt.Appendf(nil, "\x05%05d\x00", i) }
+func numbered(i int) wire.Domain { return wire.Domain(fmt.Appendf(nil, "\x05%05d\x00", i)) }
 
 func settle(d time.Duration) {
 	time.Sleep(d)

@@ -68,7 +68,7 @@ func (a *attempt) run() {
 	if err != nil {
 		rd.errs = append(rd.errs, failure{a.primary.Addr, err})
 		r.o.Log.Debug("cannot refresh zone from this primary", "event", "refresh-attempt-failed",
-			"zone", wire.NameString(e.apex), "primary", a.primary.Addr, "error", err)
+			"zone", e.apex.String(), "primary", a.primary.Addr, "error", err)
 	}
 	rd.next++
 	if done {
@@ -86,7 +86,7 @@ func (a *attempt) try() (ok, done bool, err error) {
 			ok, done = false, false
 			err = fmt.Errorf("internal error: %v; please report it and include the log", p)
 			a.r.o.Log.Error("panic while refreshing a zone", "event", "refresh-panicked",
-				"zone", wire.NameString(a.e.apex), "panic", p, "stack", string(debug.Stack()))
+				"zone", a.e.apex.String(), "panic", p, "stack", string(debug.Stack()))
 		}
 	}()
 	have := a.base()
@@ -186,7 +186,7 @@ func (a *attempt) compare(have *zone.Zone, seen *fetch.SOAResult) (ok, done bool
 		return false, false, fmt.Errorf("primary %s has serial %d for zone %s, which is not newer than the local serial %d; "+
 			"keeping the local copy. If the primary has the correct data, raise its serial above %[4]d, "+
 			"or force a transfer with 'geodns zone retransfer --full %[3]s'",
-			a.primary.Addr, seen.Serial, wire.NameString(a.e.apex), have.Serial())
+			a.primary.Addr, seen.Serial, a.e.apex.String(), have.Serial())
 	}
 	a.e.serving.Lock()
 	there := a.r.markFresh(a, have, seen, "")
@@ -210,7 +210,7 @@ func (a *attempt) install(got *fetch.Result, seen *fetch.SOAResult) (ok, done bo
 	}
 	if err := r.o.Copies.Accept(e.apex, got); err != nil {
 		return false, false, fmt.Errorf("%s of %s from %s (serial %d) was rejected: %w", got.Kind,
-			wire.NameString(e.apex), a.primary.Addr, got.Serial, err)
+			e.apex.String(), a.primary.Addr, got.Serial, err)
 	}
 	// Mark the primary as reachable first, because Install depends on the link state.
 	r.mu.Lock()
@@ -228,7 +228,7 @@ func (a *attempt) install(got *fetch.Result, seen *fetch.SOAResult) (ok, done bo
 		seen = nil // the SOA response was for a different version
 	}
 	r.markFresh(a, got.Zone, seen, got.Kind)
-	attrs := []any{"zone", wire.NameString(e.apex), "serial", got.Serial, "primary", a.primary.Addr, "kind", got.Kind, "octets", got.Octets}
+	attrs := []any{"zone", e.apex.String(), "serial", got.Serial, "primary", a.primary.Addr, "kind", got.Kind, "octets", got.Octets}
 	if got.Fallback != nil {
 		attrs = append(attrs, "ixfr", got.Fallback.Error())
 	}

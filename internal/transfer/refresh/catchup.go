@@ -22,27 +22,29 @@ type reader struct {
 // CatchUp refreshes a zone at once, and waits until its copy is as new as a primary's was at the call.
 // Concurrent callers share rounds. It returns nil for a zone that is not, or no longer, a secondary zone.
 // If ctx ends first, the error gives the reason for the delay.
-func (r *Refresher) CatchUp(ctx context.Context, apex []byte) error { return r.catchUp(ctx, apex, nil) }
+func (r *Refresher) CatchUp(ctx context.Context, apex wire.Domain) error {
+	return r.catchUp(ctx, apex, nil)
+}
 
 // AwaitSerial is like CatchUp for a version that the primary is known to have. From then on, the zone's announced
 // versions are transferred without an SOA query, which saves a round trip.
-func (r *Refresher) AwaitSerial(ctx context.Context, apex []byte, serial uint32) {
+func (r *Refresher) AwaitSerial(ctx context.Context, apex wire.Domain, serial uint32) {
 	_ = r.catchUp(ctx, apex, &serial)
 }
 
 // AwaitInstall waits until a version that has been accepted is served.
-func (r *Refresher) AwaitInstall(apex []byte) {
+func (r *Refresher) AwaitInstall(apex wire.Domain) {
 	r.mu.Lock()
-	e := r.zones[string(apex)]
+	e := r.zones[apex]
 	r.mu.Unlock()
 	if e != nil {
 		e.waitForCallbacks()
 	}
 }
 
-func (r *Refresher) catchUp(ctx context.Context, apex []byte, serial *uint32) error {
+func (r *Refresher) catchUp(ctx context.Context, apex wire.Domain, serial *uint32) error {
 	r.mu.Lock()
-	e := r.zones[string(apex)]
+	e := r.zones[apex]
 	if e == nil || e.has(serial) {
 		r.mu.Unlock()
 		return nil

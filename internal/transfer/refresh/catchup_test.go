@@ -56,8 +56,8 @@ func TestCatchUpWithFailingTransfers(t *testing.T) {
 		if err := h.catchUp(time.Second); err == nil || !strings.Contains(err.Error(), errRefused.Error()) {
 			t.Errorf("CatchUp returned %v, want %v", err, errRefused)
 		}
-		if soa, _, _ := h.questions(primary); soa != 1 || len(h.zones[string(apex)].readers) != 0 {
-			t.Errorf("%d rounds, and %v still wait; want one round and no reader", soa, h.zones[string(apex)].readers)
+		if soa, _, _ := h.questions(primary); soa != 1 || len(h.zones[apex].readers) != 0 {
+			t.Errorf("%d rounds, and %v still wait; want one round and no reader", soa, h.zones[apex].readers)
 		}
 		time.AfterFunc(time.Second, func() { h.SetZones(nil) })
 		for _, when := range []string{"during", "after"} {

@@ -27,7 +27,7 @@ const (
 // entry is the state of a zone. Refresher.mu guards all fields except serving.
 type entry struct {
 	due.Item  // timer for the zone's next event; see entry.next
-	apex      []byte
+	apex      wire.Domain
 	primaries []fetch.Primary
 
 	// serving is held during Install or Expire and the related bookkeeping. Lock it before

@@ -14,10 +14,10 @@ import (
 
 // Link returns the state of the link to a zone's primaries: reachable, lost or still connecting. It
 // also schedules an early query; later queries depend on Copies.Monitored.
-func (r *Refresher) Link(apex []byte) decision.Link {
+func (r *Refresher) Link(apex wire.Domain) decision.Link {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	e := r.zones[string(apex)]
+	e := r.zones[apex]
 	if e == nil {
 		return decision.Connecting
 	}
@@ -33,10 +33,10 @@ func (r *Refresher) Link(apex []byte) decision.Link {
 }
 
 // CheckPrimaries queries a zone's primaries immediately and reports whether any returned a usable response.
-func (r *Refresher) CheckPrimaries(apex []byte) (heard bool) {
+func (r *Refresher) CheckPrimaries(apex wire.Domain) (heard bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	e := r.zones[string(apex)]
+	e := r.zones[apex]
 	if e == nil {
 		return false
 	}
@@ -115,7 +115,7 @@ func (r *Refresher) markLost(e *entry, now time.Time) {
 	r.setLink(e, false)
 	if r.isMonitored(e) {
 		r.o.Log.Warn("primary lost: no longer following its failover decisions; 'geodns failback' can now be run on this server",
-			"event", "primary-lost", "zone", wire.NameString(e.apex), "error", e.state.LastError)
+			"event", "primary-lost", "zone", e.apex.String(), "error", e.state.LastError)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/transfer/fetch"
 	"geodns/tests/harness"
@@ -29,7 +30,7 @@ func TestHeard(t *testing.T) {
 		"one can't be had, one is old": {1, func(_ *house, a, _ *server) { a.serial, a.broken = 6, errRefused }, false},
 		"versions are refused": {1, func(h *house, a, b *server) {
 			a.serial, b.serial = 6, 6
-			h.refuse = func([]byte, *fetch.Result) error { return errRefused }
+			h.refuse = func(wire.Domain, *fetch.Result) error { return errRefused }
 		}, true},
 		"the first dead":  {1, func(_ *house, a, _ *server) { a.dead = true }, false},
 		"the second dead": {1, func(_ *house, _, b *server) { b.dead = true }, false},
@@ -40,7 +41,7 @@ func TestHeard(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			run(t, func(t *testing.T) {
-				h := newHouse(t, Options{Copies: &hooks{monitored: func([]byte) bool { return true }}})
+				h := newHouse(t, Options{Copies: &hooks{monitored: func(wire.Domain) bool { return true }}})
 				a, b := h.server(1, 5), h.server(2, 5)
 				zones := many(test.zones, a, b)
 				h.SetZones(zones)
@@ -78,10 +79,10 @@ func TestHeard(t *testing.T) {
 func TestHeardDuringTransfer(t *testing.T) {
 	for _, stalls := range []bool{false, true} {
 		run(t, func(t *testing.T) {
-			h := newHouse(t, Options{Copies: &hooks{monitored: func([]byte) bool { return true }}})
+			h := newHouse(t, Options{Copies: &hooks{monitored: func(wire.Domain) bool { return true }}})
 			s := h.server(1, 5)
 			ask, comes := h.hooks.fetch, 0
-			h.hooks.fetch = func(ctx context.Context, p fetch.Primary, apex []byte, have *zone.Zone, came func()) (*fetch.Result, error) {
+			h.hooks.fetch = func(ctx context.Context, p fetch.Primary, apex wire.Domain, have *zone.Zone, came func()) (*fetch.Result, error) {
 				for range comes {
 					time.Sleep(time.Second) // on the fake clock
 					came()

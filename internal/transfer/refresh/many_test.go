@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/transfer/fetch"
 	"geodns/tests/harness/suite"
@@ -71,7 +72,7 @@ func TestStartSpreads(t *testing.T) {
 		s := h.server(1, 5)
 		zones := many(1000, s)
 		for _, z := range zones {
-			h.copies[string(z.Apex)] = version(z.Apex, 5)
+			h.copies[z.Apex] = version(z.Apex, 5)
 		}
 		h.SetZones(zones)
 		h.start()
@@ -91,11 +92,11 @@ func TestStartSpreads(t *testing.T) {
 func TestNotifySurvivesRestart(t *testing.T) {
 	run(t, func(t *testing.T) {
 		zones := many(1000, newHouse(t, Options{}).server(1, 5))
-		start := func(timers map[string]Timers) (*house, *server) {
+		start := func(timers map[wire.Domain]Timers) (*house, *server) {
 			h := newHouse(t, Options{MaxConcurrent: 100})
 			s := h.server(1, 5)
 			for _, z := range zones {
-				h.copies[string(z.Apex)] = version(z.Apex, 5)
+				h.copies[z.Apex] = version(z.Apex, 5)
 			}
 			maps.Copy(h.timers, timers)
 			h.SetZones(zones)
@@ -110,7 +111,7 @@ func TestNotifySurvivesRestart(t *testing.T) {
 		h.sleep(time.Millisecond)
 		for _, z := range zones[:3] {
 			if h.state(z.Apex).LastTry.IsZero() {
-				t.Errorf("%q was not refreshed at once", z.Apex)
+				t.Errorf("%q was not refreshed at once", []byte(z.Apex))
 			}
 		}
 		h.sleep(time.Minute)
@@ -178,24 +179,24 @@ func TestOneBadZone(t *testing.T) {
 	bad := map[string]func(*house){
 		"no answer": func(h *house) {
 			ask := h.hooks.fetch
-			h.hooks.fetch = func(ctx context.Context, p fetch.Primary, apex []byte, have *zone.Zone, came func()) (*fetch.Result, error) {
-				if string(apex) == string(badApex) {
+			h.hooks.fetch = func(ctx context.Context, p fetch.Primary, apex wire.Domain, have *zone.Zone, came func()) (*fetch.Result, error) {
+				if apex == badApex {
 					return nil, &fetch.Error{Cause: fetch.Unreachable, From: p.Addr, Apex: apex, Problem: "no answer"}
 				}
 				return ask(ctx, p, apex, have, came)
 			}
 		},
 		"refused": func(h *house) {
-			h.refuse = func(apex []byte, _ *fetch.Result) error {
-				if string(apex) == string(badApex) {
+			h.refuse = func(apex wire.Domain, _ *fetch.Result) error {
+				if apex == badApex {
 					return errRefused
 				}
 				return nil
 			}
 		},
 		"panic": func(h *house) {
-			h.refuse = func(apex []byte, _ *fetch.Result) error {
-				if string(apex) == string(badApex) {
+			h.refuse = func(apex wire.Domain, _ *fetch.Result) error {
+				if apex == badApex {
 					panic("of one zone")
 				}
 				return nil
@@ -203,8 +204,8 @@ func TestOneBadZone(t *testing.T) {
 		},
 		"never ends": func(h *house) {
 			ask := h.hooks.fetch
-			h.hooks.fetch = func(ctx context.Context, p fetch.Primary, apex []byte, have *zone.Zone, came func()) (*fetch.Result, error) {
-				if string(apex) == string(badApex) {
+			h.hooks.fetch = func(ctx context.Context, p fetch.Primary, apex wire.Domain, have *zone.Zone, came func()) (*fetch.Result, error) {
+				if apex == badApex {
 					<-ctx.Done()
 					return nil, &fetch.Error{Cause: fetch.Cancelled, From: p.Addr, Apex: apex, Problem: "given up"}
 				}
@@ -338,7 +339,7 @@ func TestStatusOrder(t *testing.T) {
 	h.SetZones(zones)
 	var order strings.Builder
 	for _, st := range h.Status(anyState) {
-		order.Write(st.Apex[1 : len(st.Apex)-1])
+		order.Write([]byte(st.Apex)[1 : len(st.Apex)-1])
 	}
 	if order.String() != "z1z2z3" {
 		t.Errorf("Status() has the order %s, want z1z2z3", &order)

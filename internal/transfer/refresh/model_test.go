@@ -62,7 +62,7 @@ type simPrimary struct {
 
 type simZone struct {
 	name      string
-	apex      []byte
+	apex      wire.Domain
 	monitored bool
 	primaries []*simPrimary // nil while the zone is removed
 	serials   map[*simPrimary]uint32
@@ -257,14 +257,14 @@ func (m *model) start() {
 	jitter := rand.New(rand.NewPCG(m.random.Uint64(), 0))
 	m.r = New(Options{Random: jitter, Timers: m, MaxConcurrent: m.slots, Log: slog.New(m), Copies: &hooks{
 		serial: m.serial, fetch: m.fetch,
-		accept:    func([]byte, *fetch.Result) error { return nil },
-		monitored: func(apex []byte) bool { return m.zone(apex).monitored },
-		have: func(apex []byte) (z *zone.Zone) {
+		accept:    func(wire.Domain, *fetch.Result) error { return nil },
+		monitored: func(apex wire.Domain) bool { return m.zone(apex).monitored },
+		have: func(apex wire.Domain) (z *zone.Zone) {
 			m.locked(func() { z = m.zone(apex).copy })
 			return z
 		},
-		install: func(apex []byte, got *fetch.Result) { m.locked(func() { m.installed(m.zone(apex), got) }) },
-		expire:  func(apex []byte) { m.locked(func() { m.expired(m.zone(apex)) }) },
+		install: func(apex wire.Domain, got *fetch.Result) { m.locked(func() { m.installed(m.zone(apex), got) }) },
+		expire:  func(apex wire.Domain) { m.locked(func() { m.expired(m.zone(apex)) }) },
 	}})
 	m.restarted()
 	m.setZones()
@@ -288,13 +288,13 @@ func (m *model) setZones() {
 	m.r.SetZones(list)
 }
 
-func (m *model) zone(apex []byte) *simZone { return m.zones[apex[2]-'0'] }
+func (m *model) zone(apex wire.Domain) *simZone { return m.zones[apex[2]-'0'] }
 
 func (m *model) primary(addr netip.AddrPort) *simPrimary { return m.primaries[addr.Addr().As4()[3]] }
 
 // request simulates a query or transfer. The response shows the primary as it was when the request
 // arrived, so a NOTIFY can overtake it.
-func (m *model) request(ctx context.Context, to fetch.Primary, apex []byte, transfer bool) (serial uint32, err error) {
+func (m *model) request(ctx context.Context, to fetch.Primary, apex wire.Domain, transfer bool) (serial uint32, err error) {
 	p, z := m.primary(to.Addr), m.zone(apex)
 	var is condition
 	m.locked(func() {
@@ -320,7 +320,7 @@ func (m *model) request(ctx context.Context, to fetch.Primary, apex []byte, tran
 	return 0, failure
 }
 
-func (m *model) serial(ctx context.Context, p fetch.Primary, apex []byte) (fetch.SOAResult, error) {
+func (m *model) serial(ctx context.Context, p fetch.Primary, apex wire.Domain) (fetch.SOAResult, error) {
 	serial, err := m.request(ctx, p, apex, false)
 	if err == nil {
 		m.locked(func() { m.zone(apex).responded(m.primary(p.Addr), serial) })
@@ -328,7 +328,7 @@ func (m *model) serial(ctx context.Context, p fetch.Primary, apex []byte) (fetch
 	return fetch.SOAResult{Serial: serial}, err
 }
 
-func (m *model) fetch(ctx context.Context, p fetch.Primary, apex []byte, have *zone.Zone, progress func()) (*fetch.Result, error) {
+func (m *model) fetch(ctx context.Context, p fetch.Primary, apex wire.Domain, have *zone.Zone, progress func()) (*fetch.Result, error) {
 	serial, err := m.request(ctx, p, apex, true)
 	if err != nil {
 		return nil, err
@@ -342,7 +342,7 @@ func (m *model) fetch(ctx context.Context, p fetch.Primary, apex []byte, have *z
 	return got, nil
 }
 
-func (m *model) Load(apex []byte) (t Timers, ok bool) {
+func (m *model) Load(apex wire.Domain) (t Timers, ok bool) {
 	m.locked(func() {
 		if stored := m.zone(apex).timers; stored != nil {
 			t, ok = *stored, true
@@ -351,7 +351,7 @@ func (m *model) Load(apex []byte) (t Timers, ok bool) {
 	return t, ok
 }
 
-func (m *model) Save(apex []byte, t Timers) { m.locked(func() { m.zone(apex).timers = &t }) }
+func (m *model) Save(apex wire.Domain, t Timers) { m.locked(func() { m.zone(apex).timers = &t }) }
 
 func (m *model) Enabled(_ context.Context, l slog.Level) bool { return l >= slog.LevelInfo }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"geodns/internal/base/limit"
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/transfer/fetch"
 	"geodns/internal/zonestore"
@@ -16,7 +17,7 @@ import (
 
 // Zone is a secondary zone.
 type Zone struct {
-	Apex []byte // wire form, lower case
+	Apex wire.Domain
 	// Primaries are queried in this order, except that the sender of a NOTIFY goes first.
 	Primaries []fetch.Primary
 }
@@ -28,8 +29,8 @@ type Timers = zonestore.Timers
 // Store persists Timers. It must be safe for concurrent use. Save is called with a Refresher lock
 // held.
 type Store interface {
-	Load(apex []byte) (Timers, bool)
-	Save(apex []byte, t Timers)
+	Load(apex wire.Domain) (Timers, bool)
+	Save(apex wire.Domain, t Timers)
 }
 
 // DefaultMaxConcurrent is the default for Options.MaxConcurrent.
@@ -42,31 +43,31 @@ var ErrMoving = errors.New("the primary is changing")
 // different zones. Unless noted, they may call the Refresher without deadlocking.
 type Copies interface {
 	// Serial and Fetch query one primary; see fetch.Serial and fetch.Fetch.
-	Serial(ctx context.Context, p fetch.Primary, apex []byte) (fetch.SOAResult, error)
+	Serial(ctx context.Context, p fetch.Primary, apex wire.Domain) (fetch.SOAResult, error)
 	// Fetch calls progress each time it receives part of the zone.
-	Fetch(ctx context.Context, p fetch.Primary, apex []byte, have *zone.Zone, progress func()) (*fetch.Result, error)
+	Fetch(ctx context.Context, p fetch.Primary, apex wire.Domain, have *zone.Zone, progress func()) (*fetch.Result, error)
 
 	// Have returns the copy being served, or nil.
-	Have(apex []byte) *zone.Zone
+	Have(apex wire.Domain) *zone.Zone
 	// Accept validates a transferred zone. On error, the current copy stays in service and the next
 	// primary is tried. Install starts serving an accepted zone.
-	Accept(apex []byte, got *fetch.Result) error
-	Install(apex []byte, got *fetch.Result)
+	Accept(apex wire.Domain, got *fetch.Result) error
+	Install(apex wire.Domain, got *fetch.Result)
 	// Expire stops serving a copy, so that queries get SERVFAIL (RFC 1034 4.3.5).
-	Expire(apex []byte)
+	Expire(apex wire.Domain)
 	// Monitored reports whether a loaded zone's answers depend on its primaries being reachable, so
 	// that they must be polled (see pollQueue). Unsettled reports whether losing or regaining them
 	// could change the answers now; such zones are polled with priority. Both are called with a
 	// Refresher lock held.
-	Monitored(apex []byte) bool
-	Unsettled(apex []byte) bool
+	Monitored(apex wire.Domain) bool
+	Unsettled(apex wire.Domain) bool
 }
 
 // Options configures a Refresher.
 type Options struct {
 	Copies Copies
 	// OnLinkChange, if not nil, is called with the monitored zones whose Link has changed.
-	OnLinkChange func(apexes ...[]byte)
+	OnLinkChange func(apexes ...wire.Domain)
 	// Timers, if not nil, persists state across restarts.
 	Timers Store
 
@@ -84,7 +85,7 @@ func (o *Options) perPrimary() int { return max(1, o.MaxConcurrent/4) }
 
 // State is the refresh status of one zone.
 type State struct {
-	Apex []byte
+	Apex wire.Domain
 	// Serial is the copy's serial, if Held or Expired is set.
 	Serial  uint32
 	Held    bool

@@ -5,6 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"geodns/internal/dns/wire"
 	"geodns/internal/transfer/fetch"
 )
 
@@ -14,7 +15,7 @@ func TestOneFailure(t *testing.T) {
 	run(t, func(t *testing.T) {
 		h := newHouse(t, Options{})
 		a, b := h.server(1, 5), h.server(2, 5)
-		h.copies[string(apex)] = version(apex, 5)
+		h.copies[apex] = version(apex, 5)
 		h.SetZones([]Zone{{Apex: apex, Primaries: primariesOf(a, b)}})
 		h.start()
 		h.sleep(10 * time.Second)
@@ -40,7 +41,7 @@ func TestRemovedDuringInstall(t *testing.T) {
 	run(t, func(t *testing.T) {
 		h, _ := one(t)
 		begun, goOn := make(chan bool), make(chan bool)
-		h.refuse = func([]byte, *fetch.Result) error {
+		h.refuse = func(wire.Domain, *fetch.Result) error {
 			begun <- true
 			<-goOn
 			return nil

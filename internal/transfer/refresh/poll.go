@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"geodns/internal/base/due"
+	"geodns/internal/dns/wire"
 	"geodns/internal/steer/decision"
 	"geodns/internal/transfer/fetch"
 )
@@ -93,10 +94,10 @@ func (r *Refresher) dueNow(e *entry, now time.Time) {
 
 // Verify polls a zone immediately if it is waiting in a poll queue. Call it when Copies.Unsettled
 // becomes true. It does not block.
-func (r *Refresher) Verify(apex []byte) {
+func (r *Refresher) Verify(apex wire.Domain) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if e := r.zones[string(apex)]; e != nil && e.pollQueue != nil {
+	if e := r.zones[apex]; e != nil && e.pollQueue != nil {
 		r.requestRefresh(e, check, time.Now())
 		r.loop.Wake()
 	}

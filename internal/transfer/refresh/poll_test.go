@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/tests/harness/suite"
 )
@@ -18,13 +19,13 @@ type crowd struct {
 
 func newCrowd(t *testing.T, zones, primaries int) (c *crowd, s []*server) {
 	c = &crowd{}
-	c.house = newHouse(t, Options{Copies: &hooks{monitored: func([]byte) bool { return true }, unsettled: func(apex []byte) bool {
+	c.house = newHouse(t, Options{Copies: &hooks{monitored: func(wire.Domain) bool { return true }, unsettled: func(apex wire.Domain) bool {
 		_, is := c.unsettled.Load(string(apex))
 		return is
 	}}})
 	for i := range primaries {
 		s = append(s, c.server(i, 5))
-		s[i].after, s[i].has = time.Millisecond, map[string]*zone.Zone{}
+		s[i].after, s[i].has = time.Millisecond, map[wire.Domain]*zone.Zone{}
 	}
 	c.zones = many(zones, s...)
 	c.SetZones(c.zones)
@@ -106,7 +107,7 @@ func TestUnsettledZoneInCrowd(t *testing.T) {
 			apex := alone.zones[random.IntN(5)].Apex
 			z, broken, settles := version(apex, uint32(step*random.IntN(2)+4)), []error{nil, nil, errRefused}[random.IntN(3)], random.IntN(2) == 0
 			for c, s := range map[*crowd]*server{alone: a[0], crowded: b[0]} {
-				c.change(func() { s.has[string(apex)], s.broken = z, broken })
+				c.change(func() { s.has[apex], s.broken = z, broken })
 				if _, was := c.unsettled.Swap(string(apex), nil); !was {
 					c.Verify(apex)
 				}

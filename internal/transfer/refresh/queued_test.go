@@ -20,7 +20,7 @@ func TestQueuedZonesAreRarelyVisited(t *testing.T) {
 		for range zones - 10 {
 			h.sleep(time.Second)
 			h.Refresher.mu.Lock()
-			last := h.Refresher.zones[string(list[zones-1].Apex)]
+			last := h.Refresher.zones[list[zones-1].Apex]
 			if last.at != waiting {
 				t.Error("the last zone is not queued")
 			}

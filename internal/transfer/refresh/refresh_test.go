@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"geodns/internal/dns/wire"
 	"geodns/internal/transfer/fetch"
 )
 
@@ -57,7 +58,7 @@ func TestLife(t *testing.T) {
 		if st := h.state(apex); st.Serial != 6 || st.Kind != "IXFR" {
 			t.Errorf("state after a new version = %+v, want serial 6 by IXFR", st)
 		}
-		if tm := h.timers[string(apex)]; tm.Serial != 6 || tm.Primary != s.addr.String() || !tm.Expire.Equal(h.state(apex).Expires) || !tm.Refreshed.Equal(h.state(apex).LastOK) || tm.Refresh.IsZero() {
+		if tm := h.timers[apex]; tm.Serial != 6 || tm.Primary != s.addr.String() || !tm.Expire.Equal(h.state(apex).Expires) || !tm.Refreshed.Equal(h.state(apex).LastOK) || tm.Refresh.IsZero() {
 			t.Errorf("stored timers = %+v, want serial 6, the primary and the times of %+v", tm, h.state(apex))
 		}
 	})
@@ -155,18 +156,18 @@ func TestRestart(t *testing.T) {
 		now := time.Now()
 		old, young, lost, future := apexOf("old"), apexOf("young"), apexOf("lost"), apexOf("future")
 		var zones []Zone
-		for _, a := range [][]byte{old, young, lost, future} {
-			h.copies[string(a)] = version(a, 5)
+		for _, a := range []wire.Domain{old, young, lost, future} {
+			h.copies[a] = version(a, 5)
 			zones = append(zones, Zone{Apex: a, Primaries: primariesOf(s)})
 		}
-		h.timers[string(old)] = Timers{Serial: 5, Expire: now.Add(-time.Second)}
-		h.timers[string(young)] = Timers{Serial: 5, Expire: now.Add(time.Hour), Refreshed: now.Add(-time.Minute), Primary: s.addr.String()}
-		h.timers[string(future)] = Timers{Serial: 5, Expire: now.Add(1000 * expireTime * time.Second)}
+		h.timers[old] = Timers{Serial: 5, Expire: now.Add(-time.Second)}
+		h.timers[young] = Timers{Serial: 5, Expire: now.Add(time.Hour), Refreshed: now.Add(-time.Minute), Primary: s.addr.String()}
+		h.timers[future] = Timers{Serial: 5, Expire: now.Add(1000 * expireTime * time.Second)}
 		h.SetZones(zones)
 		h.wantEvents("expire old.")
-		for a, want := range map[string]time.Duration{string(old): -time.Second, string(young): time.Hour, string(lost): expireTime * time.Second, string(future): expireTime * time.Second} {
-			if st := h.state([]byte(a)); st.Expires.Sub(now) != want || st.Held == (a == string(old)) || st.Serial != 5 || st.Expired != (a == string(old)) {
-				t.Errorf("state of %q after a restart = %+v, want serial 5, expiring in %v", a, st, want)
+		for a, want := range map[wire.Domain]time.Duration{old: -time.Second, young: time.Hour, lost: expireTime * time.Second, future: expireTime * time.Second} {
+			if st := h.state(a); st.Expires.Sub(now) != want || st.Held == (a == old) || st.Serial != 5 || st.Expired != (a == old) {
+				t.Errorf("state of %q after a restart = %+v, want serial 5, expiring in %v", string(a), st, want)
 			}
 		}
 		if st := h.state(young); st.Primary != s.addr || !st.LastOK.Equal(now.Add(-time.Minute)) {
@@ -204,8 +205,8 @@ func TestOtherKey(t *testing.T) {
 		var zones []Zone
 		for i, test := range tests {
 			a := apexOf(fmt.Sprint(i))
-			h.copies[string(a)] = version(a, 5)
-			h.timers[string(a)] = Timers{Serial: 5, Expire: time.Now().Add(time.Hour), Primary: supplier.addr.String(), Key: test.key, NeedsAXFR: test.fullPending}
+			h.copies[a] = version(a, 5)
+			h.timers[a] = Timers{Serial: 5, Expire: time.Now().Add(time.Hour), Primary: supplier.addr.String(), Key: test.key, NeedsAXFR: test.fullPending}
 			zones = append(zones, Zone{Apex: a, Primaries: test.now})
 		}
 		h.SetZones(zones)
@@ -215,7 +216,7 @@ func TestOtherKey(t *testing.T) {
 			if whole := h.state(zones[i].Apex).Kind == fetch.KindAXFR; whole != test.whole {
 				t.Errorf("%s: transferred by AXFR: %t, want %t", test.name, whole, test.whole)
 			}
-			if timers := h.timers[string(zones[i].Apex)]; timers.NeedsAXFR || test.whole && timers.Key != keyOf(&test.now[0]) {
+			if timers := h.timers[zones[i].Apex]; timers.NeedsAXFR || test.whole && timers.Key != keyOf(&test.now[0]) {
 				t.Errorf("%s: stored timers = %+v, want the current key and no pending AXFR", test.name, timers)
 			}
 		}
@@ -247,7 +248,7 @@ func TestPrimaries(t *testing.T) {
 				h := newHouse(t, Options{})
 				a, b := h.server(1, test.first), h.server(2, test.second)
 				a.dead = test.firstDead
-				h.copies[string(apex)] = version(apex, 5)
+				h.copies[apex] = version(apex, 5)
 				h.SetZones([]Zone{{Apex: apex, Primaries: primariesOf(a, b)}})
 				h.start()
 				h.sleep(10 * time.Second)
@@ -416,7 +417,7 @@ func TestRefused(t *testing.T) {
 		h.SetZones([]Zone{{Apex: apex, Primaries: primariesOf(a, b)}})
 		h.start()
 		h.happened()
-		h.refuse = func(_ []byte, got *fetch.Result) error {
+		h.refuse = func(_ wire.Domain, got *fetch.Result) error {
 			if got.Serial == 6 {
 				return errRefused
 			}
@@ -430,7 +431,7 @@ func TestRefused(t *testing.T) {
 			t.Errorf("state after one primary's copy was refused = %+v, want serial 7 and a warning", st)
 		}
 
-		h.refuse = func([]byte, *fetch.Result) error { return errRefused }
+		h.refuse = func(wire.Domain, *fetch.Result) error { return errRefused }
 		h.change(func() { a.serial, b.serial = 8, 8 })
 		h.Notified(apex, a.addr.Addr(), nil)
 		h.sleep(time.Second)
@@ -514,7 +515,7 @@ func TestExpireDuringInstall(t *testing.T) {
 		h.change(func() { s.dead = true })
 		h.sleep(time.Until(h.state(apex).Expires) - 20*time.Second)
 		h.change(func() { s.dead, s.serial = false, 6 })
-		h.refuse = func([]byte, *fetch.Result) error {
+		h.refuse = func(wire.Domain, *fetch.Result) error {
 			time.Sleep(time.Minute)
 			return nil
 		}
@@ -531,7 +532,7 @@ func TestExpireDuringInstall(t *testing.T) {
 func TestPulse(t *testing.T) {
 	run(t, func(t *testing.T) {
 		turns := 0
-		h := newHouse(t, Options{Copies: &hooks{monitored: func([]byte) bool { return true }}, OnLinkChange: func(...[]byte) { turns++ }})
+		h := newHouse(t, Options{Copies: &hooks{monitored: func(wire.Domain) bool { return true }}, OnLinkChange: func(...wire.Domain) { turns++ }})
 		s := h.server(1, 5)
 		h.SetZones([]Zone{{Apex: apex, Primaries: primariesOf(s)}})
 		if h.Heard(apex) {
@@ -566,7 +567,7 @@ func TestPulse(t *testing.T) {
 			}
 			h.wantEvents("install example.")
 		}
-		if h.Heard([]byte("\x05other\x00")) {
+		if h.Heard("\x05other\x00") {
 			t.Error("an unknown zone counts as connected")
 		}
 	})
@@ -575,7 +576,7 @@ func TestPulse(t *testing.T) {
 // An unmonitored zone follows the SOA timers, and link changes are not reported.
 func TestNoPulse(t *testing.T) {
 	run(t, func(t *testing.T) {
-		h := newHouse(t, Options{OnLinkChange: func(...[]byte) { t.Error("OnLinkChange was called for a zone that is not monitored") }})
+		h := newHouse(t, Options{OnLinkChange: func(...wire.Domain) { t.Error("OnLinkChange was called for a zone that is not monitored") }})
 		s := h.server(1, 5)
 		h.SetZones([]Zone{{Apex: apex, Primaries: primariesOf(s)}})
 		h.start()
@@ -605,7 +606,7 @@ func TestAskedWhenExpired(t *testing.T) {
 			a := h.server(1, 6)
 			rest := uint32(600)
 			a.expire = &rest
-			h.copies[string(apex)] = version(apex, 5)
+			h.copies[apex] = version(apex, 5)
 			h.SetZones([]Zone{{Apex: apex, Primaries: primariesOf(a)}})
 			h.start()
 			h.sleep(time.Minute)

@@ -1,7 +1,6 @@
 package refresh
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"log/slog"
@@ -25,20 +24,20 @@ type Refresher struct {
 	setting sync.Mutex // serialises calls to SetZones
 
 	mu           sync.Mutex
-	zones        map[string]*entry
+	zones        map[wire.Domain]*entry
 	peers        map[netip.AddrPort]*primary
 	agenda       due.Queue  // timers for zones, poll queues and primary backoffs
 	ready        []*primary // round-robin queue of primaries with spare capacity and waiting zones
 	running      int
-	installing   int      // zones being installed that no longer count towards MaxConcurrent
-	changedLinks [][]byte // zones to pass to the next Options.OnLinkChange call
+	installing   int           // zones being installed that no longer count towards MaxConcurrent
+	changedLinks []wire.Domain // zones to pass to the next Options.OnLinkChange call
 }
 
 // New returns a Refresher with no zones. It is idle until Run is called.
 func New(o Options) *Refresher {
 	o.MaxConcurrent, o.Log = cmp.Or(o.MaxConcurrent, DefaultMaxConcurrent), cmp.Or(o.Log, slog.Default())
 	o.Random = cmp.Or(o.Random, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
-	return &Refresher{o: o, loop: due.NewLoop(), zones: map[string]*entry{}, peers: map[netip.AddrPort]*primary{}}
+	return &Refresher{o: o, loop: due.NewLoop(), zones: map[wire.Domain]*entry{}, peers: map[netip.AddrPort]*primary{}}
 }
 
 // SetZones replaces the set of zones. Existing zones keep their state and get the new primaries.
@@ -55,10 +54,10 @@ func (r *Refresher) setZones(zones []Zone, removeOthers bool) {
 	fresh := r.newEntries(zones)
 	r.mu.Lock()
 	now := time.Now()
-	named := make(map[string]bool, len(zones))
+	named := make(map[wire.Domain]bool, len(zones))
 	var expired, removed []*entry
 	for i := range zones {
-		apex := string(zones[i].Apex)
+		apex := zones[i].Apex
 		named[apex] = true
 		if e := r.zones[apex]; e != nil {
 			r.setPrimaries(e, zones[i].Primaries, now)
@@ -96,12 +95,12 @@ func (r *Refresher) setZones(zones []Zone, removeOthers bool) {
 }
 
 // newEntries creates entries for new zones and restores their stored state.
-func (r *Refresher) newEntries(zones []Zone) map[string]*entry {
+func (r *Refresher) newEntries(zones []Zone) map[wire.Domain]*entry {
 	r.mu.Lock()
-	fresh := map[string]*entry{}
+	fresh := map[wire.Domain]*entry{}
 	for i := range zones {
-		if apex := string(zones[i].Apex); r.zones[apex] == nil && fresh[apex] == nil {
-			e := &entry{apex: []byte(apex), primaries: slices.Clone(zones[i].Primaries), link: decision.Connecting}
+		if apex := zones[i].Apex; r.zones[apex] == nil && fresh[apex] == nil {
+			e := &entry{apex: apex, primaries: slices.Clone(zones[i].Primaries), link: decision.Connecting}
 			e.Value = e
 			e.state.Apex = e.apex
 			fresh[apex] = e
@@ -204,7 +203,7 @@ func (r *Refresher) remove(e *entry, now time.Time) {
 		e.cancel()
 	}
 	r.agenda.Set(&e.Item, time.Time{})
-	delete(r.zones, string(e.apex))
+	delete(r.zones, e.apex)
 	r.count(e.primaries, -1)
 }
 
@@ -217,10 +216,10 @@ func (e *entry) waitForCallbacks() {
 // Notified schedules a refresh after a NOTIFY (RFC 1996), starting with the sender. It skips the
 // refresh if serial is that of the local copy. It reports whether the zone is
 // known and from is one of its primaries. transfer.Exchanger has already chosen the response.
-func (r *Refresher) Notified(apex []byte, from netip.Addr, serial *uint32) bool {
+func (r *Refresher) Notified(apex wire.Domain, from netip.Addr, serial *uint32) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	e := r.zones[string(apex)]
+	e := r.zones[apex]
 	if e == nil {
 		return false
 	}
@@ -257,13 +256,13 @@ func (r *Refresher) Notified(apex []byte, from netip.Addr, serial *uint32) bool 
 
 // Retransfer refreshes a zone immediately. If full is set, it forces an AXFR regardless of the
 // serial.
-func (r *Refresher) Retransfer(apex []byte, full bool) error {
+func (r *Refresher) Retransfer(apex wire.Domain, full bool) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	e := r.zones[string(apex)]
+	e := r.zones[apex]
 	if e == nil {
 		return fmt.Errorf("cannot retransfer %s: it is not a secondary zone; add it to the \"secondary\" section of geodns.yaml",
-			wire.NameString(apex))
+			apex.String())
 	}
 	w := check
 	if full {
@@ -329,10 +328,10 @@ func (r *Refresher) Status(want func(*State) bool) (list []State) {
 			}
 		}
 		if want(&s) {
-			s.Apex = bytes.Clone(e.apex)
+			s.Apex = e.apex
 			list = append(list, s)
 		}
 	}
-	slices.SortFunc(list, func(a, b State) int { return wire.CompareNames(a.Apex, b.Apex) })
+	slices.SortFunc(list, func(a, b State) int { return a.Apex.Compare(b.Apex) })
 	return list
 }

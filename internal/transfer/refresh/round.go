@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"geodns/internal/base/lists"
-	"geodns/internal/dns/wire"
 )
 
 // begin starts a round that serves the pending request. It queries the sender of a NOTIFY first
@@ -115,7 +114,7 @@ func (r *Refresher) report(e *entry, tried bool) {
 	if e.round.ok {
 		if text != s.Warning && text != "" {
 			r.o.Log.Warn("zone refreshed, but some of its primaries failed", "event", "refresh-degraded",
-				"zone", wire.NameString(e.apex), "error", text)
+				"zone", e.apex.String(), "error", text)
 		}
 		s.LastError, s.Warning = "", text
 		s.Cause = nil
@@ -133,7 +132,7 @@ func (r *Refresher) report(e *entry, tried bool) {
 	}
 	s.LastError, s.Warning = text, ""
 	s.Cause = errors.Join(lists.Map(e.round.errs, func(f failure) error { return f.err })...)
-	log("zone refresh failed", "event", "refresh-failed", "zone", wire.NameString(e.apex),
+	log("zone refresh failed", "event", "refresh-failed", "zone", e.apex.String(),
 		"error", text, "next", e.due, "expires", e.expires)
 }
 

@@ -4,8 +4,6 @@ import (
 	"context"
 	"sync"
 	"time"
-
-	"geodns/internal/dns/wire"
 )
 
 // Run refreshes zones until ctx is done, then waits for attempts in flight. Call it once.
@@ -56,7 +54,7 @@ func (r *Refresher) endExpired(e *entry) {
 	r.mu.Unlock()
 	if still {
 		r.o.Log.Warn("zone expired while the server was stopped: answering SERVFAIL until it is transferred again",
-			"event", "zone-expired", "zone", wire.NameString(e.apex), "expired", e.expires)
+			"event", "zone-expired", "zone", e.apex.String(), "expired", e.expires)
 		r.o.Copies.Expire(e.apex)
 	}
 }
@@ -77,7 +75,7 @@ func (r *Refresher) due(e *entry, now time.Time) (expired bool) {
 			e.expire()
 			e.due = now // retry immediately, since a primary may have recovered
 			r.o.Log.Error("zone expired: answering SERVFAIL until it is transferred again", "event", "zone-expired",
-				"zone", wire.NameString(e.apex), "refreshed", e.state.LastOK, "error", e.state.LastError)
+				"zone", e.apex.String(), "refreshed", e.state.LastOK, "error", e.state.LastError)
 		} else {
 			next = now.Add(busy)
 		}

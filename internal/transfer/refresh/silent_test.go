@@ -59,7 +59,7 @@ func TestNoWarningAfterOutage(t *testing.T) {
 		a.dead = true
 		zones := many(100, a)
 		for _, z := range zones {
-			h.copies[string(z.Apex)] = version(z.Apex, 5)
+			h.copies[z.Apex] = version(z.Apex, 5)
 		}
 		h.SetZones(zones)
 		h.start()
@@ -113,7 +113,7 @@ func TestSkippedPrimaryIsAwaited(t *testing.T) {
 		b.dead, b.after = true, time.Millisecond
 		zones := many(4, a, b)
 		for _, z := range zones {
-			h.copies[string(z.Apex)] = version(z.Apex, 5)
+			h.copies[z.Apex] = version(z.Apex, 5)
 		}
 		h.SetZones(zones)
 		h.start()
@@ -139,7 +139,7 @@ func TestSkippedPrimaryIsAwaited(t *testing.T) {
 		h.sleep(8*time.Second + maxBackOff + time.Second) // a query to the dead primary may have just begun
 		for _, st := range h.Status(anyState) {
 			if st.Serial != 6 {
-				t.Errorf("%q still has serial %d, want 6", st.Apex, st.Serial)
+				t.Errorf("%q still has serial %d, want 6", []byte(st.Apex), st.Serial)
 			}
 		}
 	})

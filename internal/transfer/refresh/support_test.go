@@ -27,16 +27,16 @@ const (
 	expireTime  = 86400
 )
 
-func apexOf(name string) []byte {
-	return append(append([]byte{byte(len(name))}, name...), 0)
+func apexOf(name string) wire.Domain {
+	return wire.Domain(append(append([]byte{byte(len(name))}, name...), 0))
 }
 
 // version returns a zone with the given serial.
-func version(apex []byte, serial uint32) *zone.Zone {
+func version(apex wire.Domain, serial uint32) *zone.Zone {
 	return versionWith(apex, serial, refreshTime, retryTime, expireTime)
 }
 
-func versionWith(apex []byte, numbers ...uint32) *zone.Zone {
+func versionWith(apex wire.Domain, numbers ...uint32) *zone.Zone {
 	soa := []byte{0, 0}
 	for _, n := range append(numbers, 60) {
 		soa = append(soa, byte(n>>24), byte(n>>16), byte(n>>8), byte(n))
@@ -44,8 +44,8 @@ func versionWith(apex []byte, numbers ...uint32) *zone.Zone {
 	b := builders.Get().(*zone.Builder)
 	defer builders.Put(b)
 	b.Reset(0)
-	b.Add(&wire.RR{Owner: apex, Type: wire.TypeSOA, TTL: 60, Data: soa})
-	b.Add(&wire.RR{Owner: apex, Type: wire.TypeNS, TTL: 60, Data: []byte{0}})
+	b.Add(&wire.RR{Owner: []byte(apex), Type: wire.TypeSOA, TTL: 60, Data: soa})
+	b.Add(&wire.RR{Owner: []byte(apex), Type: wire.TypeNS, TTL: 60, Data: []byte{0}})
 	z, problems := b.Finish()
 	if z == nil {
 		panic(problems)
@@ -57,7 +57,7 @@ func versionWith(apex []byte, numbers ...uint32) *zone.Zone {
 type server struct {
 	addr   netip.AddrPort
 	serial uint32 // shared by all its zones
-	has    map[string]*zone.Zone
+	has    map[wire.Domain]*zone.Zone
 	dead   bool
 	after  time.Duration // response delay
 	broken error         // error returned by Fetch
@@ -69,7 +69,7 @@ type server struct {
 
 type question struct {
 	when time.Time
-	apex string
+	apex wire.Domain
 	full bool // AXFR
 	soa  bool
 }
@@ -80,12 +80,12 @@ type house struct {
 	*Refresher
 	hooks      *hooks
 	mu         sync.Mutex
-	copies     map[string]*zone.Zone
-	silent     map[string]bool // expired
+	copies     map[wire.Domain]*zone.Zone
+	silent     map[wire.Domain]bool // expired
 	events     []event
 	servers    map[netip.AddrPort]*server
-	timers     map[string]Timers
-	refuse     func(apex []byte, got *fetch.Result) error
+	timers     map[wire.Domain]Timers
+	refuse     func(apex wire.Domain, got *fetch.Result) error
 	installing func() // called before a version is served
 	now        int
 	most       int // peak concurrent attempts
@@ -99,8 +99,8 @@ type event struct {
 
 func newHouse(t *testing.T, o Options) *house {
 	h := &house{
-		t: t, copies: map[string]*zone.Zone{}, silent: map[string]bool{}, begin: time.Now(),
-		servers: map[netip.AddrPort]*server{}, timers: map[string]Timers{},
+		t: t, copies: map[wire.Domain]*zone.Zone{}, silent: map[wire.Domain]bool{}, begin: time.Now(),
+		servers: map[netip.AddrPort]*server{}, timers: map[wire.Domain]Timers{},
 	}
 	k, _ := o.Copies.(*hooks)
 	k = cmp.Or(k, &hooks{})
@@ -150,8 +150,8 @@ func primariesOf(servers ...*server) (list []fetch.Primary) {
 	return list
 }
 
-func (h *house) event(what string, apex []byte) {
-	h.events = append(h.events, event{time.Since(h.begin), what + " " + wire.NameString(apex)})
+func (h *house) event(what string, apex wire.Domain) {
+	h.events = append(h.events, event{time.Since(h.begin), what + " " + apex.String()})
 }
 
 // ask holds the logic shared by SOA queries and transfers.
@@ -178,13 +178,13 @@ func (h *house) ask(ctx context.Context, p fetch.Primary, q question) (*server, 
 		return nil, &fetch.Error{Cause: fetch.Cancelled, From: p.Addr, Apex: apexOf("x"), Problem: "given up"}
 	}
 	if dead {
-		return nil, &fetch.Error{Cause: fetch.Unreachable, From: p.Addr, Apex: []byte(q.apex), Problem: "no answer"}
+		return nil, &fetch.Error{Cause: fetch.Unreachable, From: p.Addr, Apex: q.apex, Problem: "no answer"}
 	}
 	return s, nil
 }
 
-func (h *house) serial(ctx context.Context, p fetch.Primary, apex []byte) (fetch.SOAResult, error) {
-	s, err := h.ask(ctx, p, question{apex: string(apex), soa: true})
+func (h *house) serial(ctx context.Context, p fetch.Primary, apex wire.Domain) (fetch.SOAResult, error) {
+	s, err := h.ask(ctx, p, question{apex: apex, soa: true})
 	if err != nil {
 		return fetch.SOAResult{}, err
 	}
@@ -197,15 +197,15 @@ func (h *house) serial(ctx context.Context, p fetch.Primary, apex []byte) (fetch
 	return seen, nil
 }
 
-func (s *server) version(apex []byte) *zone.Zone {
-	if z := s.has[string(apex)]; z != nil {
+func (s *server) version(apex wire.Domain) *zone.Zone {
+	if z := s.has[apex]; z != nil {
 		return z
 	}
 	return version(apex, s.serial)
 }
 
-func (h *house) fetch(ctx context.Context, p fetch.Primary, apex []byte, have *zone.Zone, _ func()) (*fetch.Result, error) {
-	s, err := h.ask(ctx, p, question{apex: string(apex), full: have == nil})
+func (h *house) fetch(ctx context.Context, p fetch.Primary, apex wire.Domain, have *zone.Zone, _ func()) (*fetch.Result, error) {
+	s, err := h.ask(ctx, p, question{apex: apex, full: have == nil})
 	if err != nil {
 		return nil, err
 	}
@@ -225,52 +225,52 @@ func (h *house) fetch(ctx context.Context, p fetch.Primary, apex []byte, have *z
 	return got, nil
 }
 
-func (h *house) have(apex []byte) *zone.Zone {
+func (h *house) have(apex wire.Domain) *zone.Zone {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.copies[string(apex)]
+	return h.copies[apex]
 }
 
-func (h *house) accept(apex []byte, got *fetch.Result) error {
+func (h *house) accept(apex wire.Domain, got *fetch.Result) error {
 	if h.refuse != nil {
 		return h.refuse(apex, got)
 	}
 	return nil
 }
 
-func (h *house) install(apex []byte, got *fetch.Result) {
+func (h *house) install(apex wire.Domain, got *fetch.Result) {
 	if h.installing != nil {
 		h.installing()
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.event("install", apex)
-	h.copies[string(apex)] = got.Zone
-	delete(h.silent, string(apex))
+	h.copies[apex] = got.Zone
+	delete(h.silent, apex)
 }
 
-func (h *house) expired(apex []byte) {
+func (h *house) expired(apex wire.Domain) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.silent[string(apex)] {
-		h.t.Errorf("%s expires twice", wire.NameString(apex))
+	if h.silent[apex] {
+		h.t.Errorf("%s expires twice", apex.String())
 	}
-	h.silent[string(apex)] = true
-	delete(h.copies, string(apex))
+	h.silent[apex] = true
+	delete(h.copies, apex)
 	h.event("expire", apex)
 }
 
-func (h *house) Load(apex []byte) (Timers, bool) {
+func (h *house) Load(apex wire.Domain) (Timers, bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	t, ok := h.timers[string(apex)]
+	t, ok := h.timers[apex]
 	return t, ok
 }
 
-func (h *house) Save(apex []byte, t Timers) {
+func (h *house) Save(apex wire.Domain, t Timers) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.timers[string(apex)] = t
+	h.timers[apex] = t
 }
 
 // change runs f under the lock that guards the servers.
@@ -337,14 +337,14 @@ func (h *house) wantQuestions(s *server, soa, ixfr, axfr int) {
 }
 
 // state returns the state of the named zone, or of the only zone.
-func (h *house) state(apex []byte) State {
+func (h *house) state(apex wire.Domain) State {
 	h.t.Helper()
 	for _, s := range h.Status(anyState) {
-		if string(s.Apex) == string(apex) {
+		if s.Apex == apex {
 			return s
 		}
 	}
-	h.t.Fatalf("Status() does not list %s", wire.NameString(apex))
+	h.t.Fatalf("Status() does not list %s", apex.String())
 	return State{}
 }
 
@@ -357,6 +357,6 @@ func many(n int, p ...*server) (zones []Zone) {
 	return zones
 }
 
-func (r *Refresher) Heard(apex []byte) bool { return r.Link(apex) == decision.Connected }
+func (r *Refresher) Heard(apex wire.Domain) bool { return r.Link(apex) == decision.Connected }
 
 func anyState(*State) bool { return true }

@@ -29,7 +29,7 @@ type Briefing struct {
 	Timers     []steer.SavedRule `json:"timers"`
 
 	// Apex, Serial and From are set by the receiver.
-	Apex   []byte         `json:"-"`
+	Apex   wire.Domain    `json:"-"`
 	Serial uint32         `json:"-"`
 	From   netip.AddrPort `json:"-"`
 }
@@ -53,15 +53,15 @@ func (b *Briefing) SetDrains(list health.Drains) {
 }
 
 // Records returns the briefing in numbered TXT records.
-func (b *Briefing) Records(apex []byte) []wire.RR {
+func (b *Briefing) Records(apex wire.Domain) []wire.RR {
 	text, _ := json.Marshal(b) // an empty text is refused by the receiver
-	return TextRecords(slices.Concat([]byte(BriefingLabels), apex), text)
+	return TextRecords(slices.Concat([]byte(BriefingLabels), []byte(apex)), text)
 }
 
 // Briefings fetches the briefings of all servers. It stops early if ctx is done.
 func Briefings(ctx context.Context, all []*Peer, keys *tsig.Keyring) (list []Briefing) {
 	var mu sync.Mutex
-	Gather(ctx, BriefingLabels, all, keys, func(apex []byte, serial uint32, records []wire.RR, from netip.AddrPort) error {
+	Gather(ctx, BriefingLabels, all, keys, func(apex wire.Domain, serial uint32, records []wire.RR, from netip.AddrPort) error {
 		b := Briefing{Apex: apex, Serial: serial, From: from}
 		if err := json.Unmarshal(TextOf(records), &b); err != nil {
 			return err

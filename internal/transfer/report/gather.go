@@ -39,7 +39,7 @@ type Peer struct {
 	Server fetch.Primary
 	// Keys names the keys to try, in order.
 	Keys  []string
-	Zones [][]byte // zone names in wire form
+	Zones []wire.Domain
 	// Err is set by Gather to the first error for any zone.
 	Err error
 }
@@ -47,7 +47,7 @@ type Peer struct {
 // Gather fetches the records that all peers offer below the given labels, and passes them to adopt.
 // It stops early if ctx is done.
 func Gather(
-	ctx context.Context, labels string, all []*Peer, keys *tsig.Keyring, adopt func(apex []byte,
+	ctx context.Context, labels string, all []*Peer, keys *tsig.Keyring, adopt func(apex wire.Domain,
 		serial uint32, records []wire.RR, from netip.AddrPort) error,
 ) {
 	var servers sync.WaitGroup
@@ -59,7 +59,7 @@ func Gather(
 			defer jobs.Wait()
 			for _, apex := range s.Zones {
 				jobs.start(func() {
-					serial, records, err := s.fetch(ctx, slices.Concat([]byte(labels), apex), keys)
+					serial, records, err := s.fetch(ctx, slices.Concat([]byte(labels), []byte(apex)), keys)
 					if err == nil {
 						err = adopt(apex, serial, records, s.Server.Addr)
 					}
@@ -76,7 +76,7 @@ func (s *Peer) fetch(ctx context.Context, name []byte, keys *tsig.Keyring) (seri
 	server := s.Server
 	for _, server.Key = range s.Keys {
 		var got *fetch.Result
-		if got, err = fetch.Fetch(ctx, server, name, nil, fetch.Options{Keys: keys, MaxOctets: maxOctets}); err != nil {
+		if got, err = fetch.Fetch(ctx, server, wire.Domain(name), nil, fetch.Options{Keys: keys, MaxOctets: maxOctets}); err != nil {
 			continue
 		}
 		for owner, set := range got.Zone.Each {

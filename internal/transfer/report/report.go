@@ -42,12 +42,12 @@ const (
 // Sender reports a secondary's failover decisions to its primaries.
 type Sender struct {
 	// Unreported returns, by apex, the local decisions that supersede those of a reachable primary.
-	Unreported func() map[string][]wire.RR
-	Primaries  func(apex []byte) []fetch.Primary
+	Unreported func() map[wire.Domain][]wire.RR
+	Primaries  func(apex wire.Domain) []fetch.Primary
 	// Update sends records to a primary; see fetch.Update.
-	Update func(ctx context.Context, p fetch.Primary, apex []byte, records []wire.RR) error
+	Update func(ctx context.Context, p fetch.Primary, apex wire.Domain, records []wire.RR) error
 	// Abandon discards local failover decisions and returns the commands that would restore them.
-	Abandon func(apex []byte, records []wire.RR) []string
+	Abandon func(apex wire.Domain, records []wire.RR) []string
 	Log     *slog.Logger
 }
 
@@ -78,14 +78,14 @@ func (s *Sender) round(ctx context.Context, previous map[string]time.Time) map[s
 		id := fmt.Sprint(records)
 		deadline := cmp.Or(previous[id], time.Now().Add(publishTimeout))
 		deadlines[id] = deadline
-		jobs.start(func() { s.report(ctx, []byte(apex), records, now.After(deadline)) })
+		jobs.start(func() { s.report(ctx, apex, records, now.After(deadline)) })
 	}
 	return deadlines
 }
 
 // report sends a zone's decisions to all its primaries. It abandons the decisions if every primary
 // refuses them or this was the last attempt.
-func (s *Sender) report(ctx context.Context, apex []byte, records []wire.RR, last bool) {
+func (s *Sender) report(ctx context.Context, apex wire.Domain, records []wire.RR, last bool) {
 	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	primaries := s.Primaries(apex)
@@ -103,7 +103,7 @@ func (s *Sender) report(ctx context.Context, apex []byte, records []wire.RR, las
 	if commands := s.Abandon(apex, records); len(commands) > 0 {
 		s.Log.Error("primary did not adopt this server's failover decisions: this server now follows the primary, so traffic moves to "+
 			"the primary's active choices wherever they differ", "event", "decisions-abandoned",
-			"zone", wire.NameString(apex), "error", err,
+			"zone", apex.String(), "error", err,
 			"remedy", "on the primary, check that transfer.decisions lists this server's key; to move the traffic back, run there: "+
 				plain.List(commands, maxCommands))
 	}

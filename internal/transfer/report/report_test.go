@@ -33,22 +33,22 @@ func TestSender(t *testing.T) {
 			var yielded atomic.Int64
 			yielded.Store(int64(never))
 			s := Sender{
-				Unreported: func() map[string][]wire.RR {
+				Unreported: func() map[wire.Domain][]wire.RR {
 					if time.Since(begin) >= min(tt.settled, time.Duration(yielded.Load())) {
 						return nil
 					}
-					return map[string][]wire.RR{"\x00": {{}}}
+					return map[wire.Domain][]wire.RR{"\x00": {{}}}
 				},
-				Primaries: func([]byte) (list []fetch.Primary) {
+				Primaries: func(wire.Domain) (list []fetch.Primary) {
 					for i := range tt.replies {
 						list = append(list, fetch.Primary{Addr: netip.AddrPortFrom(netip.IPv6Loopback(), uint16(i))})
 					}
 					return list
 				},
-				Update: func(_ context.Context, p fetch.Primary, _ []byte, _ []wire.RR) error {
+				Update: func(_ context.Context, p fetch.Primary, _ wire.Domain, _ []wire.RR) error {
 					return tt.replies[p.Addr.Port()]
 				},
-				Abandon: func([]byte, []wire.RR) []string { yielded.Store(int64(time.Since(begin))); return nil },
+				Abandon: func(wire.Domain, []wire.RR) []string { yielded.Store(int64(time.Since(begin))); return nil },
 				Log:     slog.New(slog.DiscardHandler),
 			}
 			go s.Run(t.Context(), nil)

@@ -22,18 +22,18 @@ const MaxTextName = wire.MaxName - len("\x0500000")
 const baselineLabels = "\x09_baseline\x10"
 
 // BaselineName names the zone in which a member offers a merge baseline.
-func BaselineName(apex []byte, digest zone.Digest) []byte {
+func BaselineName(apex wire.Domain, digest zone.Digest) []byte {
 	return append([]byte(baselineLabels+digest.String()), apex...)
 }
 
 // CutBaselineName undoes BaselineName for a valid name.
-func CutBaselineName(name []byte) (apex []byte, digest zone.Digest, ok bool) {
+func CutBaselineName(name []byte) (apex wire.Domain, digest zone.Digest, ok bool) {
 	rest, ok := bytes.CutPrefix(name, []byte(baselineLabels))
 	if !ok || len(name) > MaxTextName {
-		return nil, 0, false
+		return "", 0, false
 	}
 	n, err := strconv.ParseUint(string(rest[:16]), 16, 64)
-	return rest[16:], zone.Digest(n), err == nil
+	return wire.Domain(rest[16:]), zone.Digest(n), err == nil
 }
 
 // ConfirmName names the zone of the updates in which a primary asks a member what it has stored.

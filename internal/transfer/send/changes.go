@@ -130,7 +130,7 @@ func (t *stream) size(c *zone.Changeset) (octets int) {
 // walk calls f for each change from the client's version to ours.
 func (s *Sender) walk(t *stream, f func(c *Change) error) error {
 	at, to := t.req.Serial, t.req.Zone.Serial()
-	err := s.journal.Changes(t.req.Zone.Apex(), at, func(c *Change) error {
+	err := s.journal.Changes(t.req.Zone.Domain(), at, func(c *Change) error {
 		if c.From != at {
 			return fmt.Errorf("the next journal entry starts at serial %d, expected %d", c.From, at)
 		}

@@ -26,7 +26,7 @@ type Journal interface {
 	// Changes calls f for each change in order, starting at the given serial. If f returns an
 	// error, Changes stops and returns it. Changes fails if the journal has no change from that
 	// serial.
-	Changes(apex []byte, from uint32, f func(*Change) error) error
+	Changes(apex wire.Domain, from uint32, f func(*Change) error) error
 }
 
 // Sender answers transfer requests. It is safe for concurrent use.

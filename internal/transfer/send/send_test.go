@@ -403,7 +403,7 @@ type flaky struct {
 	calls int
 }
 
-func (f *flaky) Changes(apex []byte, from uint32, each func(*Change) error) error {
+func (f *flaky) Changes(apex wire.Domain, from uint32, each func(*Change) error) error {
 	if f.calls++; f.calls > 1 {
 		f.changes, f.broken = f.changes[:1], errors.New("lost")
 	}

@@ -110,7 +110,7 @@ type journal struct {
 	broken  error // returned after the changes
 }
 
-func (j *journal) Changes(_ []byte, from uint32, f func(*Change) error) error {
+func (j *journal) Changes(_ wire.Domain, from uint32, f func(*Change) error) error {
 	at := slices.IndexFunc(j.changes, func(c Change) bool { return c.From == from })
 	if at < 0 {
 		return errors.New("the journal begins later")

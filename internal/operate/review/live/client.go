@@ -156,7 +156,7 @@ func (r *reply) addResponse(apex []byte, name string, res *dns.Msg) error {
 		if i < 0 || len(res.Answer) > 0 {
 			return errNoAuthority
 		}
-		cut := zonefile.Apex(res.Ns[i].Header().Name)
+		cut := string(zonefile.Apex(res.Ns[i].Header().Name))
 		if len(cut) <= len(apex) || !wire.HasSuffix([]byte(name), []byte(cut)) {
 			return errNoAuthority
 		}
@@ -165,7 +165,7 @@ func (r *reply) addResponse(apex []byte, name string, res *dns.Msg) error {
 	}
 	for _, rr := range section {
 		h := rr.Header()
-		if zonefile.Apex(h.Name) != name {
+		if string(zonefile.Apex(h.Name)) != name {
 			continue // the target of a CNAME is compared under its own name
 		}
 		data, ok := review.DataOf(rr)
@@ -192,7 +192,7 @@ func (l *line) query(ctx context.Context, name string, t wire.Type) (*dns.Msg, e
 		return res, fmt.Errorf("the response is %s", dns.RcodeToString[res.Rcode])
 	case res.Truncated:
 		return nil, errors.New("the response is truncated, even over TCP")
-	case len(res.Question) != 1 || res.Question[0].Qtype != t || zonefile.Apex(res.Question[0].Name) != name:
+	case len(res.Question) != 1 || res.Question[0].Qtype != t || string(zonefile.Apex(res.Question[0].Name)) != name:
 		return nil, errors.New("the response is for another question")
 	}
 	return res, nil

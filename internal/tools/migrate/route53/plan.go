@@ -153,7 +153,7 @@ func (z *zone) branch(k key, r *record) *plan {
 			m := member{from: r, check: r.HealthCheckID, weight: 1}
 			m.addr, _ = netip.ParseAddr(data)
 			if k.typ == "CNAME" {
-				m.addr, m.host = netip.Addr{}, zonefile.Apex(data)
+				m.addr, m.host = netip.Addr{}, string(zonefile.Apex(data))
 			}
 			g.members = append(g.members, m)
 		}

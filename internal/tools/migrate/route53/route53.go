@@ -228,4 +228,4 @@ func decimalEscapes(text string) string {
 }
 
 // parseName returns a name in lower-case wire form, or "" if it is invalid.
-func parseName(text string) string { return zonefile.Apex(decimalEscapes(text)) }
+func parseName(text string) string { return string(zonefile.Apex(decimalEscapes(text))) }
