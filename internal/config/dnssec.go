@@ -2,7 +2,6 @@ package config
 
 import (
 	"net/netip"
-	"path/filepath"
 	"slices"
 
 	"github.com/goccy/go-yaml/ast"
@@ -30,22 +29,6 @@ type Signing struct {
 	Algorithm uint8
 	// entry names the entry that has the setting, which may be a wildcard. at is its key path.
 	entry, at string
-}
-
-// KeyDirectory returns the directory of the DNSSEC keys, or "" if there is none.
-func (c *Config) KeyDirectory() string {
-	if c.DNSSEC.Keys == "" && c.Store != "" {
-		return filepath.Join(filepath.Dir(c.Store), "keys")
-	}
-	return c.DNSSEC.Keys
-}
-
-// DelegationsFile returns the file that lists the zones that were delegated to us, or "" without a store.
-func (c *Config) DelegationsFile() string {
-	if c.Store == "" {
-		return ""
-	}
-	return c.Store + ".delegations"
 }
 
 // SigningOf returns the "dnssec" setting of a zone, from its own entry or the closest wildcard. name

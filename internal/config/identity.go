@@ -10,13 +10,14 @@ import (
 	"geodns/internal/base/bulk"
 	"geodns/internal/base/lists"
 	"geodns/internal/base/machine"
+	"geodns/internal/base/storelayout"
 )
 
 // ErrUnknownEntry means that nothing on this machine shows which server it is, as behind NAT.
 var ErrUnknownEntry = errors.New("cannot tell which entry of fleet.servers is this server")
 
 // NameFile returns the file that holds this server's name if neither the host name nor an address shows it.
-func (c *Config) NameFile() string { return c.Store + ".name" }
+func (c *Config) NameFile() string { return storelayout.ServerName.Path(c.Store) }
 
 // NameRemedy returns what to do about ErrUnknownEntry.
 func (c *Config) NameRemedy() string {

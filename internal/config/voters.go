@@ -4,6 +4,8 @@ import (
 	"math"
 	"net/netip"
 	"slices"
+
+	"geodns/internal/base/storelayout"
 )
 
 // The built-in etcd takes its members and its ports from fleet.servers.
@@ -14,12 +16,10 @@ const (
 	// These are added to a member's fleet port.
 	EtcdPeerOffset   = 1
 	EtcdClientOffset = 2
-	// EtcdTokenFile, in EtcdDirectory, names the cluster that this server uses.
-	EtcdTokenFile = "token"
 )
 
 // EtcdDirectory returns the directory of the built-in etcd.
-func (c *Config) EtcdDirectory() string { return c.Store + ".etcd" }
+func (c *Config) EtcdDirectory() string { return storelayout.Etcd.Path(c.Store) }
 
 // Voters returns the members that run the built-in etcd: the first of each site, up to MaxVoters.
 func (f *Fleet) Voters() (voters []Member) {

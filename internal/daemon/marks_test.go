@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"testing"
 
+	"geodns/internal/base/storelayout"
 	"geodns/internal/config"
 	"geodns/internal/owners"
 	"geodns/internal/owners/persist"
@@ -24,16 +25,16 @@ func TestPassedMarksAreCleared(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, c := range []struct {
-		kind   persist.MarkKind
+		kind   storelayout.Mark
 		serial string
 		stays  bool
 	}{
-		{persist.Diverged, "15", false},
-		{persist.Diverged, "10", false}, // the ledger keeps the journal from a secondary with other records
-		{persist.Diverged, "20", true},
-		{persist.Diverged, "25", true},
-		{persist.Recovered, "10", false},
-		{persist.Recovered, "25", true},
+		{storelayout.Diverged, "15", false},
+		{storelayout.Diverged, "10", false}, // the ledger keeps the journal from a secondary with other records
+		{storelayout.Diverged, "20", true},
+		{storelayout.Diverged, "25", true},
+		{storelayout.Recovered, "10", false},
+		{storelayout.Recovered, "25", true},
 	} {
 		parts := &owners.Parts{Log: slog.New(slog.DiscardHandler), Settings: current}
 		store := &persist.Store{Parts: parts, DB: l.store}

@@ -10,9 +10,11 @@ import (
 	"time"
 
 	bolt "go.etcd.io/bbolt"
+
+	"geodns/internal/base/storelayout"
 )
 
-// Key identifies an operator command. A site, node or rule has at most one command of each kind.
+// Key identifies an operator command or a mark. A site, node or rule has at most one command of each kind.
 type Key struct {
 	// Zone is the zone's name in presentation form, or "" for all zones.
 	Zone string
@@ -23,13 +25,18 @@ type Key struct {
 	Kind string
 }
 
+// MakeMarkKey returns the key of a zone's mark. zone is as in Key.
+func MakeMarkKey(m storelayout.Mark, zone string) Key {
+	return Key{Zone: zone, Subject: m.Subject, Name: cmp.Or(m.Name, zone), Kind: m.Kind}
+}
+
 // Compare orders keys as they are stored.
 func (k Key) Compare(o Key) int {
 	return cmp.Or(cmp.Compare(k.Zone, o.Zone), cmp.Compare(k.Subject, o.Subject), cmp.Compare(k.Name, o.Name), cmp.Compare(k.Kind, o.Kind))
 }
 
 // Entry is an operator's command, which is active until it is cancelled or expires. The caller must
-// check for expiry.
+// check for expiry. Marks are stored as entries too, and package storelayout says which fields each kind uses.
 type Entry struct {
 	Key
 	// Value is the command's argument, such as the failover step to activate.

@@ -14,6 +14,7 @@ import (
 	bolterrors "go.etcd.io/bbolt/errors"
 
 	"geodns/internal/base/osfile"
+	"geodns/internal/base/storelayout"
 )
 
 const (
@@ -297,7 +298,7 @@ func (s *Store) fillFrom(w *salvageIndex) (whole, lost int, err error) {
 
 // asideName returns the name under which a corrupt file is kept.
 func asideName(path string) string {
-	return fmt.Sprintf("%s.corrupt-%s", path, time.Now().UTC().Format("20060102T150405.000000Z"))
+	return storelayout.Corrupt.Path(path) + time.Now().UTC().Format("20060102T150405.000000Z")
 }
 
 // install moves draft to path. If aside is not empty, the old file is kept under that name. If path

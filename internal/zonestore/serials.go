@@ -13,11 +13,12 @@ import (
 	bolt "go.etcd.io/bbolt"
 
 	"geodns/internal/base/osfile"
+	"geodns/internal/base/storelayout"
 	"geodns/internal/dns/wire"
 )
 
 // serialsSuffix is appended to the store's path to name the serials file.
-const serialsSuffix = ".serials"
+const serialsSuffix = string(storelayout.Serials)
 
 // serialFile is a sidecar file that records the newest version of each zone, so that store
 // corruption can't lower a serial or silently lose a version. Each line has four hexadecimal

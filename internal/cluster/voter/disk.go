@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"geodns/internal/base/atomicfile"
-	"geodns/internal/config"
+	"geodns/internal/base/storelayout"
 )
 
 // disk is the directory of the built-in etcd. Later releases read it:
@@ -23,7 +23,7 @@ type disk struct {
 const dataPrefix = "data-"
 
 func (d *disk) loadToken() string {
-	text, _ := os.ReadFile(filepath.Join(d.dir, config.EtcdTokenFile))
+	text, _ := os.ReadFile(filepath.Join(d.dir, storelayout.EtcdTokenName))
 	if token := strings.TrimSpace(string(text)); validToken(token) {
 		d.saved = token
 	}
@@ -31,7 +31,7 @@ func (d *disk) loadToken() string {
 }
 
 func (d *disk) saveToken(token string) error {
-	file := filepath.Join(d.dir, config.EtcdTokenFile)
+	file := filepath.Join(d.dir, storelayout.EtcdTokenName)
 	if _, err := os.Stat(file); err == nil && token == d.saved {
 		return nil
 	}

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"geodns/internal/base/storelayout"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/operate/cached"
@@ -32,7 +33,7 @@ func (ar *AnswerRecorder) ledgerFile() string {
 	if ar.Store.DB == nil {
 		return ""
 	}
-	return ar.Settings.Start.Store + ".answers"
+	return storelayout.Answers.Path(ar.Settings.Start.Store)
 }
 
 // startLedger records what is answered from now on.

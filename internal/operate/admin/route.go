@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -108,7 +107,7 @@ func (rt *Routing) stillEmpty() bool {
 // routeMarker returns the file that exists while this server is taken out. It is not part of the store,
 // which may be restored on another machine.
 func (rt *Routing) routeMarker() string {
-	return cmp.Or(rt.Settings.Start.Store, rt.Settings.Start.Control) + ".withdrawn"
+	return rt.Settings.Start.WithdrawnFile()
 }
 
 func (rt *Routing) routeProblems() []problem.Problem {

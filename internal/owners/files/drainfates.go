@@ -12,6 +12,7 @@ import (
 
 	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
+	"geodns/internal/base/storelayout"
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
@@ -37,7 +38,7 @@ const maxFatesSize = 1024
 func fatePrefix(name, owner string) string { return name + "/" + owner + "=" }
 
 func (ld *Loader) fatesOf(zone, name, owner string) (fates []string) {
-	mark, _ := ld.store.Marks(persist.DrainFates).Get(zonefile.Apex(zone))
+	mark, _ := ld.store.Marks(storelayout.DrainFates).Get(zonefile.Apex(zone))
 	for word := range strings.FieldsSeq(mark.Value) {
 		if fate, ok := strings.CutPrefix(word, fatePrefix(name, owner)); ok {
 			fates = append(fates, fate)
@@ -69,7 +70,7 @@ func (ld *Loader) noteDrainFates(before *world.Table) {
 			words[apex] = lists.AppendNew(words[apex], fatePrefix(d.Name, d.Owner)+fate)
 		}
 	}
-	marks := ld.store.Marks(persist.DrainFates)
+	marks := ld.store.Marks(storelayout.DrainFates)
 	for zone := range marks.All() {
 		if words[zone] == nil {
 			marks.Clear(zone)

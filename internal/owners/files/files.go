@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"geodns/internal/base/due"
+	"geodns/internal/base/storelayout"
 	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/control"
@@ -190,7 +191,7 @@ func (ld *Loader) Served(apex wire.Domain) {
 // storeMarks stores what a scan has found. If zone removal is blocked because too many files disappeared at once, the
 // block survives a restart, even if only a few files are still missing.
 func (ld *Loader) storeMarks() {
-	if missing := ld.store.Marks(persist.FilesMissing); ld.Dir.Counts().Missing > 0 {
+	if missing := ld.store.Marks(storelayout.FilesMissing); ld.Dir.Counts().Missing > 0 {
 		missing.Set(persist.AllZones, persist.Mark{})
 	} else {
 		missing.Clear(persist.AllZones)
@@ -202,7 +203,7 @@ func (ld *Loader) storeMarks() {
 // runs before any file is read, and returns the previous run's secondary zones.
 func (ld *Loader) expectZones() (copies []wire.Domain) {
 	zones := ld.store.PreviousZones()
-	_, ld.Dir.KeepMissing = ld.store.Marks(persist.FilesMissing).Get(persist.AllZones)
+	_, ld.Dir.KeepMissing = ld.store.Marks(storelayout.FilesMissing).Get(persist.AllZones)
 	rules, fleet := ld.Settings.Zones(), &ld.Settings.Start.Fleet
 	for i := range zones {
 		switch z := &zones[i]; {

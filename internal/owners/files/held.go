@@ -8,6 +8,7 @@ import (
 
 	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
+	"geodns/internal/base/storelayout"
 	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/control"
@@ -40,7 +41,7 @@ func (ld *Loader) restoreMembers() (restored bool) {
 	if fleet.Self == "" {
 		return false
 	}
-	for name := range ld.store.Marks(persist.Unlisted).All() {
+	for name := range ld.store.Marks(storelayout.Unlisted).All() {
 		ld.zones.Edit(name, func(z *zoneState) { z.held = heldUnlisted })
 	}
 	catalog := zonefile.Apex(fleet.Catalog)
@@ -70,7 +71,7 @@ func (ld *Loader) Release() {
 	ld.unread.Store(false)
 	for apex := range ld.zones.Where(func(zoneState) bool { return true }) {
 		if ld.zones.Edit(apex, func(z *zoneState) { *z = zoneState{} }).held == heldUnlisted {
-			ld.store.Marks(persist.Unlisted).Clear(apex)
+			ld.store.Marks(storelayout.Unlisted).Clear(apex)
 		}
 	}
 }
@@ -149,9 +150,9 @@ func (ld *Loader) noteHold(apex wire.Domain, why hold) {
 	case was == why:
 		return
 	case was == heldUnlisted:
-		ld.store.Marks(persist.Unlisted).Clear(apex)
+		ld.store.Marks(storelayout.Unlisted).Clear(apex)
 	case why == heldUnlisted:
-		ld.store.Marks(persist.Unlisted).Set(apex, persist.Mark{})
+		ld.store.Marks(storelayout.Unlisted).Set(apex, persist.Mark{})
 	}
 	if why != notHeld {
 		p := ld.heldProblem(apex, why)

@@ -10,6 +10,7 @@ import (
 
 	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
+	"geodns/internal/base/storelayout"
 	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/config"
@@ -303,7 +304,7 @@ const maxIneffective = 1024
 // restoreIneffective loads the previous run's warnings about truncated or misnamed steering records, before any
 // file is read. A restart may serve the stored version of a file that has since become unreadable.
 func (ld *Loader) restoreIneffective() {
-	for name, mark := range ld.store.Marks(persist.Ineffective).All() {
+	for name, mark := range ld.store.Marks(storelayout.Ineffective).All() {
 		ld.zones.Edit(name, func(z *zoneState) { z.ineffective = mark.Value })
 	}
 }
@@ -321,7 +322,7 @@ func (ld *Loader) noteIneffective(results []zonedir.Result) {
 	if !changed {
 		return
 	}
-	marks := ld.store.Marks(persist.Ineffective)
+	marks := ld.store.Marks(storelayout.Ineffective)
 	kept := ld.Ineffective()
 	kept = kept[:min(len(kept), plain.MaxListed)]
 	for name := range marks.All() {

@@ -16,6 +16,7 @@ import (
 	"geodns/internal/base/atomicfile"
 	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
+	"geodns/internal/base/storelayout"
 	"geodns/internal/change/publish"
 	"geodns/internal/cluster/role"
 	"geodns/internal/control"
@@ -54,7 +55,7 @@ type exports struct {
 
 // exportDirectory returns where copies are saved before another history replaces them.
 func (ex *exports) exportDirectory() string {
-	return filepath.Join(filepath.Dir(ex.Settings.Start.Store), "exported")
+	return storelayout.Exported.Path(ex.Settings.Start.Store)
 }
 
 // preserveCopy exports what would be lost if next replaced old. Either may be nil.

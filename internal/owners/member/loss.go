@@ -4,6 +4,7 @@ import (
 	"strings"
 	"time"
 
+	"geodns/internal/base/storelayout"
 	"geodns/internal/cluster/role"
 	"geodns/internal/owners/persist"
 )
@@ -13,12 +14,12 @@ import (
 // StoreLoss implements role.Replica.
 func (r *replica) StoreLoss(loss role.Loss) {
 	mark := persist.Mark{Value: loss.At.UTC().Format(time.RFC3339) + " " + loss.Member}
-	r.Store.Marks(persist.Unrecovered).Set(persist.AllZones, mark)
+	r.Store.Marks(storelayout.Unrecovered).Set(persist.AllZones, mark)
 }
 
 // storedLoss returns what StoreLoss has kept, if anything.
 func storedLoss(store *persist.Store) (role.Loss, bool) {
-	mark, _ := store.Marks(persist.Unrecovered).Get(persist.AllZones)
+	mark, _ := store.Marks(storelayout.Unrecovered).Get(persist.AllZones)
 	when, member, _ := strings.Cut(mark.Value, " ")
 	at, err := time.Parse(time.RFC3339, when)
 	return role.Loss{Member: member, At: at}, err == nil
@@ -29,7 +30,7 @@ func (m *Member) ForgetLoss() {
 	if m == nil {
 		return
 	}
-	m.Store.Marks(persist.Unrecovered).Clear(persist.AllZones)
+	m.Store.Marks(storelayout.Unrecovered).Clear(persist.AllZones)
 	if m.takeover != nil {
 		m.takeover.auto.ForgetLoss()
 	}

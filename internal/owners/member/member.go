@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"geodns/internal/base/due"
+	"geodns/internal/base/storelayout"
 	"geodns/internal/change/publish"
 	"geodns/internal/cluster/etcd"
 	"geodns/internal/cluster/fleet"
@@ -97,7 +98,7 @@ type Member struct {
 }
 
 // roleKey is the store's entry for the role: its Value is the term, and By the primary.
-var roleKey = zonestore.Key{Subject: "fleet", Name: "primary", Kind: "role"}
+var roleKey = zonestore.MakeMarkKey(storelayout.Role, "")
 
 // New reads the stored role, and derives the settings from it. It returns nil without fleet.servers.
 // writing is true if this process continues one that was writing as the primary, and carried is from its Carry.

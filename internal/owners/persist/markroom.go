@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 
+	"geodns/internal/base/storelayout"
 	"geodns/internal/dns/wire"
 	"geodns/internal/zonestore"
 )
@@ -15,7 +16,7 @@ import (
 
 // rankedMark is a mark with what decides whether it is stored.
 type rankedMark struct {
-	kind   MarkKind
+	kind   storelayout.Mark
 	zone   wire.Domain
 	name   string // the zone as text, for sorting
 	guards bool   // it protects a secondary's only copy of updates
@@ -26,7 +27,7 @@ type rankedMark struct {
 func leastNeededFirst(a, b rankedMark) int {
 	switch {
 	case a.guards == b.guards:
-		return cmp.Or(cmp.Compare(a.number, b.number), cmp.Compare(b.name, a.name), cmp.Compare(a.kind, b.kind))
+		return cmp.Or(cmp.Compare(a.number, b.number), cmp.Compare(b.name, a.name), cmp.Compare(a.kind.Kind, b.kind.Kind))
 	case a.guards:
 		return 1
 	}
@@ -34,12 +35,12 @@ func leastNeededFirst(a, b rankedMark) int {
 }
 
 // surplus returns the least needed marks, as many as exceed the limit.
-func (st *Store) surplus(kind MarkKind, marks map[wire.Domain]numberedMark, limit int) (list []rankedMark) {
+func (st *Store) surplus(kind storelayout.Mark, marks map[wire.Domain]numberedMark, limit int) (list []rankedMark) {
 	if len(marks) <= limit {
 		return nil
 	}
 	for zone, mark := range marks {
-		list = append(list, rankedMark{kind, zone, storedName(zone), kind == Diverged && st.guardsUpdates(zone, mark.Mark), mark.number})
+		list = append(list, rankedMark{kind, zone, storedName(zone), kind == storelayout.Diverged && st.guardsUpdates(zone, mark.Mark), mark.number})
 	}
 	slices.SortFunc(list, leastNeededFirst)
 	return list[:len(list)-limit]
@@ -69,29 +70,29 @@ func (st *Store) replaceMakingRoom(put []zonestore.Entry, forget []zonestore.Key
 	if err != nil {
 		return err
 	}
-	kinds, layouts := st.markTable().kinds, markLayouts()
+	kinds, quotas := st.markTable().kinds, markQuotas()
 	var dropped []rankedMark
 	for kind, m := range kinds {
 		stored := make(map[wire.Domain]numberedMark, len(m.stored))
 		for zone, mark := range m.stored {
 			stored[zone] = numberedMark{Mark: mark}
 		}
-		dropped = append(dropped, st.surplus(kind, stored, layouts[kind].max)...)
+		dropped = append(dropped, st.surplus(kind, stored, quotas[kind].max)...)
 	}
 	slices.SortFunc(dropped, leastNeededFirst)
 	dropped = dropped[:min(len(dropped), excess)]
 	forget = slices.Clone(forget)
 	for _, x := range dropped {
-		forget = append(forget, layouts[x.kind].key(x.kind, x.zone))
+		forget = append(forget, makeMarkKey(x.kind, x.zone))
 	}
 	if err := st.DB.ReplaceEntries(put, forget); err != nil {
 		return err
 	}
 	for _, x := range dropped {
-		m, layout := kinds[x.kind], layouts[x.kind]
+		m, quota := kinds[x.kind], quotas[x.kind]
 		delete(m.stored, x.zone)
 		if !m.warned {
-			st.Log.Warn(layout.loss, "event", layout.event, "limit", layout.max)
+			st.Log.Warn(quota.loss, "event", quota.event, "limit", quota.max)
 			m.warned = true
 		}
 	}

@@ -9,98 +9,70 @@ import (
 
 	"geodns/internal/base/due"
 	"geodns/internal/base/plain"
+	"geodns/internal/base/storelayout"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/zonestore"
 )
 
-// MarkKind names a fact about a zone that outlasts a restart. It is the Kind of the stored entry.
-type MarkKind string
-
-// The kinds of marks. The owner that sets a mark also clears it once it no longer applies.
-const (
-	// Diverged holds a secondary's serial that this server never sent. The prefix "moved " says that changes may pass it.
-	Diverged MarkKind = "diverged"
-	// Recovered holds the serial of the copy that a zone's drains were recovered from.
-	Recovered MarkKind = "recovered"
-	// Replaced holds the serial of a secondary's copy, and the serial that has overwritten it.
-	Replaced MarkKind = "replaced"
-	// Unlisted marks a file whose zone was not served at the promotion.
-	Unlisted MarkKind = "unlisted"
-	// Ineffective holds the warning about a file's truncated or misnamed steering records.
-	Ineffective MarkKind = "ineffective"
-	// Forced holds the serial of a consumed catalog whose next version may exceed the limits.
-	Forced MarkKind = "forced"
-	// FilesMissing is set for AllZones while removals are blocked because too many files have disappeared.
-	FilesMissing MarkKind = "missing"
-	// Strips holds, for AllZones, the fingerprint of the peers that get stripped zones.
-	Strips MarkKind = "strip"
-	// Unrecovered holds, for AllZones, when acknowledged updates were found to be lost, and on which member.
-	Unrecovered MarkKind = "unrecovered"
-	// DrainFates holds, for the zone of some drains, whether edits have removed or renamed their sites and nodes.
-	DrainFates MarkKind = "fates"
-)
-
 // AllZones takes the place of the zone in a mark about the whole server.
 const AllZones wire.Domain = ""
 
-// markLayout says how a kind of mark is stored. Other releases read the keys.
-type markLayout struct {
-	subject, name string // of the key; an empty name stands for the zone
+// markQuota says how many marks of a kind are stored.
+type markQuota struct {
 	// max limits the stored marks. They share the store's entries with drains, which must always have room.
 	max int
 	// event and loss are logged if a mark cannot be stored.
 	event, loss string
 }
 
-func markLayouts() map[MarkKind]markLayout {
-	return map[MarkKind]markLayout{
-		Diverged: {
-			subject: "peers", name: "serial", max: 1800, event: "serial-store-failed",
+func markQuotas() map[storelayout.Mark]markQuota {
+	return map[storelayout.Mark]markQuota{
+		storelayout.Diverged: {
+			max: 1800, event: "serial-store-failed",
 			loss: "cannot store the serials of all diverged zones: resolve the conflicts before the next restart",
 		},
-		Recovered: {
-			subject: "peers", name: "drains", max: 979, event: "recovery-store-failed",
+		storelayout.Recovered: {
+			max: 979, event: "recovery-store-failed",
 			loss: "cannot store for all zones that their drains were recovered: a restart may recover cancelled drains again",
 		},
-		Replaced: {
-			subject: "peers", name: "versions", max: 20, event: "replaced-versions-store-failed",
+		storelayout.Replaced: {
+			max: 20, event: "replaced-versions-store-failed",
 			loss: "cannot store all warnings about replaced versions: geodns status may omit some after a restart",
 		},
-		Unlisted: {
-			subject: "file", max: 1000, event: "held-files-store-failed",
+		storelayout.Unlisted: {
+			max: 1000, event: "held-files-store-failed",
 			loss: "cannot store all held zone files: a restart may load them",
 		},
-		Ineffective: {
-			subject: "file", name: "steering", max: plain.MaxListed, event: "steering-warnings-store-failed",
+		storelayout.Ineffective: {
+			max: plain.MaxListed, event: "steering-warnings-store-failed",
 			loss: "cannot store steering warnings: geodns status may omit them after a restart",
 		},
-		Forced: {
-			subject: "catalog", max: 50, event: "forced-catalog-store-failed",
+		storelayout.Forced: {
+			max: 50, event: "forced-catalog-store-failed",
 			loss: "cannot store all forced catalog changes: repeat geodns reload --force after a restart (with fleet.relay-commands, add --local)",
 		},
-		FilesMissing: {
-			subject: "directory", name: "zones", max: 1, event: "missing-files-store-failed",
+		storelayout.FilesMissing: {
+			max: 1, event: "missing-files-store-failed",
 			loss: "cannot store whether zone files are missing: restore any missing files before the next restart",
 		},
-		Strips: {
-			subject: "peers", name: "transfer.allow", max: 1, event: "strip-store-failed",
+		storelayout.Strips: {
+			max: 1, event: "strip-store-failed",
 			loss: "cannot store the transfer.allow settings: zones may get new serials at the next start",
 		},
-		DrainFates: {
-			subject: "file", name: "drains", max: 20, event: "drain-fates-store-failed",
+		storelayout.DrainFates: {
+			max: 20, event: "drain-fates-store-failed",
 			loss: "cannot store which drained nodes were removed: after a restart, geodns status may warn about their drains",
 		},
-		Unrecovered: {
-			subject: "peers", name: "updates", max: 1, event: "loss-store-failed",
+		storelayout.Unrecovered: {
+			max: 1, event: "loss-store-failed",
 			loss: "cannot store that acknowledged updates were lost: geodns status may omit that after a restart",
 		},
 	}
 }
 
-func (l markLayout) key(kind MarkKind, zone wire.Domain) zonestore.Key {
-	name := storedName(zone)
-	return zonestore.Key{Zone: name, Subject: l.subject, Name: cmp.Or(l.name, name), Kind: string(kind)}
+func makeMarkKey(kind storelayout.Mark, zone wire.Domain) zonestore.Key {
+	return zonestore.MakeMarkKey(kind, storedName(zone))
 }
 
 // storedName returns the text that stands for a zone in a key. AllZones must differ from the root zone.
@@ -111,7 +83,7 @@ func storedName(zone wire.Domain) string {
 	return zone.String()
 }
 
-// Mark is one fact about one zone.
+// Mark is one fact about one zone. The service that sets a mark also clears it once it no longer applies.
 type Mark struct {
 	Value string
 	Until time.Time // for its owner to check
@@ -141,22 +113,22 @@ type numberedMark struct {
 // markTable holds all kinds, which are read on first use.
 type markTable struct {
 	read    sync.Once
-	kinds   map[MarkKind]*Marks
+	kinds   map[storelayout.Mark]*Marks
 	changed due.Signal
 	writing sync.Mutex
 }
 
 // Marks returns the marks of a kind. It must not be called before Open.
-func (st *Store) Marks(kind MarkKind) *Marks { return st.markTable().kinds[kind] }
+func (st *Store) Marks(kind storelayout.Mark) *Marks { return st.markTable().kinds[kind] }
 
 func (st *Store) markTable() *markTable {
 	t := &st.marks
 	t.read.Do(func() {
 		t.changed = due.NewSignal()
-		t.kinds = map[MarkKind]*Marks{}
-		for kind := range markLayouts() {
+		t.kinds = map[storelayout.Mark]*Marks{}
+		for kind := range markQuotas() {
 			m := &Marks{changed: t.changed, all: map[wire.Domain]numberedMark{}, stored: map[wire.Domain]Mark{}}
-			for _, e := range st.Entries(string(kind)) {
+			for _, e := range st.Entries(kind.Kind) {
 				apex := zonefile.Apex(e.Zone)
 				m.stored[apex] = Mark{e.Value, e.Until}
 				m.all[apex] = numberedMark{Mark: m.stored[apex]}
@@ -232,19 +204,19 @@ func (st *Store) SaveMarks() (err error) {
 	t := st.markTable()
 	t.writing.Lock()
 	defer t.writing.Unlock()
-	for kind, layout := range markLayouts() {
-		err = cmp.Or(st.saveKind(t.kinds[kind], kind, layout), err)
+	for kind, quota := range markQuotas() {
+		err = cmp.Or(st.saveKind(t.kinds[kind], kind, quota), err)
 	}
 	return err
 }
 
-func (st *Store) saveKind(m *Marks, kind MarkKind, layout markLayout) (err error) {
+func (st *Store) saveKind(m *Marks, kind storelayout.Mark, quota markQuota) (err error) {
 	all, changed := m.takeChanged()
 	if !changed {
 		return nil
 	}
 	total := len(all)
-	limit := max(layout.max, len(m.stored)) // a longer list from release 1.1 may only shrink
+	limit := max(quota.max, len(m.stored)) // a longer list from release 1.1 may only shrink
 	for _, x := range st.surplus(kind, all, limit) {
 		delete(all, x.zone)
 	}
@@ -256,12 +228,12 @@ func (st *Store) saveKind(m *Marks, kind MarkKind, layout markLayout) (err error
 	var forget []zonestore.Key
 	for zone, mark := range wanted {
 		if was, ok := m.stored[zone]; !ok || was != mark {
-			put = append(put, zonestore.Entry{Key: layout.key(kind, zone), Value: mark.Value, Until: mark.Until})
+			put = append(put, zonestore.Entry{Key: makeMarkKey(kind, zone), Value: mark.Value, Until: mark.Until})
 		}
 	}
 	for zone := range m.stored {
 		if _, ok := wanted[zone]; !ok {
-			forget = append(forget, layout.key(kind, zone))
+			forget = append(forget, makeMarkKey(kind, zone))
 		}
 	}
 	if len(put)+len(forget) > 0 {
@@ -278,9 +250,9 @@ func (st *Store) saveKind(m *Marks, kind MarkKind, layout markLayout) (err error
 	switch {
 	case m.warned:
 	case err != nil:
-		st.Log.Warn(layout.loss, "event", layout.event, "error", err)
+		st.Log.Warn(quota.loss, "event", quota.event, "error", err)
 	case total > limit:
-		st.Log.Warn(layout.loss, "event", layout.event, "limit", limit)
+		st.Log.Warn(quota.loss, "event", quota.event, "limit", limit)
 	}
 	m.warned = err != nil || total > limit
 	return err

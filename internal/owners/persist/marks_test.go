@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"geodns/internal/base/storelayout"
 	"geodns/internal/change/publish"
 	"geodns/internal/config"
 	"geodns/internal/dns/wire"
@@ -23,8 +24,8 @@ import (
 func TestMarksLeaveRoomForDrains(t *testing.T) {
 	const role = 1
 	room := zonestore.MaxEntries - maxStoredFailovers - maxStoredDefaults - role
-	for _, layout := range markLayouts() {
-		room -= layout.max
+	for _, quota := range markQuotas() {
+		room -= quota.max
 	}
 	if room < steer.MaxDrains {
 		t.Errorf("marks and failovers leave room for %d drains, want at least %d", room, steer.MaxDrains)
@@ -41,7 +42,7 @@ func TestManyMarks(t *testing.T) {
 	var log strings.Builder
 	s := stateWithUpdates(t, slog.New(slog.NewTextHandler(&log, nil)))
 	const zones = 10_020
-	marks := s.Marks(Diverged)
+	marks := s.Marks(storelayout.Diverged)
 	for i := range zones {
 		marks.Set(zoneName(i), Mark{Value: "7"})
 	}
@@ -57,7 +58,7 @@ func TestManyMarks(t *testing.T) {
 	if err := s.SaveMarks(); err != nil {
 		t.Fatal(err)
 	}
-	if got := restarted(s.Store).Marks(Diverged).All(); len(got) != 1 || got[zoneName(0)].Value != "7" {
+	if got := restarted(s.Store).Marks(storelayout.Diverged).All(); len(got) != 1 || got[zoneName(0)].Value != "7" {
 		t.Errorf("after the other zones were repaired, %d marks are stored, want only that of %s", len(got), zoneName(0).String())
 	}
 }
@@ -86,31 +87,31 @@ func stateWithUpdates(t *testing.T, log *slog.Logger) *stateStore {
 func TestStoreFilledByOlderRelease(t *testing.T) {
 	var log strings.Builder
 	s := stateWithUpdates(t, slog.New(slog.NewTextHandler(&log, nil)))
-	full := []zonestore.Entry{{Key: markLayouts()[Diverged].key(Diverged, zonefile.Apex(lastZone)), Value: "7"}}
+	full := []zonestore.Entry{{Key: makeMarkKey(storelayout.Diverged, zonefile.Apex(lastZone)), Value: "7"}}
 	for i := 1; i < zonestore.MaxEntries; i++ {
-		full = append(full, zonestore.Entry{Key: markLayouts()[Diverged].key(Diverged, zoneName(i)), Value: "7"})
+		full = append(full, zonestore.Entry{Key: makeMarkKey(storelayout.Diverged, zoneName(i)), Value: "7"})
 	}
 	if err := s.DB.ReplaceEntries(full, nil); err != nil {
 		t.Fatal(err)
 	}
 	wantStored := func(after string, err error, want int) {
 		t.Helper()
-		got := restarted(s.Store).Marks(Diverged).All()
+		got := restarted(s.Store).Marks(storelayout.Diverged).All()
 		if _, guarded := got[zonefile.Apex(lastZone)]; err != nil || len(got) != want || !guarded {
 			t.Fatalf("after %s (error: %v), %d marks are stored, want %d; that of %s is among them: %t", after, err, len(got), want, lastZone, guarded)
 		}
 	}
 	wantStored("the start", s.SaveMarks(), len(full))
-	s.Marks(Diverged).Clear(zoneName(1))
+	s.Marks(storelayout.Diverged).Clear(zoneName(1))
 	wantStored("a repair", s.SaveMarks(), len(full)-1)
 	drains := []health.Drain{{Name: "ams"}, {Name: "lon"}, {Name: "nyc"}}
 	wantStored("three drains", s.Save(conditions.SavedState{Drains: drains}), len(full)-3)
-	s.Marks(Strips).Set(AllZones, Mark{Value: "1"})
+	s.Marks(storelayout.Strips).Set(AllZones, Mark{Value: "1"})
 	wantStored("a mark of another kind", s.SaveMarks(), len(full)-4)
-	s.Marks(Diverged).Set(zonefile.Apex("new.example."), Mark{Value: "7"})
+	s.Marks(storelayout.Diverged).Set(zonefile.Apex("new.example."), Mark{Value: "7"})
 	wantStored("a new divergence", s.SaveMarks(), len(full)-4)
-	if n := strings.Count(log.String(), "serial-store-failed"); n != 1 || len(s.Marks(Diverged).All()) != len(full) {
-		t.Errorf("got %d warnings and %d marks in memory, want 1 and %d", n, len(s.Marks(Diverged).All()), len(full))
+	if n := strings.Count(log.String(), "serial-store-failed"); n != 1 || len(s.Marks(storelayout.Diverged).All()) != len(full) {
+		t.Errorf("got %d warnings and %d marks in memory, want 1 and %d", n, len(s.Marks(storelayout.Diverged).All()), len(full))
 	}
 }
 
@@ -128,7 +129,25 @@ func TestTooManyDrains(t *testing.T) {
 	}
 }
 
-// The keys are those of release 1.1.
+// findMark returns the table's mark of a kind, or the zero value.
+func findMark(kind string) storelayout.Mark {
+	for _, item := range storelayout.ListItems() {
+		if item.Mark.Kind == kind {
+			return item.Mark
+		}
+	}
+	return storelayout.Mark{}
+}
+
+func TestEachMarkIsListed(t *testing.T) {
+	for mark := range markQuotas() {
+		if got := findMark(mark.Kind); got != mark {
+			t.Errorf("storelayout lists %+v, want %+v", got, mark)
+		}
+	}
+}
+
+// The keys are those of release 1.6.
 func TestKeysOfMarks(t *testing.T) {
 	const zone = "a.example."
 	until := time.UnixMicro(1_800_000_000_000_000).UTC()
@@ -140,14 +159,17 @@ func TestKeysOfMarks(t *testing.T) {
 		{Zone: zone, Subject: "catalog", Name: zone, Kind: "forced"},
 		{Subject: "directory", Name: "zones", Kind: "missing"},
 		{Subject: "peers", Name: "transfer.allow", Kind: "strip"},
+		{Zone: zone, Subject: "peers", Name: "versions", Kind: "replaced"},
+		{Zone: zone, Subject: "file", Name: "drains", Kind: "fates"},
+		{Subject: "peers", Name: "updates", Kind: "unrecovered"},
 	} {
 		s := testState(t, slog.New(slog.DiscardHandler), monitor.New(monitor.Options{}))
-		s.Marks(MarkKind(key.Kind)).Set(zonefile.Apex(key.Zone), Mark{"7", until})
+		s.Marks(findMark(key.Kind)).Set(zonefile.Apex(key.Zone), Mark{"7", until})
 		err := s.SaveMarks()
 		if got := s.Entries(key.Kind); err != nil || len(got) != 1 || got[0].Key != key || got[0].Value != "7" {
 			t.Errorf("the mark is stored as %+v (%v), want the key %+v", got, err, key)
 		}
-		if got, _ := restarted(s.Store).Marks(MarkKind(key.Kind)).Get(zonefile.Apex(key.Zone)); got.Value != "7" || !got.Until.Equal(until) {
+		if got, _ := restarted(s.Store).Marks(findMark(key.Kind)).Get(zonefile.Apex(key.Zone)); got.Value != "7" || !got.Until.Equal(until) {
 			t.Errorf("the mark %s is read as %+v, want 7 until %v", key.Kind, got, until)
 		}
 	}

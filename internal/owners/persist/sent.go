@@ -6,6 +6,7 @@ import (
 
 	"geodns/internal/base/atomicfile"
 	"geodns/internal/base/osfile"
+	"geodns/internal/base/storelayout"
 )
 
 // sentFile lies beside the store, and holds what the secondaries were sent before a clean stop. It is complete only while
@@ -16,7 +17,7 @@ type sentFile struct {
 	Zones json.RawMessage `json:"zones"`
 }
 
-func (st *Store) sentPath() string { return st.Settings.Start.Store + ".sent" }
+func (st *Store) sentPath() string { return storelayout.Sent.Path(st.Settings.Start.Store) }
 
 // KeepSent makes Close save the result of encode. It returns what was last saved, or nil. complete is true if Close
 // has saved that, and the store is untouched since.

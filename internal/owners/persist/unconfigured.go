@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"geodns/internal/base/storelayout"
 	"geodns/internal/change/publish"
 	"geodns/internal/zonestore"
 )
@@ -13,7 +14,7 @@ import (
 // that changes to the list must keep answering, though, and only unconfiguredKey tells the two apart.
 
 // unconfiguredKey is stored if the last process started in that way.
-var unconfiguredKey = zonestore.Key{Subject: "directory", Name: "zones", Kind: "unconfigured"}
+var unconfiguredKey = zonestore.MakeMarkKey(storelayout.Unconfigured, "")
 
 // NoteUnconfigured stores or deletes unconfiguredKey, once the zones are loaded at startup.
 func (st *Store) NoteUnconfigured() {

@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"geodns/internal/base/due"
+	"geodns/internal/base/storelayout"
 	"geodns/internal/change/publish"
 	"geodns/internal/change/update"
 	"geodns/internal/dns/wire"
@@ -110,10 +111,10 @@ func New(parts *owners.Parts, store *persist.Store, write func(io.Writer, *zone.
 	})
 	pr.Catalog = &Catalog{Parts: parts, pr: pr, store: store, outdated: due.NewSignal()}
 	pr.relay = update.NewRelay(pr.Reached)
-	pr.diverged = serialMarks{Marks: store.Marks(persist.Diverged)}
-	pr.passable = serialMarks{Marks: store.Marks(persist.Diverged), prefix: "moved "}
-	pr.recovered = serialMarks{Marks: store.Marks(persist.Recovered)}
-	pr.replaced = store.Marks(persist.Replaced)
+	pr.diverged = serialMarks{Marks: store.Marks(storelayout.Diverged)}
+	pr.passable = serialMarks{Marks: store.Marks(storelayout.Diverged), prefix: "moved "}
+	pr.recovered = serialMarks{Marks: store.Marks(storelayout.Recovered)}
+	pr.replaced = store.Marks(storelayout.Replaced)
 	for _, apex := range slices.Concat(pr.diverged.apexes(), pr.recovered.apexes()) {
 		pr.clearPassedMarks(apex) // release 1.1 kept them all
 	}
@@ -122,7 +123,7 @@ func New(parts *owners.Parts, store *persist.Store, write func(io.Writer, *zone.
 	pr.ledger = newLedgers(store.KeepSent(pr.encodeLedgers))
 	pr.saved = savedCopies{log: pr.Log, write: write}
 	if path := pr.Settings.Start.Store; path != "" {
-		pr.saved.dir, _ = filepath.Abs(filepath.Join(filepath.Dir(path), "exported", "secondaries"))
+		pr.saved.dir, _ = filepath.Abs(storelayout.SecondaryCopies.Path(path))
 	}
 	pr.briefer = newBriefer(pr)
 	pr.notifier = notify.New(notify.Options{Settings: pr.Settings, Log: pr.Log})

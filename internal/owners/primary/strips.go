@@ -7,6 +7,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"geodns/internal/base/storelayout"
 	"geodns/internal/change/publish"
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
@@ -70,7 +71,7 @@ func peersOverlap(a, b transfer.Peer) bool {
 // the result of the previous call, or "" on the first.
 func (pr *Primary) applyStripChanges(before string, r *settings.Zones) (now string) {
 	now = viewsFingerprint(r, pr.Settings.Config().Catalog.Produce)
-	marks := pr.store.Marks(persist.Strips)
+	marks := pr.store.Marks(storelayout.Strips)
 	if before == "" {
 		stored, _ := marks.Get(persist.AllZones)
 		before = stored.Value

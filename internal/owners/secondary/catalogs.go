@@ -11,6 +11,7 @@ import (
 	"geodns/internal/base/limit"
 	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
+	"geodns/internal/base/storelayout"
 	"geodns/internal/config"
 	"geodns/internal/dns/catalog"
 	"geodns/internal/dns/wire"
@@ -185,7 +186,7 @@ func (sec *Secondary) setForced(apex wire.Domain) error {
 		return nil
 	}
 	mark := persist.Mark{Value: forcedValue(c), Until: time.Now().Add(forcedLifetime)}
-	sec.store.Marks(persist.Forced).Set(apex, mark)
+	sec.store.Marks(storelayout.Forced).Set(apex, mark)
 	return sec.store.SaveMarks()
 }
 
@@ -193,7 +194,7 @@ func (sec *Secondary) setForced(apex wire.Domain) error {
 func (sec *Secondary) endForced(apex wire.Domain) {
 	if sec.catalogs[apex].forced {
 		sec.edit(apex, func(c *consumed) { c.forced = false })
-		sec.store.Marks(persist.Forced).Clear(apex)
+		sec.store.Marks(storelayout.Forced).Clear(apex)
 		_ = sec.store.SaveMarks() // else restoreForced clears it once the catalog has changed
 	}
 }
@@ -202,7 +203,7 @@ func (sec *Secondary) endForced(apex wire.Domain) {
 func (sec *Secondary) restoreForced() {
 	sec.mu.Lock()
 	defer sec.mu.Unlock()
-	marks := sec.store.Marks(persist.Forced)
+	marks := sec.store.Marks(storelayout.Forced)
 	for name, s := range marks.All() {
 		if c := sec.catalogs[name].last; c != nil && s.Value == forcedValue(c) && time.Now().Before(s.Until) {
 			sec.edit(name, func(c *consumed) { c.forced = true })

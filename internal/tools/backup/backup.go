@@ -20,6 +20,7 @@ import (
 	"geodns/internal/base/atomicfile"
 	"geodns/internal/base/lists"
 	"geodns/internal/base/osfile"
+	"geodns/internal/base/storelayout"
 	"geodns/internal/config"
 	"geodns/internal/control"
 )
@@ -127,11 +128,10 @@ func sources(configFile string) (c *config.Config, paths []string, err error) {
 	if _, err := os.Stat(filepath.Join(dir, ".git")); err == nil || filepath.Base(dir) == "geodns" {
 		paths = append(paths, dir) // any other directory may be /etc, or a home
 	}
-	if c.Store != "" {
-		paths = append(paths, filepath.Join(filepath.Dir(c.Store), "exported"))
-		paths = append(paths, c.DelegationsFile())
-		// Without the token, restored servers would found a new etcd unasked. etcd's data must never be restored.
-		paths = append(paths, filepath.Join(c.EtcdDirectory(), config.EtcdTokenFile))
+	for _, file := range storelayout.ListFiles(storelayout.Copied) {
+		if c.Store != "" && file != storelayout.Keys { // the configuration says where the keys are
+			paths = append(paths, file.Path(c.Store))
+		}
 	}
 	return c, slices.Insert(paths, 0, c.KeyDirectory()), nil
 }
@@ -158,11 +158,12 @@ func (a *archive) addStore(size int64, contents io.Reader) error {
 	if a.store, err = os.Lstat(store.path); err != nil {
 		return err
 	}
-	return cmp.Or(
-		a.addEntry(filepath.Dir(a.config.Store)),
-		a.add(path, a.store, size, contents),
-		a.add(path+".serials", a.store, 0, contents), // newer serials that a restore left in place would make the store look damaged
-	)
+	err = cmp.Or(a.addEntry(filepath.Dir(a.config.Store)), a.add(path, a.store, size, contents))
+	// Newer serials that a restore left in place would make the store look damaged.
+	for _, file := range storelayout.ListFiles(storelayout.Emptied) {
+		err = cmp.Or(err, a.add(file.Path(path), a.store, 0, contents))
+	}
+	return err
 }
 
 // addTree adds a file or directory if it exists, and its target if it is a link.
@@ -186,16 +187,16 @@ func (a *archive) addTree(path string) error {
 	return err
 }
 
-// omits reports whether a path is the query log, the machine's name, or a record of what was answered, sent or
-// taken out of routing, which a restore would make false.
-func (a *archive) omits(path string) bool {
-	c := a.config
-	omitted := []string{
-		c.Dnstap.File, c.NameFile(), c.Store + ".answers", c.Store + ".notified", c.Store + ".sent",
-		cmp.Or(c.Store, c.Control) + ".withdrawn",
+// listOmitted returns the query log, and the files that a restore would make false.
+func listOmitted(c *config.Config) []string {
+	paths := []string{c.Dnstap.File, c.WithdrawnFile()} // that file exists even without a store
+	for _, file := range storelayout.ListFiles(storelayout.Omitted) {
+		paths = append(paths, file.Path(c.Store))
 	}
-	return slices.Contains(omitted, path)
+	return paths
 }
+
+func (a *archive) omits(path string) bool { return slices.Contains(listOmitted(a.config), path) }
 
 // warnOfLink turns a linkError into a warning, because the rest of the backup is still worth having.
 func (a *archive) warnOfLink(err error) error {

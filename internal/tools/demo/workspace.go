@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"geodns/internal/base/storelayout"
 	"geodns/internal/config"
 )
 
@@ -125,8 +126,12 @@ func (w *workspace) acquire() (err error) {
 // from the walkthrough.
 func (w *workspace) clear() {
 	_ = os.Remove(w.zone()) // the file may not exist
-	for _, name := range []string{storeFile, storeFile + ".serials", storeFile + ".answers", storeFile + ".sent", demoSocket, "keys", "exported"} {
-		_ = os.RemoveAll(w.path(name))
+	_ = os.RemoveAll(w.path(demoSocket))
+	_ = os.RemoveAll(w.path(storeFile))
+	for _, item := range storelayout.ListItems() {
+		if item.File != "" {
+			_ = os.RemoveAll(item.File.Path(w.path(storeFile)))
+		}
 	}
 	for _, s := range nameServers() {
 		_ = os.RemoveAll(w.path(s.Name))
