@@ -254,7 +254,7 @@ world: ## regenerate the built-in geography from DB-IP City Lite (DBIP=FILES), D
 
 ATLAS ?= node_modules/world-atlas
 land: ## regenerate the status page's map from npm's world-atlas (ATLAS=DIR)
-	$(GO) run ./internal/operate/page/mkland $(ATLAS)/land-110m.json internal/operate/page/assets/land.html
+	$(GO) run ./internal/status/page/mkland $(ATLAS)/land-110m.json internal/status/page/assets/land.html
 
 pictures: ## regenerate docs/pictures from a running server
 	scripts/deps

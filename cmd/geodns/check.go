@@ -11,11 +11,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"geodns/internal/analyze/check"
+	"geodns/internal/analyze/offline"
 	"geodns/internal/base/plain"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
-	"geodns/internal/operate/check"
-	"geodns/internal/operate/offline"
 	"geodns/internal/tools/clone"
 )
 

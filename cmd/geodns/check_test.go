@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"geodns/internal/analyze/check"
 	"geodns/internal/dns/zonefile"
-	"geodns/internal/operate/check"
 
 	"github.com/google/go-cmp/cmp"
 )

@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"geodns/internal/operate/check"
-	"geodns/internal/operate/offline"
+	"geodns/internal/analyze/check"
+	"geodns/internal/analyze/offline"
 )
 
 // This file decides which configuration geodns check reads, and how strictly.

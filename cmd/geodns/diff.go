@@ -9,11 +9,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"geodns/internal/operate/forecast"
-	"geodns/internal/operate/inspect"
-	"geodns/internal/operate/offline"
-	"geodns/internal/operate/querylog"
-	"geodns/internal/operate/review"
+	"geodns/internal/analyze/forecast"
+	"geodns/internal/analyze/inspect"
+	"geodns/internal/analyze/offline"
+	"geodns/internal/analyze/querylog"
+	"geodns/internal/analyze/review"
 )
 
 type diffFlags struct {

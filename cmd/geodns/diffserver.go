@@ -19,12 +19,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"geodns/internal/analyze/offline"
+	"geodns/internal/analyze/review/live"
 	"geodns/internal/base/child"
 	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
 	"geodns/internal/change/zonedir"
-	"geodns/internal/operate/offline"
-	"geodns/internal/operate/review/live"
 )
 
 // serverSyntax excludes git's names for HEAD and its relatives: @, @~1, @^, @{u} and @:PATH.

@@ -12,8 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"geodns/internal/operate/offline"
-	"geodns/internal/operate/review/live"
+	"geodns/internal/analyze/offline"
+	"geodns/internal/analyze/review/live"
 	"geodns/tests/harness"
 	"geodns/tests/harness/needs"
 )

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"geodns/internal/analyze/review"
 	"geodns/internal/base/plain"
-	"geodns/internal/operate/review"
 )
 
 // diffPrinter prints a Diff as text or Markdown.

@@ -8,11 +8,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"geodns/internal/analyze/drill"
+	"geodns/internal/analyze/forecast"
+	"geodns/internal/analyze/offline"
+	"geodns/internal/analyze/querylog"
 	"geodns/internal/control"
-	"geodns/internal/operate/drill"
-	"geodns/internal/operate/forecast"
-	"geodns/internal/operate/offline"
-	"geodns/internal/operate/querylog"
 )
 
 func newDrill() *cobra.Command {

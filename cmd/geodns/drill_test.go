@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"geodns/internal/analyze/drill"
 	"geodns/internal/control"
-	"geodns/internal/operate/drill"
 	"geodns/tests/harness"
 )
 

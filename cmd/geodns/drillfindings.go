@@ -10,9 +10,9 @@ import (
 
 	"golang.org/x/term"
 
+	"geodns/internal/analyze/drill"
 	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
-	"geodns/internal/operate/drill"
 )
 
 // This file words the findings of a plan, and fits the plan on a screen.

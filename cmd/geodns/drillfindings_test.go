@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"geodns/internal/operate/drill"
+	"geodns/internal/analyze/drill"
 	"geodns/tests/harness"
 )
 

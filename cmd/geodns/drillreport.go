@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"geodns/internal/analyze/drill"
 	"geodns/internal/base/plain"
-	"geodns/internal/operate/drill"
 )
 
 // reportRows is how many names a long report has on a terminal. A row with a long name wraps.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"geodns/internal/operate/drill"
+	"geodns/internal/analyze/drill"
 )
 
 func TestReportFitsOneScreen(t *testing.T) {

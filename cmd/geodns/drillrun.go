@@ -13,9 +13,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"geodns/internal/analyze/drill"
 	"geodns/internal/base/plain"
 	"geodns/internal/control"
-	"geodns/internal/operate/drill"
 )
 
 type drillRun struct {

@@ -6,11 +6,11 @@ import (
 	"strings"
 	"time"
 
+	"geodns/internal/analyze/drill"
+	"geodns/internal/analyze/querylog"
 	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
 	"geodns/internal/control"
-	"geodns/internal/operate/drill"
-	"geodns/internal/operate/querylog"
 )
 
 // maxCountries is the maximum number of countries listed on one line.

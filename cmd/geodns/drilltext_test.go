@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"geodns/internal/operate/drill"
+	"geodns/internal/analyze/drill"
 )
 
 // Regression: long lists ended with "--all lists them", but drills have no such flag.

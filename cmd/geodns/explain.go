@@ -11,12 +11,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"geodns/internal/analyze/offline"
+	"geodns/internal/analyze/summary"
 	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/control"
-	"geodns/internal/operate/offline"
-	"geodns/internal/operate/summary"
 	"geodns/internal/resolver/explain"
 )
 

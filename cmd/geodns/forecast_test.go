@@ -11,9 +11,9 @@ import (
 	"strings"
 	"testing"
 
+	"geodns/internal/analyze/drill"
+	"geodns/internal/analyze/review"
 	"geodns/internal/geo/coverage"
-	"geodns/internal/operate/drill"
-	"geodns/internal/operate/review"
 	"geodns/tests/harness/suite"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"geodns/internal/operate/querylog"
+	"geodns/internal/analyze/querylog"
 	"geodns/tests/harness"
 )
 

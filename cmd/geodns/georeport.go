@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 
+	"geodns/internal/analyze/forecast"
+	"geodns/internal/analyze/offline"
 	"geodns/internal/base/plain"
 	"geodns/internal/config"
 	"geodns/internal/dns/wire"
@@ -18,8 +20,6 @@ import (
 	"geodns/internal/geo/coverage"
 	"geodns/internal/geo/place"
 	"geodns/internal/geo/towns"
-	"geodns/internal/operate/forecast"
-	"geodns/internal/operate/offline"
 	"geodns/internal/owners/geography"
 	"geodns/internal/steer"
 	"geodns/internal/steer/ranking"

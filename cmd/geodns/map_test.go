@@ -19,10 +19,10 @@ import (
 
 	gocmp "github.com/google/go-cmp/cmp"
 
+	"geodns/internal/analyze/offline"
 	"geodns/internal/config"
 	"geodns/internal/geo"
 	"geodns/internal/geo/country"
-	"geodns/internal/operate/offline"
 	"geodns/internal/owners/geography"
 	"geodns/internal/resolver/explain"
 	"geodns/tests/harness"

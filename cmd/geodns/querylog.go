@@ -15,11 +15,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"geodns/internal/analyze/querylog"
 	"geodns/internal/base/problem"
 	"geodns/internal/config"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/geo"
-	"geodns/internal/operate/querylog"
 	"geodns/internal/owners/geography"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"geodns/internal/operate/querylog"
+	"geodns/internal/analyze/querylog"
 	"geodns/tests/harness"
 )
 

@@ -11,10 +11,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"geodns/internal/analyze/offline"
 	"geodns/internal/base/plain"
 	"geodns/internal/config"
 	"geodns/internal/control"
-	"geodns/internal/operate/offline"
 )
 
 const defaultConfig = "/etc/geodns/geodns.yaml"

@@ -14,7 +14,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"geodns/internal/operate/review"
+	"geodns/internal/analyze/review"
 	"geodns/tests/harness"
 	"geodns/tests/harness/suite"
 )

@@ -11,9 +11,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"geodns/internal/analyze/offline"
+	"geodns/internal/analyze/review"
 	"geodns/internal/base/plain"
-	"geodns/internal/operate/offline"
-	"geodns/internal/operate/review"
 )
 
 type testFlags struct {

@@ -1,9 +1,9 @@
 package daemon
 
 import (
+	"geodns/internal/analyze/inspect"
 	"geodns/internal/change/publish"
 	"geodns/internal/dns/zone"
-	"geodns/internal/operate/inspect"
 	"geodns/internal/owners/aliases"
 	"geodns/internal/owners/files"
 	"geodns/internal/owners/keys"

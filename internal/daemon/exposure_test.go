@@ -10,10 +10,10 @@ import (
 	"strings"
 	"testing"
 
+	"geodns/internal/analyze/check"
+	"geodns/internal/analyze/offline"
 	"geodns/internal/control"
 	"geodns/internal/health/probe"
-	"geodns/internal/operate/check"
-	"geodns/internal/operate/offline"
 	"geodns/tests/harness"
 )
 

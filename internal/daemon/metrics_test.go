@@ -14,7 +14,7 @@ import (
 
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
-	"geodns/internal/operate/metrics"
+	"geodns/internal/status/metrics"
 	"geodns/tests/harness"
 	"geodns/tests/harness/needs"
 )

@@ -13,8 +13,8 @@ import (
 	"geodns/internal/control"
 	"geodns/internal/daemon/placing"
 	"geodns/internal/daemon/process"
-	"geodns/internal/operate/overview"
 	"geodns/internal/owners/settings"
+	"geodns/internal/status/overview"
 )
 
 // aliasWait is how long a reload waits for the first look-up of a new ALIAS target, so that it can report a typo.

@@ -8,10 +8,10 @@ import (
 	"geodns/internal/cluster/commandrelay"
 	"geodns/internal/control"
 	"geodns/internal/daemon/process"
-	"geodns/internal/operate/admin"
-	"geodns/internal/operate/web"
 	"geodns/internal/owners/delegation"
 	"geodns/internal/owners/outside"
+	"geodns/internal/status/admin"
+	"geodns/internal/status/web"
 )
 
 // startServices starts the HTTP server, the control socket and rate sampling. A failure is logged

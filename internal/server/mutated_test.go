@@ -18,9 +18,9 @@ import (
 	"github.com/miekg/dns"
 	"github.com/rogpeppe/go-internal/txtar"
 
+	"geodns/internal/analyze/querylog"
 	"geodns/internal/config"
 	"geodns/internal/dns/wire"
-	"geodns/internal/operate/querylog"
 	"geodns/internal/server"
 	"geodns/internal/transfer"
 	"geodns/tests/harness/suite"

@@ -20,7 +20,7 @@ func TestDaemonOnlyWires(t *testing.T) {
 
 // Admin and Member only wire their parts. A part that held the whole could reach every other part.
 func TestPartsNameWhatTheyUse(t *testing.T) {
-	for pkg, whole := range map[string]string{"internal/operate/admin": "Admin", "internal/owners/member": "Member"} {
+	for pkg, whole := range map[string]string{"internal/status/admin": "Admin", "internal/owners/member": "Member"} {
 		fieldTypes := listFieldTypes(t, pkg)
 		if fieldTypes[whole] == nil {
 			t.Errorf("%s has no struct %s; correct this test", pkg, whole)

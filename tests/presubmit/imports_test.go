@@ -18,17 +18,17 @@ var boundaries = []boundary{
 	{"zonestore", []string{"change/publish", "transfer/refresh", "owners", "daemon"}, "only the owner of a state reads and stores it"},
 	{
 		"change/publish",
-		[]string{"change", "transfer", "owners", "operate/admin", "operate/offline", "operate/inspect", "daemon"},
+		[]string{"change", "transfer", "owners", "status/admin", "analyze/offline", "analyze/inspect", "daemon"},
 		"a package that changes no zone reads the World",
 	},
 	{
 		"owners",
-		[]string{"operate/admin", "operate/offline", "operate/inspect", "daemon", "cmd"},
-		"reports and tools get the server's state from operate/admin or the control socket",
+		[]string{"status/admin", "analyze/offline", "analyze/inspect", "daemon", "cmd"},
+		"reports and tools get the server's state from status/admin or the control socket",
 	},
 	{
 		"config",
-		[]string{"server", "change", "transfer", "cluster", "owners", "operate", "daemon", "tools", "cmd"},
+		[]string{"server", "change", "transfer", "cluster", "owners", "analyze", "status", "daemon", "tools", "cmd"},
 		"the packages that choose answers get their settings as arguments",
 	},
 	{"cluster/voter/embedded", []string{"cmd"}, "every importer and its tests would link etcd's server"},
@@ -102,7 +102,7 @@ func TestImportChecker(t *testing.T) {
 	for _, c := range []struct{ from, to, want string }{
 		{"server", "zonestore", "stores it"},
 		{"cluster/fleet", "change/publish", "reads the World"},
-		{"operate/overview", "owners/keys", "from operate/admin"},
+		{"status/overview", "owners/keys", "from status/admin"},
 		{"steer/monitor", "config", "as arguments"},
 		{"daemon", "cluster/voter/embedded", "etcd's server"},
 		{"tools/pull", "daemon/process", "tools reach"},

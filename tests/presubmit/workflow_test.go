@@ -18,17 +18,17 @@ var applying = regexp.MustCompile(`(?i)(?:run|and|then)\s+(?:geodns\s+)?reload\b
 // ownWording counts the texts in each file that do not come from problem.Workflow, because they are right with and without git.
 var ownWording = map[string]int{
 	// The repair is to something that git does not hold, such as a key, a certificate or a dynamic record.
-	"internal/base/trust/trust.go":              1,
-	"internal/change/zonedir/judge.go":          2,
-	"internal/change/zonedir/read.go":           1,
-	"internal/cluster/fleet/problems.go":        1,
-	"internal/operate/overview/simple_fleet.go": 2,
-	"internal/owners/keys/directory.go":         4,
-	"internal/owners/persist/restore.go":        1,
-	"internal/owners/persist/store.go":          1,
-	"internal/server/certs/certs.go":            3,
+	"internal/base/trust/trust.go":             1,
+	"internal/change/zonedir/judge.go":         2,
+	"internal/change/zonedir/read.go":          1,
+	"internal/cluster/fleet/problems.go":       1,
+	"internal/status/overview/simple_fleet.go": 2,
+	"internal/owners/keys/directory.go":        4,
+	"internal/owners/persist/restore.go":       1,
+	"internal/owners/persist/store.go":         1,
+	"internal/server/certs/certs.go":           3,
 	// The repair may be an edit, and Workflows.Redirect then says where it belongs.
-	"internal/operate/api/server.go":        1,
+	"internal/status/api/server.go":         1,
 	"internal/owners/files/warnings.go":     1,
 	"internal/owners/secondary/overlaps.go": 1,
 	// The text asks for no edit.

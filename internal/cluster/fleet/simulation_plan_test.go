@@ -10,9 +10,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"geodns/internal/analyze/drill"
 	"geodns/internal/config"
 	"geodns/internal/dns/wire"
-	"geodns/internal/operate/drill"
 	"geodns/tests/harness/suite"
 )
 

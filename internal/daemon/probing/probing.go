@@ -12,6 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"geodns/internal/analyze/drill"
 	"geodns/internal/base/due"
 	"geodns/internal/base/limit"
 	"geodns/internal/base/problem"
@@ -20,7 +21,6 @@ import (
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/health/probe"
-	"geodns/internal/operate/drill"
 	"geodns/internal/owners/settings"
 	"geodns/internal/steer/monitor"
 	"geodns/internal/steer/world"

@@ -9,7 +9,7 @@ import (
 
 	"geodns/internal/control"
 	"geodns/internal/dns/dnssec"
-	"geodns/internal/operate/overview"
+	"geodns/internal/status/overview"
 )
 
 // worstIncident returns the first incident in the status of the machine.

@@ -11,9 +11,9 @@ import (
 	"path/filepath"
 	"slices"
 
+	"geodns/internal/analyze/offline"
 	"geodns/internal/base/osfile"
 	"geodns/internal/config"
-	"geodns/internal/operate/offline"
 	"geodns/internal/tools/pull"
 )
 

@@ -9,9 +9,9 @@ import (
 	"path/filepath"
 	"time"
 
+	"geodns/internal/analyze/offline"
 	"geodns/internal/cluster/rollcall"
 	"geodns/internal/config"
-	"geodns/internal/operate/offline"
 	"geodns/internal/tools/pull"
 )
 

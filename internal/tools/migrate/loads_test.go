@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"geodns/internal/operate/check"
+	"geodns/internal/analyze/check"
 	"geodns/internal/tools/migrate"
 	"geodns/internal/tools/migrate/route53"
 	"geodns/tests/harness/suite"

@@ -16,8 +16,8 @@ import (
 	"golang.org/x/text/encoding"
 	textunicode "golang.org/x/text/encoding/unicode"
 
-	"geodns/internal/operate/check"
-	"geodns/internal/operate/offline"
+	"geodns/internal/analyze/check"
+	"geodns/internal/analyze/offline"
 	"geodns/internal/tools/migrate"
 	"geodns/internal/tools/migrate/bind"
 	"geodns/internal/tools/migrate/gdnsd"

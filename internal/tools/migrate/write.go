@@ -13,14 +13,14 @@ import (
 	"slices"
 	"strings"
 
+	"geodns/internal/analyze/check"
+	"geodns/internal/analyze/offline"
 	"geodns/internal/base/lists"
 	"geodns/internal/base/osfile"
 	"geodns/internal/base/plain"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/config"
 	"geodns/internal/dns/zonefile"
-	"geodns/internal/operate/check"
-	"geodns/internal/operate/offline"
 )
 
 // Files in the output directory.

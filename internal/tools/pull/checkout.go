@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"geodns/internal/operate/offline"
+	"geodns/internal/analyze/offline"
 )
 
 // Checkout lets geodns join run git, and check a commit, in the same way as a pull.

@@ -8,9 +8,9 @@ import (
 	"os"
 	"path/filepath"
 
+	"geodns/internal/analyze/offline"
 	"geodns/internal/base/atomicfile"
 	"geodns/internal/base/plain"
-	"geodns/internal/operate/offline"
 )
 
 // acceptedFile, in the git directory, holds the last commit that a pull has judged and checked out. If it is lost or

@@ -17,10 +17,10 @@ import (
 	"syscall"
 	"time"
 
+	"geodns/internal/analyze/offline"
 	"geodns/internal/base/plain"
 	"geodns/internal/change/gitdir"
 	"geodns/internal/config"
-	"geodns/internal/operate/offline"
 )
 
 const raiseTimeout = "raise --timeout, which limits every step"

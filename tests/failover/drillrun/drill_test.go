@@ -9,7 +9,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"geodns/internal/operate/drill"
+	"geodns/internal/analyze/drill"
 	"geodns/tests/harness"
 	"geodns/tests/harness/dnstree"
 	"geodns/tests/harness/suite"

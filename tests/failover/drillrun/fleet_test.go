@@ -12,8 +12,8 @@ import (
 	"strings"
 	"testing"
 
+	"geodns/internal/analyze/drill"
 	"geodns/internal/control"
-	"geodns/internal/operate/drill"
 	"geodns/tests/harness"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"geodns/internal/cluster/voter"
-	"geodns/internal/operate/cached"
+	"geodns/internal/status/cached"
 	"geodns/internal/steer/conditions"
 )
 

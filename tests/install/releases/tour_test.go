@@ -17,9 +17,9 @@ import (
 
 	"github.com/rogpeppe/go-internal/txtar"
 
+	"geodns/internal/analyze/check"
 	"geodns/internal/config"
 	"geodns/internal/geo"
-	"geodns/internal/operate/check"
 	"geodns/internal/owners/geography"
 	"geodns/internal/steer"
 	"geodns/tests/harness"

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"geodns/internal/base/plain"
-	"geodns/internal/operate/overview"
+	"geodns/internal/status/overview"
 	"geodns/tests/harness/project"
 	"geodns/tests/harness/suite"
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"geodns/internal/operate/overview"
+	"geodns/internal/status/overview"
 	"geodns/tests/harness/suite"
 )
 

@@ -99,7 +99,7 @@ func TestAlertsNameWhatIs(t *testing.T) {
 // metricNames returns the metrics that geodns can export.
 func metricNames(t *testing.T) map[string]bool {
 	t.Helper()
-	files, err := filepath.Glob(project.Path("internal/operate/metrics/*.go"))
+	files, err := filepath.Glob(project.Path("internal/status/metrics/*.go"))
 	if err != nil {
 		t.Fatal(err)
 	}

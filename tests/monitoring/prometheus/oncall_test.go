@@ -56,7 +56,7 @@ func TestOnCallPage(t *testing.T) {
 	if len(page) >= limit {
 		t.Errorf("docs/on-call.md has %d bytes, want under %d", len(page), limit)
 	}
-	files, err := filepath.Glob(project.Path("internal/operate/overview/*.go"))
+	files, err := filepath.Glob(project.Path("internal/status/overview/*.go"))
 	must(t, err)
 	var source strings.Builder
 	for _, file := range files {
@@ -74,7 +74,7 @@ func TestOnCallPage(t *testing.T) {
 	for _, m := range quotes {
 		for words := range strings.SplitSeq(m[1], " .. ") {
 			if !strings.Contains(source.String(), words) {
-				t.Errorf("docs/on-call.md quotes the headline %q, which is not in internal/operate/overview", words)
+				t.Errorf("docs/on-call.md quotes the headline %q, which is not in internal/status/overview", words)
 			}
 		}
 	}

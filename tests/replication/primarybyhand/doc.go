@@ -20,7 +20,7 @@
 //
 // TestEveryOutageIsNotified stops and starts nodes at random while one stays down. An observer that only sends queries
 // and reads the receiver requires a message for each name that loses its last node, and an end for each message. The
-// part "servers" adds three servers that also restart. TestOrdinaryDayIsQuiet in internal/operate/overview plays a day
+// part "servers" adds three servers that also restart. TestOrdinaryDayIsQuiet in internal/status/overview plays a day
 // of routine work on a fake clock, and TestMaintenanceIsQuiet in primarybyetcd switches off a real drained site in the
 // part "outages". Neither may send a message.
 package primarybyhand

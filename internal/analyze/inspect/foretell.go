@@ -1,0 +1,170 @@
+package inspect
+
+import (
+	"cmp"
+	"fmt"
+	"log/slog"
+	"slices"
+
+	"geodns/internal/analyze/offline"
+	"geodns/internal/analyze/review"
+	"geodns/internal/base/lists"
+	"geodns/internal/base/mistake"
+	"geodns/internal/base/problem"
+	"geodns/internal/change/publish"
+	"geodns/internal/change/zonedir"
+	"geodns/internal/dns/zonefile"
+	"geodns/internal/geo"
+	"geodns/internal/owners"
+	"geodns/internal/owners/risk"
+	"geodns/internal/owners/settings"
+	"geodns/internal/steer/conditions"
+	"geodns/internal/steer/world"
+)
+
+// ForetellHolds returns what a server that has accepted one version of the files would hold of the next.
+func ForetellHolds(before, after *offline.Version) ([]review.Hold, error) {
+	r, err := newRehearsal(before, after)
+	if err != nil {
+		return nil, err
+	}
+	ofConfig, err := r.reloadConfig()
+	if err != nil {
+		return nil, err
+	}
+	ofZones, err := r.reloadZones()
+	holds := slices.Concat(ofConfig, r.reloadGeography(), ofZones)
+	for i := range holds {
+		holds[i].Reason = after.Display(holds[i].Reason)
+	}
+	return holds, err
+}
+
+// rehearsal is the part of a server that judges changes. It has no store, keys or updates.
+type rehearsal struct {
+	*owners.Parts
+	judge         *risk.Judge
+	before, after *offline.Version
+	accepted      map[string]*zonedir.Result // the files of before, by name
+}
+
+// newRehearsal serves before, and has the files of after in its directory, as between a checkout and its reload.
+func newRehearsal(before, after *offline.Version) (*rehearsal, error) {
+	cfg := *before.Config()
+	cfg.Zones = after.Dir()
+	cfg.Keys = nil // their secrets may be absent
+	current, err := settings.New(&cfg)
+	if err != nil {
+		return nil, err
+	}
+	p := &owners.Parts{Log: slog.New(slog.DiscardHandler), Settings: current, World: world.NewCurrent(), Dir: zonedir.New(cfg.Zones)}
+	r := &rehearsal{Parts: p, judge: risk.New(p, &Inspector{Parts: p}), before: before, after: after, accepted: map[string]*zonedir.Result{}}
+	p.Conditions = conditions.New(p.World, conditions.Options{Offline: true})
+	p.Publisher = publish.New(p.Conditions, publish.Options{
+		Rankings: after.Rankings(), Rules: current, Judge: r.judge, Offline: true,
+	})
+	var files []*zonedir.Result
+	for _, file := range before.Results {
+		if file.Zone != nil && !current.Zones().Lists(file.Apex) {
+			r.accepted[file.Name] = &file
+			p.Dir.Adopt(&file, before.Dir())
+			files = append(files, &file)
+		}
+	}
+	zonedir.Check(p.Publisher, files)
+	p.Publisher.Publish(lists.Map(files, (*zonedir.Result).Change))
+	return r, nil
+}
+
+// reloadConfig judges the new configuration, and puts it in force.
+func (r *rehearsal) reloadConfig() (holds []review.Hold, err error) {
+	zones := slices.Collect(r.World.Load().Zones.Each)
+	for apex := range r.Settings.Zones().Primaries {
+		transferred := world.Unavailable(apex)
+		transferred.Access = r.Settings.Zones().Zone(apex).Access
+		zones = append(zones, transferred)
+	}
+	cfg := r.after.Config()
+	closings, err := r.judge.FindClosings(cfg, zones)
+	if err != nil {
+		return nil, err
+	}
+	for _, c := range closings {
+		h := review.Hold{Zone: c.Zone.String(), Reason: c.Text, Command: r.Settings.Config().Mistakes().ForceHere(), EachServer: true}
+		if c.BecomesPrivate {
+			h.Reason += " (a server on which the zone was private before needs no confirmation)"
+		}
+		if c.Held {
+			holds = append(holds, h)
+		}
+	}
+	slices.SortFunc(holds, func(a, b review.Hold) int { return cmp.Compare(a.Zone, b.Zone) })
+	next, err := settings.NewZones(cfg, cfg.Secondaries())
+	r.Settings.Set(cfg, next)
+	return holds, err
+}
+
+func (r *rehearsal) reloadGeography() (holds []review.Hold) {
+	if r.before.Rankings() == r.after.Rankings() {
+		return nil // the files are the same
+	}
+	measure := func(v *offline.Version) mistake.Version {
+		sizes := geo.Sizes(v.Rankings().Table().Describe())
+		for i := range sizes {
+			sizes[i].Name = v.Relative(sizes[i].Name)
+		}
+		return mistake.Version{Sizes: sizes}
+	}
+	policy := r.after.Config().Mistakes()
+	for _, l := range mistake.Decide(mistake.Change{Before: measure(r.before), After: measure(r.after)}, policy).Losses {
+		if policy.Refuses(l.RefusedFrom) {
+			holds = append(holds, review.Hold{Reason: fmt.Sprintf("%s loses %s", l.Name, l), Command: policy.ForceHere(), EachServer: true})
+		}
+	}
+	return holds
+}
+
+func (r *rehearsal) reloadZones() (holds []review.Hold, err error) {
+	r.Dir.Configure(r.after.Config())
+	r.Dir.Accept = r.acceptZones
+	r.Dir.Serving = r.Publisher.Serving
+	r.Dir.CompareWithAccepted = r.Publisher.CompareWithAccepted
+	r.Dir.ServedElsewhere = r.Settings.Zones().Lists
+	results, err := r.Dir.Scan(zonedir.ScanOptions{})
+	for i := range results {
+		if results[i].Held {
+			holds = append(holds, describeHold(&results[i]))
+		}
+	}
+	return holds, err
+}
+
+func (r *rehearsal) acceptZones(files []*zonedir.Result) {
+	changed := slices.DeleteFunc(slices.Clone(files), func(file *zonedir.Result) bool {
+		was := r.accepted[file.Name]
+		return was != nil && was.Source == file.Source
+	})
+	zonedir.Check(r.Publisher, changed)
+	for _, file := range changed {
+		if was := r.accepted[file.Name]; was != nil && was.Ineffective == nil && r.Settings.Config().RefusesRisky() {
+			file.RiskIneffective(problem.AnyWorkflow)
+		}
+	}
+}
+
+func describeHold(file *zonedir.Result) review.Hold {
+	h := review.Hold{Zone: file.Apex.String(), Reason: "the zone would be removed, because its file is gone"}
+	h.Command = publish.ConfirmCommand(h.Zone)
+	if i := slices.IndexFunc(file.Findings, func(f zonefile.Finding) bool { return f.Severity == zonefile.Error }); !file.Missing {
+		h.Reason = file.Findings[i].Message
+	}
+	flaws := []string{mistake.FailsCheck, mistake.FailsTest, mistake.CheckWarning}
+	if file.Risk != nil && slices.Contains(flaws, file.Risk.Summary) {
+		h.Reason = "this change " + file.Risk.Harm
+		h.Flawed = true
+	}
+	if file.Risk != nil && file.Risk.Active != "" {
+		h.Reason += "; this assumes that " + file.Risk.Active + " is active, so check geodns status"
+	}
+	return h
+}

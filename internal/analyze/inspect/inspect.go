@@ -1,0 +1,159 @@
+// Package inspect runs the rules of geodns check and geodns test on a version inside a running server. For
+// geodns diff, it also submits a change to such a server in memory.
+package inspect
+
+import (
+	"cmp"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"geodns/internal/analyze/check"
+	"geodns/internal/analyze/offline"
+	"geodns/internal/analyze/review"
+	"geodns/internal/base/lists"
+	"geodns/internal/base/mistake"
+	"geodns/internal/change/publish"
+	"geodns/internal/change/zonedir"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
+	"geodns/internal/owners"
+	"geodns/internal/owners/risk"
+)
+
+// Inspector implements risk.Inspector. It is safe for concurrent use.
+type Inspector struct {
+	*owners.Parts
+	files owners.Notes[*expectFile]
+	cells review.Cells
+}
+
+type expectFile struct {
+	review.Suite
+	info os.FileInfo
+}
+
+// Flaws implements risk.Inspector.
+func (in *Inspector) Flaws(c publish.Candidate, file string, scope risk.Scope) []mistake.Flaw {
+	v := &view{Inspector: in, candidate: c, scope: scope, others: c.Others()}
+	list := v.checkRecords(v.version)
+	if list != nil { // rare, so most updates need no prepared version
+		list = v.checkRecords(v.settledVersion)
+	}
+	return slices.Concat(list, v.checkSteering(), v.test(file), v.checkHosts())
+}
+
+// checkRecords applies the rules of geodns check to the names in scope. It takes the zones from version.
+func (v *view) checkRecords(version func(apex wire.Domain) *zone.Zone) []mistake.Flaw {
+	var o check.Options
+	offline.JudgeBy(v.Settings.Config(), &o)
+	find := v.finder(version)
+	apex := v.candidate.Zone.Apex()
+	list := check.Names(version(wire.Domain(apex)), v.scope.Names, find, &o)
+	for _, n := range v.scope.Neighbours {
+		if z := version(n.Apex); z != nil && n.Names != nil {
+			list = append(list, check.Names(z, n.Names, find, &o)...)
+		}
+	}
+	// The DS records in a served parent must match the keys at the apex.
+	if above := wire.Parent(apex); above != nil && slices.Contains(v.scope.Names, string(apex)) {
+		if parent := find(above); parent != nil {
+			list = append(list, check.Names(parent, []string{string(apex)}, find, &o)...)
+		}
+	}
+	return list
+}
+
+// checkSteering returns the errors in steering records that publishing does not find.
+func (v *view) checkSteering() (list []mistake.Flaw) {
+	c := v.candidate
+	if v.scope.AllAnswers {
+		if c.Program == nil {
+			v.candidate.Program = c.Compile(c.Zone)
+		}
+		if program := v.candidate.Program; program != nil {
+			list = check.Entries(program, offline.Entries(v.Settings.Config()))
+		}
+	}
+	for _, n := range v.scope.Neighbours {
+		if !n.Borrows || v.version(n.Apex) == nil {
+			continue
+		}
+		for _, p := range v.steered(n.Apex).problems {
+			if !p.Warning {
+				text := p.Error()
+				list = append(list, inOtherZone(mistake.Flaw{Summary: mistake.FailsCheck, ID: text, Text: text}))
+			}
+		}
+	}
+	return list
+}
+
+// inOtherZone marks a flaw that a change to one zone causes in another.
+func inOtherZone(f mistake.Flaw) mistake.Flaw {
+	f.AcrossZones = true
+	f.RefusedFrom = mistake.Strict
+	return f
+}
+
+// test returns the failures among the expectations in scope.
+func (v *view) test(file string) (list []mistake.Flaw) {
+	run := func(suite review.Suite) []mistake.Flaw {
+		m := v.model()
+		defer m.Release()
+		return suite.Flaws(m, &v.cells)
+	}
+	if suite, some := v.suite(v.candidate.Zone.Domain(), file).Select(v.covers); some {
+		list = run(suite)
+	}
+	for _, n := range v.scope.Neighbours {
+		if !n.Follows {
+			continue
+		}
+		if suite, some := v.suite(n.Apex, "").Select(func(string) bool { return true }); some {
+			list = append(list, lists.Map(run(suite), inOtherZone)...)
+		}
+	}
+	return list
+}
+
+// covers reports whether the change can affect the answers for a name of the candidate.
+func (v *view) covers(name string) bool {
+	apex := v.candidate.Zone.Apex()
+	return v.scope.AllAnswers || slices.ContainsFunc(v.scope.Names, func(changed string) bool {
+		// A wildcard, a delegation and a DNAME also decide the answers below them.
+		below := len(changed) > len(apex) && strings.HasSuffix(name, strings.TrimPrefix(changed, "\x01*"))
+		return name == changed || below
+	})
+}
+
+// suite returns the expectations beside a zone's file.
+func (in *Inspector) suite(apex wire.Domain, file string) review.Suite {
+	name, dir := apex.String(), in.Settings.Start.Zones
+	path := filepath.Join(dir, file)
+	if file == "" {
+		path = cmp.Or(in.Dir.StateOf(name).File, filepath.Join(dir, name))
+	}
+	stems := []string{strings.TrimSuffix(path, zonedir.Suffix), filepath.Join(filepath.Dir(path), strings.TrimSuffix(name, ".")), path}
+	for _, stem := range slices.Compact(stems) {
+		info, err := os.Stat(stem + zonedir.ExpectSuffix)
+		if err != nil {
+			continue
+		}
+		f := in.files.Get(apex)
+		unchanged := f != nil && os.SameFile(f.info, info) && f.info.ModTime().Equal(info.ModTime()) && f.info.Size() == info.Size()
+		if !unchanged || file != "" {
+			data, unreadable := offline.ReadExpectations(stem + zonedir.ExpectSuffix)
+			suite, invalid := review.Parse(info.Name(), data, apex)
+			if err := cmp.Or(unreadable, invalid); err != nil {
+				in.Log.Warn("cannot read all expectations: changes are tested against the valid lines only",
+					"event", "expectations-invalid", "zone", name, "error", err, "remedy", "correct the file, and run geodns test")
+			}
+			f = &expectFile{suite, info}
+			in.files.Edit(apex, func(kept **expectFile) { *kept = f })
+		}
+		return f.Suite
+	}
+	return review.Suite{}
+}

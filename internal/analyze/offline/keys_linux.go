@@ -1,0 +1,9 @@
+package offline
+
+import (
+	"geodns/internal/analyze/check"
+	"geodns/internal/owners/keys"
+)
+
+// useKeys lets a check open the signing keys in dir.
+func useKeys(o *check.Options, dir string) { o.Keys = keys.OpenFiles(dir) }

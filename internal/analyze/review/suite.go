@@ -1,0 +1,62 @@
+package review
+
+import (
+	"fmt"
+
+	"geodns/internal/analyze/forecast"
+	"geodns/internal/base/mistake"
+	"geodns/internal/dns/wire"
+)
+
+// Suite is a parsed expectation file, for testing many versions of a zone.
+type Suite struct {
+	file  string
+	apex  wire.Domain
+	lines []expectation
+}
+
+// Parse reads the expectations in data. If it returns an error, the Suite has the lines that are valid.
+func Parse(file string, data []byte, apex wire.Domain) (Suite, error) {
+	lines, err := parse(file, data, apex)
+	return Suite{file, apex, lines}, err
+}
+
+// Select returns the lines whose name, in lower-case wire form, is wanted, and whether there are any.
+func (s Suite) Select(wanted func(name string) bool) (Suite, bool) {
+	some := Suite{file: s.file, apex: s.apex}
+	for i := range s.lines {
+		if wanted(s.lines[i].Name) {
+			some.lines = append(some.lines, s.lines[i])
+		}
+	}
+	return some, some.lines != nil
+}
+
+// Flaws returns the lines that m fails. m must apply query-allow.
+func (s Suite) Flaws(m *forecast.Model, cells *Cells) []mistake.Flaw {
+	var results []Result
+	cells.current.Use(m, func(crowds *forecast.Crowds) {
+		results, _ = (&Tester{m: m, crowds: crowds, cells: cells}).run(s) // only a server can cause an error
+	})
+	return Flaws(results)
+}
+
+// Flaws returns the failed results, for mistake.Decide.
+func Flaws(results []Result) (list []mistake.Flaw) {
+	for i := range results {
+		r := &results[i]
+		if r.Status != Failed {
+			continue
+		}
+		flaw := mistake.Flaw{
+			Summary: mistake.FailsTest, ID: r.File + ": " + r.Text, RefusedFrom: mistake.Refuse,
+			Text: fmt.Sprintf("%s:%d: failed: %s: %s", r.File, r.Line, r.Text, r.Why),
+		}
+		if r.Outdated {
+			flaw.RefusedFrom = mistake.Never // release 1.3.0 accepted it
+			flaw.ID += " (outdated)"         // so that a change that really breaks the line adds a flaw
+		}
+		list = append(list, flaw)
+	}
+	return list
+}

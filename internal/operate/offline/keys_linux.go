@@ -1,9 +1,0 @@
-package offline
-
-import (
-	"geodns/internal/operate/check"
-	"geodns/internal/owners/keys"
-)
-
-// useKeys lets a check open the signing keys in dir.
-func useKeys(o *check.Options, dir string) { o.Keys = keys.OpenFiles(dir) }

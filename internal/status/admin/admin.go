@@ -1,0 +1,135 @@
+// Package admin owns what the operator of a running server sees and does: the status, readiness and
+// the commands of the control socket. It keeps no state of zones or nodes, and reads their owners on
+// demand.
+package admin
+
+import (
+	"context"
+	"sync"
+
+	"geodns/internal/analyze/drill"
+	"geodns/internal/base/problem"
+	"geodns/internal/cluster/fleet"
+	"geodns/internal/control"
+	"geodns/internal/owners"
+	"geodns/internal/owners/delegation"
+	"geodns/internal/owners/files"
+	"geodns/internal/owners/geography"
+	"geodns/internal/owners/keys"
+	"geodns/internal/owners/member"
+	"geodns/internal/owners/persist"
+	"geodns/internal/owners/primary"
+	"geodns/internal/owners/risk"
+	"geodns/internal/owners/secondary"
+	"geodns/internal/owners/versions"
+	"geodns/internal/server"
+	"geodns/internal/server/certs"
+	"geodns/internal/status/api"
+	"geodns/internal/status/notification"
+	"geodns/internal/status/overview"
+	"geodns/internal/steer/monitor"
+	"geodns/internal/transfer"
+)
+
+// Process is the running server, as daemon sees it.
+type Process interface {
+	// Reload and Upgrade are those of control.Commands.
+	Reload(control.ReloadRequest) control.Reload
+	Upgrade(o control.UpgradeRequest, reply func(control.UpgradeResult, error))
+	// HTTPAddr returns the address of the HTTP server, or "".
+	HTTPAddr() string
+	// UpgradeFailure returns a warning if the last upgrade failed. stuck is true if the server could
+	// not resume.
+	UpgradeFailure() (warning string, stuck bool)
+	// LostLogLines returns the number of lines that the log did not accept.
+	LostLogLines() uint64
+}
+
+// Owners lists the owners whose state is reported.
+type Owners struct {
+	*owners.Parts
+	Process
+	Version, ConfigFile string
+
+	Server       *server.Server
+	Certificates *certs.Current
+	API          *api.Server
+	Geography    *geography.Data
+	Monitor      *monitor.Monitor
+	Fleet        *fleet.Fleet // nil without a fleet
+	StatusFiles  interface{ Problems() []problem.Problem }
+	Loss         *drill.Loss
+	Store        *persist.Store
+	Primary      *primary.Primary
+	Secondary    *secondary.Secondary
+	Files        *files.Loader
+	Judge        *risk.Judge
+	Delegations  *delegation.Watcher
+	Keys         *keys.KeyKeeper
+	Member       *member.Member // nil without fleet.servers
+	Exchanger    *transfer.Exchanger
+	Journal      *overview.Journal
+}
+
+// Admin holds the parts of this package, and only wires them. Each part names the owners and the other parts that it
+// uses, and has its own state.
+type Admin struct {
+	Owners
+
+	Readiness   *Readiness
+	Routing     *Routing
+	Answers     *AnswerRecorder
+	Zones       *ZoneReader
+	FleetReader *FleetReader
+	Surveyor    *Surveyor
+	Explainer   *Explainer
+	Problems    *ProblemCollector
+	Incidents   *IncidentFinder
+	Drills      *drill.Runner
+
+	// Commands is what the control socket and the API call. Local is only for the control socket.
+	Commands api.Backend
+	Local    control.LocalCommands
+	// Notifications is run by daemon, once the server answers.
+	Notifications *notification.Sender
+	// Relay is set and run by daemon. It is nil without fleet.servers.
+	Relay control.Relay
+
+	versions *versions.Commands
+	meter    overview.Meter
+	traffic  *trafficSampler
+	nodes    *nodeReader
+	peers    *peerReader
+}
+
+// Start begins to sample the traffic and to record what is answered, until ctx is done.
+func Start(ctx context.Context, work *sync.WaitGroup, o Owners) *Admin {
+	ad := &Admin{Owners: o}
+	ad.versions = &versions.Commands{
+		Settings: o.Settings, Dir: o.Dir, World: o.World, Publisher: o.Publisher, Store: o.Store, Files: o.Files, Judge: o.Judge,
+	}
+	ad.Drills = drill.Local(o.Loss, o.World, o.Settings.Guard, o.Publisher.Programs.Rankings(), o.Log, func() float64 {
+		perSecond, _ := ad.meter.Rate()
+		return perSecond
+	})
+	ad.Drills.Deployment = func() *drill.Deployment { return describeDeployment(&o) }
+	ad.Drills.ResumeProbes = o.Monitor.ProbeDrilled
+	ad.connectReaders(&o)
+	ad.connectStatus(&o)
+	ad.connectCommands(&o)
+
+	ad.Routing.stillEmpty() // zones that were loaded at startup count, even if they are gone by the first request
+	ad.Answers.startLedger(ctx, work)
+	ad.meter.Ledger = ad.Answers.ledger
+	work.Go(func() { ad.traffic.measureTraffic(ctx) })
+	if o.Fleet != nil {
+		reporter := &fleetReporter{
+			Settings: o.Settings, World: o.World, Conditions: o.Conditions, Geography: o.Geography, Monitor: o.Monitor,
+			Fleet: o.Fleet,
+			meter: &ad.meter, routing: ad.Routing, peers: ad.peers, surveyor: ad.Surveyor,
+		}
+		o.Fleet.Summarize(reporter)
+		work.Go(func() { reporter.reportToFleet(ctx) })
+	}
+	return ad
+}

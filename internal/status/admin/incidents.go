@@ -1,0 +1,116 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net/netip"
+	"strings"
+	"time"
+
+	"geodns/internal/control"
+	"geodns/internal/status/incidentlog"
+	"geodns/internal/status/overview"
+	"geodns/internal/steer/world"
+)
+
+// IncidentFinder finds the incidents for the status, the page, the log and the notifications. It includes the critical
+// incidents of the other servers.
+type IncidentFinder struct {
+	Started time.Time
+	World   *world.Current
+
+	nodes    *nodeReader
+	peers    *peerReader
+	surveyor *Surveyor
+	status   *statusReader
+
+	prompt   promptStatus
+	critical criticalExchange
+	routine  overview.Routine
+}
+
+// Status returns the server status.
+func (fi *IncidentFinder) Status(all bool) control.Status {
+	reported := fi.critical.fetchReports() // first, because it may wait
+	s := fi.status.readStatus(all)
+	fi.nodes.addListings(&s.Nodes, all)
+	fi.peers.markInSync(s.Role)
+	in, list := fi.surveyor.overviewInput(&s), nameList{names{limit: listLimit(all)}, names{limit: listLimit(all)}}
+	in.Reported = reported
+	in.Visit = list.visit
+	s.Incidents = overview.Incidents(in)
+	list.addTo(&s.Nodes)
+	s.Nodes.Notes = fi.listNotes(in.World)
+	return s
+}
+
+// Overview returns the data for the status page.
+func (fi *IncidentFinder) Overview() control.Overview {
+	reported := fi.critical.fetchReports()
+	in := fi.surveyor.overviewInput(new(fi.status.readStatus(false)))
+	in.Reported = reported
+	o := overview.Build(in)
+	o.Notes = fi.listNotes(in.World)
+	return o
+}
+
+// Inventory returns this server's own incidents, and the state of the sites and of up to limit zones.
+func (fi *IncidentFinder) Inventory(limit int) overview.Inventory {
+	sv := fi.surveyor
+	if recent, ok := sv.alarms.RecentInventory(fi.World.Load(), sv.meter, time.Now()); ok {
+		return recent
+	}
+	return sv.alarms.Inventory(sv.overviewInput(new(fi.status.readStatus(false))), limit)
+}
+
+// SwitchOff reports whether a drained site or node can be switched off.
+func (fi *IncidentFinder) SwitchOff(zone, name string) (control.SwitchOff, error) {
+	if name == "" {
+		return control.SwitchOff{}, errors.New("the parameter \"name\" is missing; specify a site or node")
+	}
+	name, err := fi.World.Load().SiteLabel(zone, name)
+	if err != nil {
+		return control.SwitchOff{}, err
+	}
+	if a, err := netip.ParseAddr(name); err == nil {
+		name = a.Unmap().String()
+	}
+	if zone != "" {
+		zone = strings.ToLower(strings.TrimSuffix(zone, ".")) + "."
+	}
+	return overview.SwitchOff(fi.surveyor.overviewInput(new(fi.status.readStatus(false))), zone, strings.ToLower(name)), nil
+}
+
+// findIncidents waits for the answers of secondaries only if thorough is set.
+func (fi *IncidentFinder) findIncidents(s control.Status, thorough bool) []control.Incident {
+	in := fi.surveyor.overviewInput(&s)
+	in.Reported = fi.critical.heardReports()
+	if !thorough {
+		return fi.routine.FindIncidents(*in)
+	}
+	return overview.Incidents(in)
+}
+
+// ShareCritical reports this server's critical incidents to the fleet until ctx is done.
+func (fi *IncidentFinder) ShareCritical(ctx context.Context) {
+	fi.critical.run(ctx, func() []control.Incident {
+		all := fi.findIncidents(fi.status.readStatus(false), false)
+		return overview.DropStartup(all, time.Since(fi.Started))
+	})
+}
+
+// findForSender implements notification.Uses.Incidents.
+func (fi *IncidentFinder) findForSender(thorough bool) []control.Incident {
+	all := fi.findIncidents(fi.prompt.readStatus(), thorough)
+	fi.critical.noteSurvey(all)
+	return all
+}
+
+// LogIncidents logs when incidents begin, change and end, until ctx is done.
+func (fi *IncidentFinder) LogIncidents(ctx context.Context, log *slog.Logger) {
+	incidentlog.Run(ctx, incidentlog.Uses{
+		Log: log, Stopping: fi.status.Stopping, LastChange: fi.surveyor.Journal.LastChange,
+		Incidents: func() []control.Incident { return fi.findIncidents(fi.prompt.readStatus(), false) },
+	})
+}

@@ -1,0 +1,78 @@
+package admin
+
+import (
+	"context"
+	"math"
+	"net/netip"
+	"slices"
+
+	"geodns/internal/base/plain"
+	"geodns/internal/cluster/fleet"
+	"geodns/internal/config"
+	"geodns/internal/control"
+	"geodns/internal/dns/dnsclient"
+	"geodns/internal/dns/wire"
+	"geodns/internal/owners/member"
+	"geodns/internal/owners/primary"
+	"geodns/internal/owners/settings"
+	"geodns/internal/status/cached"
+	"geodns/internal/transfer"
+)
+
+// peerReader describes the secondaries, and which of them are in sync.
+type peerReader struct {
+	Settings *settings.Current
+	Fleet    *fleet.Fleet // nil without a fleet
+	Primary  *primary.Primary
+	Member   *member.Member // nil without fleet.servers
+}
+
+// Peers returns the sync status of the secondaries, and which members could take over.
+func (pr *peerReader) Peers(all bool) control.Peers {
+	p := pr.secondaries(all)
+	if r := pr.Member.Role(); r != nil {
+		p.Members = r.Servers
+	}
+	return p
+}
+
+// secondaries returns the sync status of the secondaries.
+func (pr *peerReader) secondaries(all bool) control.Peers {
+	limit := plain.MaxListed
+	if all {
+		limit = math.MaxInt
+	}
+	p, f := pr.Primary.Watcher().Status(limit), &pr.Settings.Config().Fleet
+	for i := range p.Peers {
+		if j := slices.IndexFunc(f.Servers, func(m config.Member) bool { return m.Address.String() == p.Peers[i].Address }); j >= 0 {
+			p.Peers[i].Name = f.Servers[j].Name
+		}
+	}
+	if f.Follows() {
+		p.Primary, p.PrimarySilent = f.Primary, f.Primary != "" && !pr.Member.HearsPrimary()
+	}
+	return p
+}
+
+func (pr *peerReader) secondariesOf(apex wire.Domain) (list []netip.AddrPort) {
+	for _, p := range pr.Primary.Watched(apex) {
+		list = append(list, p.Addr)
+	}
+	return list
+}
+
+func (pr *peerReader) askSecondary(
+	ctx context.Context, server netip.AddrPort, client netip.Addr, name string, t wire.Type,
+) (cached.Reply, error) {
+	via := dnsclient.Client{Source: pr.Settings.SourceFor(server.Addr()), Control: pr.Settings.GuardFor(server).Control}
+	return cached.Ask(ctx, via, server, client, name, t)
+}
+
+// hasSteeringSecondaries reports whether any peer outside fleet.servers may transfer the steering records. Every
+// release that can be a member has the features that the warnings about secondaries name.
+func hasSteeringSecondaries(current *settings.Current) bool {
+	fleet := &current.Config().Fleet
+	return slices.ContainsFunc(current.Zones().Any.Allow, func(p transfer.Peer) bool {
+		return !p.Strip && !fleet.IsMemberKey(p.Key)
+	})
+}

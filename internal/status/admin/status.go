@@ -1,0 +1,160 @@
+package admin
+
+import (
+	"net/netip"
+	"os"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"geodns/internal/analyze/drill"
+	"geodns/internal/base/plain"
+	"geodns/internal/cluster/fleet"
+	"geodns/internal/control"
+	"geodns/internal/owners/aliases"
+	"geodns/internal/owners/files"
+	"geodns/internal/owners/member"
+	"geodns/internal/owners/persist"
+	"geodns/internal/owners/secondary"
+	"geodns/internal/owners/settings"
+	"geodns/internal/server"
+	"geodns/internal/status/overview"
+	"geodns/internal/steer/advice"
+	"geodns/internal/steer/world"
+)
+
+const (
+	// removedShown is how long geodns status lists a removed zone.
+	removedShown = 24 * time.Hour
+	maxBroken    = 100 // broken zones listed by status
+)
+
+// statusReader puts the facts of the status together. IncidentFinder draws the conclusions.
+type statusReader struct {
+	Version    string
+	ConfigFile string
+	Started    time.Time
+	Stopping   *atomic.Bool
+	Process    Process
+	Settings   *settings.Current
+	World      *world.Current
+	Aliases    *aliases.Follower
+	Server     *server.Server
+	Fleet      *fleet.Fleet // nil without a fleet
+	Store      *persist.Store
+	Secondary  *secondary.Secondary
+	Files      *files.Loader
+	Member     *member.Member // nil without fleet.servers
+	Drills     *drill.Runner
+
+	meter       *overview.Meter
+	zones       *ZoneReader
+	nodes       *nodeReader
+	peers       *peerReader
+	fleetReader *FleetReader
+	surveyor    *Surveyor
+	problems    *ProblemCollector
+}
+
+// readStatus returns the server status without its incidents, steered names, targets and places.
+func (sr *statusReader) readStatus(all bool) control.Status {
+	zones := sr.Files.Counts()
+	broken := sr.Files.Broken()
+	c := sr.Server.Counters()
+	reloads := sr.Files.History.Reloads()
+	now := time.Now()
+	w := sr.World.Load()
+	s := control.Status{
+		Version:   sr.Version,
+		PID:       os.Getpid(),
+		Started:   sr.Started,
+		Config:    sr.ConfigFile,
+		Listen:    convert(sr.Server.Addrs(), (*netip.AddrPort).String),
+		TLS:       convert(sr.Server.TLSAddrs(), (*netip.AddrPort).String),
+		Watch:     sr.Files.Watching(),
+		HTTP:      sr.Process.HTTPAddr(),
+		Draining:  sr.Stopping.Load(),
+		Zones:     zones.Zones + sr.Secondary.Count(),
+		Records:   sr.zones.Records(),
+		Broken:    slices.Clone(broken[:min(len(broken), maxBroken)]),
+		BrokenAll: len(broken),
+		Queries: control.Queries{
+			UDP:            c[server.UDP4Queries] + c[server.UDP6Queries],
+			TCP:            c[server.TCP4Queries] + c[server.TCP6Queries],
+			Responses:      c[server.UDP4Replies] + c[server.UDP6Replies] + c[server.TCP4Replies] + c[server.TCP6Replies],
+			Dropped:        c[server.Dropped] + c[server.Unanswered] + c[server.Panics] + c[server.SendDropped],
+			TCPConnections: int(c[server.TCPOpen]),
+		},
+		LastReload: reloads.Latest,
+		Removed:    sr.Store.RemovedSince(now.Add(-removedShown)),
+		Restart:    append([]string{}, reloads.Restart...),
+		Nodes:      sr.nodes.readNodes(all),
+		Drill:      drillState(sr.Drills),
+		Role:       sr.Member.Role(),
+		Aliases:    sr.Aliases.Status(listLimit(all)),
+		Fleet:      sr.fleetReader.FleetStatus(listLimit(all)),
+	}
+	if hasSteeringSecondaries(sr.Settings) && mayBeOlder(&s, sr.peers.secondaries(false).Peers) {
+		s.SecondariesNeed = newerFeatures(w)
+	}
+	s.SecondariesNeed = append(s.SecondariesNeed, unreadableSteering(sr.Fleet, w)...)
+	s.Unsteered = sr.surveyor.Unsteered()
+	s.Unsteered, s.UnsteeredAll = s.Unsteered[:min(len(s.Unsteered), plain.MaxListed)], len(s.Unsteered)
+	for i := range s.Broken {
+		sr.Files.FillFromServed(&s.Broken[i]) // dynamic updates still apply while the file is broken
+	}
+	s.Queries.Total = s.Queries.UDP + s.Queries.TCP
+	s.Queries.PerSecond, s.Queries.Seconds = sr.meter.Rate()
+	for _, x := range sr.Server.XDP() {
+		s.XDP = append(s.XDP, control.XDP(x))
+	}
+	sr.problems.addProblems(&s)
+	return s
+}
+
+// refreshHealth updates the parts of a status that follow from verdicts and gossip. It never waits for a disk.
+func (sr *statusReader) refreshHealth(s *control.Status) {
+	s.Nodes = sr.nodes.readNodes(false)
+	s.Drill = drillState(sr.Drills)
+	s.Fleet = sr.fleetReader.FleetStatus(listLimit(false))
+}
+
+// newerFeatures lists what the zones use and older releases lack.
+func newerFeatures(w *world.World) (list []string) {
+	for s := range w.Zones.Each {
+		list = append(list, advice.NewerFeatures(s.Program())...)
+	}
+	slices.Sort(list)
+	return slices.Compact(list)
+}
+
+// unreadableSteering is like newerFeatures for version 2. Every new zone has that version, so it is listed only
+// if the fleet shows a server that cannot read it.
+func unreadableSteering(f *fleet.Fleet, w *world.World) []string {
+	servers := unableToSteer(oldMembers(f), w)
+	if servers == nil {
+		return nil
+	}
+	return []string{"version 2 of the steering records (upgrade " + plain.List(servers, 3) + ")"}
+}
+
+// oldMembers returns the servers of the fleet that cannot read version 2 of the steering records.
+func oldMembers(f *fleet.Fleet) (servers []string) {
+	for _, s := range f.OldSteering() {
+		servers = append(servers, plain.Text(s.Name))
+	}
+	return servers
+}
+
+// unableToSteer returns oldMembers if a served zone has version 2, or else nil.
+func unableToSteer(oldMembers []string, w *world.World) []string {
+	if len(oldMembers) == 0 {
+		return nil
+	}
+	for s := range w.Zones.Each {
+		if advice.NeedsVersion2(s.Program()) {
+			return oldMembers
+		}
+	}
+	return nil
+}
