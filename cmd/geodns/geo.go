@@ -22,7 +22,7 @@ import (
 	"geodns/internal/geo/builtin"
 	"geodns/internal/geo/country"
 	"geodns/internal/geo/towns"
-	"geodns/internal/owners/geography"
+	"geodns/internal/service/geography"
 )
 
 func newGeo() *cobra.Command {

@@ -20,7 +20,7 @@ import (
 	"geodns/internal/geo/coverage"
 	"geodns/internal/geo/place"
 	"geodns/internal/geo/towns"
-	"geodns/internal/owners/geography"
+	"geodns/internal/service/geography"
 	"geodns/internal/steer"
 	"geodns/internal/steer/ranking"
 

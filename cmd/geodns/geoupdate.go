@@ -16,7 +16,7 @@ import (
 	"geodns/internal/base/plain"
 	"geodns/internal/config"
 	"geodns/internal/geo"
-	"geodns/internal/owners/geography"
+	"geodns/internal/service/geography"
 	"geodns/internal/tools/geo/download"
 	georemote "geodns/internal/tools/geo/remote"
 )

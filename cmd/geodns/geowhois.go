@@ -18,7 +18,7 @@ import (
 	"geodns/internal/base/plain"
 	"geodns/internal/geo"
 	"geodns/internal/geo/country"
-	"geodns/internal/owners/geography"
+	"geodns/internal/service/geography"
 	georemote "geodns/internal/tools/geo/remote"
 	"geodns/internal/tools/geo/whois"
 )

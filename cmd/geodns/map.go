@@ -18,7 +18,7 @@ import (
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/geo"
-	"geodns/internal/owners/geography"
+	"geodns/internal/service/geography"
 	"geodns/internal/tools/learn"
 )
 

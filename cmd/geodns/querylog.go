@@ -20,7 +20,7 @@ import (
 	"geodns/internal/config"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/geo"
-	"geodns/internal/owners/geography"
+	"geodns/internal/service/geography"
 )
 
 type logCommand struct {

@@ -4,21 +4,21 @@ import (
 	"geodns/internal/analyze/inspect"
 	"geodns/internal/change/publish"
 	"geodns/internal/dns/zone"
-	"geodns/internal/owners/aliases"
-	"geodns/internal/owners/files"
-	"geodns/internal/owners/keys"
-	"geodns/internal/owners/member"
-	"geodns/internal/owners/primary"
-	"geodns/internal/owners/risk"
-	"geodns/internal/owners/secondary"
-	"geodns/internal/owners/versions"
+	"geodns/internal/service/aliases"
+	"geodns/internal/service/files"
+	"geodns/internal/service/keys"
+	"geodns/internal/service/member"
+	"geodns/internal/service/primary"
+	"geodns/internal/service/risk"
+	"geodns/internal/service/secondary"
+	"geodns/internal/service/versions"
 	"geodns/internal/steer"
 	"geodns/internal/steer/conditions"
 	"geodns/internal/transfer"
 	"geodns/internal/transfer/send"
 )
 
-// connect creates the owners that need the store.
+// connect creates the services that need the store.
 func (d *instance) connect() {
 	cfg := d.Settings.Start
 	d.primary = primary.New(&d.Parts, d.store, versions.Write)
@@ -50,7 +50,7 @@ func (d *instance) connect() {
 		Members: d.member,
 	})
 	d.keys.Publisher = d.Publisher
-	d.member.Connect(member.Owners{
+	d.member.Connect(member.Services{
 		Conditions: d.Conditions, Publisher: d.Publisher, Primary: d.primary,
 		Secondary: d.secondary, Files: d.files, Keys: d.keys, Judge: d.judge, Server: d,
 	})

@@ -1,4 +1,4 @@
-// Package daemon wires the running server. It starts, connects and stops the owners in the other
+// Package daemon wires the running server. It starts, connects and stops the services in the other
 // groups, and reloads and upgrades them. It keeps no state of zones or nodes.
 //
 // Invariant: the server always answers as if it had just been started with the same files and

@@ -7,7 +7,7 @@ import (
 	"geodns/internal/base/due"
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
-	"geodns/internal/owners"
+	"geodns/internal/service"
 )
 
 // A rolling update starts this server while the old one still has the store. Once the store is free, a new
@@ -35,7 +35,7 @@ func (i *interim) ownSerials() map[wire.Domain]uint32 {
 }
 
 // interimOf returns the serials in service. The instance must be paused.
-func interimOf(d *owners.Parts) *interim {
+func interimOf(d *service.Parts) *interim {
 	i := &interim{own: map[wire.Domain]uint32{}, copies: map[wire.Domain]uint32{}}
 	for s := range d.World.Load().Zones.Each {
 		if s.Zone == nil {

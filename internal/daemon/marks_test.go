@@ -6,10 +6,10 @@ import (
 
 	"geodns/internal/base/storelayout"
 	"geodns/internal/config"
-	"geodns/internal/owners"
-	"geodns/internal/owners/persist"
-	"geodns/internal/owners/primary"
-	"geodns/internal/owners/settings"
+	"geodns/internal/service"
+	"geodns/internal/service/persist"
+	"geodns/internal/service/primary"
+	"geodns/internal/service/settings"
 )
 
 // Regression: the marks of repaired zones stayed in the store permanently.
@@ -36,7 +36,7 @@ func TestPassedMarksAreCleared(t *testing.T) {
 		{storelayout.Recovered, "10", false},
 		{storelayout.Recovered, "25", true},
 	} {
-		parts := &owners.Parts{Log: slog.New(slog.DiscardHandler), Settings: current}
+		parts := &service.Parts{Log: slog.New(slog.DiscardHandler), Settings: current}
 		store := &persist.Store{Parts: parts, DB: l.store}
 		store.Marks(c.kind).Set(zone, persist.Mark{Value: c.serial})
 		primary.New(parts, store, nil)

@@ -13,7 +13,7 @@ import (
 	"geodns/internal/control"
 	"geodns/internal/daemon/placing"
 	"geodns/internal/daemon/process"
-	"geodns/internal/owners/settings"
+	"geodns/internal/service/settings"
 	"geodns/internal/status/overview"
 )
 

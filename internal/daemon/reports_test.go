@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"geodns/internal/control"
-	"geodns/internal/owners/files"
+	"geodns/internal/service/files"
 	"geodns/tests/harness"
 )
 

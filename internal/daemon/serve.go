@@ -25,18 +25,18 @@ import (
 	"geodns/internal/daemon/placing"
 	"geodns/internal/daemon/probing"
 	"geodns/internal/daemon/process"
-	"geodns/internal/owners"
-	"geodns/internal/owners/downloads"
-	"geodns/internal/owners/files"
-	"geodns/internal/owners/geography"
-	"geodns/internal/owners/keys"
-	"geodns/internal/owners/member"
-	"geodns/internal/owners/persist"
-	"geodns/internal/owners/primary"
-	"geodns/internal/owners/risk"
-	"geodns/internal/owners/secondary"
-	"geodns/internal/owners/settings"
 	"geodns/internal/server"
+	"geodns/internal/service"
+	"geodns/internal/service/downloads"
+	"geodns/internal/service/files"
+	"geodns/internal/service/geography"
+	"geodns/internal/service/keys"
+	"geodns/internal/service/member"
+	"geodns/internal/service/persist"
+	"geodns/internal/service/primary"
+	"geodns/internal/service/risk"
+	"geodns/internal/service/secondary"
+	"geodns/internal/service/settings"
 	"geodns/internal/status/admin"
 	"geodns/internal/status/api"
 	"geodns/internal/status/overview"
@@ -81,12 +81,12 @@ func Run(ctx context.Context, o Options) error {
 
 // instance holds the components of a running server.
 type instance struct {
-	owners.Parts
+	service.Parts
 	o       Options
 	level   slog.LevelVar
 	journal overview.Journal
 
-	// The owners, in the order in which they start.
+	// The services, in the order in which they start.
 	geography *geography.Data
 	probes    *probing.Probes
 	store     *persist.Store

@@ -8,8 +8,8 @@ import (
 	"geodns/internal/cluster/commandrelay"
 	"geodns/internal/control"
 	"geodns/internal/daemon/process"
-	"geodns/internal/owners/delegation"
-	"geodns/internal/owners/outside"
+	"geodns/internal/service/delegation"
+	"geodns/internal/service/outside"
 	"geodns/internal/status/admin"
 	"geodns/internal/status/web"
 )
@@ -23,7 +23,7 @@ func (d *instance) startServices(ctx context.Context) error {
 		uses.File = d.Settings.Start.DelegationsFile()
 	}
 	delegations := delegation.New(uses)
-	d.admin = admin.Start(ctx, &d.work.WaitGroup, admin.Owners{
+	d.admin = admin.Start(ctx, &d.work.WaitGroup, admin.Services{
 		Parts: &d.Parts, Process: d, Version: d.o.Version, ConfigFile: d.o.Config,
 		Server: d.server, Certificates: &d.shared.certificates, Geography: d.geography,
 		Monitor: d.probes.Monitor, Fleet: d.probes.Fleet, Loss: &d.probes.Loss, StatusFiles: d.probes,

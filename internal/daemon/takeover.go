@@ -19,8 +19,8 @@ import (
 	"geodns/internal/config"
 	"geodns/internal/daemon/process"
 	"geodns/internal/geo"
-	"geodns/internal/owners/files"
 	"geodns/internal/server/certs"
+	"geodns/internal/service/files"
 	"geodns/internal/steer/monitor"
 )
 

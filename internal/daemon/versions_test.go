@@ -16,10 +16,10 @@ import (
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/dns/zonemd"
 	"geodns/internal/health"
-	"geodns/internal/owners"
-	"geodns/internal/owners/persist"
-	"geodns/internal/owners/primary"
-	"geodns/internal/owners/settings"
+	"geodns/internal/service"
+	"geodns/internal/service/persist"
+	"geodns/internal/service/primary"
+	"geodns/internal/service/settings"
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/world"
 	"geodns/internal/transfer/send"
@@ -427,6 +427,6 @@ func TestSealed(t *testing.T) {
 // journal returns the source of incremental transfers.
 func (l *library) journal() *primary.Primary {
 	current, _ := settings.New(config.Default()) // the defaults are valid
-	parts := &owners.Parts{Settings: current}
+	parts := &service.Parts{Settings: current}
 	return primary.New(parts, &persist.Store{Parts: parts, DB: l.store}, nil)
 }

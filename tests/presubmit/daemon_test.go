@@ -20,13 +20,13 @@ func TestDaemonOnlyWires(t *testing.T) {
 
 // Admin and Member only wire their parts. A part that held the whole could reach every other part.
 func TestPartsNameWhatTheyUse(t *testing.T) {
-	for pkg, whole := range map[string]string{"internal/status/admin": "Admin", "internal/owners/member": "Member"} {
+	for pkg, whole := range map[string]string{"internal/status/admin": "Admin", "internal/service/member": "Member"} {
 		fieldTypes := listFieldTypes(t, pkg)
 		if fieldTypes[whole] == nil {
 			t.Errorf("%s has no struct %s; correct this test", pkg, whole)
 		}
 		for name, held := range fieldTypes {
-			for _, everything := range []string{whole, "Owners", "Uses"} {
+			for _, everything := range []string{whole, "Services", "Uses"} {
 				if name != whole && slices.Contains(held, everything) {
 					t.Errorf("%s: %s has a field of type %s, want fields for only what it uses", pkg, name, everything)
 				}

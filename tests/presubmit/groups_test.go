@@ -8,7 +8,7 @@ import (
 )
 
 // groups lists the directories in internal. A group imports only the ones before it.
-var groups = []string{"base", "dns", "config", "control", "geo", "health", "steer", "resolver", "zonestore", "server", "change", "transfer", "cluster", "owners", "analyze", "status", "daemon", "tools"}
+var groups = []string{"base", "dns", "config", "control", "geo", "health", "steer", "resolver", "zonestore", "server", "change", "transfer", "cluster", "service", "analyze", "status", "daemon", "tools"}
 
 // groupOf returns the position of a package's group, or -1 if the group is not listed.
 func groupOf(importPath string) (position int, internal bool) {

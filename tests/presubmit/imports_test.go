@@ -15,20 +15,20 @@ type boundary struct {
 }
 
 var boundaries = []boundary{
-	{"zonestore", []string{"change/publish", "transfer/refresh", "owners", "daemon"}, "only the owner of a state reads and stores it"},
+	{"zonestore", []string{"change/publish", "transfer/refresh", "service", "daemon"}, "only the owner of a state reads and stores it"},
 	{
 		"change/publish",
-		[]string{"change", "transfer", "owners", "status/admin", "analyze/offline", "analyze/inspect", "daemon"},
+		[]string{"change", "transfer", "service", "status/admin", "analyze/offline", "analyze/inspect", "daemon"},
 		"a package that changes no zone reads the World",
 	},
 	{
-		"owners",
+		"service",
 		[]string{"status/admin", "analyze/offline", "analyze/inspect", "daemon", "cmd"},
 		"reports and tools get the server's state from status/admin or the control socket",
 	},
 	{
 		"config",
-		[]string{"server", "change", "transfer", "cluster", "owners", "analyze", "status", "daemon", "tools", "cmd"},
+		[]string{"server", "change", "transfer", "cluster", "service", "analyze", "status", "daemon", "tools", "cmd"},
 		"the packages that choose answers get their settings as arguments",
 	},
 	{"cluster/voter/embedded", []string{"cmd"}, "every importer and its tests would link etcd's server"},
@@ -36,8 +36,8 @@ var boundaries = []boundary{
 	{"tests", nil, "the program contains no test helpers"},
 }
 
-// ownersInOrder lists the packages in owners. Each imports only those before it, so that their locks have an order.
-var ownersInOrder = []string{
+// servicesInOrder lists the packages in service. Each imports only those before it, so that their locks have an order.
+var servicesInOrder = []string{
 	"settings", "downloads", "geography", "aliases", "persist", "risk", "primary", "secondary",
 	"outside", "delegation", "keys", "files", "versions", "member",
 }
@@ -62,15 +62,15 @@ func whyForbidden(from, to string) string {
 			return b.why
 		}
 	}
-	if !strings.HasPrefix(from, "owners/") || !strings.HasPrefix(to, "owners/") {
+	if !strings.HasPrefix(from, "service/") || !strings.HasPrefix(to, "service/") {
 		return ""
 	}
-	position := func(name string) int { return slices.Index(ownersInOrder, strings.Split(name, "/")[1]) }
+	position := func(name string) int { return slices.Index(servicesInOrder, strings.Split(name, "/")[1]) }
 	switch {
 	case position(from) < 0 || position(to) < 0:
-		return "a new owner needs its place in ownersInOrder"
+		return "a new service needs its place in servicesInOrder"
 	case position(to) > position(from):
-		return "an owner calls only those before it in ownersInOrder"
+		return "a service calls only those before it in servicesInOrder"
 	}
 	return ""
 }
@@ -102,16 +102,16 @@ func TestImportChecker(t *testing.T) {
 	for _, c := range []struct{ from, to, want string }{
 		{"server", "zonestore", "stores it"},
 		{"cluster/fleet", "change/publish", "reads the World"},
-		{"status/overview", "owners/keys", "from status/admin"},
+		{"status/overview", "service/keys", "from status/admin"},
 		{"steer/monitor", "config", "as arguments"},
 		{"daemon", "cluster/voter/embedded", "etcd's server"},
 		{"tools/pull", "daemon/process", "tools reach"},
 		{"cmd/geodns", "tests/harness", "no test helpers"},
 		{"tests/harness/zonegen", "dns/wire", "from outside"},
-		{"owners/risk", "owners/keys", "before it"},
-		{"owners/member", "owners/attic", "new owner"},
-		{"owners/keys", "owners/settings", ""},
-		{"owners/persist", "zonestore", ""},
+		{"service/risk", "service/keys", "before it"},
+		{"service/member", "service/attic", "new service"},
+		{"service/keys", "service/settings", ""},
+		{"service/persist", "zonestore", ""},
 	} {
 		got := whyForbidden(c.from, c.to)
 		if !strings.Contains(got, c.want) || (got == "") != (c.want == "") {

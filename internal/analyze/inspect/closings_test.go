@@ -7,7 +7,7 @@ import (
 
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
-	"geodns/internal/owners/settings"
+	"geodns/internal/service/settings"
 	"geodns/internal/zonestore"
 )
 

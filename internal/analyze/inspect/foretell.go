@@ -15,9 +15,9 @@ import (
 	"geodns/internal/change/zonedir"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/geo"
-	"geodns/internal/owners"
-	"geodns/internal/owners/risk"
-	"geodns/internal/owners/settings"
+	"geodns/internal/service"
+	"geodns/internal/service/risk"
+	"geodns/internal/service/settings"
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/world"
 )
@@ -42,7 +42,7 @@ func ForetellHolds(before, after *offline.Version) ([]review.Hold, error) {
 
 // rehearsal is the part of a server that judges changes. It has no store, keys or updates.
 type rehearsal struct {
-	*owners.Parts
+	*service.Parts
 	judge         *risk.Judge
 	before, after *offline.Version
 	accepted      map[string]*zonedir.Result // the files of before, by name
@@ -57,7 +57,7 @@ func newRehearsal(before, after *offline.Version) (*rehearsal, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &owners.Parts{Log: slog.New(slog.DiscardHandler), Settings: current, World: world.NewCurrent(), Dir: zonedir.New(cfg.Zones)}
+	p := &service.Parts{Log: slog.New(slog.DiscardHandler), Settings: current, World: world.NewCurrent(), Dir: zonedir.New(cfg.Zones)}
 	r := &rehearsal{Parts: p, judge: risk.New(p, &Inspector{Parts: p}), before: before, after: after, accepted: map[string]*zonedir.Result{}}
 	p.Conditions = conditions.New(p.World, conditions.Options{Offline: true})
 	p.Publisher = publish.New(p.Conditions, publish.Options{

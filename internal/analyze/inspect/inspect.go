@@ -18,14 +18,14 @@ import (
 	"geodns/internal/change/zonedir"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
-	"geodns/internal/owners"
-	"geodns/internal/owners/risk"
+	"geodns/internal/service"
+	"geodns/internal/service/risk"
 )
 
 // Inspector implements risk.Inspector. It is safe for concurrent use.
 type Inspector struct {
-	*owners.Parts
-	files owners.Notes[*expectFile]
+	*service.Parts
+	files service.Notes[*expectFile]
 	cells review.Cells
 }
 

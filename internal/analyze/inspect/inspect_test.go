@@ -19,10 +19,10 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
-	"geodns/internal/owners"
-	"geodns/internal/owners/geography"
-	"geodns/internal/owners/risk"
-	"geodns/internal/owners/settings"
+	"geodns/internal/service"
+	"geodns/internal/service/geography"
+	"geodns/internal/service/risk"
+	"geodns/internal/service/settings"
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/world"
 	"geodns/tests/harness/suite"
@@ -50,7 +50,7 @@ func serve(t *testing.T, cfg *config.Config) *rig { return serveWith(t, cfg, nil
 
 func serveWith(t *testing.T, cfg *config.Config, keys publish.Keyring) *rig {
 	s, err := settings.New(cfg)
-	p := &owners.Parts{Log: slog.New(slog.DiscardHandler), Settings: s, World: world.NewCurrent(), Dir: zonedir.New(cfg.Zones)}
+	p := &service.Parts{Log: slog.New(slog.DiscardHandler), Settings: s, World: world.NewCurrent(), Dir: zonedir.New(cfg.Zones)}
 	g, noGeography := geography.Open(cfg, p.Log)
 	must(t, err, noGeography)
 	r := &rig{Inspector: &Inspector{Parts: p}, t: t}

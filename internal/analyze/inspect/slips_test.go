@@ -9,7 +9,7 @@ import (
 	"geodns/internal/change/publish"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
-	"geodns/internal/owners/risk"
+	"geodns/internal/service/risk"
 )
 
 func TestGrownZoneIsProtected(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"geodns/internal/dns/alias"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
-	"geodns/internal/owners/risk"
+	"geodns/internal/service/risk"
 	"geodns/internal/steer"
 	"geodns/internal/steer/world"
 )

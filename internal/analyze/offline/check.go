@@ -23,8 +23,8 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/geo"
-	"geodns/internal/owners/geography"
 	"geodns/internal/server/certs"
+	"geodns/internal/service/geography"
 	"geodns/internal/steer"
 )
 

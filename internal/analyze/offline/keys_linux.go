@@ -2,7 +2,7 @@ package offline
 
 import (
 	"geodns/internal/analyze/check"
-	"geodns/internal/owners/keys"
+	"geodns/internal/service/keys"
 )
 
 // useKeys lets a check open the signing keys in dir.

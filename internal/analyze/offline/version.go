@@ -18,7 +18,7 @@ import (
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/geo"
-	"geodns/internal/owners/geography"
+	"geodns/internal/service/geography"
 )
 
 // The arguments that stand for the built-in geolocation data, and for that of release 1.3.0.

@@ -1,5 +1,5 @@
 // Package admin owns what the operator of a running server sees and does: the status, readiness and
-// the commands of the control socket. It keeps no state of zones or nodes, and reads their owners on
+// the commands of the control socket. It keeps no state of zones or nodes, and reads their services on
 // demand.
 package admin
 
@@ -11,19 +11,19 @@ import (
 	"geodns/internal/base/problem"
 	"geodns/internal/cluster/fleet"
 	"geodns/internal/control"
-	"geodns/internal/owners"
-	"geodns/internal/owners/delegation"
-	"geodns/internal/owners/files"
-	"geodns/internal/owners/geography"
-	"geodns/internal/owners/keys"
-	"geodns/internal/owners/member"
-	"geodns/internal/owners/persist"
-	"geodns/internal/owners/primary"
-	"geodns/internal/owners/risk"
-	"geodns/internal/owners/secondary"
-	"geodns/internal/owners/versions"
 	"geodns/internal/server"
 	"geodns/internal/server/certs"
+	"geodns/internal/service"
+	"geodns/internal/service/delegation"
+	"geodns/internal/service/files"
+	"geodns/internal/service/geography"
+	"geodns/internal/service/keys"
+	"geodns/internal/service/member"
+	"geodns/internal/service/persist"
+	"geodns/internal/service/primary"
+	"geodns/internal/service/risk"
+	"geodns/internal/service/secondary"
+	"geodns/internal/service/versions"
 	"geodns/internal/status/api"
 	"geodns/internal/status/notification"
 	"geodns/internal/status/overview"
@@ -45,9 +45,9 @@ type Process interface {
 	LostLogLines() uint64
 }
 
-// Owners lists the owners whose state is reported.
-type Owners struct {
-	*owners.Parts
+// Services lists the services whose state is reported.
+type Services struct {
+	*service.Parts
 	Process
 	Version, ConfigFile string
 
@@ -71,10 +71,10 @@ type Owners struct {
 	Journal      *overview.Journal
 }
 
-// Admin holds the parts of this package, and only wires them. Each part names the owners and the other parts that it
+// Admin holds the parts of this package, and only wires them. Each part names the services and the other parts that it
 // uses, and has its own state.
 type Admin struct {
-	Owners
+	Services
 
 	Readiness   *Readiness
 	Routing     *Routing
@@ -103,8 +103,8 @@ type Admin struct {
 }
 
 // Start begins to sample the traffic and to record what is answered, until ctx is done.
-func Start(ctx context.Context, work *sync.WaitGroup, o Owners) *Admin {
-	ad := &Admin{Owners: o}
+func Start(ctx context.Context, work *sync.WaitGroup, o Services) *Admin {
+	ad := &Admin{Services: o}
 	ad.versions = &versions.Commands{
 		Settings: o.Settings, Dir: o.Dir, World: o.World, Publisher: o.Publisher, Store: o.Store, Files: o.Files, Judge: o.Judge,
 	}

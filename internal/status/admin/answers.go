@@ -11,9 +11,9 @@ import (
 	"geodns/internal/base/storelayout"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
-	"geodns/internal/owners/persist"
-	"geodns/internal/owners/primary"
-	"geodns/internal/owners/settings"
+	"geodns/internal/service/persist"
+	"geodns/internal/service/primary"
+	"geodns/internal/service/settings"
 	"geodns/internal/status/cached"
 	"geodns/internal/steer/world"
 )

@@ -3,11 +3,11 @@ package admin
 import (
 	"geodns/internal/base/due"
 	"geodns/internal/control"
-	"geodns/internal/owners/versions"
+	"geodns/internal/service/versions"
 )
 
 // connectReaders creates the parts that each describe one side of the server.
-func (ad *Admin) connectReaders(o *Owners) {
+func (ad *Admin) connectReaders(o *Services) {
 	ad.Readiness = &Readiness{
 		Stopping: &o.Stopping, Paused: &o.Paused, Process: o.Process, Settings: o.Settings, World: o.World,
 		Publisher: o.Publisher, Server: o.Server, Certificates: o.Certificates, Geography: o.Geography, Monitor: o.Monitor,
@@ -43,7 +43,7 @@ func (ad *Admin) connectReaders(o *Owners) {
 }
 
 // connectStatus creates the parts that lead from a problem to an incident and its notification.
-func (ad *Admin) connectStatus(o *Owners) {
+func (ad *Admin) connectStatus(o *Services) {
 	ad.Problems = &ProblemCollector{
 		ConfigFile: o.ConfigFile, Settings: o.Settings, Dir: o.Dir, World: o.World, Aliases: o.Aliases, API: o.API,
 		Monitor: o.Monitor, Fleet: o.Fleet, StatusFiles: o.StatusFiles, Judge: o.Judge, Keys: o.Keys, Member: o.Member,
@@ -86,7 +86,7 @@ type backend struct {
 type versionCommands struct{ *versions.Commands }
 
 // connectCommands creates the parts that carry out commands.
-func (ad *Admin) connectCommands(o *Owners) {
+func (ad *Admin) connectCommands(o *Services) {
 	b := &backend{
 		Process: o.Process, IncidentFinder: ad.Incidents, peerReader: ad.peers, ZoneReader: ad.Zones,
 		Explainer: ad.Explainer, Routing: ad.Routing, versionCommands: versionCommands{ad.versions},

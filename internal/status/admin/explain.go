@@ -11,8 +11,8 @@ import (
 	"geodns/internal/cluster/fleet"
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
-	"geodns/internal/owners/aliases"
 	"geodns/internal/resolver/explain"
+	"geodns/internal/service/aliases"
 	"geodns/internal/steer/monitor"
 	"geodns/internal/steer/world"
 )

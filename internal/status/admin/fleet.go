@@ -11,7 +11,7 @@ import (
 	"geodns/internal/cluster/fleet"
 	"geodns/internal/control"
 	"geodns/internal/health"
-	"geodns/internal/owners/settings"
+	"geodns/internal/service/settings"
 	"geodns/internal/steer/monitor"
 	"geodns/internal/steer/world"
 )

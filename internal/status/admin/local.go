@@ -8,8 +8,8 @@ import (
 
 	"geodns/internal/change/publish"
 	"geodns/internal/control"
-	"geodns/internal/owners/persist"
-	"geodns/internal/owners/settings"
+	"geodns/internal/service/persist"
+	"geodns/internal/service/settings"
 	"geodns/internal/status/notification"
 	"geodns/internal/steer/conditions"
 )

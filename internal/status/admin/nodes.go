@@ -13,7 +13,7 @@ import (
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
 	"geodns/internal/health"
-	"geodns/internal/owners/settings"
+	"geodns/internal/service/settings"
 	"geodns/internal/status/overview"
 	"geodns/internal/steer"
 	"geodns/internal/steer/conditions"

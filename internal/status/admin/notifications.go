@@ -5,7 +5,7 @@ import (
 	"geodns/internal/status/notification"
 )
 
-func newSender(o *Owners, incidents *IncidentFinder) *notification.Sender {
+func newSender(o *Services, incidents *IncidentFinder) *notification.Sender {
 	u := notification.Uses{Log: o.Log, Name: o.Settings.Start.ServerName(), Config: o.Settings.Config, Fleet: o.Fleet}
 	if o.Store.DB != nil {
 		u.File = storelayout.Notified.Path(o.Settings.Start.Store)

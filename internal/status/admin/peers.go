@@ -12,9 +12,9 @@ import (
 	"geodns/internal/control"
 	"geodns/internal/dns/dnsclient"
 	"geodns/internal/dns/wire"
-	"geodns/internal/owners/member"
-	"geodns/internal/owners/primary"
-	"geodns/internal/owners/settings"
+	"geodns/internal/service/member"
+	"geodns/internal/service/primary"
+	"geodns/internal/service/settings"
 	"geodns/internal/status/cached"
 	"geodns/internal/transfer"
 )

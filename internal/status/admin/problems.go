@@ -12,14 +12,14 @@ import (
 	"geodns/internal/cluster/fleet"
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
-	"geodns/internal/owners/aliases"
-	"geodns/internal/owners/delegation"
-	"geodns/internal/owners/keys"
-	"geodns/internal/owners/member"
-	"geodns/internal/owners/persist"
-	"geodns/internal/owners/risk"
-	"geodns/internal/owners/settings"
-	"geodns/internal/owners/versions"
+	"geodns/internal/service/aliases"
+	"geodns/internal/service/delegation"
+	"geodns/internal/service/keys"
+	"geodns/internal/service/member"
+	"geodns/internal/service/persist"
+	"geodns/internal/service/risk"
+	"geodns/internal/service/settings"
+	"geodns/internal/service/versions"
 	"geodns/internal/status/api"
 	"geodns/internal/status/notification"
 	"geodns/internal/steer"
@@ -28,7 +28,7 @@ import (
 	"geodns/internal/steer/world"
 )
 
-// ProblemCollector collects the problems of all owners for the status.
+// ProblemCollector collects the problems of all services for the status.
 type ProblemCollector struct {
 	ConfigFile    string
 	Settings      *settings.Current
@@ -92,7 +92,7 @@ func (pc *ProblemCollector) addProblems(s *control.Status) {
 		pc.Member.Problems(),
 		pc.Delegations.Problems(),
 		signing,
-		pc.readiness.ownersProblems(problem.WithWarnings),
+		pc.readiness.collectServiceProblems(problem.WithWarnings),
 		pc.Store.DiskProblems(s.Workflows.Zones),
 		pc.Aliases.Problems(),
 		pc.Fleet.Status().Problems,

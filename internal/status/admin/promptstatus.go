@@ -14,7 +14,7 @@ const (
 	statusStallsAfter = time.Minute
 )
 
-// promptStatus reads the status for the notifications and the log, which must not wait for a disk. Many owners read files
+// promptStatus reads the status for the notifications and the log, which must not wait for a disk. Many services read files
 // for their part of the status, or hold a lock while they write one.
 type promptStatus struct {
 	readAll func() control.Status

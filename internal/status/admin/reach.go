@@ -5,7 +5,7 @@ import (
 
 	"geodns/internal/base/plain"
 	"geodns/internal/dns/zonefile"
-	"geodns/internal/owners/member"
+	"geodns/internal/service/member"
 	"geodns/internal/transfer"
 )
 

@@ -12,14 +12,14 @@ import (
 	"geodns/internal/change/publish"
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
-	"geodns/internal/owners/files"
-	"geodns/internal/owners/geography"
-	"geodns/internal/owners/persist"
-	"geodns/internal/owners/primary"
-	"geodns/internal/owners/secondary"
-	"geodns/internal/owners/settings"
 	"geodns/internal/server"
 	"geodns/internal/server/certs"
+	"geodns/internal/service/files"
+	"geodns/internal/service/geography"
+	"geodns/internal/service/persist"
+	"geodns/internal/service/primary"
+	"geodns/internal/service/secondary"
+	"geodns/internal/service/settings"
 	"geodns/internal/steer/monitor"
 	"geodns/internal/steer/world"
 )
@@ -55,7 +55,7 @@ func (rd *Readiness) Health() error {
 
 // Reasons explains why the server is degraded, for /readyz.
 func (rd *Readiness) Reasons() []string {
-	reasons, _ := problem.Lines(problem.Arrange(rd.ownersProblems(problem.OnlyUnready)))
+	reasons, _ := problem.Lines(problem.Arrange(rd.collectServiceProblems(problem.OnlyUnready)))
 	return reasons
 }
 
@@ -70,8 +70,8 @@ func (rd *Readiness) Notes() (notes []string) {
 	return notes
 }
 
-// ownersProblems collects the problems of every owner that can fail /readyz. Causes come before their effects.
-func (rd *Readiness) ownersProblems(scope problem.Scope) []problem.Problem {
+// collectServiceProblems collects the problems of every service that can fail /readyz. Causes come before their effects.
+func (rd *Readiness) collectServiceProblems(scope problem.Scope) []problem.Problem {
 	return slices.Concat(
 		rd.serverProblems(),
 		rd.Store.Problems(),

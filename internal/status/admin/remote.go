@@ -5,9 +5,9 @@ import (
 
 	"geodns/internal/cluster/role"
 	"geodns/internal/dns/zonefile"
-	"geodns/internal/owners/files"
-	"geodns/internal/owners/member"
-	"geodns/internal/owners/settings"
+	"geodns/internal/service/files"
+	"geodns/internal/service/member"
+	"geodns/internal/service/settings"
 	"geodns/internal/status/api"
 	"geodns/internal/steer/conditions"
 )

@@ -5,7 +5,7 @@ import (
 
 	"geodns/internal/cluster/role"
 	"geodns/internal/config"
-	"geodns/internal/owners/settings"
+	"geodns/internal/service/settings"
 	"geodns/internal/status/api"
 )
 

@@ -13,7 +13,7 @@ import (
 	"geodns/internal/base/problem"
 	"geodns/internal/cluster/fleet"
 	"geodns/internal/control"
-	"geodns/internal/owners/settings"
+	"geodns/internal/service/settings"
 	"geodns/internal/steer/monitor"
 	"geodns/internal/steer/world"
 )

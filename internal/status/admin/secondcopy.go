@@ -7,8 +7,8 @@ import (
 	"geodns/internal/base/lists"
 	"geodns/internal/control"
 	"geodns/internal/dns/zonefile"
-	"geodns/internal/owners/member"
-	"geodns/internal/owners/settings"
+	"geodns/internal/service/member"
+	"geodns/internal/service/settings"
 )
 
 // confirmedCommands holds back the result of a command until a second member has the change, or adds a warning. The command

@@ -17,10 +17,10 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
-	"geodns/internal/owners"
-	"geodns/internal/owners/persist"
-	"geodns/internal/owners/primary"
-	"geodns/internal/owners/settings"
+	"geodns/internal/service"
+	"geodns/internal/service/persist"
+	"geodns/internal/service/primary"
+	"geodns/internal/service/settings"
 	"geodns/internal/status/overview"
 	"geodns/internal/steer"
 	"geodns/internal/steer/conditions"
@@ -120,7 +120,7 @@ func TestPeersAreTruncated(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	parts := &owners.Parts{Settings: current, World: world.NewCurrent()}
+	parts := &service.Parts{Settings: current, World: world.NewCurrent()}
 	pr := &peerReader{Settings: current, Primary: primary.New(parts, &persist.Store{Parts: parts}, nil)}
 	parts.Publisher = publish.New(conditions.New(parts.World, conditions.Options{}), publish.Options{Served: pr.Primary.Served})
 	for i := range 30 {

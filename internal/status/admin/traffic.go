@@ -11,9 +11,9 @@ import (
 
 	"geodns/internal/base/due"
 	"geodns/internal/base/problem"
-	"geodns/internal/owners/geography"
-	"geodns/internal/owners/settings"
 	"geodns/internal/server"
+	"geodns/internal/service/geography"
+	"geodns/internal/service/settings"
 	"geodns/internal/status/overview"
 )
 

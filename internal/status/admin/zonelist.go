@@ -10,10 +10,10 @@ import (
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
-	"geodns/internal/owners/files"
-	"geodns/internal/owners/primary"
-	"geodns/internal/owners/secondary"
-	"geodns/internal/owners/settings"
+	"geodns/internal/service/files"
+	"geodns/internal/service/primary"
+	"geodns/internal/service/secondary"
+	"geodns/internal/service/settings"
 	"geodns/internal/steer/world"
 )
 

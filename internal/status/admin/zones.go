@@ -7,13 +7,13 @@ import (
 	"geodns/internal/change/zonedir"
 	"geodns/internal/control"
 	"geodns/internal/dns/zonefile"
-	"geodns/internal/owners/files"
-	"geodns/internal/owners/member"
-	"geodns/internal/owners/primary"
-	"geodns/internal/owners/risk"
-	"geodns/internal/owners/secondary"
-	"geodns/internal/owners/settings"
-	"geodns/internal/owners/versions"
+	"geodns/internal/service/files"
+	"geodns/internal/service/member"
+	"geodns/internal/service/primary"
+	"geodns/internal/service/risk"
+	"geodns/internal/service/secondary"
+	"geodns/internal/service/settings"
+	"geodns/internal/service/versions"
 )
 
 // zoneCommands carries out the commands that act on one zone.

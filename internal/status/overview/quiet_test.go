@@ -23,7 +23,7 @@ import (
 	"geodns/tests/harness/suite"
 )
 
-// workplace is the primary ns1 with its real ledger, incidents and notifications. The test sets what the other owners report.
+// workplace is the primary ns1 with its real ledger, incidents and notifications. The test sets what the other services report.
 type workplace struct {
 	t        *testing.T
 	messages string // the file to which the receiver adds each subject

@@ -20,7 +20,7 @@ import (
 	"geodns/internal/analyze/check"
 	"geodns/internal/config"
 	"geodns/internal/geo"
-	"geodns/internal/owners/geography"
+	"geodns/internal/service/geography"
 	"geodns/internal/steer"
 	"geodns/tests/harness"
 	"geodns/tests/harness/project"

@@ -264,7 +264,7 @@ func (c *company) reloadAll() {
 }
 
 func TestLossIsKnownAfterATakeoverAndARebuild(t *testing.T) {
-	suite.Extra.Only(t) // package owners/delegation simulates the same
+	suite.Extra.Only(t) // package service/delegation simulates the same
 	c := startCompany(t)
 	c.primary.Kill()
 	c.primary.Remove("state")

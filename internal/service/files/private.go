@@ -1,0 +1,180 @@
+package files
+
+import (
+	"bytes"
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	"geodns/internal/base/bulk"
+	"geodns/internal/base/plain"
+	"geodns/internal/base/problem"
+	"geodns/internal/change/publish"
+	"geodns/internal/change/zonedir"
+	"geodns/internal/config"
+	"geodns/internal/control"
+	"geodns/internal/dns/wire"
+	"geodns/internal/service/settings"
+	"geodns/internal/steer/world"
+)
+
+// openingShownFor ends the message about an opened zone, which nobody has closed again.
+const openingShownFor = time.Hour
+
+// isNarrowed reports whether a zone, which may be nil, turns away clients that the configuration admits.
+func (ld *Loader) isNarrowed(s *world.Served) bool {
+	return s != nil && s.Zone != nil && !s.Access.Covers(ld.Settings.Zones().Zone(s.Domain()).Access)
+}
+
+// applyAwaitedAccess keeps the records of files private that are read before the reload that applies their query-allow.
+// It returns the files that it has not refused.
+func (ld *Loader) applyAwaitedAccess(list []*zonedir.Result) (accepted []*zonedir.Result) {
+	if !ld.ConfigAwaitsReload() {
+		return list
+	}
+	text, _ := os.ReadFile(ld.config.Path) // the reload reports all errors
+	returnsPrivate := func(r *zonedir.Result) bool {
+		return !ld.Settings.Zones().Zone(r.Apex).Access.IsPublic() && (r.WasMissing || ld.Publisher.MustStayRemoved(r.Apex))
+	}
+	if !bytes.Contains(bulk.Decode(text), []byte("query-allow")) && !slices.ContainsFunc(list, returnsPrivate) {
+		return list
+	}
+	next := parseSettings(ld.config.Path, text)
+	for _, r := range list {
+		s := ld.World.Load().Zones.Named(r.Apex)
+		isNew := s == nil || s.Zone == nil
+		switch {
+		case next == nil && isNew:
+			r.Refuse(zonedir.RuleVersion, "geodns.yaml has errors, so it is unknown whether this new zone is private", "correct them, and "+reloadRemedy)
+			continue
+		case next == nil && r.WasMissing && ld.isNarrowed(s):
+			r.Refuse(zonedir.RuleVersion, "geodns.yaml has errors, so it is unknown whether this zone stays private", "correct them, and "+reloadRemedy)
+			continue
+		case next == nil:
+		case next.Zone(r.Apex).Access.IsPublic() && returnsPrivate(r):
+			// It would get the old updates now, and the reload would publish them.
+			r.Refuse(zonedir.RuleVersion, "this name belonged to a private zone, whose query-allow is still in force", reloadRemedy)
+			continue
+		case isNew || ld.isNarrowed(s):
+			r.Awaited = next.Zone(r.Apex).Access
+		case s.Access.IsPublic() && !next.Zone(r.Apex).Access.IsPublic() && !publish.Matches(s.Zone, r.Zone):
+			// Closing the zone here would bypass the judge of the configuration.
+			r.Refuse(zonedir.RuleVersion, "this edit would be public, because the zone's new query-allow is not in force yet", reloadRemedy)
+			continue
+		}
+		accepted = append(accepted, r)
+	}
+	return accepted
+}
+
+const reloadRemedy = "run geodns reload"
+
+// parseSettings returns nil for an invalid configuration.
+func parseSettings(path string, text []byte) *settings.Zones {
+	cfg, err := config.Parse(path, text)
+	if err != nil {
+		return nil
+	}
+	zones, _ := settings.NewZones(cfg, nil)
+	return zones
+}
+
+// noteAbsence remembers a held removal, so that a file that reuses the zone's name does not count as an edit.
+func (ld *Loader) noteAbsence(r *zonedir.Result) {
+	isOver := r.Zone != nil || r.Gone
+	if r.Missing || (isOver && ld.zones.Get(r.Apex).wasMissing) {
+		ld.zones.Edit(r.Apex, func(z *zoneState) { z.wasMissing = r.Missing })
+	}
+}
+
+// noteOpening keeps what the message about an opened zone says of its updates. It saves those that are given up.
+func (ld *Loader) noteOpening(r *zonedir.Result, o *publish.Opening) {
+	if o == nil || r.Zone == nil {
+		return
+	}
+	text := ""
+	if o.Published > 0 {
+		text = ", including " + plain.Count(o.Published, "dynamic record") + " that its file lacks (" +
+			control.OnPrimary().CommandOn("zone revert", r.Apex.String(), "--drop-updates") + " undoes all updates)"
+	}
+	if o.Abandoned != nil {
+		path, err := ld.SaveRemoved(o.Abandoned)
+		if err != nil {
+			r.Refuse(zonedir.RuleVersion, "cannot save the dynamic updates of the removed private zone of this name: "+err.Error(),
+				"repair the store's disk, and "+reloadRemedy)
+			return
+		}
+		text = ", but without the dynamic updates from before its removal, which are saved in " + path
+	}
+	ld.zones.Edit(r.Apex, func(z *zoneState) { z.opening = text })
+}
+
+// privacyProblems lists the zones that have been opened, and those that stay more private than the configuration says.
+func (ld *Loader) privacyProblems() (list []problem.Problem) {
+	workflows := sync.OnceValue(ld.Settings.Workflows)
+	for _, apex := range ld.Publisher.Audiences.Remembered() {
+		s := ld.World.Load().Zones.Named(apex)
+		opened := ld.Publisher.Audiences.Memory(apex).Opened
+		switch {
+		case s == nil || s.Zone == nil:
+		case ld.isNarrowed(s):
+			list = append(list, ld.explainNarrowed(s, workflows().Config)...)
+		case s.Access.IsPublic() && time.Since(opened) < openingShownFor:
+			name := wire.NameString(s.Apex())
+			list = append(list, problem.Problem{
+				Code: problem.ZoneOpened, Zone: name, Since: opened,
+				Text:   name + " was private, and is now open to everyone" + ld.zones.Get(s.Domain()).opening,
+				Remedy: "if that is a mistake, " + workflows().Config.Revert(problem.InPlace.Apply("restore its query-allow")),
+			})
+		}
+	}
+	return list
+}
+
+// explainNarrowed says what a wider query-allow waits for.
+func (ld *Loader) explainNarrowed(s *world.Served, w problem.Workflow) []problem.Problem {
+	name := wire.NameString(s.Apex())
+	p := problem.Problem{Code: problem.QueryAllowKept, Zone: name, Text: name + " keeps a narrower query-allow than the configuration has, "}
+	state := ld.Dir.StateOf(name)
+	switch {
+	case ld.Settings.Secondary(s.Domain()) && publish.CarriedList(s.Zone) == nil:
+		p.Text += "because this server lacks the file that the primary loaded"
+		p.Remedy = "unless the zone is being removed, " + w.Update("copy that file here")
+	case ld.Settings.Secondary(s.Domain()):
+		p.Text += "because the primary's version has that list"
+		p.Remedy = "if this lasts once all servers have the same configuration, see geodns status on the primary, or upgrade it"
+	case !ld.Settings.Role().Phase.Writes():
+		return nil
+	case ld.Publisher.Audiences.IsInherited(s.Domain()):
+		p.Code = problem.QueryAllowInherited
+		p.Text += "because the former primary may have had a newer geodns.yaml"
+		p.Remedy = w.Update("check that this server's geodns.yaml is up to date,")
+	case state.File == "" || ld.IsHeld(s.Domain()):
+		return nil // the status says that the former primary's version is served
+	case !state.Broken.IsZero():
+		p.Text += "because the change or removal of its file is refused"
+		p.Remedy = "follow the message about that file"
+		if ld.zones.Get(s.Domain()).wasMissing {
+			p.Remedy += "; if you bring the file back, restore its query-allow first"
+		}
+	case ld.ConfigAwaitsReload():
+		p.Text += "because an edit of geodns.yaml is not applied yet"
+		p.Remedy = reloadRemedy
+	default:
+		p.Text += "because a rollback has restored private records"
+		p.Remedy = "only if the configured clients may see the file and all dynamic records, run geodns zone reload " + name +
+			"; saving the restored records in the file would disclose them too"
+	}
+	return []problem.Problem{p}
+}
+
+// PrivacyWarnings returns the same messages for a command's output: those of one zone, or all for "".
+func (ld *Loader) PrivacyWarnings(zone wire.Domain) (lines []string) {
+	for _, p := range problem.Arrange(ld.privacyProblems()) {
+		if zone == "" || p.Zone == zone.String() {
+			lines = append(lines, p.String())
+		}
+	}
+	return lines
+}

@@ -1,0 +1,179 @@
+// Package geography owns the configured geolocation data, and keeps the rankings of sites up to date.
+package geography
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"time"
+
+	"geodns/internal/base/background"
+	"geodns/internal/base/lists"
+	"geodns/internal/base/mistake"
+	"geodns/internal/base/problem"
+	"geodns/internal/config"
+	"geodns/internal/geo"
+	"geodns/internal/geo/builtin"
+	"geodns/internal/geo/country"
+	"geodns/internal/service/downloads"
+	"geodns/internal/steer"
+)
+
+// Options returns the geolocation sources configured in cfg.
+func Options(cfg *config.Config) geo.Options {
+	feeds := lists.Map(cfg.Geo.Feeds, func(f config.Feed) geo.Feed { return geo.Feed{File: f.File, Within: f.Within} })
+	return geo.Options{
+		Feeds: feeds, Whois: cfg.Geo.Whois, SkipBad: cfg.Geo.SkipBad,
+		Databases: cfg.Geo.Databases, Networks: cfg.Geo.Networks, Downloaded: cfg.Geo.Downloaded(),
+		BuiltIn: builtin.World, Former: builtin.Former,
+		Centre: country.Centre, Towns: true, Continent: country.Continent,
+	}
+}
+
+// Data locates clients. Its files are read at startup and whenever they change.
+type Data struct {
+	*geo.TableKeeper
+	Log *slog.Logger
+	// Config returns the configuration in force.
+	Config func() *config.Config
+	// Downloads is nil outside a server.
+	Downloads *downloads.Downloader
+
+	identity identity
+}
+
+// Open loads any configured geolocation files. The built-in data is loaded lazily, when a
+// policy first needs it. The result is usable even with an error.
+func Open(cfg *config.Config, log *slog.Logger) (*Data, error) {
+	g := &Data{TableKeeper: geo.NewTableKeeper(Options(cfg)), Log: log, Config: func() *config.Config { return cfg }}
+	if !cfg.Geo.HasFiles() {
+		return g, nil
+	}
+	t, _, err := g.Reload()
+	if err != nil {
+		return g, fmt.Errorf("cannot load geolocation data:\n%w", err)
+	}
+	g.logSources(t)
+	return g, nil
+}
+
+// Rankings returns rankings based on the current geolocation data.
+func (g *Data) Rankings() *steer.Rankings {
+	return steer.NewRankings(func() *geo.Table {
+		t, _ := g.reload(g.Config().Mistakes())
+		if t == nil {
+			// Only the built-in data is loaded lazily, so this should not happen. Answering without
+			// geolocation is better than not answering.
+			t, _ = geo.Load(geo.Options{})
+		}
+		return t
+	})
+}
+
+// reload reads changed files. On error, the previous table stays in use.
+func (g *Data) reload(p mistake.Policy) (t *geo.Table, changed bool) {
+	t, changed, err := g.ReloadWithin(p)
+	if !changed { // otherwise logSources reports them
+		g.logWarnings(g.Losses(time.Now()))
+	}
+	if err != nil {
+		g.Log.Error("cannot reload geolocation data: keeping the previous data", "event", "geography-reload-failed", "error", err)
+	}
+	return t, changed && t != nil
+}
+
+func (g *Data) logSources(t *geo.Table) {
+	for _, s := range t.Describe() {
+		g.Log.Info("geolocation data loaded", "event", "geography-loaded", "source", s.Source.String(), "file", s.File,
+			"type", s.Type, "built", s.Built.Format(time.DateOnly), "networks", s.Networks)
+	}
+	g.logWarnings(g.Warnings(time.Now()))
+	if files := g.Awaited(); files != nil {
+		g.Log.Warn("geolocation files not downloaded yet: using the built-in or remaining data", "event", "geography-awaited",
+			"files", strings.Join(files, ", "))
+	}
+}
+
+// Awaited returns the downloaded files that the data in use lacks.
+func (g *Data) Awaited() []string {
+	if t := g.Loaded(); t != nil {
+		return t.Caveats().Awaited
+	}
+	return nil
+}
+
+func (g *Data) logWarnings(list []geo.Error) {
+	for _, w := range list {
+		g.Log.Warn("geolocation file warning", "event", "geography-warning", "problem", w.Error())
+	}
+}
+
+// Problems lists files that cannot be loaded, and warnings about those in use.
+func (g *Data) Problems() (list []problem.Problem) {
+	if err := g.Err(); err != nil {
+		text := "cannot load the configured geolocation data: " + strings.ReplaceAll(err.Error(), "\n", " ")
+		list = append(list, problem.Problem{Code: problem.GeographyLoadFailed, Text: text})
+	}
+	for _, w := range g.Warnings(time.Now()) {
+		list = append(list, problem.Problem{Code: problem.GeographyWarning, Text: w.Error()})
+	}
+	if g.Downloads != nil {
+		list = append(list, g.Downloads.Problems(g.Awaited())...)
+	}
+	return list
+}
+
+// Lines returns the warnings about files that have exceeded the shrink limit, for a command's output.
+func (g *Data) Lines() []string { return lists.Map(g.Losses(time.Now()), geo.Error.Error) }
+
+// WarnIfStale warns if the built-in geolocation data is out of date.
+func (g *Data) WarnIfStale() {
+	about, err := builtin.Metadata()
+	if err == nil && len(g.Config().Geo.Databases) == 0 && about.Stale(time.Now()) {
+		g.Log.Warn("built-in geolocation data is more than a year old: some locations may be out of date", "event", "geography-stale",
+			"made", about.Date.Format(time.DateOnly),
+			"remedy", "upgrade geodns, or add a database as docs/geo-sources.md describes")
+	}
+}
+
+// Follow calls changed whenever the files may have changed.
+func (g *Data) Follow(ctx context.Context, changed func()) {
+	g.Watch(ctx, geo.WatchOptions{Log: g.Log}, changed)
+}
+
+// Update reloads the files, and ranks the sites again if they changed. force overrides the shrink limit.
+func (g *Data) Update(r *steer.Rankings, force bool) {
+	policy := g.Config().Mistakes()
+	if force {
+		policy = mistake.Policy{}
+	}
+	var t *geo.Table
+	var changed bool
+	// This work blocks zone reloads, so limit how long it can be starved of CPU.
+	run := func(f func()) { background.Run(time.Second, f) }
+	run(func() { t, changed = g.reload(policy) })
+	if changed {
+		g.logSources(t)
+		r.SetTable(t, run)
+	}
+}
+
+// ApplySettings follows the changed keys of the configuration in force. It returns when the files are loaded, because
+// the zone files of the same commit may have been written for them.
+func (g *Data) ApplySettings(changed []string, r *steer.Rankings) (warnings []string) {
+	if !slices.ContainsFunc(changed, func(key string) bool { return strings.HasPrefix(key, "geo.") }) {
+		return nil
+	}
+	g.Downloads.Reconfigure()
+	g.Reconfigure(Options(g.Config()))
+	g.Update(r, false)
+	if err := g.Err(); err != nil {
+		warnings = append(warnings, "cannot load geolocation data, so the previous data stays in use: "+err.Error())
+	}
+	if files := g.Awaited(); files != nil {
+		warnings = append(warnings, config.DescribeAwaited(files)+"; see geodns status")
+	}
+	return warnings
+}

@@ -1,0 +1,272 @@
+// Package risk submits the changes of a running server to mistake.Decide, and owns the warnings about them.
+//
+// A change is compared with the version that it replaces, so an old flaw blocks nothing. Nothing is stored:
+// a file's verdict depends only on the files, the configuration, the zone's last version and the active choices.
+package risk
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"geodns/internal/base/mistake"
+	"geodns/internal/base/plain"
+	"geodns/internal/change/publish"
+	"geodns/internal/dns/dnssec"
+	"geodns/internal/dns/wire"
+	"geodns/internal/service"
+	"geodns/internal/steer/moves"
+	"geodns/internal/steer/world"
+)
+
+// Inspector finds flaws. inspect.Inspector implements it.
+type Inspector interface {
+	// Flaws is given the name of the zone's file, if it is being read.
+	Flaws(c publish.Candidate, file string, s Scope) []mistake.Flaw
+}
+
+// Judge reviews changes. It is safe for concurrent use.
+type Judge struct {
+	*service.Parts
+	inspector   Inspector
+	tallies     service.Notes[*tally] // of the zones that updates have changed
+	neighbours  neighbours
+	warnings    warnings
+	unannounced service.Notes[bool] // see AnnounceClosed
+}
+
+// New returns a Judge.
+func New(parts *service.Parts, i Inspector) *Judge { return &Judge{Parts: parts, inspector: i} }
+
+// harm is what is wrong with a change.
+type harm struct {
+	// id tells a repetition from another mistake. text and summary follow "this change".
+	id, text, summary string
+	// broken is the first Flaw.Broken, or "".
+	broken string
+	// good is the serial from before the harm.
+	good uint32
+	// local is true if the cause is this server's configuration, and rollback if reloading the zone would undo the change.
+	local, rollback bool
+	// lasts reports whether a zone still has the harm. It gets nil for a removed zone.
+	lasts func(*world.Served) bool
+	// moot, if set, reports whether something other than the zones has ended the harm. Its result is not cached.
+	moot func() bool
+	// grace is how long the harm may last before it is reported.
+	grace time.Duration
+	// acrossZones is true if a change to another zone may repair the harm.
+	acrossZones bool
+	// needs is the number of records at which a loss counts as repaired, or 0 for another harm.
+	needs int
+	// earlier is the part of a loss that is already served, or nil.
+	earlier *harm
+	// moves is set if the harm is that failovers are emptied or moved.
+	moves []moves.Move
+}
+
+// Review implements publish.Judge.
+func (j *Judge) Review(p *publish.Proposal) (served func(), err error) {
+	if p.Refusal != nil {
+		if len(p.By) == 1 { // a batch is split and tried again
+			j.warnRefused(p, &harm{}, p.Refusal)
+		}
+		return nil, p.Refusal
+	}
+	// Only the names that the change can affect are inspected, so that an update need not read the whole zone.
+	names := changedNames(p)
+	r := reachOf(p, names)
+	t := j.tallyFor(p, r)
+	size := t.sizeAfter(p, names)
+	scope := t.scope(p, r)
+	scope.Neighbours = j.neighbours.affected(p.After.Others(), p.After.Zone, scope, r)
+	scope.Empties = empties(p, scope)
+
+	c := j.inspect(p, scope)
+	if size < int(t.size.Load()) { // a zone that stays too small has been judged already
+		c.Before.Sizes = records(t.baseline(size))
+		c.After.Sizes = records(size)
+	}
+	policy := j.Settings.Config().Mistakes()
+	verdict := mistake.Decide(c, policy)
+	// Below the strict level, only a flaw in the direct scope refuses a change. That takes a second inspection, so it
+	// is looked for only after a refusal.
+	refusedForFlaws := verdict.Refused && len(verdict.Flaws) > 0
+	if refusedForFlaws && !policy.Refuses(mistake.Strict) {
+		j.spareIndirect(p, t.directScope(p, names), c.After.Flaws)
+		verdict = mistake.Decide(c, policy)
+	}
+	var harms []*harm
+	switch closing := j.rollbackHarm(p); {
+	case closing != nil:
+		harms = append(harms, closing)
+		verdict.Refused = verdict.Refused || policy.Refuses(mistake.Refuse)
+	case len(verdict.Losses) > 0:
+		harms = append(harms, j.lossHarm(p, t, verdict.Losses[0]))
+	case len(verdict.Flaws) > 0:
+		harms = append(harms, j.flawHarm(p, scope, verdict.Flaws))
+	}
+	moved := j.findMoves(p, scope)
+	if len(moved) > 0 {
+		harms = append(harms, j.moveHarm(moved, p.Before.Zone.Serial()))
+	}
+	if verdict.Refused || refusesMove(policy, moved) {
+		return nil, j.refuse(p, harms)
+	}
+	return func() {
+		if p.Kind == publish.KindUpdate {
+			t.advance(p, names, size)
+		} else if len(names) > 0 { // an edit or a rollback counts as the repair; see Adopt
+			j.endAdopted(p.After.Zone.Domain())
+		}
+		for _, h := range harms {
+			h.rollback = p.Kind == publish.KindRollback
+			j.warn(p.After.Zone.Domain(), author(p), h, j.undo(p, h))
+		}
+	}, nil
+}
+
+// records returns the size of a served zone. zonedir also judges the size of a file, which updates don't change.
+func records(count int) []mistake.Size {
+	return []mistake.Size{{Unit: "records", Count: count, RefusedFrom: mistake.Refuse}}
+}
+
+// lossHarm describes a loss, together with that of the other updates in the window.
+func (j *Judge) lossHarm(p *publish.Proposal, t *tally, loss mistake.Loss) *harm {
+	before := p.Before.Zone.Serial()
+	current := int(t.size.Load())
+	top := t.highest(before)
+	text := fmt.Sprintf("removes %d of %d records", top.size-loss.Count, top.size)
+	var earlier *harm
+	if top.serial != before { // the zone has shrunk already
+		text += ", together with other updates in the last ten minutes"
+		earlier = &harm{
+			id: fmt.Sprint(top.serial), text: fmt.Sprintf("removed at least %d of %d records", top.size-current, top.size),
+			needs: top.size, lasts: j.smallerThan(top.size),
+		}
+	}
+	needs := loss.Had - loss.Had*j.Settings.Config().ShrinkLimit/100
+	return &harm{
+		id: fmt.Sprint(top.serial), text: text, summary: "exceeds shrink-limit", good: top.serial, earlier: earlier,
+		needs: needs, lasts: j.smallerThan(needs),
+	}
+}
+
+func (j *Judge) smallerThan(records int) func(*world.Served) bool {
+	return func(s *world.Served) bool { return s != nil && s.Zone != nil && j.sizeOf(s.Zone) < records }
+}
+
+// inspect returns a change with the flaws of both versions.
+func (j *Judge) inspect(p *publish.Proposal, scope Scope) (c mistake.Change) {
+	file := fileOf(p)
+	c.NewExpectations = p.Kind == publish.KindFile // they often come with a file, and the old ones are not stored
+	c.After.Flaws = j.inspector.Flaws(p.After, file, scope)
+	c.After.Flaws = slices.DeleteFunc(c.After.Flaws, func(f mistake.Flaw) bool { return j.awaitsTarget(p, f) })
+	if len(c.After.Flaws) > 0 { // otherwise the old flaws decide nothing
+		c.Before.Flaws = j.inspector.Flaws(p.Before, file, scope)
+	}
+	return c
+}
+
+// fileOf returns the name of the file that a change comes from, or "".
+func fileOf(p *publish.Proposal) string {
+	if p.Kind == publish.KindFile {
+		return p.By[0]
+	}
+	return ""
+}
+
+// spareIndirect marks the flaws outside the direct scope as refused only from Strict, because release 1.1.0 accepted them.
+func (j *Judge) spareIndirect(p *publish.Proposal, direct Scope, flaws []mistake.Flaw) {
+	isDirect := map[string]bool{}
+	for _, f := range j.inspector.Flaws(p.After, fileOf(p), direct) {
+		isDirect[f.ID] = true
+	}
+	for i := range flaws {
+		if f := &flaws[i]; !isDirect[f.ID] {
+			f.RefusedFrom = max(f.RefusedFrom, mistake.Strict)
+		}
+	}
+}
+
+// flawHarm describes the flaws that a change adds.
+func (j *Judge) flawHarm(p *publish.Proposal, scope Scope, flaws []mistake.Flaw) *harm {
+	first := flaws[0]
+	h := &harm{id: first.ID, summary: first.Summary, good: p.Before.Zone.Serial()}
+	h.text = first.Summary + ": " + plain.Clip(first.Text, maxQuoted, "...")
+	if len(flaws) > 1 {
+		h.text += fmt.Sprintf(" (and %d more)", len(flaws)-1)
+	}
+	added := map[string]bool{}
+	for _, f := range flaws {
+		added[f.ID] = true
+		h.broken = cmp.Or(h.broken, f.Broken)
+		h.acrossZones = h.acrossZones || f.AcrossZones
+	}
+	h.lasts = func(s *world.Served) bool {
+		if s == nil || s.Zone == nil {
+			return false
+		}
+		now := j.inspector.Flaws(j.Publisher.Candidate(s.Zone), "", scope)
+		return slices.ContainsFunc(now, func(f mistake.Flaw) bool { return added[f.ID] })
+	}
+	return h
+}
+
+// maxQuoted leaves a warning small enough to be sent to the other members.
+const maxQuoted = 240
+
+// refuse names all harms, because one confirmation accepts them all.
+func (j *Judge) refuse(p *publish.Proposal, harms []*harm) error {
+	h := harms[0]
+	e := &publish.RiskError{Harm: h.text, Summary: h.summary}
+	for _, other := range harms[1:] {
+		e.Harm += "; it also " + other.text
+	}
+	e.Needs = listNeededZones(harms[len(harms)-1].moves)
+	if h.moves != nil {
+		e.Active = h.moves[0].Active
+	}
+	switch p.Kind {
+	case publish.KindFile:
+		e.Remedy = publish.FileRemedy(j.Settings.Workflows().Zones, p.After.Zone.Domain())
+	case publish.KindRollback:
+		e.Remedy = "if that is intended, add --force"
+	default:
+		e.Remedy = `stop or correct the program that sent it; if it is intended, set "risky-changes: warn" in the configuration, ` +
+			`apply it, and send the update again`
+		if len(p.By) == 1 { // a batch is split and tried again
+			j.warnRefused(p, h, e)
+		}
+	}
+	return e
+}
+
+func author(p *publish.Proposal) string {
+	by := plain.List(slices.Compact(slices.Sorted(slices.Values(p.By))), 3)
+	switch p.Kind {
+	case publish.KindFile:
+		return "an edit of " + by
+	case publish.KindRollback:
+		return "a rollback by " + cmp.Or(by, "an unknown user")
+	}
+	return "an update with the key " + by
+}
+
+// undo says how to get the last good version back.
+func (j *Judge) undo(p *publish.Proposal, h *harm) string {
+	z := p.After.Zone
+	rules := j.Settings.ZoneSettings(z.Domain())
+	text := fmt.Sprintf("run geodns zone rollback %s %d", wire.NameString(z.Apex()), h.good)
+	if rules.Member {
+		text += " on the primary"
+	}
+	text += ", which also undoes all later changes"
+	switch {
+	case p.Kind != publish.KindFile:
+		return text
+	case rules.Strict && !rules.Updates, dnssec.Presigned(z), j.Settings.Start.Store == "": // a rollback is not possible
+		return j.Settings.Workflows().Zones.Revert("revert the file") + ", with a newer serial"
+	}
+	return j.Settings.Workflows().Zones.Revert("revert the file") + ", or " + text
+}
