@@ -6,7 +6,7 @@ import (
 	"geodns/internal/dns/zone"
 	"geodns/internal/service/aliases"
 	"geodns/internal/service/files"
-	"geodns/internal/service/keys"
+	"geodns/internal/service/keymgr"
 	"geodns/internal/service/member"
 	"geodns/internal/service/primary"
 	"geodns/internal/service/risk"
@@ -36,7 +36,7 @@ func (d *instance) connect() {
 		Name:   cfg.ServerName(), Gathering: len(cfg.Transfer.Decisions) > 0, Log: d.Log,
 	})
 	d.Conditions.ShareLoads(d.probes.Fleet)
-	d.keys = keys.New(keys.Uses{
+	d.keys = keymgr.New(keymgr.Uses{
 		Log: d.Log, Settings: d.Settings, World: d.World, Paused: &d.Paused, StoreLocked: d.store.Locked(),
 	}, d.store.DB != nil)
 	d.keys.Reread = d.files.RereadAll

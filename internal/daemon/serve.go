@@ -30,7 +30,7 @@ import (
 	"geodns/internal/service/downloads"
 	"geodns/internal/service/files"
 	"geodns/internal/service/geography"
-	"geodns/internal/service/keys"
+	"geodns/internal/service/keymgr"
 	"geodns/internal/service/member"
 	"geodns/internal/service/persist"
 	"geodns/internal/service/primary"
@@ -94,7 +94,7 @@ type instance struct {
 	secondary *secondary.Secondary
 	judge     *risk.Judge
 	files     *files.Loader
-	keys      *keys.KeyKeeper
+	keys      *keymgr.KeyKeeper
 	member    *member.Member // nil without fleet.servers
 	exchanger *transfer.Exchanger
 	server    *server.Server

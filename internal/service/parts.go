@@ -21,7 +21,7 @@ import (
 )
 
 // Parts holds the shared components of a running server, for the services that need nearly all of them. Other services
-// name what they use, as keys.Uses does. daemon sets all fields before it starts any goroutine, and only the
+// name what they use, as keymgr.Uses does. daemon sets all fields before it starts any goroutine, and only the
 // flags change afterwards.
 type Parts struct {
 	Log        *slog.Logger

@@ -50,7 +50,7 @@ type Zones interface {
 	Update(apex wire.Domain, req *update.Request, key string, grants update.Grants, done func(wire.Rcode, error))
 }
 
-// Keys guards the copies of signed zones. keys.KeyKeeper implements it.
+// Keys guards the copies of signed zones. keymgr.KeyKeeper implements it.
 type Keys interface {
 	// MayTransfer returns an error if the served version could replace a copy that has other keys.
 	MayTransfer(apex wire.Domain, peer netip.Addr, key string, hasCopy bool) error

@@ -39,7 +39,7 @@ var boundaries = []boundary{
 // servicesInOrder lists the packages in service. Each imports only those before it, so that their locks have an order.
 var servicesInOrder = []string{
 	"settings", "downloads", "geography", "aliases", "persist", "risk", "primary", "secondary",
-	"outside", "delegation", "keys", "files", "versions", "member",
+	"outside", "delegation", "keymgr", "files", "versions", "member",
 }
 
 // shortName turns geodns/internal/dns/wire into dns/wire, and geodns/cmd/geodns into cmd/geodns.
@@ -102,15 +102,15 @@ func TestImportChecker(t *testing.T) {
 	for _, c := range []struct{ from, to, want string }{
 		{"server", "zonestore", "stores it"},
 		{"cluster/fleet", "change/publish", "reads the World"},
-		{"status/overview", "service/keys", "from status/admin"},
+		{"status/overview", "service/keymgr", "from status/admin"},
 		{"steer/monitor", "config", "as arguments"},
 		{"daemon", "cluster/voter/embedded", "etcd's server"},
 		{"tools/pull", "daemon/process", "tools reach"},
 		{"cmd/geodns", "tests/harness", "no test helpers"},
 		{"tests/harness/zonegen", "dns/wire", "from outside"},
-		{"service/risk", "service/keys", "before it"},
+		{"service/risk", "service/keymgr", "before it"},
 		{"service/member", "service/attic", "new service"},
-		{"service/keys", "service/settings", ""},
+		{"service/keymgr", "service/settings", ""},
 		{"service/persist", "zonestore", ""},
 	} {
 		got := whyForbidden(c.from, c.to)

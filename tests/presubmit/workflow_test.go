@@ -23,7 +23,7 @@ var ownWording = map[string]int{
 	"internal/change/zonedir/read.go":          1,
 	"internal/cluster/fleet/problems.go":       1,
 	"internal/status/overview/simple_fleet.go": 2,
-	"internal/service/keys/directory.go":       4,
+	"internal/service/keymgr/directory.go":     4,
 	"internal/service/persist/restore.go":      1,
 	"internal/service/persist/store.go":        1,
 	"internal/server/certs/certs.go":           3,

@@ -78,7 +78,7 @@ func ListItems() []Item {
 		{File: Withdrawn, Writer: "status/admin", Backup: Omitted, Encoding: "empty; its modification time says since when"},
 		{File: Etcd, Writer: "cluster/voter", Backup: Unneeded, Encoding: "etcd's own files"},
 		{File: EtcdToken, Writer: "cluster/voter", Backup: Copied, Encoding: "one line with the token"},
-		{File: Keys, Writer: "service/keys", Backup: Copied, Encoding: "BIND's key files, and each zone's state as JSON; see directory.go"},
+		{File: Keys, Writer: "service/keymgr", Backup: Copied, Encoding: "BIND's key files, and each zone's state as JSON; see directory.go"},
 		{File: Exported, Writer: "service/member", Backup: Copied, Encoding: "zone files with a heading; see exports.go"},
 		{File: SecondaryCopies, Writer: "service/primary", Backup: Copied, Encoding: "zone files"},
 

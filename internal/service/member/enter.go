@@ -15,7 +15,7 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/service/files"
-	"geodns/internal/service/keys"
+	"geodns/internal/service/keymgr"
 	"geodns/internal/service/persist"
 	"geodns/internal/service/primary"
 	"geodns/internal/service/secondary"
@@ -36,7 +36,7 @@ type transition struct {
 	Primary    *primary.Primary
 	Secondary  *secondary.Secondary
 	Files      *files.Loader
-	Keys       *keys.KeyKeeper
+	Keys       *keymgr.KeyKeeper
 	Server     Reloader
 
 	alive     context.Context

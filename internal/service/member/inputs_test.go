@@ -11,7 +11,7 @@ import (
 	"geodns/internal/config"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
-	"geodns/internal/service/keys"
+	"geodns/internal/service/keymgr"
 	"geodns/internal/service/settings"
 	"geodns/internal/steer/world"
 	"geodns/internal/transfer/report"
@@ -77,12 +77,12 @@ func TestDigestOf(t *testing.T) {
 }
 
 func TestKeysAreSentAgainAfterAChange(t *testing.T) {
-	holding := func(tags string, e keys.Edition) *holdings {
-		return &holdings{byZone: func() map[wire.Domain]keys.Holding {
-			return map[wire.Domain]keys.Holding{zonefile.Apex("a."): {Tags: tags, Edition: e}}
+	holding := func(tags string, e keymgr.Edition) *holdings {
+		return &holdings{byZone: func() map[wire.Domain]keymgr.Holding {
+			return map[wire.Domain]keymgr.Holding{zonefile.Apex("a."): {Tags: tags, Edition: e}}
 		}}
 	}
-	first := keys.Edition{Step: 1}
+	first := keymgr.Edition{Step: 1}
 	have := holding("13+1", first)
 	for _, c := range []struct {
 		change string
@@ -92,13 +92,13 @@ func TestKeysAreSentAgainAfterAChange(t *testing.T) {
 	}{
 		{"nothing", keyReport{Boot: 1}, have, nil},
 		{"a change that needs no key", keyReport{Boot: 1}, holding("13+1", first), nil},
-		{"a step", keyReport{Boot: 1}, holding("13+1", keys.Edition{Step: 2}), []wire.Domain{zonefile.Apex("a.")}},
-		{"progress", keyReport{Boot: 1}, holding("13+1", keys.Edition{Step: 1, Progress: 1}), []wire.Domain{zonefile.Apex("a.")}},
+		{"a step", keyReport{Boot: 1}, holding("13+1", keymgr.Edition{Step: 2}), []wire.Domain{zonefile.Apex("a.")}},
+		{"progress", keyReport{Boot: 1}, holding("13+1", keymgr.Edition{Step: 1, Progress: 1}), []wire.Domain{zonefile.Apex("a.")}},
 		{"a new key", keyReport{Boot: 1}, holding("13+1 13+2", first), []wire.Domain{zonefile.Apex("a.")}},
 		{"a restart of the signer", keyReport{Boot: 2}, have, []wire.Domain{zonefile.Apex("a.")}},
 		{"the loss of its keys", keyReport{Boot: 1, Lacks: true}, have, []wire.Domain{zonefile.Apex("a.")}},
 	} {
-		sg := &signers{Settings: newSettings(t), Keys: new(keys.KeyKeeper)}
+		sg := &signers{Settings: newSettings(t), Keys: new(keymgr.KeyKeeper)}
 		sg.peers = map[string]*signer{"ns2": {boot: 1, stored: have.byZone()}}
 		sg.nextParcel("ns2", keyReport{Boot: 1}, have)
 		if _, got := sg.nextParcel("ns2", c.report, c.have); !slices.Equal(got, c.want) {

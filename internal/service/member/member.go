@@ -23,7 +23,7 @@ import (
 	"geodns/internal/control"
 	"geodns/internal/dns/lineage"
 	"geodns/internal/service/files"
-	"geodns/internal/service/keys"
+	"geodns/internal/service/keymgr"
 	"geodns/internal/service/persist"
 	"geodns/internal/service/primary"
 	"geodns/internal/service/risk"
@@ -51,7 +51,7 @@ type Services struct {
 	Primary    *primary.Primary
 	Secondary  *secondary.Secondary
 	Files      *files.Loader
-	Keys       *keys.KeyKeeper
+	Keys       *keymgr.KeyKeeper
 	Judge      *risk.Judge
 	Server     Reloader
 }

@@ -19,7 +19,7 @@ import (
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/service/files"
-	"geodns/internal/service/keys"
+	"geodns/internal/service/keymgr"
 	"geodns/internal/service/settings"
 )
 
@@ -29,7 +29,7 @@ type promoter struct {
 	Standby   *standby.Tracker
 	Publisher *publish.Publisher
 	Files     *files.Loader
-	Keys      *keys.KeyKeeper
+	Keys      *keymgr.KeyKeeper
 
 	alive    context.Context
 	keeper   *role.RoleKeeper

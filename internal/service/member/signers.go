@@ -23,7 +23,7 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
-	"geodns/internal/service/keys"
+	"geodns/internal/service/keymgr"
 	"geodns/internal/service/settings"
 )
 
@@ -48,8 +48,8 @@ const (
 
 // parcel holds the keys of some zones.
 type parcel struct {
-	ID    uint64      `json:"id"`
-	Zones []keys.Copy `json:"zones"`
+	ID    uint64        `json:"id"`
+	Zones []keymgr.Copy `json:"zones"`
 }
 
 // keyReport is what a member tells the others about its keys.
@@ -76,7 +76,7 @@ type signers struct {
 	Log      *slog.Logger
 	Settings *settings.Current
 	Fleet    *fleet.Fleet
-	Keys     *keys.KeyKeeper
+	Keys     *keymgr.KeyKeeper
 
 	keeper   *role.RoleKeeper
 	takeover *takeover // nil without fleet.etcd
@@ -92,11 +92,11 @@ type signers struct {
 // signer is what one member has acknowledged.
 type signer struct {
 	boot       uint64
-	writer     lineage.Writer               // of this server, when it sent them
-	stored     map[wire.Domain]keys.Holding // by zone
-	unreadable map[wire.Domain]bool         // the zones whose keys could not be sent
-	behind     bool                         // see keyReport.Sends
-	sent       parcel                       // not acknowledged yet
+	writer     lineage.Writer                 // of this server, when it sent them
+	stored     map[wire.Domain]keymgr.Holding // by zone
+	unreadable map[wire.Domain]bool           // the zones whose keys could not be sent
+	behind     bool                           // see keyReport.Sends
+	sent       parcel                         // not acknowledged yet
 	sentAt     time.Time
 	complete   *holdings // the last of which it had all keys
 }
@@ -104,11 +104,11 @@ type signer struct {
 // holdings is the keys that this server has for one set of zones.
 type holdings struct {
 	inputs
-	revision uint64                              // of the keys
-	byZone   func() map[wire.Domain]keys.Holding // keys.KeyKeeper.Holdings, called on demand
+	revision uint64                                // of the keys
+	byZone   func() map[wire.Domain]keymgr.Holding // keymgr.KeyKeeper.Holdings, called on demand
 }
 
-// Unstored implements keys.Signers.
+// Unstored implements keymgr.Signers.
 func (sg *signers) Unstored(name wire.Domain, tags string) (names []string) {
 	sg.mu.Lock()
 	defer sg.mu.Unlock()
@@ -120,7 +120,7 @@ func (sg *signers) Unstored(name wire.Domain, tags string) (names []string) {
 	return names
 }
 
-// UnstoredOnSuccessors implements keys.Signers.
+// UnstoredOnSuccessors implements keymgr.Signers.
 func (sg *signers) UnstoredOnSuccessors(name wire.Domain, tags string) (names []string) {
 	if sg.takeover != nil && (!isWriting(sg.Settings) || sg.takeover.auto.MayBeReplaced()) {
 		// A primary that starts again or is cut off hears no successor, and one may have signed the zone with another key.
@@ -136,7 +136,7 @@ func (sg *signers) UnstoredOnSuccessors(name wire.Domain, tags string) (names []
 	return names
 }
 
-// MayMakeKeys implements keys.Signers.
+// MayMakeKeys implements keymgr.Signers.
 func (sg *signers) MayMakeKeys() error {
 	f := fleetOf(sg.Settings)
 	switch {
@@ -164,7 +164,7 @@ func (sg *signers) copyKeys(ctx context.Context) {
 		now := sg.zones.inputs()
 		revision := sg.Keys.Revision()
 		if now != have.inputs || revision != have.revision {
-			byZone := sync.OnceValue(func() map[wire.Domain]keys.Holding { return sg.Keys.Holdings(sg.zones.all()) })
+			byZone := sync.OnceValue(func() map[wire.Domain]keymgr.Holding { return sg.Keys.Holdings(sg.zones.all()) })
 			have = &holdings{inputs: now, revision: revision, byZone: byZone}
 			sg.noteMissingKeys()
 		}
@@ -308,7 +308,7 @@ func (sg *signers) nextParcel(name string, r keyReport, have *holdings) (p *sign
 	}
 	p = sg.peers[name]
 	if p == nil || p.needsAllKeys(r, writer) {
-		p = &signer{boot: r.Boot, writer: writer, stored: map[wire.Domain]keys.Holding{}, unreadable: map[wire.Domain]bool{}}
+		p = &signer{boot: r.Boot, writer: writer, stored: map[wire.Domain]keymgr.Holding{}, unreadable: map[wire.Domain]bool{}}
 		sg.peers[name] = p
 	}
 	if p.inFlight() && r.Stored[self] == p.sent.ID {
@@ -328,7 +328,7 @@ func (sg *signers) nextParcel(name string, r keyReport, have *holdings) (p *sign
 }
 
 // compare notes whether the member is behind, and returns the zones for its next parcel. Steps go before mere progress.
-func (p *signer) compare(byZone map[wire.Domain]keys.Holding) []wire.Domain {
+func (p *signer) compare(byZone map[wire.Domain]keymgr.Holding) []wire.Domain {
 	var steps, others []wire.Domain
 	for name, want := range byZone {
 		switch got, found := p.stored[name]; {
@@ -364,7 +364,7 @@ func (p *signer) acknowledge() (zones []wire.Domain) {
 }
 
 // noteStored notes that the member has some copies, and returns their zones.
-func (p *signer) noteStored(copies []keys.Copy) (zones []wire.Domain) {
+func (p *signer) noteStored(copies []keymgr.Copy) (zones []wire.Domain) {
 	for _, c := range copies {
 		p.stored[zonefile.Apex(c.Zone)] = c.Holding()
 		zones = append(zones, zonefile.Apex(c.Zone))
@@ -394,7 +394,7 @@ func (sg *signers) pack(to string, p *signer, zones []wire.Domain) parcel {
 
 // keysOfMembers returns control.RoleServer.Keys for each member, or nil if no zone is signed.
 func (sg *signers) keysOfMembers() map[string]string {
-	if !slices.ContainsFunc(sg.zones.all(), keys.NeedsKeys) {
+	if !slices.ContainsFunc(sg.zones.all(), keymgr.NeedsKeys) {
 		return nil
 	}
 	f := fleetOf(sg.Settings)
@@ -425,7 +425,7 @@ func (sg *signers) leftKeys(r *control.Role) []problem.Problem {
 	// The primary is only known to have the keys of the zones that it signs.
 	var zones []string
 	for _, z := range sg.zones.all() {
-		if name := z.Domain(); held[name].Tags != "" && keys.NeedsKeys(z) {
+		if name := z.Domain(); held[name].Tags != "" && keymgr.NeedsKeys(z) {
 			zones = append(zones, name.String())
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"geodns/internal/control"
-	"geodns/internal/service/keys"
+	"geodns/internal/service/keymgr"
 )
 
 // Regression: a member that had just joined caused a warning while its keys were on their way.
@@ -40,7 +40,7 @@ func TestKeysGetTimeToArrive(t *testing.T) {
 func TestStopWaitsForKeyCopies(t *testing.T) {
 	for _, takes := range []time.Duration{0, time.Second, time.Hour} {
 		synctest.Test(t, func(t *testing.T) {
-			sg := &signers{Keys: new(keys.KeyKeeper), own: keyReport{Sends: takes > 0}}
+			sg := &signers{Keys: new(keymgr.KeyKeeper), own: keyReport{Sends: takes > 0}}
 			defer time.AfterFunc(takes, func() { sg.editReport(func(r *keyReport) { r.Sends = false }) }).Stop()
 			begin := time.Now()
 			sg.awaitCopies(t.Context())

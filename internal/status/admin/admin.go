@@ -17,7 +17,7 @@ import (
 	"geodns/internal/service/delegation"
 	"geodns/internal/service/files"
 	"geodns/internal/service/geography"
-	"geodns/internal/service/keys"
+	"geodns/internal/service/keymgr"
 	"geodns/internal/service/member"
 	"geodns/internal/service/persist"
 	"geodns/internal/service/primary"
@@ -65,7 +65,7 @@ type Services struct {
 	Files        *files.Loader
 	Judge        *risk.Judge
 	Delegations  *delegation.Watcher
-	Keys         *keys.KeyKeeper
+	Keys         *keymgr.KeyKeeper
 	Member       *member.Member // nil without fleet.servers
 	Exchanger    *transfer.Exchanger
 	Journal      *overview.Journal

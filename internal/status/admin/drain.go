@@ -16,7 +16,7 @@ import (
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
-	"geodns/internal/service/keys"
+	"geodns/internal/service/keymgr"
 	"geodns/internal/service/member"
 	"geodns/internal/service/persist"
 	"geodns/internal/service/secondary"
@@ -38,7 +38,7 @@ type steeringCommands struct {
 	Fleet      *fleet.Fleet // nil without a fleet
 	Store      *persist.Store
 	Secondary  *secondary.Secondary
-	Keys       *keys.KeyKeeper
+	Keys       *keymgr.KeyKeeper
 	Member     *member.Member // nil without fleet.servers
 
 	nodes *nodeReader

@@ -14,7 +14,7 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/service/aliases"
 	"geodns/internal/service/delegation"
-	"geodns/internal/service/keys"
+	"geodns/internal/service/keymgr"
 	"geodns/internal/service/member"
 	"geodns/internal/service/persist"
 	"geodns/internal/service/risk"
@@ -42,7 +42,7 @@ type ProblemCollector struct {
 	Store         *persist.Store
 	Judge         *risk.Judge
 	Delegations   *delegation.Watcher
-	Keys          *keys.KeyKeeper
+	Keys          *keymgr.KeyKeeper
 	Member        *member.Member // nil without fleet.servers
 	Versions      *versions.Commands
 	Notifications *notification.Sender

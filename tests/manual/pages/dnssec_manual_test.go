@@ -19,7 +19,7 @@ import (
 )
 
 // TestDNSSECManual types the commands of docs/dnssec.md on a single server. Comments in the page say what happens
-// between them. The waits themselves are tested on a simulated clock, in internal/service/keys.
+// between them. The waits themselves are tested on a simulated clock, in internal/service/keymgr.
 func TestDNSSECManual(t *testing.T) {
 	term, ports := terminal.WithBinary(t, target)(), terminal.FreePorts(t)
 	dir, _ := term.Start("pwd", terminal.ExitMark)
