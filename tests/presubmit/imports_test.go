@@ -31,7 +31,7 @@ var boundaries = []boundary{
 		[]string{"server", "change", "transfer", "cluster", "service", "analyze", "status", "daemon", "tools", "cmd"},
 		"the packages that choose answers get their settings as arguments",
 	},
-	{"cluster/voter/embedded", []string{"cmd"}, "every importer and its tests would link etcd's server"},
+	{"cluster/builtinetcd/embedded", []string{"cmd"}, "every importer and its tests would link etcd's server"},
 	{"daemon", []string{"cmd"}, "tools reach the server through the control socket"},
 	{"tests", nil, "the program contains no test helpers"},
 }
@@ -104,7 +104,7 @@ func TestImportChecker(t *testing.T) {
 		{"cluster/fleet", "change/publish", "reads the World"},
 		{"status/overview", "service/keymgr", "from status/admin"},
 		{"steer/monitor", "config", "as arguments"},
-		{"daemon", "cluster/voter/embedded", "etcd's server"},
+		{"daemon", "cluster/builtinetcd/embedded", "etcd's server"},
 		{"tools/pull", "daemon/process", "tools reach"},
 		{"cmd/geodns", "tests/harness", "no test helpers"},
 		{"tests/harness/zonegen", "dns/wire", "from outside"},

@@ -13,9 +13,9 @@ import (
 	"geodns/internal/base/due"
 	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
+	"geodns/internal/cluster/builtinetcd"
 	"geodns/internal/cluster/fleet"
 	"geodns/internal/cluster/role"
-	"geodns/internal/cluster/voter"
 	"geodns/internal/config"
 	"geodns/internal/control"
 	"geodns/internal/dns/lineage"
@@ -35,12 +35,12 @@ func startsWithEtcd(cfg *config.Config, stored lineage.Role) bool {
 }
 
 // newVoter returns nil unless this server uses the built-in etcd.
-func (m *Member) newVoter(cfg *config.Config) *voter.Voter {
+func (m *Member) newVoter(cfg *config.Config) *builtinetcd.Voter {
 	// Without the store, another server may have the directory too, and this one could not store a term.
 	if !cfg.Fleet.Etcd.BuiltIn || m.takeover == nil || m.Store.DB == nil {
 		return nil
 	}
-	return voter.New(voter.Options{
+	return builtinetcd.New(builtinetcd.Options{
 		Dir: cfg.EtcdDirectory(), Listen: cfg.Fleet.Listen, Address: cfg.Fleet.Address(),
 		Fleet: func() *config.Fleet { return fleetOf(m.Settings) }, Carrier: m.Fleet, Client: m.takeover.client, Log: m.Log,
 	})
@@ -68,7 +68,7 @@ func (be *builtInEtcd) failingVoter() error {
 	return nil
 }
 
-// votersRole implements voter.Role.
+// votersRole implements builtinetcd.Role.
 type votersRole struct {
 	keeper   *role.RoleKeeper
 	promoter atomic.Pointer[promoter] // nil until the zones are loaded
@@ -117,7 +117,7 @@ func (be *builtInEtcd) builtInObstacle() error {
 		return nil
 	}
 	var awaited []string
-	users := voter.Users(be.Fleet)
+	users := builtinetcd.Users(be.Fleet)
 	for _, other := range f.Others() {
 		if !hearsDirectly(v, other.Name) || !slices.Contains(users, other.Name) {
 			awaited = append(awaited, other.Name)

@@ -14,9 +14,9 @@ import (
 	"geodns/internal/base/due"
 	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
+	"geodns/internal/cluster/builtinetcd"
 	"geodns/internal/cluster/etcd"
 	"geodns/internal/cluster/role"
-	"geodns/internal/cluster/voter"
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
 )
@@ -33,7 +33,7 @@ const (
 type takeover struct {
 	auto      *role.Auto
 	client    *etcd.Client
-	voter     *voter.Voter // nil unless etcd is built in
+	voter     *builtinetcd.Voter // nil unless etcd is built in
 	diagnosis atomic.Pointer[etcd.Diagnosis]
 	protected atomic.Pointer[time.Time] // when the fleet last was, or else when this server started
 	store     storeProof

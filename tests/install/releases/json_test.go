@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"geodns/internal/cluster/voter"
+	"geodns/internal/cluster/builtinetcd"
 	"geodns/internal/status/cached"
 	"geodns/internal/steer/conditions"
 )
@@ -16,7 +16,7 @@ import (
 func TestReleasedJSON(t *testing.T) {
 	checkRoundTrip[conditions.SavedState](t, "steering-state") // its rules also travel between servers
 	checkRoundTrip[cached.Offer](t, "cached-answer")
-	checkRoundTrip[voter.Spec](t, "etcd-process")
+	checkRoundTrip[builtinetcd.Spec](t, "etcd-process")
 }
 
 func checkRoundTrip[T any](t *testing.T, name string) {

@@ -1,4 +1,4 @@
-package voter
+package builtinetcd
 
 import (
 	"context"

@@ -1,4 +1,4 @@
-// Package voter runs the built-in etcd: it founds a cluster, keeps this server's etcd process running, and has the
+// Package builtinetcd runs the built-in etcd: it founds a cluster, keeps this server's etcd process running, and has the
 // primary keep the cluster's members equal to the voters in fleet.servers. etcd does all agreeing, and package role
 // uses the cluster like an outside one.
 //
@@ -8,7 +8,7 @@
 //     remembering its votes. It asks the primary to remove that identity, and joins again as a learner.
 //   - Data is deleted only once the cluster has gone on without it, or a newer cluster has been founded.
 //   - A cluster is founded only if no member knows of one, or by a person.
-package voter
+package builtinetcd
 
 import (
 	"context"

@@ -24,12 +24,12 @@ import (
 	"go.uber.org/zap/zapcore"
 	"google.golang.org/grpc"
 
+	"geodns/internal/cluster/builtinetcd"
 	"geodns/internal/cluster/etcd"
-	"geodns/internal/cluster/voter"
 	"geodns/internal/config"
 )
 
-// Run reads a voter.Spec, and runs etcd until the input ends. It writes to beats while it is not frozen. The caller
+// Run reads a builtinetcd.Spec, and runs etcd until the input ends. It writes to beats while it is not frozen. The caller
 // must exit afterwards: etcd's log makes that safe at any moment.
 func Run(input io.Reader, beats, stderr io.Writer) error {
 	// A signal to the whole group must not end etcd while the server still hands over its role.
@@ -37,12 +37,12 @@ func Run(input io.Reader, beats, stderr io.Writer) error {
 	_ = os.WriteFile("/proc/self/comm", []byte("geodns-etcd"), 0) // it would be "exe"
 	lines := bufio.NewReader(input)
 	line, _ := lines.ReadBytes('\n')
-	var spec voter.Spec
+	var spec builtinetcd.Spec
 	if json.Unmarshal(line, &spec) != nil {
 		return errors.New("only geodns serve can run this command")
 	}
 	go func() {
-		for range time.Tick(voter.BeatEvery) {
+		for range time.Tick(builtinetcd.BeatEvery) {
 			_, _ = beats.Write([]byte{'\n'}) // without the server, the input ends too
 		}
 	}()
@@ -72,7 +72,7 @@ func Run(input io.Reader, beats, stderr io.Writer) error {
 	go func() { passed <- e.Server.TryTransferLeadershipOnShutdown() }()
 	select {
 	case <-passed:
-	case <-time.After(voter.StopWithin):
+	case <-time.After(builtinetcd.StopWithin):
 	}
 	return nil
 }
@@ -84,7 +84,7 @@ func watchStop(server *etcdserver.EtcdServer) <-chan struct{} {
 	return server.StoppingNotify()
 }
 
-func configure(s *voter.Spec, stderr io.Writer) (*embed.Config, error) {
+func configure(s *builtinetcd.Spec, stderr io.Writer) (*embed.Config, error) {
 	secure, err := writeCredentials(s)
 	if err != nil {
 		return nil, err
@@ -131,7 +131,7 @@ func configure(s *voter.Spec, stderr io.Writer) (*embed.Config, error) {
 }
 
 // initialCluster lists the members for a first start. etcd finds this one by its name, and ignores the other names.
-func initialCluster(s *voter.Spec, own string) string {
+func initialCluster(s *builtinetcd.Spec, own string) string {
 	list := []string{s.Name + "=" + own}
 	for _, m := range s.Members {
 		if m.PeerURL != own {
@@ -142,10 +142,10 @@ func initialCluster(s *voter.Spec, own string) string {
 }
 
 // writeCredentials stores the certificates, because etcd reads them only from files.
-func writeCredentials(s *voter.Spec) (transport.TLSInfo, error) {
+func writeCredentials(s *builtinetcd.Spec) (transport.TLSInfo, error) {
 	secure := transport.TLSInfo{
 		TrustedCAFile: filepath.Join(s.Dir, "ca.pem"), CertFile: filepath.Join(s.Dir, "cert.pem"), KeyFile: filepath.Join(s.Dir, "key.pem"),
-		ClientCertAuth: true, MinVersion: tls.VersionTLS13, ServerName: voter.ServerName(s.Token),
+		ClientCertAuth: true, MinVersion: tls.VersionTLS13, ServerName: builtinetcd.ServerName(s.Token),
 		SkipClientSANVerify: true, // a certificate names the cluster, not an address
 	}
 	return secure, cmp.Or(
