@@ -9,7 +9,7 @@ import (
 	"geodns/internal/control"
 	"geodns/internal/daemon/process"
 	"geodns/internal/service/delegation"
-	"geodns/internal/service/outside"
+	"geodns/internal/service/outboundquery"
 	"geodns/internal/status/admin"
 	"geodns/internal/status/web"
 )
@@ -18,7 +18,7 @@ import (
 // with a remedy. It cancels an upgrade, but not a normal start.
 func (d *instance) startServices(ctx context.Context) error {
 	defer d.inherited.Close()
-	uses := delegation.Uses{Asker: outside.NewAsker(d.Settings), Log: d.Log, World: d.World, Fleet: d.probes.Fleet}
+	uses := delegation.Uses{Asker: outboundquery.NewAsker(d.Settings), Log: d.Log, World: d.World, Fleet: d.probes.Fleet}
 	if d.store.DB != nil { // otherwise the file may be another process's
 		uses.File = d.Settings.Start.DelegationsFile()
 	}

@@ -39,7 +39,7 @@ var boundaries = []boundary{
 // servicesInOrder lists the packages in service. Each imports only those before it, so that their locks have an order.
 var servicesInOrder = []string{
 	"settings", "downloads", "geography", "aliases", "persist", "risk", "primary", "secondary",
-	"outside", "delegation", "keymgr", "files", "versions", "member",
+	"outboundquery", "delegation", "keymgr", "files", "versions", "member",
 }
 
 // shortName turns geodns/internal/dns/wire into dns/wire, and geodns/cmd/geodns into cmd/geodns.

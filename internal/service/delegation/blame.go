@@ -10,7 +10,7 @@ import (
 
 	"geodns/internal/base/problem"
 	"geodns/internal/dns/zonefile"
-	"geodns/internal/service/outside"
+	"geodns/internal/service/outboundquery"
 )
 
 // This file tells the outage of one zone from that of the name servers. Only a few zones report the latter,
@@ -86,9 +86,9 @@ func (w *Watcher) failsAlone(ctx context.Context, c *comparison, resolver netip.
 		return false
 	}
 	// An unsigned zone is a witness too, unless it is the validation that fails.
-	own.validated = own.validated && w.returnsZone(ctx, resolver, c.name, outside.Unchecked)
+	own.validated = own.validated && w.returnsZone(ctx, resolver, c.name, outboundquery.Unchecked)
 	witness := w.drawWitness(c.name, own, commonHosts)
-	return witness != "" && w.returnsZone(ctx, resolver, witness, outside.Recursive)
+	return witness != "" && w.returnsZone(ctx, resolver, witness, outboundquery.Recursive)
 }
 
 // areOthersSilent reports whether the parent lists other members, and none of them responds.

@@ -17,7 +17,7 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
-	"geodns/internal/service/outside"
+	"geodns/internal/service/outboundquery"
 )
 
 // maxNamed limits the hosts or zones that one message names.
@@ -70,7 +70,7 @@ func (c *comparison) findFaults() []fault {
 }
 
 func nameServersOf(z *zone.Zone) []string {
-	return slices.Sorted(slices.Values(lists.Map(outside.NameServers(z.Domain(), z), wire.NameString)))
+	return slices.Sorted(slices.Values(lists.Map(outboundquery.NameServers(z.Domain(), z), wire.NameString)))
 }
 
 func (c *comparison) zoneLists(s server) bool { return slices.Contains(nameServersOf(c.zone), s.host) }
@@ -87,7 +87,7 @@ func glueOf(z *zone.Zone, host string) []netip.Addr {
 	if !dns.IsSubDomain(wire.NameString(z.Apex()), host) {
 		return nil
 	}
-	return outside.AddressesIn(z, []byte(zonefile.Apex(host)))
+	return outboundquery.AddressesIn(z, []byte(zonefile.Apex(host)))
 }
 
 // rightAddresses returns a server's addresses without any wrong glue.

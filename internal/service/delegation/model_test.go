@@ -23,7 +23,7 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
-	"geodns/internal/service/outside"
+	"geodns/internal/service/outboundquery"
 	"geodns/internal/service/settings"
 	"geodns/internal/steer/world"
 )
@@ -217,7 +217,7 @@ func (m *member) readSettings() *settings.Current {
 
 func (m *member) start() {
 	m.Watcher = New(Uses{
-		Asker: outside.Asker{Settings: m.readSettings(), Network: m.n}, Log: slog.New(slog.DiscardHandler),
+		Asker: outboundquery.Asker{Settings: m.readSettings(), Network: m.n}, Log: slog.New(slog.DiscardHandler),
 		World: m.n.world, Fleet: m, File: filepath.Join(m.dir, "delegations"),
 	})
 	ctx, cancel := context.WithCancel(context.Background())

@@ -12,7 +12,7 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/internal/base/due"
-	"geodns/internal/service/outside"
+	"geodns/internal/service/outboundquery"
 )
 
 // maxParentHosts limits the parent's servers that one check tries.
@@ -21,7 +21,7 @@ const maxParentHosts = 3
 // parents finds the parents' name servers through the resolver, and asks them directly, because a resolver shows the
 // zone's own NS records and no glue. It is not safe for concurrent use.
 type parents struct {
-	outside.Asker
+	outboundquery.Asker
 	// zones holds the closest zone at or above a name, and hosts the addresses of name servers.
 	zones cache[*parent]
 	hosts cache[[]netip.Addr]
@@ -124,7 +124,7 @@ func nameAbove(name string) string {
 // findZone returns the closest zone at or above a name. After a domain has expired, that is its registry.
 func (ps *parents) findZone(ctx context.Context, name string, outdated time.Time) (*parent, error) {
 	return ps.zones.get(name, outdated, func() (*parent, error) {
-		r, err := ps.Resolve(ctx, name, dns.TypeNS, outside.Unchecked)
+		r, err := ps.Resolve(ctx, name, dns.TypeNS, outboundquery.Unchecked)
 		if err != nil {
 			return nil, err
 		}
@@ -149,7 +149,7 @@ func (ps *parents) lookUpHost(ctx context.Context, host string, outdated time.Ti
 func chooseAddresses(all []netip.Addr) []netip.Addr {
 	slices.SortFunc(all, netip.Addr.Compare)
 	all = slices.Compact(all)
-	return all[:min(len(all), outside.MaxAddrs)]
+	return all[:min(len(all), outboundquery.MaxAddrs)]
 }
 
 // askParent tries the parent's servers until one gives a referral or a denial.
@@ -164,7 +164,7 @@ func (ps *parents) askParent(ctx context.Context, p *parent, name string, outdat
 			p.addrs, failure = ps.lookUpHost(ctx, p.hosts[0], outdated)
 		}
 		for range p.addrs {
-			r, err := ps.askAddress(ctx, p.addrs[0], name, outside.Guarded)
+			r, err := ps.askAddress(ctx, p.addrs[0], name, outboundquery.Guarded)
 			responded = responded || r != nil
 			if err == nil {
 				var ref referral
@@ -188,7 +188,7 @@ func (ps *parents) askParent(ctx context.Context, p *parent, name string, outdat
 // rotate returns a copy of a list, with the first item last.
 func rotate[T any](list []T) []T { return slices.Concat(list[1:], list[:1]) }
 
-func (ps *parents) askAddress(ctx context.Context, a netip.Addr, name string, transport outside.Target) (*dns.Msg, error) {
+func (ps *parents) askAddress(ctx context.Context, a netip.Addr, name string, transport outboundquery.Target) (*dns.Msg, error) {
 	to := netip.AddrPortFrom(a, 53)
 	if refusal := ps.Settings.GuardFor(to).Check(a); refusal != nil {
 		return nil, fmt.Errorf("%w; add it to probe-allow", refusal)
@@ -210,10 +210,10 @@ func readReferral(p *parent, name string, r *dns.Msg) (referral, error) {
 		// Only an authority can deny a delegation. This may be a resolver that intercepts port 53.
 		return referral{}, errors.New("the response is neither a referral nor authoritative")
 	}
-	for _, host := range hosts[:min(len(hosts), outside.MaxServers)] {
+	for _, host := range hosts[:min(len(hosts), outboundquery.MaxServers)] {
 		var glue []netip.Addr
 		for _, rr := range recordsOf(host, r.Extra) {
-			if a, ok := outside.AddressOf(rr); ok {
+			if a, ok := outboundquery.AddressOf(rr); ok {
 				glue = append(glue, a)
 			}
 		}

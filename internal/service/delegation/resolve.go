@@ -12,7 +12,7 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
-	"geodns/internal/service/outside"
+	"geodns/internal/service/outboundquery"
 )
 
 // This file asks the question that covers all causes of an outage: does a resolver that answers other names still
@@ -36,7 +36,7 @@ type resolution struct {
 
 // askUncached asks for a random unassigned type (RFC 3597). Its denial carries the SOA record, like the answer for that
 // record, but a resolver has yet to fetch it. Unlike a random name, it matches no wildcard.
-func (w *Watcher) askUncached(ctx context.Context, resolver netip.AddrPort, name string, kind outside.Target) (*dns.Msg, error) {
+func (w *Watcher) askUncached(ctx context.Context, resolver netip.AddrPort, name string, kind outboundquery.Target) (*dns.Msg, error) {
 	const firstType, types = 40_000, 20_000
 	return w.parents.Ask(ctx, resolver, name, firstType+rand.N[uint16](types), kind)
 }
@@ -47,21 +47,21 @@ func (w *Watcher) resolveZone(ctx context.Context, c *comparison, usual netip.Ad
 	var response *dns.Msg
 	var failure error
 	if slices.Contains(resolvers, usual) {
-		if response, failure = w.askUncached(ctx, usual, c.name, outside.Recursive); comesFrom(response, c.zone) {
+		if response, failure = w.askUncached(ctx, usual, c.name, outboundquery.Recursive); comesFrom(response, c.zone) {
 			return resolution{outcome: resolved, resolver: usual}
 		}
 	} else {
 		usual = netip.AddrPort{}
 	}
 	for _, other := range resolvers {
-		if other != usual && w.returnsZone(ctx, other, c.name, outside.Recursive) {
+		if other != usual && w.returnsZone(ctx, other, c.name, outboundquery.Recursive) {
 			return resolution{outcome: resolved, resolver: other}
 		}
 	}
 	if !usual.IsValid() || c.isLocalView(response) {
 		return resolution{resolver: usual}
 	}
-	if _, err := w.askUncached(ctx, usual, topDomainAbove(c.name), outside.Recursive); err != nil {
+	if _, err := w.askUncached(ctx, usual, topDomainAbove(c.name), outboundquery.Recursive); err != nil {
 		return resolution{unanswered, usual, fmt.Sprintf("resolver %s: %v", usual, err)}
 	}
 	// A refusal is the resolver's own policy. One that has tried to reach us reports SERVFAIL.
@@ -75,7 +75,7 @@ func (w *Watcher) resolveZone(ctx context.Context, c *comparison, usual netip.Ad
 	return resolution{unresolved, usual, fmt.Sprintf("resolver %s answers other names, but no longer %s: %s", usual, display(c.name), why)}
 }
 
-func (w *Watcher) returnsZone(ctx context.Context, resolver netip.AddrPort, name string, kind outside.Target) bool {
+func (w *Watcher) returnsZone(ctx context.Context, resolver netip.AddrPort, name string, kind outboundquery.Target) bool {
 	z := w.servedZone(zonefile.Apex(name))
 	r, _ := w.askUncached(ctx, resolver, name, kind) // a failure has no SOA record
 	return z != nil && comesFrom(r, z)

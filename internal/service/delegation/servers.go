@@ -14,7 +14,7 @@ import (
 
 	"geodns/internal/base/problem"
 	"geodns/internal/cluster/fleet"
-	"geodns/internal/service/outside"
+	"geodns/internal/service/outboundquery"
 )
 
 // This file asks the servers that the parent lists. A silence counts only if this server cannot be its cause.
@@ -33,11 +33,11 @@ type reply struct {
 
 type transport struct {
 	name   string
-	target outside.Target
+	target outboundquery.Target
 }
 
 func transports() [2]transport {
-	return [2]transport{{"UDP", outside.Guarded}, {"TCP", outside.GuardedTCP}}
+	return [2]transport{{"UDP", outboundquery.Guarded}, {"TCP", outboundquery.GuardedTCP}}
 }
 
 // askServers adds the listed servers that do not answer for the zone to a finding.
@@ -72,7 +72,7 @@ func (w *Watcher) listAddresses(c *comparison, found *finding) (all []*listedAdd
 		switch {
 		case !c.zoneLists(s):
 			continue // it has a fault of its own
-		case errors.Is(s.err, outside.ErrNoAddress):
+		case errors.Is(s.err, outboundquery.ErrNoAddress):
 			found.faults = append(found.faults, fault{
 				Code: problem.DelegationServerSilent, Host: s.host,
 				Text:   fmt.Sprintf("name server %s of %s has no address", display(s.host), display(c.name)),
@@ -120,7 +120,7 @@ func (w *Watcher) isAway(c *comparison, at *listedAddress) bool {
 	return !peers[i].Heard || !peers[i].HearsUs
 }
 
-func (w *Watcher) askServer(ctx context.Context, a netip.Addr, name string, over outside.Target) reply {
+func (w *Watcher) askServer(ctx context.Context, a netip.Addr, name string, over outboundquery.Target) reply {
 	r, err := w.Ask(ctx, netip.AddrPortFrom(a, 53), name, dns.TypeSOA, over)
 	if err == nil && (!r.Authoritative || len(r.Answer) == 0) {
 		err = errors.New("no authoritative SOA record")
@@ -139,7 +139,7 @@ func (w *Watcher) fetchProviderKeys(ctx context.Context, c *comparison) (keys []
 		return nil, false
 	}
 	for _, a := range chooseAddresses(addrs) {
-		r, err := w.Ask(ctx, netip.AddrPortFrom(a, 53), c.name, dns.TypeDNSKEY, outside.Guarded)
+		r, err := w.Ask(ctx, netip.AddrPortFrom(a, 53), c.name, dns.TypeDNSKEY, outboundquery.Guarded)
 		if err != nil || !r.Authoritative {
 			continue
 		}

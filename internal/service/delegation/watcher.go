@@ -22,7 +22,7 @@ import (
 	"geodns/internal/cluster/fleet"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
-	"geodns/internal/service/outside"
+	"geodns/internal/service/outboundquery"
 	"geodns/internal/steer/world"
 )
 
@@ -47,7 +47,7 @@ type Fleet interface {
 
 // Uses holds the services that the watcher calls.
 type Uses struct {
-	outside.Asker
+	outboundquery.Asker
 	Log   *slog.Logger
 	World *world.Current
 	Fleet Fleet

@@ -13,12 +13,12 @@ import (
 	"geodns/internal/dns/dnsclient"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
-	"geodns/internal/service/outside"
+	"geodns/internal/service/outboundquery"
 )
 
 // strippingResolver omits signatures: always, or like systemd-resolved's stub only from queries without CD.
 type strippingResolver struct {
-	outside.Network
+	outboundquery.Network
 	always bool
 }
 

@@ -17,7 +17,7 @@ import (
 	"geodns/internal/dns/dnsclient"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
-	"geodns/internal/service/outside"
+	"geodns/internal/service/outboundquery"
 )
 
 // This file asks the gate's questions in the background.
@@ -26,7 +26,7 @@ const (
 	// maxInquiries limits the zones that are asked about at once.
 	maxInquiries = 256
 	// maxAwait limits how long a command waits for the first answers.
-	maxAwait = outside.Timeout + 2*time.Second
+	maxAwait = outboundquery.Timeout + 2*time.Second
 )
 
 // occasion is why a zone is asked about.

@@ -16,14 +16,14 @@ import (
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/service"
-	"geodns/internal/service/outside"
+	"geodns/internal/service/outboundquery"
 	"geodns/internal/service/settings"
 	"geodns/internal/steer/world"
 )
 
 // observer asks a zone's name servers and its parent what they serve.
 type observer struct {
-	outside.Asker
+	outboundquery.Asker
 	served *world.Current
 	// held has the last version or the file of each zone that waits at the gate.
 	held    *service.Notes[*zone.Zone]
@@ -31,7 +31,7 @@ type observer struct {
 }
 
 func newObserver(s *settings.Current, served *world.Current) observer {
-	return observer{outside.NewAsker(s), served, &service.Notes[*zone.Zone]{}, func(netip.AddrPort, *zone.Zone) bool { return false }}
+	return observer{outboundquery.NewAsker(s), served, &service.Notes[*zone.Zone]{}, func(netip.AddrPort, *zone.Zone) bool { return false }}
 }
 
 // TrustMirrors saves the queries to servers that f knows to serve exactly the version z. Call it before Start.
@@ -99,7 +99,7 @@ func (ob *observer) parent(ctx context.Context, name string) (p delegation) {
 }
 
 func (ob *observer) resolvedParent(ctx context.Context, name string) (p delegation) {
-	r, err := ob.Resolve(ctx, name, dns.TypeDS, outside.Recursive)
+	r, err := ob.Resolve(ctx, name, dns.TypeDS, outboundquery.Recursive)
 	if err != nil {
 		return delegation{why: err.Error()}
 	}
@@ -157,9 +157,9 @@ func (ob *observer) each(ctx context.Context, z *zone.Zone, check func(netip.Add
 	if above := ob.delegating(z.Domain()); above != nil {
 		sources = append(sources, above)
 	}
-	hosts := outside.NameServers(z.Domain(), sources...)
-	if len(hosts) == 0 || len(hosts) > outside.MaxServers {
-		return verdict{is: unknown, why: fmt.Sprintf("the zone must have 1 to %d NS records", outside.MaxServers)}
+	hosts := outboundquery.NameServers(z.Domain(), sources...)
+	if len(hosts) == 0 || len(hosts) > outboundquery.MaxServers {
+		return verdict{is: unknown, why: fmt.Sprintf("the zone must have 1 to %d NS records", outboundquery.MaxServers)}
 	}
 	results := make([]verdict, len(hosts)+len(peers))
 	var queries sync.WaitGroup
@@ -200,7 +200,7 @@ func (ob *observer) host(ctx context.Context, sources []*zone.Zone, host []byte,
 		sources = append([]*zone.Zone{z}, sources...)
 	}
 	for _, z := range sources {
-		for _, a := range outside.AddressesIn(z, host) {
+		for _, a := range outboundquery.AddressesIn(z, host) {
 			addrs = lists.AppendNew(addrs, a)
 		}
 	}
@@ -210,7 +210,7 @@ func (ob *observer) host(ctx context.Context, sources []*zone.Zone, host []byte,
 			return verdict{is: unknown, why: fmt.Sprintf("cannot look up name server %s: %v", name, err)}
 		}
 	}
-	results := make([]verdict, min(len(addrs), outside.MaxAddrs))
+	results := make([]verdict, min(len(addrs), outboundquery.MaxAddrs))
 	var queries sync.WaitGroup
 	for i := range results {
 		queries.Go(func() {
@@ -250,7 +250,7 @@ func (ob *observer) askServer(ctx context.Context, to netip.AddrPort, name strin
 	if refusal := ob.Settings.GuardFor(to).Check(to.Addr()); refusal != nil {
 		return nil, verdict{unknown, "is not asked: " + refusal.Error(), "add it to probe-allow"}
 	}
-	r, err := ob.Ask(ctx, to, name, t, outside.Guarded)
+	r, err := ob.Ask(ctx, to, name, t, outboundquery.Guarded)
 	return r, served(r, err)
 }
 
@@ -290,7 +290,7 @@ func (ob *observer) server(ctx context.Context, z *zone.Zone, serial *uint32, to
 
 // version checks that a server follows this one. The DNSKEY set does not show that.
 func (ob *observer) version(ctx context.Context, z *zone.Zone, serial *uint32, to netip.AddrPort) verdict {
-	r, err := ob.Ask(ctx, to, wire.NameString(z.Apex()), dns.TypeSOA, outside.Guarded)
+	r, err := ob.Ask(ctx, to, wire.NameString(z.Apex()), dns.TypeSOA, outboundquery.Guarded)
 	if err != nil {
 		return verdict{is: unknown, why: "does not answer: " + err.Error()}
 	}

@@ -12,7 +12,7 @@ import (
 
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
-	"geodns/internal/service/outside"
+	"geodns/internal/service/outboundquery"
 )
 
 // A rehearsal is a zone that another provider still serves and signs. Resolvers do not ask our servers for it,
@@ -46,7 +46,7 @@ func (ev *evidence) allowsRehearsal(s *state, last *zone.Zone) bool {
 // delegatedElsewhere reports whether the public NS records of z name none of its servers, by name or by address.
 func (ob *observer) delegatedElsewhere(ctx context.Context, z *zone.Zone) answer {
 	// Validation would hide the case that matters most: the zone was delegated here, and the DS was left.
-	r, err := ob.Resolve(ctx, wire.NameString(z.Apex()), dns.TypeNS, outside.Unchecked)
+	r, err := ob.Resolve(ctx, wire.NameString(z.Apex()), dns.TypeNS, outboundquery.Unchecked)
 	if err != nil {
 		return unknown
 	}
@@ -56,8 +56,8 @@ func (ob *observer) delegatedElsewhere(ctx context.Context, z *zone.Zone) answer
 			public = append(public, dns.CanonicalName(ns.Ns))
 		}
 	}
-	hosts := outside.NameServers(z.Domain(), z)
-	if len(public) == 0 || max(len(public), len(hosts)) > outside.MaxServers {
+	hosts := outboundquery.NameServers(z.Domain(), z)
+	if len(public) == 0 || max(len(public), len(hosts)) > outboundquery.MaxServers {
 		return unknown
 	}
 	for _, host := range hosts {
@@ -90,7 +90,7 @@ func (ob *observer) secureElsewhere(ctx context.Context, z *zone.Zone, ds []*dns
 		return is
 	}
 	name := wire.NameString(z.Apex())
-	r, err := ob.Resolve(ctx, name, dns.TypeDNSKEY, outside.Unchecked)
+	r, err := ob.Resolve(ctx, name, dns.TypeDNSKEY, outboundquery.Unchecked)
 	if err != nil {
 		return unknown
 	}
@@ -106,9 +106,9 @@ func (ob *observer) secureElsewhere(ctx context.Context, z *zone.Zone, ds []*dns
 
 // filedAddresses returns the addresses of the servers in the NS records of z.
 func (ob *observer) filedAddresses(ctx context.Context, z *zone.Zone) (filed []netip.Addr) {
-	hosts := outside.NameServers(z.Domain(), z)
-	for _, host := range hosts[:min(len(hosts), outside.MaxServers)] {
-		addrs := outside.AddressesIn(z, host)
+	hosts := outboundquery.NameServers(z.Domain(), z)
+	for _, host := range hosts[:min(len(hosts), outboundquery.MaxServers)] {
+		addrs := outboundquery.AddressesIn(z, host)
 		if addrs == nil {
 			addrs, _ = ob.LookUp(ctx, wire.NameString(host)) // a new server's name may not be public yet
 		}
@@ -161,7 +161,7 @@ func (ob *observer) isListedWithoutKeys(z *zone.Zone, server netip.Addr) bool {
 		return false
 	}
 	to, _ := ob.portOf(z.Domain(), server)
-	r, err := ob.Ask(ctx, to, wire.NameString(z.Apex()), dns.TypeDNSKEY, outside.Trusted)
+	r, err := ob.Ask(ctx, to, wire.NameString(z.Apex()), dns.TypeDNSKEY, outboundquery.Trusted)
 	hasNoCopy := r != nil && r.Rcode != dns.RcodeSuccess
 	hasUnsignedCopy := err == nil && len(r.Answer) == 0
 	return hasNoCopy || hasUnsignedCopy

@@ -13,7 +13,7 @@ import (
 
 	"geodns/internal/dns/dnsclient"
 	"geodns/internal/dns/wire"
-	"geodns/internal/service/outside"
+	"geodns/internal/service/outboundquery"
 )
 
 // MayTransfer returns an error if the served version could replace a copy that has other keys. Until
@@ -38,7 +38,7 @@ func (k *KeyKeeper) MayTransfer(apex wire.Domain, peer netip.Addr, key string, h
 	silent := false
 	theirs, v := copyAt(name, func(t uint16) (*dns.Msg, verdict) {
 		// The address is in transfer.allow, and not from a zone's data, so probe-allow does not apply.
-		r, err := k.observer.Ask(context.Background(), to, name, t, outside.Trusted)
+		r, err := k.observer.Ask(context.Background(), to, name, t, outboundquery.Trusted)
 		silent = errors.Is(err, dnsclient.ErrTimeout)
 		return r, served(r, err)
 	})
@@ -121,7 +121,7 @@ func (e *entry) inDoubt() bool {
 func (ob *observer) members(s *state) verdict {
 	for _, m := range ob.Settings.Config().Fleet.Others() {
 		theirs, v := copyAt(s.Zone, func(t uint16) (*dns.Msg, verdict) {
-			r, err := ob.Ask(context.Background(), m.Address, s.Zone, t, outside.Trusted)
+			r, err := ob.Ask(context.Background(), m.Address, s.Zone, t, outboundquery.Trusted)
 			return r, served(r, err)
 		})
 		if theirs != nil && s.contradictedBy(theirs) {

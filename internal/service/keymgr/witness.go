@@ -13,7 +13,7 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
-	"geodns/internal/service/outside"
+	"geodns/internal/service/outboundquery"
 )
 
 // evidence is what others answer about a zone's keys.
@@ -197,13 +197,13 @@ func (ob *observer) private(name string) bool {
 // resolvedCopy returns the apex of a signed zone as the resolver has it, or nil.
 func (ob *observer) resolvedCopy(ctx context.Context, name string) *zone.Zone {
 	z, _ := copyAt(name, func(t uint16) (*dns.Msg, verdict) {
-		r, err := ob.Resolve(ctx, name, t, outside.Recursive)
+		r, err := ob.Resolve(ctx, name, t, outboundquery.Recursive)
 		if err != nil {
 			return nil, verdict{}
 		}
 		// Unless it validates, systemd-resolved passes signatures on only with CD. Other resolvers must still validate.
 		if len(r.Answer) > 0 && !slices.ContainsFunc(r.Answer, func(rr dns.RR) bool { return rr.Header().Rrtype == dns.TypeRRSIG }) {
-			if signed, err := ob.Resolve(ctx, name, t, outside.Unchecked); err == nil {
+			if signed, err := ob.Resolve(ctx, name, t, outboundquery.Unchecked); err == nil {
 				r = signed
 			}
 		}

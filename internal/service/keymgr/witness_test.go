@@ -17,12 +17,12 @@ import (
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
-	"geodns/internal/service/outside"
+	"geodns/internal/service/outboundquery"
 )
 
 // fixedServers adds name servers that keep one version, by address. Those with nil refuse all queries.
 type fixedServers struct {
-	outside.Network
+	outboundquery.Network
 	zones map[string]*zone.Zone
 }
 

@@ -13,7 +13,7 @@ import (
 // The members have the files of systemd-resolved. Nothing answers at its addresses, as with a stub that ignores "org"
 // and has no proxy.
 func TestWatchFindsParentBehindSystemdResolved(t *testing.T) {
-	suite.Extra.Only(t) // TestReplaceStub in package outside stays
+	suite.Extra.Only(t) // TestReplaceStub in package outboundquery stays
 	t.Parallel()
 	c := &company{t: t, Fleet: harness.NewFleet(t, target, "example.org")}
 	c.tree = dnstree.Start(t, c.Address(9, 1))

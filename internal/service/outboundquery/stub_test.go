@@ -1,4 +1,4 @@
-package outside
+package outboundquery
 
 import (
 	"fmt"

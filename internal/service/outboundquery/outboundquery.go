@@ -1,6 +1,6 @@
-// Package outside asks the rest of the DNS about this server's zones: the resolver, parents and other name servers.
+// Package outboundquery asks the rest of the DNS about this server's zones: the resolver, parents and other name servers.
 // It keeps no state. Packages keys and delegation decide what to ask, and what the answers mean.
-package outside
+package outboundquery
 
 import (
 	"bytes"
