@@ -5,11 +5,11 @@ import (
 	"geodns/internal/change/publish"
 	"geodns/internal/dns/zone"
 	"geodns/internal/service/aliases"
+	"geodns/internal/service/changeguard"
 	"geodns/internal/service/files"
 	"geodns/internal/service/keymgr"
 	"geodns/internal/service/member"
 	"geodns/internal/service/primary"
-	"geodns/internal/service/risk"
 	"geodns/internal/service/secondary"
 	"geodns/internal/service/versions"
 	"geodns/internal/steer"
@@ -25,7 +25,7 @@ func (d *instance) connect() {
 	d.secondary = secondary.New(&d.Parts, d.store)
 	configuration := files.Configuration{Path: d.o.Config, Apply: d.reloadConfig}
 	d.files = files.New(&d.Parts, configuration, &d.shared.reloads, d.store, d.primary, d.secondary)
-	d.judge = risk.New(&d.Parts, &inspect.Inspector{Parts: &d.Parts})
+	d.judge = changeguard.New(&d.Parts, &inspect.Inspector{Parts: &d.Parts})
 	d.primary.Files = d.files
 	d.files.Removed = d.judge.Removed
 	d.files.Added = d.judge.Added

@@ -27,6 +27,7 @@ import (
 	"geodns/internal/daemon/process"
 	"geodns/internal/server"
 	"geodns/internal/service"
+	"geodns/internal/service/changeguard"
 	"geodns/internal/service/downloads"
 	"geodns/internal/service/files"
 	"geodns/internal/service/geography"
@@ -34,7 +35,6 @@ import (
 	"geodns/internal/service/member"
 	"geodns/internal/service/persist"
 	"geodns/internal/service/primary"
-	"geodns/internal/service/risk"
 	"geodns/internal/service/secondary"
 	"geodns/internal/service/settings"
 	"geodns/internal/status/admin"
@@ -92,7 +92,7 @@ type instance struct {
 	store     *persist.Store
 	primary   *primary.Primary
 	secondary *secondary.Secondary
-	judge     *risk.Judge
+	judge     *changeguard.Judge
 	files     *files.Loader
 	keys      *keymgr.KeyKeeper
 	member    *member.Member // nil without fleet.servers

@@ -38,7 +38,7 @@ var boundaries = []boundary{
 
 // servicesInOrder lists the packages in service. Each imports only those before it, so that their locks have an order.
 var servicesInOrder = []string{
-	"settings", "downloads", "geography", "aliases", "persist", "risk", "primary", "secondary",
+	"settings", "downloads", "geography", "aliases", "persist", "changeguard", "primary", "secondary",
 	"outboundquery", "delegation", "keymgr", "files", "versions", "member",
 }
 
@@ -108,7 +108,7 @@ func TestImportChecker(t *testing.T) {
 		{"tools/pull", "daemon/process", "tools reach"},
 		{"cmd/geodns", "tests/harness", "no test helpers"},
 		{"tests/harness/zonegen", "dns/wire", "from outside"},
-		{"service/risk", "service/keymgr", "before it"},
+		{"service/changeguard", "service/keymgr", "before it"},
 		{"service/member", "service/attic", "new service"},
 		{"service/keymgr", "service/settings", ""},
 		{"service/persist", "zonestore", ""},

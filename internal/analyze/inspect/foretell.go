@@ -16,7 +16,7 @@ import (
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/geo"
 	"geodns/internal/service"
-	"geodns/internal/service/risk"
+	"geodns/internal/service/changeguard"
 	"geodns/internal/service/settings"
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/world"
@@ -43,7 +43,7 @@ func ForetellHolds(before, after *offline.Version) ([]review.Hold, error) {
 // rehearsal is the part of a server that judges changes. It has no store, keys or updates.
 type rehearsal struct {
 	*service.Parts
-	judge         *risk.Judge
+	judge         *changeguard.Judge
 	before, after *offline.Version
 	accepted      map[string]*zonedir.Result // the files of before, by name
 }
@@ -58,7 +58,7 @@ func newRehearsal(before, after *offline.Version) (*rehearsal, error) {
 		return nil, err
 	}
 	p := &service.Parts{Log: slog.New(slog.DiscardHandler), Settings: current, World: world.NewCurrent(), Dir: zonedir.New(cfg.Zones)}
-	r := &rehearsal{Parts: p, judge: risk.New(p, &Inspector{Parts: p}), before: before, after: after, accepted: map[string]*zonedir.Result{}}
+	r := &rehearsal{Parts: p, judge: changeguard.New(p, &Inspector{Parts: p}), before: before, after: after, accepted: map[string]*zonedir.Result{}}
 	p.Conditions = conditions.New(p.World, conditions.Options{Offline: true})
 	p.Publisher = publish.New(p.Conditions, publish.Options{
 		Rankings: after.Rankings(), Rules: current, Judge: r.judge, Offline: true,

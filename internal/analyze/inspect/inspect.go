@@ -19,10 +19,10 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/service"
-	"geodns/internal/service/risk"
+	"geodns/internal/service/changeguard"
 )
 
-// Inspector implements risk.Inspector. It is safe for concurrent use.
+// Inspector implements changeguard.Inspector. It is safe for concurrent use.
 type Inspector struct {
 	*service.Parts
 	files service.Notes[*expectFile]
@@ -34,8 +34,8 @@ type expectFile struct {
 	info os.FileInfo
 }
 
-// Flaws implements risk.Inspector.
-func (in *Inspector) Flaws(c publish.Candidate, file string, scope risk.Scope) []mistake.Flaw {
+// Flaws implements changeguard.Inspector.
+func (in *Inspector) Flaws(c publish.Candidate, file string, scope changeguard.Scope) []mistake.Flaw {
 	v := &view{Inspector: in, candidate: c, scope: scope, others: c.Others()}
 	list := v.checkRecords(v.version)
 	if list != nil { // rare, so most updates need no prepared version

@@ -20,8 +20,8 @@ import (
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/service"
+	"geodns/internal/service/changeguard"
 	"geodns/internal/service/geography"
-	"geodns/internal/service/risk"
 	"geodns/internal/service/settings"
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/world"
@@ -34,7 +34,7 @@ const apex = "\x07example\x00"
 type rig struct {
 	*Inspector
 	t     *testing.T
-	judge *risk.Judge
+	judge *changeguard.Judge
 	// lastFile is what loadFiles has read.
 	lastFile *zonedir.Result
 }
@@ -54,7 +54,7 @@ func serveWith(t *testing.T, cfg *config.Config, keys publish.Keyring) *rig {
 	g, noGeography := geography.Open(cfg, p.Log)
 	must(t, err, noGeography)
 	r := &rig{Inspector: &Inspector{Parts: p}, t: t}
-	r.judge = risk.New(p, r.Inspector)
+	r.judge = changeguard.New(p, r.Inspector)
 	p.Conditions = conditions.New(p.World, conditions.Options{})
 	p.Publisher = publish.New(p.Conditions, publish.Options{
 		Rankings: g.Rankings(), Rules: s, Judge: r.judge, Keyring: keys,
@@ -122,7 +122,7 @@ func TestSamplesHaveNoFlaws(t *testing.T) {
 	must(t, err)
 	r, tested := serve(t, cfg), 0
 	for s := range r.World.Load().Zones.Each {
-		all := risk.Scope{AllAnswers: true}
+		all := changeguard.Scope{AllAnswers: true}
 		zone.EachChanged(nil, s.Zone, func(rel []byte) { all.Names = append(all.Names, string(rel)+string(s.Apex())) })
 		if flaws := r.Flaws(r.Publisher.Candidate(s.Zone), "", all); len(flaws) > 0 {
 			t.Errorf("%s has the flaws %v, want none", wire.NameString(s.Apex()), flaws)

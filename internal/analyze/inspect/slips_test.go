@@ -9,7 +9,7 @@ import (
 	"geodns/internal/change/publish"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
-	"geodns/internal/service/risk"
+	"geodns/internal/service/changeguard"
 )
 
 func TestGrownZoneIsProtected(t *testing.T) {
@@ -50,7 +50,7 @@ func TestLossBeforeRefusal(t *testing.T) {
 // The text of a notice is clipped to fit a message.
 func TestAdoptedRemovalNeedsNoText(t *testing.T) {
 	const gone = "\x04gone\x00"
-	n := risk.Notice{At: time.Now().Unix(), Removed: true}
+	n := changeguard.Notice{At: time.Now().Unix(), Removed: true}
 	n.Code, n.Remedy = "risky-change", "restore it"
 	for takeover := range 2 {
 		r := serveZone(t, "", "", false)
@@ -66,7 +66,7 @@ func TestAdoptedRemovalNeedsNoText(t *testing.T) {
 
 // Earlier builds mark a removed zone only in the text.
 func TestAdoptedRemovalOfEarlierBuild(t *testing.T) {
-	n := risk.Notice{At: time.Now().Unix()}
+	n := changeguard.Notice{At: time.Now().Unix()}
 	n.Code, n.Text = "risky-change", "gone.: a change removes the zone, so its clients get REFUSED"
 	n.Remedy = "restore it; if it is intended, run geodns reload --force on ns1"
 	r := serveZone(t, "", "", false)

@@ -10,7 +10,7 @@ import (
 	"geodns/internal/dns/alias"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
-	"geodns/internal/service/risk"
+	"geodns/internal/service/changeguard"
 	"geodns/internal/steer"
 	"geodns/internal/steer/world"
 )
@@ -20,7 +20,7 @@ import (
 type view struct {
 	*Inspector
 	candidate publish.Candidate
-	scope     risk.Scope
+	scope     changeguard.Scope
 	others    *world.Table
 
 	zones map[wire.Domain]*settled // by apex
@@ -98,7 +98,7 @@ func (v *view) withoutOrphans(z *zone.Zone) *zone.Zone {
 	var c zone.Changeset
 	drop := func(name []byte) {
 		// Hidden names are no orphans. Without _sigs, the zone would seem to be signed elsewhere, and lose its aliases.
-		if !steer.Hidden(z.Relative(name)) && !risk.HasOwnRecords(z, name) {
+		if !steer.Hidden(z.Relative(name)) && !changeguard.HasOwnRecords(z, name) {
 			c.Del = append(c.Del, check.RecordsAt(z, name)...)
 		}
 	}
@@ -157,7 +157,7 @@ func (v *view) otherProgram(s *settled) *steer.Program {
 	if served == nil {
 		return nil
 	}
-	borrows := slices.ContainsFunc(v.scope.Neighbours, func(n risk.Neighbour) bool { return n.Borrows && n.Apex == s.Domain() })
+	borrows := slices.ContainsFunc(v.scope.Neighbours, func(n changeguard.Neighbour) bool { return n.Borrows && n.Apex == s.Domain() })
 	if !s.expanded && !borrows {
 		return steer.Unsigned(served, s.Zone)
 	}

@@ -17,7 +17,7 @@ import (
 	"geodns/internal/steer/world"
 )
 
-// Judge looks for mistakes in the changes that people and their programs make. risk.Judge implements it.
+// Judge looks for mistakes in the changes that people and their programs make. changeguard.Judge implements it.
 type Judge interface {
 	// Review returns a *RiskError, or else a function to call once the change is served.
 	Review(p *Proposal) (served func(), err error)

@@ -2,7 +2,7 @@ package member
 
 import (
 	"geodns/internal/change/zonedir"
-	"geodns/internal/service/risk"
+	"geodns/internal/service/changeguard"
 )
 
 // Connect creates the parts that need the other services, and registers them there. Call it before the zones are loaded.
@@ -45,7 +45,7 @@ func (m *Member) connectCopies(o *Services) {
 func (m *Member) connectExchanges(o *Services) {
 	m.notices = &notices{
 		Settings: m.Settings, Store: m.Store, Fleet: m.Fleet, Judge: o.Judge,
-		exports: m.exports, last: map[string][]risk.Notice{},
+		exports: m.exports, last: map[string][]changeguard.Notice{},
 	}
 	m.clocks = &clocks{Log: m.Log, Settings: m.Settings, World: m.World, Fleet: m.Fleet, Publisher: o.Publisher}
 	m.digests = &digests{Settings: m.Settings, World: m.World, Fleet: m.Fleet, Primary: o.Primary}

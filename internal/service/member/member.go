@@ -22,11 +22,11 @@ import (
 	"geodns/internal/config"
 	"geodns/internal/control"
 	"geodns/internal/dns/lineage"
+	"geodns/internal/service/changeguard"
 	"geodns/internal/service/files"
 	"geodns/internal/service/keymgr"
 	"geodns/internal/service/persist"
 	"geodns/internal/service/primary"
-	"geodns/internal/service/risk"
 	"geodns/internal/service/secondary"
 	"geodns/internal/service/settings"
 	"geodns/internal/steer/conditions"
@@ -52,7 +52,7 @@ type Services struct {
 	Secondary  *secondary.Secondary
 	Files      *files.Loader
 	Keys       *keymgr.KeyKeeper
-	Judge      *risk.Judge
+	Judge      *changeguard.Judge
 	Server     Reloader
 }
 

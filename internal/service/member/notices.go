@@ -13,8 +13,8 @@ import (
 	"geodns/internal/cluster/fleet"
 	"geodns/internal/cluster/role"
 	"geodns/internal/dns/zonefile"
+	"geodns/internal/service/changeguard"
 	"geodns/internal/service/persist"
-	"geodns/internal/service/risk"
 	"geodns/internal/service/settings"
 )
 
@@ -31,18 +31,18 @@ type notices struct {
 	Settings *settings.Current
 	Store    *persist.Store
 	Fleet    *fleet.Fleet
-	Judge    *risk.Judge
+	Judge    *changeguard.Judge
 
 	exports *exports
 
 	mu sync.Mutex
 	// last holds each member's notices. They outlast its silence, because the exported changes are still missing.
-	last map[string][]risk.Notice
+	last map[string][]changeguard.Notice
 }
 
 // sharedNotice adds the file of an export, which the JSON of a problem omits. Release 1.1 ignores it.
 type sharedNotice struct {
-	risk.Notice
+	changeguard.Notice
 	Export string `json:"export,omitempty"`
 }
 
@@ -50,16 +50,16 @@ func (n *notices) run(ctx context.Context) {
 	for pause := time.Duration(0); due.Rest(ctx, pause); pause = time.Second {
 		n.collect(n.Fleet)
 		n.handOver()
-		var own []risk.Notice
+		var own []changeguard.Notice
 		for _, p := range n.own() {
-			own = append(own, risk.Notice{Problem: p})
+			own = append(own, changeguard.Notice{Problem: p})
 		}
 		n.share(append(own, n.Judge.Notices()...))
 	}
 }
 
 // share sends this server's notices to all members.
-func (n *notices) share(list []risk.Notice) {
+func (n *notices) share(list []changeguard.Notice) {
 	byPosition := map[string]sharedNotice{}
 	for i, p := range list {
 		byPosition[strconv.Itoa(i)] = sharedNotice{Notice: p, Export: p.File}
@@ -102,9 +102,9 @@ func (n *notices) collect(c fleet.Carrier) {
 	// A packet between two reads would pair the count of one list with the notices of the next.
 	once := snapshot{c, c.Shared(topicNotices.Name)}
 	counts := topicNoticeCount.ByServer(once)
-	lists := map[string]map[int]risk.Notice{} // by member and position
+	lists := map[string]map[int]changeguard.Notice{} // by member and position
 	for name := range counts {
-		lists[name] = map[int]risk.Notice{}
+		lists[name] = map[int]changeguard.Notice{}
 	}
 	for _, h := range topicNotices.Heard(once) {
 		position, err := strconv.Atoi(h.Key)
@@ -139,7 +139,7 @@ func (n *notices) handOver() {
 				n.Judge.Adopt(zonefile.Apex(p.Zone), p)
 			}
 		}
-		n.last[name] = slices.DeleteFunc(list, risk.Notice.OutlastsSender)
+		n.last[name] = slices.DeleteFunc(list, changeguard.Notice.OutlastsSender)
 	}
 }
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"geodns/internal/cluster/fleet"
-	"geodns/internal/service/risk"
+	"geodns/internal/service/changeguard"
 )
 
 // racingCarrier receives the packet next right after the first read.
@@ -41,7 +41,7 @@ func TestPacketDuringCollectDoesNotMixLists(t *testing.T) {
 	} {
 		c := &racingCarrier{values: map[string][]fleet.Shared{}, next: tt.next}
 		c.receive(tt.first)
-		n := &notices{last: map[string][]risk.Notice{}}
+		n := &notices{last: map[string][]changeguard.Notice{}}
 		n.collect(c)
 		var got []string
 		for _, notice := range n.last["ns1"] {

@@ -12,7 +12,7 @@ import (
 	"geodns/internal/dns/lineage"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
-	"geodns/internal/service/risk"
+	"geodns/internal/service/changeguard"
 )
 
 // Members of different releases exchange these bytes, so they must not change.
@@ -54,31 +54,31 @@ func TestDigestOnTheWire(t *testing.T) {
 func TestNoticesOnTheWire(t *testing.T) {
 	p := fleettest.NewPair(t)
 	sender := &notices{Fleet: p.Sender}
-	receiver := &notices{Fleet: p.Receiver, last: map[string][]risk.Notice{}}
+	receiver := &notices{Fleet: p.Receiver, last: map[string][]changeguard.Notice{}}
 	// The primary must name an export's file as its member does, or both would report it.
-	short := risk.Notice{
+	short := changeguard.Notice{
 		Problem: problem.Problem{Code: "c", Zone: "a.", Text: "<t>", Remedy: "r", File: "a.term-1.zone"},
 		At:      1, Rollback: true, Removed: true, Needs: 2,
 	}
-	long := risk.Notice{Problem: problem.Problem{Text: strings.Repeat("ä", 400), Remedy: "undo it"}}
+	long := changeguard.Notice{Problem: problem.Problem{Text: strings.Repeat("ä", 400), Remedy: "undo it"}}
 	clipped := long
 	clipped.Text = strings.Repeat("ä", 351) + "..."
-	send := func() { sender.share([]risk.Notice{short, long}) }
+	send := func() { sender.share([]changeguard.Notice{short, long}) }
 	p.ExpectBytes("notices", send, map[string]string{
 		"count": "2",
 		"0": `{"code":"c","zone":"a.","text":"\u003ct\u003e","remedy":"r","unready":false,` +
 			`"at":1,"rollback":true,"removed":true,"needs":2,"export":"a.term-1.zone"}`,
 		"1": `{"code":"","text":"` + clipped.Text + `","remedy":"undo it","unready":false}`,
 	})
-	read := func() []risk.Notice {
+	read := func() []changeguard.Notice {
 		receiver.collect(p.Receiver)
 		return receiver.last["ns1"]
 	}
-	fleettest.ExpectRead(t, send, read, []risk.Notice{short, clipped})
+	fleettest.ExpectRead(t, send, read, []changeguard.Notice{short, clipped})
 	fleettest.ExpectRead(t, send, func() []string { return noticeSenders(p.Receiver) }, []string{"ns1"})
 
 	// The second notice stays shared for a while, but the count withdraws it.
-	fleettest.ExpectRead(t, func() { sender.share([]risk.Notice{short}) }, read, []risk.Notice{short})
+	fleettest.ExpectRead(t, func() { sender.share([]changeguard.Notice{short}) }, read, []changeguard.Notice{short})
 }
 
 func TestClockOnTheWire(t *testing.T) {

@@ -14,9 +14,9 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
+	"geodns/internal/service/changeguard"
 	"geodns/internal/service/files"
 	"geodns/internal/service/persist"
-	"geodns/internal/service/risk"
 	"geodns/internal/service/settings"
 	"geodns/internal/steer/world"
 	"geodns/internal/zonestore"
@@ -30,7 +30,7 @@ type Commands struct {
 	Publisher *publish.Publisher
 	Store     *persist.Store
 	Files     *files.Loader
-	Judge     *risk.Judge
+	Judge     *changeguard.Judge
 }
 
 // Find looks up a zone by name. z is nil if the zone exists but has no version.

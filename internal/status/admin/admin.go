@@ -14,6 +14,7 @@ import (
 	"geodns/internal/server"
 	"geodns/internal/server/certs"
 	"geodns/internal/service"
+	"geodns/internal/service/changeguard"
 	"geodns/internal/service/delegation"
 	"geodns/internal/service/files"
 	"geodns/internal/service/geography"
@@ -21,7 +22,6 @@ import (
 	"geodns/internal/service/member"
 	"geodns/internal/service/persist"
 	"geodns/internal/service/primary"
-	"geodns/internal/service/risk"
 	"geodns/internal/service/secondary"
 	"geodns/internal/service/versions"
 	"geodns/internal/status/api"
@@ -63,7 +63,7 @@ type Services struct {
 	Primary      *primary.Primary
 	Secondary    *secondary.Secondary
 	Files        *files.Loader
-	Judge        *risk.Judge
+	Judge        *changeguard.Judge
 	Delegations  *delegation.Watcher
 	Keys         *keymgr.KeyKeeper
 	Member       *member.Member // nil without fleet.servers

@@ -13,11 +13,11 @@ import (
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
 	"geodns/internal/service/aliases"
+	"geodns/internal/service/changeguard"
 	"geodns/internal/service/delegation"
 	"geodns/internal/service/keymgr"
 	"geodns/internal/service/member"
 	"geodns/internal/service/persist"
-	"geodns/internal/service/risk"
 	"geodns/internal/service/settings"
 	"geodns/internal/service/versions"
 	"geodns/internal/status/api"
@@ -40,7 +40,7 @@ type ProblemCollector struct {
 	Fleet         *fleet.Fleet // nil without a fleet
 	StatusFiles   interface{ Problems() []problem.Problem }
 	Store         *persist.Store
-	Judge         *risk.Judge
+	Judge         *changeguard.Judge
 	Delegations   *delegation.Watcher
 	Keys          *keymgr.KeyKeeper
 	Member        *member.Member // nil without fleet.servers

@@ -7,10 +7,10 @@ import (
 	"geodns/internal/change/zonedir"
 	"geodns/internal/control"
 	"geodns/internal/dns/zonefile"
+	"geodns/internal/service/changeguard"
 	"geodns/internal/service/files"
 	"geodns/internal/service/member"
 	"geodns/internal/service/primary"
-	"geodns/internal/service/risk"
 	"geodns/internal/service/secondary"
 	"geodns/internal/service/settings"
 	"geodns/internal/service/versions"
@@ -24,7 +24,7 @@ type zoneCommands struct {
 	Primary   *primary.Primary
 	Secondary *secondary.Secondary
 	Files     *files.Loader
-	Judge     *risk.Judge
+	Judge     *changeguard.Judge
 	Member    *member.Member // nil without fleet.servers
 	Versions  *versions.Commands
 

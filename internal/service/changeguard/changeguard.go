@@ -1,8 +1,8 @@
-// Package risk submits the changes of a running server to mistake.Decide, and owns the warnings about them.
+// Package changeguard submits the changes of a running server to mistake.Decide, and owns the warnings about them.
 //
 // A change is compared with the version that it replaces, so an old flaw blocks nothing. Nothing is stored:
 // a file's verdict depends only on the files, the configuration, the zone's last version and the active choices.
-package risk
+package changeguard
 
 import (
 	"cmp"
