@@ -70,7 +70,7 @@ func ListItems() []Item {
 	return []Item{
 		{File: Serials, Writer: "zonestore", Backup: Emptied, Encoding: "a line of hexadecimal fields for each version; see serialFile"},
 		{File: Corrupt, Writer: "zonestore", Backup: Unneeded, Encoding: "the damaged file, unchanged"},
-		{File: Answers, Writer: "status/cached", Backup: Omitted, Encoding: "JSON that ends with a list, to which changes are appended; see saved"},
+		{File: Answers, Writer: "status/cacheexpiry", Backup: Omitted, Encoding: "JSON that ends with a list, to which changes are appended; see saved"},
 		{File: Notified, Writer: "status/notification", Backup: Omitted, Encoding: "JSON, by receiver and incident; see savedRecord"},
 		{File: Sent, Writer: "service/persist", Backup: Omitted, Encoding: "JSON, with the store's inode and ctime; see sentFile"},
 		{File: Delegations, Writer: "service/delegation", Backup: Copied, Encoding: "JSON; see memory.go"},

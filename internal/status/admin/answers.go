@@ -14,7 +14,7 @@ import (
 	"geodns/internal/service/persist"
 	"geodns/internal/service/primary"
 	"geodns/internal/service/settings"
-	"geodns/internal/status/cached"
+	"geodns/internal/status/cacheexpiry"
 	"geodns/internal/steer/world"
 )
 
@@ -25,7 +25,7 @@ type AnswerRecorder struct {
 	Store    *persist.Store
 	Primary  *primary.Primary
 
-	ledger *cached.Ledger // set by startLedger
+	ledger *cacheexpiry.Ledger // set by startLedger
 }
 
 // ledgerFile returns the path of the ledger's file, which is next to the store, or "" without a store.
@@ -40,7 +40,7 @@ func (ar *AnswerRecorder) ledgerFile() string {
 func (ar *AnswerRecorder) startLedger(ctx context.Context, wg *sync.WaitGroup) {
 	path, store := ar.ledgerFile(), ar.Settings.Start.Store
 	data, _ := os.ReadFile(path) // the ledger can do without
-	ledger := cached.New(data, ar.reachedSecondaries)
+	ledger := cacheexpiry.New(data, ar.reachedSecondaries)
 	ar.ledger = ledger
 	ar.World.Observe(ledger.Serve)
 	wg.Go(func() { ledger.Run(ctx, path, store) })

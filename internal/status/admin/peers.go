@@ -15,7 +15,7 @@ import (
 	"geodns/internal/service/member"
 	"geodns/internal/service/primary"
 	"geodns/internal/service/settings"
-	"geodns/internal/status/cached"
+	"geodns/internal/status/cacheexpiry"
 	"geodns/internal/transfer"
 )
 
@@ -63,9 +63,9 @@ func (pr *peerReader) secondariesOf(apex wire.Domain) (list []netip.AddrPort) {
 
 func (pr *peerReader) askSecondary(
 	ctx context.Context, server netip.AddrPort, client netip.Addr, name string, t wire.Type,
-) (cached.Reply, error) {
+) (cacheexpiry.Reply, error) {
 	via := dnsclient.Client{Source: pr.Settings.SourceFor(server.Addr()), Control: pr.Settings.GuardFor(server).Control}
-	return cached.Ask(ctx, via, server, client, name, t)
+	return cacheexpiry.Ask(ctx, via, server, client, name, t)
 }
 
 // hasSteeringSecondaries reports whether any peer outside fleet.servers may transfer the steering records. Every

@@ -20,7 +20,7 @@ import (
 	"geodns/internal/geo/place"
 	"geodns/internal/health"
 	"geodns/internal/resolver"
-	"geodns/internal/status/cached"
+	"geodns/internal/status/cacheexpiry"
 	"geodns/internal/status/overview"
 	"geodns/internal/steer"
 	"geodns/internal/steer/world"
@@ -199,7 +199,7 @@ func (s *situation) ask(t *rapid.T, client netip.Addr) {
 }
 
 func (s *situation) input() *overview.Input {
-	ledger := cached.New(nil, func(string, time.Time) (at time.Time, late netip.AddrPort) { return at, late })
+	ledger := cacheexpiry.New(nil, func(string, time.Time) (at time.Time, late netip.AddrPort) { return at, late })
 	ledger.Serve(s.world)
 	ledger.Update()
 	return &overview.Input{

@@ -23,7 +23,7 @@ import (
 	"geodns/internal/health"
 	"geodns/internal/health/healthtest"
 	"geodns/internal/resolver"
-	"geodns/internal/status/cached"
+	"geodns/internal/status/cacheexpiry"
 	"geodns/internal/steer"
 	"geodns/internal/steer/world"
 	"geodns/internal/transfer/converge"
@@ -97,7 +97,7 @@ type simulation struct {
 
 	watcher *converge.Watcher
 	stop    func()
-	ledger  *cached.Ledger
+	ledger  *cacheexpiry.Ledger
 	saved   []byte
 	world   *world.World
 
@@ -158,7 +158,7 @@ func (m *simulation) secondaryWorld() *world.World {
 }
 
 // resolve returns the addresses that a client is sent to, in the order of the answer.
-func (m *simulation) resolve(w *world.World, client, name string, t wire.Type) (r cached.Reply) {
+func (m *simulation) resolve(w *world.World, client, name string, t wire.Type) (r cacheexpiry.Reply) {
 	msg, _ := new(dns.Msg).SetQuestion(dns.Fqdn(name), t).Pack()
 	var query wire.Query
 	query.Parse(msg, true)
@@ -212,7 +212,7 @@ func (m *simulation) start() {
 	ctx, cancel := context.WithCancel(m.t.Context())
 	go m.watcher.Run(ctx)
 	m.stop = func() { cancel(); synctest.Wait() }
-	m.ledger = cached.New(m.saved, m.reached)
+	m.ledger = cacheexpiry.New(m.saved, m.reached)
 	m.serve()
 	synctest.Wait()
 }
@@ -228,7 +228,7 @@ func (m *simulation) serve() {
 
 func (m *simulation) publish() {
 	if m.primary.serial++; m.forgetful {
-		m.ledger = cached.New(nil, m.reached)
+		m.ledger = cacheexpiry.New(nil, m.reached)
 	}
 	m.serve()
 	m.watcher.Published(wire.Domain(simApex), m.primary.serial)
@@ -335,9 +335,9 @@ func (m *simulation) overview() control.Overview {
 			}
 			return control.Target{Verdict: "down", Since: m.down[site]}
 		},
-		Ask: func(_ context.Context, server netip.AddrPort, _ netip.Addr, name string, t wire.Type) (cached.Reply, error) {
+		Ask: func(_ context.Context, server netip.AddrPort, _ netip.Addr, name string, t wire.Type) (cacheexpiry.Reply, error) {
 			if server != simPeer() {
-				return cached.Reply{}, errors.New("unknown server")
+				return cacheexpiry.Reply{}, errors.New("unknown server")
 			}
 			return m.resolve(m.secondaryWorld(), parisian, name, t), nil
 		},

@@ -8,12 +8,12 @@ import (
 	"time"
 
 	"geodns/internal/control"
-	"geodns/internal/status/cached"
+	"geodns/internal/status/cacheexpiry"
 )
 
 // lagging returns a ledger for which ns3 never confirms a version. silent is zero if ns3 still responds.
-func lagging(silent time.Time) *cached.Ledger {
-	return cached.New(nil, func(string, time.Time) (time.Time, netip.AddrPort) {
+func lagging(silent time.Time) *cacheexpiry.Ledger {
+	return cacheexpiry.New(nil, func(string, time.Time) (time.Time, netip.AddrPort) {
 		return silent, netip.MustParseAddrPort("10.0.3.53:53")
 	})
 }

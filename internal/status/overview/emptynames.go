@@ -8,24 +8,24 @@ import (
 	"geodns/internal/base/lists"
 	"geodns/internal/dns/alias"
 	"geodns/internal/dns/wire"
-	"geodns/internal/status/cached"
+	"geodns/internal/status/cacheexpiry"
 	"geodns/internal/steer/world"
 )
 
 // EmptyName is a steered name or an ALIAS that has lost its last address, or its last MX or SRV record.
 type EmptyName struct {
-	cached.Gap
+	cacheexpiry.Gap
 	// Pool is the name in wire form if its policy chooses among hosts, or else nil.
 	Pool []byte
 	// hosts lists the names that it had its addresses from, in wire form.
 	hosts [][]byte
 	// loss is zero if the ledger does not know it.
-	loss cached.Loss
+	loss cacheexpiry.Loss
 }
 
 // suspects holds the names of some zones that may be empty.
 type suspects struct {
-	gaps           []cached.Gap
+	gaps           []cacheexpiry.Gap
 	aliases, pools []EmptyName
 }
 
@@ -34,9 +34,9 @@ func (x *suspects) add(s *world.Served) {
 	if p == nil {
 		return
 	}
-	x.gaps = slices.AppendSeq(x.gaps, maps.Keys(cached.GapsOf(s)))
-	gapAt := func(owner []byte) cached.Gap {
-		return cached.Gap{Zone: wire.NameString(s.Apex()), Name: wire.NameString(slices.Concat(owner, s.Apex())), Type: wire.TypeA}
+	x.gaps = slices.AppendSeq(x.gaps, maps.Keys(cacheexpiry.GapsOf(s)))
+	gapAt := func(owner []byte) cacheexpiry.Gap {
+		return cacheexpiry.Gap{Zone: wire.NameString(s.Apex()), Name: wire.NameString(slices.Concat(owner, s.Apex())), Type: wire.TypeA}
 	}
 	for _, owner := range p.EmptiedAliases() {
 		n := EmptyName{Gap: gapAt(owner)}
@@ -54,11 +54,11 @@ func (x *suspects) add(s *world.Served) {
 }
 
 // EmptyNames lists the empty names, sorted. A policy that is not known to have had a record is not among them.
-func (a *Alarms) EmptyNames(w *world.World, ledger *cached.Ledger) (list []EmptyName) {
+func (a *Alarms) EmptyNames(w *world.World, ledger *cacheexpiry.Ledger) (list []EmptyName) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	mayHaveAddress := func(host []byte) bool { return !w.LacksAddress(host) }
-	gaps := map[cached.Gap]bool{}
+	gaps := map[cacheexpiry.Gap]bool{}
 	for x := range a.suspects.Each(w.Zones, (*suspects).add) {
 		list = append(list, x.aliases...)
 		list = append(list, where(x.pools, func(n EmptyName) bool { return !slices.ContainsFunc(n.hosts, mayHaveAddress) })...)

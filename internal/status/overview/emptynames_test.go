@@ -6,7 +6,7 @@ import (
 
 	"geodns/internal/base/problem"
 	"geodns/internal/control"
-	"geodns/internal/status/cached"
+	"geodns/internal/status/cacheexpiry"
 )
 
 func TestEmptyNameExplainsOnlyItsOwnChange(t *testing.T) {
@@ -23,7 +23,7 @@ func TestEmptyNameExplainsOnlyItsOwnChange(t *testing.T) {
 		{"a change to another zone", "other.", lost, false},
 	} {
 		s := assembleSurvey(&topology{Input: &Input{Status: &control.Status{}}})
-		s.Empty = []EmptyName{{Gap: cached.Gap{Zone: "example.", Name: "www.example."}, loss: cached.Loss{At: lost}}}
+		s.Empty = []EmptyName{{Gap: cacheexpiry.Gap{Zone: "example.", Name: "www.example."}, loss: cacheexpiry.Loss{At: lost}}}
 		s.Status = &control.Status{Problems: []problem.Problem{{Code: problem.RiskyChange, Zone: tt.zone, Since: tt.since}}}
 		if got := emptiedBy(s, &control.Incident{Subjects: []string{"www.example"}}, []problem.Code{problem.RiskyChange}); got != tt.want {
 			t.Errorf("%s: got a link %t, want %t", tt.name, got, tt.want)

@@ -14,7 +14,7 @@ import (
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
 	"geodns/internal/health"
-	"geodns/internal/status/cached"
+	"geodns/internal/status/cacheexpiry"
 )
 
 // In both zones, mx1 is in London, and some senders cannot do without it.
@@ -150,8 +150,8 @@ func TestRecordsOfSecondary(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			in := scene{records: tt.records, after: time.Hour, edit: flakyMX1(dead)}.input(t)
 			in.Secondaries = func(wire.Domain) []netip.AddrPort { return []netip.AddrPort{simPeer()} }
-			in.Ask = func(context.Context, netip.AddrPort, netip.Addr, string, wire.Type) (cached.Reply, error) {
-				return cached.Reply{Records: tt.returned}, nil
+			in.Ask = func(context.Context, netip.AddrPort, netip.Addr, string, wire.Type) (cacheexpiry.Reply, error) {
+				return cacheexpiry.Reply{Records: tt.returned}, nil
 			}
 			s := newSurvey(in)
 			if got := s.tracer.exposure([]*node{s.byAddr[netip.MustParseAddr(dead)]}).elsewhere; (got != "") != tt.tooMany {

@@ -13,7 +13,7 @@ import (
 
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
-	"geodns/internal/status/cached"
+	"geodns/internal/status/cacheexpiry"
 )
 
 // reporting is like member, for servers that are all in the NS records. Those that are heard report what this one does.
@@ -41,11 +41,11 @@ func reporting(self, servers string) func(*Input) {
 		}
 		in.World.Zones.Get([]byte("\x07example\x00")).Steering.Copy = secondaries == nil
 		in.Secondaries = func(wire.Domain) []netip.AddrPort { return secondaries }
-		in.Ask = func(_ context.Context, to netip.AddrPort, _ netip.Addr, _ string, _ wire.Type) (cached.Reply, error) {
+		in.Ask = func(_ context.Context, to netip.AddrPort, _ netip.Addr, _ string, _ wire.Type) (cacheexpiry.Reply, error) {
 			if _, heard := reports[in.Status.Role.NameAt(to.String())]; !heard {
-				return cached.Reply{}, os.ErrDeadlineExceeded
+				return cacheexpiry.Reply{}, os.ErrDeadlineExceeded
 			}
-			return cached.Reply{}, nil
+			return cacheexpiry.Reply{}, nil
 		}
 		for key := range OutageReports(in) {
 			in.Reports[key] = reports
@@ -98,7 +98,7 @@ func TestAnswersOfALostSecondaryExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		in := scene{records: threeNameServers, down: "10.0.2.", edit: func(in *Input) {
 			reporting("ns1", "KkK")(in)
-			in.Meter.Ledger = cached.New(nil, func(string, time.Time) (time.Time, netip.AddrPort) {
+			in.Meter.Ledger = cacheexpiry.New(nil, func(string, time.Time) (time.Time, netip.AddrPort) {
 				return onset(), netip.MustParseAddrPort("10.0.2.53:53")
 			})
 		}}.input(t)
@@ -118,7 +118,7 @@ func TestLostSecondaryIsNeverLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		in := scene{records: threeNameServers, down: "10.0.2.", after: time.Second, edit: func(in *Input) {
 			reporting("ns1", "KkK")(in)
-			in.Meter.Ledger = cached.New(nil, func(string, time.Time) (time.Time, netip.AddrPort) {
+			in.Meter.Ledger = cacheexpiry.New(nil, func(string, time.Time) (time.Time, netip.AddrPort) {
 				return onset(), netip.MustParseAddrPort("10.0.2.53:53")
 			})
 		}}.input(t)

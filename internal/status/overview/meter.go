@@ -10,7 +10,7 @@ import (
 
 	"geodns/internal/base/due"
 	"geodns/internal/control"
-	"geodns/internal/status/cached"
+	"geodns/internal/status/cacheexpiry"
 	"geodns/internal/steer"
 	"geodns/internal/steer/report"
 )
@@ -18,7 +18,7 @@ import (
 // Meter keeps an hour of traffic in bounded memory. Only one goroutine may call Record.
 type Meter struct {
 	// Ledger records what the answers pointed to. It must be set before an overview is built.
-	Ledger *cached.Ledger
+	Ledger *cacheexpiry.Ledger
 
 	previous Reading
 	chooser  *steer.Chooser

@@ -25,7 +25,7 @@ import (
 	"geodns/internal/base/lists"
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
-	"geodns/internal/status/cached"
+	"geodns/internal/status/cacheexpiry"
 	"geodns/internal/steer"
 	"geodns/internal/steer/report"
 	"geodns/internal/steer/world"
@@ -68,7 +68,7 @@ type Input struct {
 	// zone, and Ask queries one for a client. Copies returns the state of all secondary zones.
 	Own         func(netip.Addr) bool
 	Secondaries func(apex wire.Domain) []netip.AddrPort
-	Ask         func(ctx context.Context, server netip.AddrPort, client netip.Addr, name string, t wire.Type) (cached.Reply, error)
+	Ask         func(ctx context.Context, server netip.AddrPort, client netip.Addr, name string, t wire.Type) (cacheexpiry.Reply, error)
 	Copies      func() []*control.TransferStatus
 	// LookedUp, if not nil, returns the addresses of a name server that is outside the zones here.
 	LookedUp func(host []byte) []netip.Addr

@@ -26,7 +26,7 @@ import (
 	"geodns/internal/geo/place"
 	"geodns/internal/health"
 	"geodns/internal/health/healthtest"
-	"geodns/internal/status/cached"
+	"geodns/internal/status/cacheexpiry"
 	"geodns/internal/steer"
 	"geodns/internal/steer/decision"
 	"geodns/internal/steer/world"
@@ -84,7 +84,7 @@ func (sc scene) input(t *testing.T) *Input {
 	served := compile(t, cluster+sc.records)
 	in := &Input{
 		Now: onset().Add(sc.after), Server: "ns1", CLI: control.CLI{Program: "geodns"}, World: world.New(),
-		Status: &control.Status{}, Journal: &Journal{}, Meter: &Meter{Ledger: cached.New(nil, inSync)},
+		Status: &control.Status{}, Journal: &Journal{}, Meter: &Meter{Ledger: cacheexpiry.New(nil, inSync)},
 		Own:         func(a netip.Addr) bool { return a.String() == "10.0.1.53" },
 		Secondaries: func(wire.Domain) []netip.AddrPort { return nil },
 		Copies:      func() []*control.TransferStatus { return nil },
@@ -143,8 +143,8 @@ func scenes(t *testing.T) []scene {
 		return func(in *Input) {
 			in.Peers.Peers = []control.Peer{{Address: "10.0.2.53:53", Zones: 1, InSync: 1}}
 			in.Secondaries = func(wire.Domain) []netip.AddrPort { return []netip.AddrPort{netip.MustParseAddrPort("10.0.2.53:53")} }
-			in.Ask = func(context.Context, netip.AddrPort, netip.Addr, string, wire.Type) (cached.Reply, error) {
-				return cached.Reply{Addrs: []netip.Addr{netip.MustParseAddr(address)}, Records: 1, TTL: 300}, nil
+			in.Ask = func(context.Context, netip.AddrPort, netip.Addr, string, wire.Type) (cacheexpiry.Reply, error) {
+				return cacheexpiry.Reply{Addrs: []netip.Addr{netip.MustParseAddr(address)}, Records: 1, TTL: 300}, nil
 			}
 		}
 	}
@@ -250,8 +250,8 @@ func scenes(t *testing.T) []scene {
 		{name: "all hosts down", records: strings.ReplaceAll(pool, "b.test", "a.test.b"), down: "a.test", after: time.Hour},
 		{name: "drained, secondary without pools", records: pool + ns2, drained: "lon", after: time.Hour, edit: func(in *Input) {
 			answers("10.0.2.1")(in)
-			in.Ask = func(_ context.Context, _ netip.AddrPort, _ netip.Addr, name string, _ wire.Type) (cached.Reply, error) {
-				return map[string]cached.Reply{"cdn.example": {Host: "a.test.", Records: 1}}[name], nil
+			in.Ask = func(_ context.Context, _ netip.AddrPort, _ netip.Addr, name string, _ wire.Type) (cacheexpiry.Reply, error) {
+				return map[string]cacheexpiry.Reply{"cdn.example": {Host: "a.test.", Records: 1}}[name], nil
 			}
 			in.Status.SecondariesNeed = []string{"pool="}
 		}},

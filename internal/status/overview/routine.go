@@ -11,7 +11,7 @@ import (
 
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
-	"geodns/internal/status/cached"
+	"geodns/internal/status/cacheexpiry"
 )
 
 // replyLasts exceeds the longest pause between two routine surveys.
@@ -34,7 +34,7 @@ type secondaryQuery struct {
 }
 
 type datedReply struct {
-	cached.Reply
+	cacheexpiry.Reply
 	at time.Time
 }
 
@@ -55,7 +55,7 @@ func (r *Routine) startSurvey(in Input) *survey {
 		}
 		return where(direct.Secondaries(apex), isOutsider)
 	}
-	in.Ask = func(_ context.Context, server netip.AddrPort, client netip.Addr, name string, t wire.Type) (cached.Reply, error) {
+	in.Ask = func(_ context.Context, server netip.AddrPort, client netip.Addr, name string, t wire.Type) (cacheexpiry.Reply, error) {
 		q := secondaryQuery{server, client, name, t}
 		reply, err := r.recallReply(q)
 		go r.renewReply(&direct, q)
@@ -64,13 +64,13 @@ func (r *Routine) startSurvey(in Input) *survey {
 	return s
 }
 
-func (r *Routine) recallReply(q secondaryQuery) (cached.Reply, error) {
+func (r *Routine) recallReply(q secondaryQuery) (cacheexpiry.Reply, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	maps.DeleteFunc(r.replies, func(_ secondaryQuery, x datedReply) bool { return time.Since(x.at) > replyLasts })
 	last, known := r.replies[q]
 	if !known {
-		return cached.Reply{}, errNoReply
+		return cacheexpiry.Reply{}, errNoReply
 	}
 	return last.Reply, nil
 }

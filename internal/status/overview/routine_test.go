@@ -10,7 +10,7 @@ import (
 
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
-	"geodns/internal/status/cached"
+	"geodns/internal/status/cacheexpiry"
 )
 
 // Regression: the status was critical while a secondary sent users to a lost site, but pagers only got a warning.
@@ -38,13 +38,13 @@ func TestRoutineSurveysHearSecondaries(t *testing.T) {
 			var routine Routine
 			got := ""
 			for _, answer := range c.answers {
-				in.Ask = func(ctx context.Context, _ netip.AddrPort, _ netip.Addr, _ string, _ wire.Type) (cached.Reply, error) {
+				in.Ask = func(ctx context.Context, _ netip.AddrPort, _ netip.Addr, _ string, _ wire.Type) (cacheexpiry.Reply, error) {
 					queries.Add(1)
 					if answer == "" {
 						<-ctx.Done()
-						return cached.Reply{}, ctx.Err()
+						return cacheexpiry.Reply{}, ctx.Err()
 					}
-					return cached.Reply{Addrs: []netip.Addr{netip.MustParseAddr(answer)}, Records: 1, TTL: 300}, nil
+					return cacheexpiry.Reply{Addrs: []netip.Addr{netip.MustParseAddr(answer)}, Records: 1, TTL: 300}, nil
 				}
 				got += string(routine.FindIncidents(*in)[0].Level[:1])
 				time.Sleep(9 * time.Second)

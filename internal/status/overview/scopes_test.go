@@ -12,7 +12,7 @@ import (
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
 	"geodns/internal/health"
-	"geodns/internal/status/cached"
+	"geodns/internal/status/cacheexpiry"
 )
 
 // hosting is the zones example and c1 to c5 on the same nodes. c5 also has a name on a node of its own. The patterns
@@ -70,7 +70,7 @@ func (h hosting) listOutages(t *testing.T) []control.Outage {
 func withEmpty(zones ...string) func(*Input) {
 	return func(in *Input) {
 		for _, zone := range zones {
-			in.Empty = append(in.Empty, EmptyName{Gap: cached.Gap{Zone: zone, Name: "farm." + zone, Type: wire.TypeA}})
+			in.Empty = append(in.Empty, EmptyName{Gap: cacheexpiry.Gap{Zone: zone, Name: "farm." + zone, Type: wire.TypeA}})
 		}
 	}
 }

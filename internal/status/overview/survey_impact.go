@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"geodns/internal/base/lists"
-	"geodns/internal/status/cached"
+	"geodns/internal/status/cacheexpiry"
 )
 
 // impact is the effect on users of nodes that are down.
@@ -77,7 +77,7 @@ func (s *survey) impact(nodes []*node, sites ...*site) impact {
 	if s.survivors == nil {
 		s.survivors = s.without(off)
 		// A server that went with its site is not late.
-		s.survivors.tracer.lagged = laggedNames(where(s.tracer.offers, func(o cached.Offer) bool { return o.ExpiresIfOff.IsZero() }), s.Now)
+		s.survivors.tracer.lagged = laggedNames(where(s.tracer.offers, func(o cacheexpiry.Offer) bool { return o.ExpiresIfOff.IsZero() }), s.Now)
 	}
 	s.survivors.poll.askUntil = s.poll.askUntil // one limit covers all queries
 	m := s.survivors.tracer.impactOnAll(nodes, sites...)

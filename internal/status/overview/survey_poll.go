@@ -13,7 +13,7 @@ import (
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
-	"geodns/internal/status/cached"
+	"geodns/internal/status/cacheexpiry"
 	"geodns/internal/steer/report"
 	"geodns/internal/steer/world"
 )
@@ -130,7 +130,7 @@ func (sp *serverPoll) askSecondaries(e *exposure, names []*name, addrs map[netip
 	ctx, cancel := context.WithDeadline(context.Background(), sp.askUntil)
 	defer cancel()
 	servers, about := sp.secondariesFor(names)
-	replies, errs := make([]cached.Reply, len(servers)), make([]error, len(servers))
+	replies, errs := make([]cacheexpiry.Reply, len(servers)), make([]error, len(servers))
 	var queries sync.WaitGroup
 	for i, server := range servers {
 		n := about[i]
@@ -142,7 +142,7 @@ func (sp *serverPoll) askSecondaries(e *exposure, names []*name, addrs map[netip
 		n := about[i]
 		found := where(r.Addrs, func(a netip.Addr) bool { return addrs[a] })
 		for _, a := range found {
-			sp.Meter.Ledger.Seen(cached.Offer{Key: cached.Key{Addr: a, Zone: n.zone, Name: n.Name + ".", Type: n.census.Type}, TTL: r.TTL})
+			sp.Meter.Ledger.Seen(cacheexpiry.Offer{Key: cacheexpiry.Key{Addr: a, Zone: n.zone, Name: n.Name + ".", Type: n.census.Type}, TTL: r.TTL})
 		}
 		hasExtraRecords := r.Host == "" && !n.addresses() && r.Records > n.mostHosts()
 		if errs[i] != nil {

@@ -10,7 +10,7 @@ import (
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
-	"geodns/internal/status/cached"
+	"geodns/internal/status/cacheexpiry"
 	"geodns/internal/steer"
 )
 
@@ -21,7 +21,7 @@ type tracer struct {
 	poll     *serverPoll
 	problems problemList
 	// offers and knownSince come from the Ledger, on first use.
-	offers     []cached.Offer
+	offers     []cacheexpiry.Offer
 	knownSince time.Time
 	lagged     map[string]bool // see laggedNames
 }
@@ -59,7 +59,7 @@ func (tr *tracer) exposure(nodes []*node, sites ...*site) (e exposure) {
 	hosts := hostsAmong(nodes)
 	names := namesUsing(nodes, sites...)
 	zones := setOf(zonesOf(names))
-	leadsThere := func(o cached.Key) bool {
+	leadsThere := func(o cacheexpiry.Key) bool {
 		here := func(x *site) bool {
 			// Where several sites share a label, the zone tells them apart.
 			labelled := o.Site == x.Label && (len(tr.byLabel[x.Label]) == 1 || zones[o.Zone])
@@ -116,7 +116,7 @@ func (tr *tracer) readOffers() {
 
 func (e *exposure) byOthers() bool { return e.bySecondary || e.byMember }
 
-func (tr *tracer) addOffer(e *exposure, o *cached.Offer) {
+func (tr *tracer) addOffer(e *exposure, o *cacheexpiry.Offer) {
 	name := short(o.Name)
 	switch {
 	case !o.Left.IsZero():
@@ -144,7 +144,7 @@ func (tr *tracer) addOffer(e *exposure, o *cached.Offer) {
 }
 
 // laggedNames returns the names for which resolvers may still have an answer of a secondary that was late.
-func laggedNames(offers []cached.Offer, now time.Time) map[string]bool {
+func laggedNames(offers []cacheexpiry.Offer, now time.Time) map[string]bool {
 	names := map[string]bool{}
 	for _, o := range offers {
 		if !o.Spare && o.Expires.After(now) && (o.Late.IsValid() || o.Prolonged()) {
@@ -156,7 +156,7 @@ func laggedNames(offers []cached.Offer, now time.Time) map[string]bool {
 
 // madeBySecondary reports whether a spare offer probably reached clients: a secondary was late to withdraw it, and the
 // node failed after this server withdrew the offer.
-func (tr *tracer) madeBySecondary(o *cached.Offer) bool {
+func (tr *tracer) madeBySecondary(o *cacheexpiry.Offer) bool {
 	n := tr.byAddr[o.Addr]
 	failedLater := n != nil && n.failure != nil && n.failure.Since.After(o.Left)
 	return o.Prolonged() && failedLater && !tr.unusedStandby(n, o)
@@ -164,7 +164,7 @@ func (tr *tracer) madeBySecondary(o *cached.Offer) bool {
 
 // unusedStandby reports whether a node was a healthy standby when its spare offer was withdrawn, and an earlier step of
 // the failover has been up ever since. A secondary then had no reason to send clients to the node.
-func (tr *tracer) unusedStandby(n *node, o *cached.Offer) bool {
+func (tr *tracer) unusedStandby(n *node, o *cacheexpiry.Offer) bool {
 	at := slices.IndexFunc(n.names, func(of *name) bool { return of.Name == short(o.Name) && of.census.Type == o.Type })
 	if !o.Checked || at < 0 || n.names[at].inputs.Slots == nil {
 		return false
@@ -190,7 +190,7 @@ func (tr *tracer) retired(d *control.Drain, c *coverage) bool {
 		return tr.WasRetired != nil && tr.WasRetired(d)
 	}
 	tr.readOffers()
-	return !slices.ContainsFunc(tr.offers, func(o cached.Offer) bool {
+	return !slices.ContainsFunc(tr.offers, func(o cacheexpiry.Offer) bool {
 		leadsThere := o.Left.IsZero() && (c.addrs[o.Addr] || c.hosts[o.Host])
 		// The drain never applied to other unsteered names, such as the machine's own.
 		neverCovered := o.Plain && o.Name != "" && !c.names[short(o.Name)]
@@ -199,7 +199,7 @@ func (tr *tracer) retired(d *control.Drain, c *coverage) bool {
 }
 
 // plainName names the records of an unsteered offer. Without the type, MX records would suggest that a web site is down.
-func plainName(o *cached.Offer) string {
+func plainName(o *cacheexpiry.Offer) string {
 	switch o.Type {
 	case wire.TypeMX:
 		return short(o.Name) + " MX"
@@ -211,7 +211,7 @@ func plainName(o *cached.Offer) string {
 
 // hasOtherMX reports whether an offer is part of an unsteered MX set with a host that senders can use instead.
 // They skip a dead host by themselves (RFC 5321 5.1). gone reports whether an address or a host is on the nodes.
-func (tr *tracer) hasOtherMX(o *cached.Offer, gone func(cached.Key) bool) bool {
+func (tr *tracer) hasOtherMX(o *cacheexpiry.Offer, gone func(cacheexpiry.Key) bool) bool {
 	isCurrentMX := o.Plain && o.Type == wire.TypeMX && o.Left.IsZero()
 	if !isCurrentMX {
 		return false
@@ -234,16 +234,18 @@ func (tr *tracer) hasOtherMX(o *cached.Offer, gone func(cached.Key) bool) bool {
 }
 
 // canReplace reports whether nothing is known that keeps a host from taking the mail that an offer leads to.
-func (tr *tracer) canReplace(host []byte, o *cached.Offer, gone func(cached.Key) bool) bool {
+func (tr *tracer) canReplace(host []byte, o *cacheexpiry.Offer, gone func(cacheexpiry.Key) bool) bool {
 	name := wire.NameString(host)
-	if gone(cached.Key{Host: name}) || tr.byHost[name].outOfService() {
+	if gone(cacheexpiry.Key{Host: name}) || tr.byHost[name].outOfService() {
 		return false
 	}
 	addrs, z := tr.World.Addresses(host)
 	if z == nil {
 		return true // its zone is served elsewhere
 	}
-	unusable := func(a netip.Addr) bool { return gone(cached.Key{Addr: a, Plain: true}) || tr.byAddr[a].outOfService() }
+	unusable := func(a netip.Addr) bool {
+		return gone(cacheexpiry.Key{Addr: a, Plain: true}) || tr.byAddr[a].outOfService()
+	}
 	// Many senders have only IPv4, and hardly any only IPv6.
 	reachable := func(a netip.Addr) bool { return a.Is4() || o.Addr.Is6() }
 	return !slices.ContainsFunc(addrs, unusable) && slices.ContainsFunc(addrs, reachable)

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"geodns/internal/cluster/builtinetcd"
-	"geodns/internal/status/cached"
+	"geodns/internal/status/cacheexpiry"
 	"geodns/internal/steer/conditions"
 )
 
@@ -15,7 +15,7 @@ import (
 // field set, and the second with zero values, which shows what is omitted.
 func TestReleasedJSON(t *testing.T) {
 	checkRoundTrip[conditions.SavedState](t, "steering-state") // its rules also travel between servers
-	checkRoundTrip[cached.Offer](t, "cached-answer")
+	checkRoundTrip[cacheexpiry.Offer](t, "cached-answer")
 	checkRoundTrip[builtinetcd.Spec](t, "etcd-process")
 }
 

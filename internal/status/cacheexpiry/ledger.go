@@ -1,4 +1,4 @@
-// Package cached owns the record of what resolvers may have cached: where the answers point, what
+// Package cacheexpiry owns the record of what resolvers may have cached: where the answers point, what
 // has left them, and when the last answer with it expires, here and on the secondaries.
 //
 // Invariant: it only watches the Worlds that are served, and never affects an answer. An expiry may be
@@ -6,7 +6,7 @@
 //
 // Only what has left the answers is kept. For each World, the names that have changed are examined in it
 // and in the one before. The current offers come from a scan of all zones, on demand.
-package cached
+package cacheexpiry
 
 import (
 	"context"
