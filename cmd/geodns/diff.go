@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"geodns/internal/analyze/forecast"
-	"geodns/internal/analyze/inspect"
 	"geodns/internal/analyze/offline"
+	"geodns/internal/analyze/prepublish"
 	"geodns/internal/analyze/querylog"
 	"geodns/internal/analyze/review"
 )
@@ -164,7 +164,7 @@ func (f *diffFlags) compare(cmd *cobra.Command, before, after *offline.Version, 
 	printGaps(cmd.ErrOrStderr(), gaps)
 	d := review.Compare(before.Model, after.Model, by, log)
 	d.Gaps = gaps
-	if d.Holds, err = inspect.ForetellHolds(before, after); err != nil { // the differences are still right
+	if d.Holds, err = prepublish.ForetellHolds(before, after); err != nil { // the differences are still right
 		notef(cmd.ErrOrStderr(), "warning: cannot tell whether the servers will hold this change: %s\n", after.Display(err.Error()))
 	}
 	if log != nil && d.Log.Steered == 0 {

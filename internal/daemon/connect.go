@@ -1,7 +1,7 @@
 package daemon
 
 import (
-	"geodns/internal/analyze/inspect"
+	"geodns/internal/analyze/prepublish"
 	"geodns/internal/change/publish"
 	"geodns/internal/dns/zone"
 	"geodns/internal/service/aliases"
@@ -25,7 +25,7 @@ func (d *instance) connect() {
 	d.secondary = secondary.New(&d.Parts, d.store)
 	configuration := files.Configuration{Path: d.o.Config, Apply: d.reloadConfig}
 	d.files = files.New(&d.Parts, configuration, &d.shared.reloads, d.store, d.primary, d.secondary)
-	d.judge = changeguard.New(&d.Parts, &inspect.Inspector{Parts: &d.Parts})
+	d.judge = changeguard.New(&d.Parts, &prepublish.Inspector{Parts: &d.Parts})
 	d.primary.Files = d.files
 	d.files.Removed = d.judge.Removed
 	d.files.Added = d.judge.Added

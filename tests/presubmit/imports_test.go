@@ -18,12 +18,12 @@ var boundaries = []boundary{
 	{"zonestore", []string{"change/publish", "transfer/refresh", "service", "daemon"}, "only the owner of a state reads and stores it"},
 	{
 		"change/publish",
-		[]string{"change", "transfer", "service", "status/admin", "analyze/offline", "analyze/inspect", "daemon"},
+		[]string{"change", "transfer", "service", "status/admin", "analyze/offline", "analyze/prepublish", "daemon"},
 		"a package that changes no zone reads the World",
 	},
 	{
 		"service",
-		[]string{"status/admin", "analyze/offline", "analyze/inspect", "daemon", "cmd"},
+		[]string{"status/admin", "analyze/offline", "analyze/prepublish", "daemon", "cmd"},
 		"reports and tools get the server's state from status/admin or the control socket",
 	},
 	{

@@ -20,7 +20,7 @@ import (
 	"geodns/internal/steer/world"
 )
 
-// Inspector finds flaws. inspect.Inspector implements it.
+// Inspector finds flaws. prepublish.Inspector implements it.
 type Inspector interface {
 	// Flaws is given the name of the zone's file, if it is being read.
 	Flaws(c publish.Candidate, file string, s Scope) []mistake.Flaw

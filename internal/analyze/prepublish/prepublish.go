@@ -1,6 +1,6 @@
-// Package inspect runs the rules of geodns check and geodns test on a version inside a running server. For
+// Package prepublish runs the rules of geodns check and geodns test on a version inside a running server. For
 // geodns diff, it also submits a change to such a server in memory.
-package inspect
+package prepublish
 
 import (
 	"cmp"
