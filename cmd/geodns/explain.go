@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"geodns/internal/analyze/answersummary"
 	"geodns/internal/analyze/offline"
-	"geodns/internal/analyze/summary"
 	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
 	"geodns/internal/change/zonedir"
@@ -107,11 +107,11 @@ func (x *explanation) explainQuery(cmd *cobra.Command) error {
 
 // summarise shows the answers to a question that lacks the type or the client.
 func (x *explanation) summarise(cmd *cobra.Command) error {
-	request, err := summary.Parse(x.question)
+	request, err := answersummary.Parse(x.question)
 	if err != nil {
 		return usageError{err}
 	}
-	s, err := fetchExplanation(x, cmd, func(f *offline.Files) (*summary.Summary, error) { return f.Summarise(request) })
+	s, err := fetchExplanation(x, cmd, func(f *offline.Files) (*answersummary.Summary, error) { return f.Summarise(request) })
 	if err != nil {
 		return err
 	}
@@ -156,13 +156,13 @@ func (x *explanation) mentionServer(stderr io.Writer) {
 	}
 }
 
-func (x *explanation) printSummary(w *printer, s *summary.Summary) {
+func (x *explanation) printSummary(w *printer, s *answersummary.Summary) {
 	printParagraphs(w, s.Paragraphs())
 	var footer []string
 	if len(s.OtherTypes) > 0 {
 		footer = append(footer, "The name also has "+plain.Join(s.OtherTypes, "and")+" records.")
 	}
-	reports := lists.Map(s.Types, func(t summary.Type) *explain.Report { return t.Report })
+	reports := lists.Map(s.Types, func(t answersummary.Type) *explain.Report { return t.Report })
 	if !x.long {
 		footer = append(footer, x.footer(reports...)...)
 	}

@@ -10,10 +10,10 @@ import (
 	"log/slog"
 	"slices"
 
+	"geodns/internal/analyze/answersummary"
 	"geodns/internal/analyze/drill"
 	"geodns/internal/analyze/forecast"
 	"geodns/internal/analyze/querylog"
-	"geodns/internal/analyze/summary"
 	"geodns/internal/base/guard"
 	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
@@ -232,8 +232,8 @@ func (f *Files) Explain(asked *explain.Query, draw uint64) (*explain.Report, err
 }
 
 // Summarise describes the answers to a question that lacks the type or the client.
-func (f *Files) Summarise(r summary.Request) (*summary.Summary, error) {
-	return summary.Source{Explain: f.Explain, Model: forecast.New(f.World(), f.rankings.Table), Cells: new(forecast.CellCache)}.Summarise(r)
+func (f *Files) Summarise(r answersummary.Request) (*answersummary.Summary, error) {
+	return answersummary.Source{Explain: f.Explain, Model: forecast.New(f.World(), f.rankings.Table), Cells: new(forecast.CellCache)}.Summarise(r)
 }
 
 // Plan predicts the effect of losing a site, assuming that all nodes are up.

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
+	"geodns/internal/analyze/answersummary"
 	"geodns/internal/analyze/forecast"
-	"geodns/internal/analyze/summary"
 	"geodns/internal/change/publish"
 	"geodns/internal/cluster/fleet"
 	"geodns/internal/control"
@@ -36,12 +36,12 @@ func (ex *Explainer) Explain(q control.Question) (any, error) {
 	if q.Type != "" && q.Client != "" {
 		return ex.Report(q)
 	}
-	request, err := summary.Parse(q)
+	request, err := answersummary.Parse(q)
 	if err != nil {
 		return nil, err
 	}
 	w := ex.World.Load() // all parts of the summary come from the same zones
-	return summary.Source{
+	return answersummary.Source{
 		Explain: func(asked *explain.Query, draw uint64) (*explain.Report, error) { return ex.explainIn(w, asked, draw) },
 		Model:   forecast.New(w, ex.Publisher.Programs.Rankings().Table),
 		Cells:   &ex.cells,

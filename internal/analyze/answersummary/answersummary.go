@@ -1,8 +1,8 @@
-// Package summary owns what geodns explain shows if the type or the client is not given: which types matter at a
+// Package answersummary owns what geodns explain shows if the type or the client is not given: which types matter at a
 // name, and who gets which answer.
 //
 // Invariant: nothing here decides an answer. Package forecast says who gets what, and package explain says why.
-package summary
+package answersummary
 
 import (
 	"errors"
