@@ -9,7 +9,7 @@ import (
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
-	"geodns/internal/steer/decision"
+	"geodns/internal/steer/failoversync"
 	"geodns/internal/steer/ranking"
 )
 
@@ -241,7 +241,7 @@ func (fo failover) awaitsTarget() bool {
 // made again. A shared decision stands unless the zone's primary has made none.
 func (fo failover) chosenTooEarly(s *FailoverState) bool {
 	i := fo.stepNamed(s.Step)
-	stands := s.By == ByForce || (fo.Shared() && s.Link != decision.Unpublished)
+	stands := s.By == ByForce || (fo.Shared() && s.Link != failoversync.Unpublished)
 	if i < 0 || stands || !fo.awaitsTarget() {
 		return false
 	}

@@ -10,7 +10,7 @@ import (
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
-	"geodns/internal/steer/decision"
+	"geodns/internal/steer/failoversync"
 )
 
 // This file holds the rules of failover=manual: a shared failover whose step never depends on health or drains.
@@ -81,7 +81,7 @@ func (b *ruleBuilder) restrictToCommands() {
 
 // awaitCommand keeps the active step. A failover without one gets the first.
 func (fo failover) awaitCommand(x *failoverMemory, at time.Time) {
-	o := decision.Inputs{Link: x.Link}
+	o := failoversync.Inputs{Link: x.Link}
 	x.Follows = !o.Leads()
 	if x.Step == "" && o.Leads() {
 		first := fo.steps[0].name
@@ -90,7 +90,7 @@ func (fo failover) awaitCommand(x *failoverMemory, at time.Time) {
 	}
 	active := max(fo.stepNamed(x.Step), 0)
 	up := fo.isUp(active)
-	x.Memory = decision.Memory{DownSince: x.DownSince} // the rest serves automatic moves
+	x.Memory = failoversync.Memory{DownSince: x.DownSince} // the rest serves automatic moves
 	x.Observe(up, at)
 	if up && x.By == ByForce {
 		x.By = ByCommand

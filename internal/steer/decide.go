@@ -6,7 +6,7 @@ import (
 
 	"geodns/internal/base/due"
 	"geodns/internal/health"
-	"geodns/internal/steer/decision"
+	"geodns/internal/steer/failoversync"
 )
 
 // decide switches a shared failover to another step based on local health data, if this server is
@@ -15,7 +15,7 @@ func (fo failover) decide(x *failoverMemory, at time.Time) (again time.Time) {
 	old := fo.stepNamed(x.Step) // -1 if no step is active yet
 	p, _ := fo.bestPass()
 	x.Observe(old >= 0 && fo.stepEligible(&fo.steps[old], p), at)
-	e := decision.Evaluation{At: at, Default: fo.steps[fo.firstUndrained()].name}
+	e := failoversync.Evaluation{At: at, Default: fo.steps[fo.firstUndrained()].name}
 	if fo.in.Probes != nil {
 		e.Wait = fo.in.Probes.Wait
 	}
@@ -30,8 +30,8 @@ func (fo failover) decide(x *failoverMemory, at time.Time) (again time.Time) {
 		// The active step gets another probe after it was adopted, and after a rival recovered.
 		e.Recovering = fo.recovering(&fo.steps[old], p.stage, due.Later(x.adopted, x.rivalSince))
 	}
-	o := decision.Inputs{Steps: steps, Link: x.Link, LeadSelf: fo.Spec.LeadSelf, Writer: x.Role}
-	next := x.Decide(x.decision(), &o, e, decision.Decision.Next)
+	o := failoversync.Inputs{Steps: steps, Link: x.Link, LeadSelf: fo.Spec.LeadSelf, Writer: x.Role}
+	next := x.Decide(x.decision(), &o, e, failoversync.Decision.Next)
 	x.Follows = !o.Leads()
 	// A step that is kept although it is down is pinned, so that queries do not move to a step that is up. If none is
 	// up, it is not pinned, and empty= decides the answer on every server.

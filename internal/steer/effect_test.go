@@ -20,7 +20,7 @@ import (
 	"geodns/internal/health/healthtest"
 	"geodns/internal/steer"
 	"geodns/internal/steer/advice"
-	"geodns/internal/steer/decision"
+	"geodns/internal/steer/failoversync"
 	"geodns/tests/harness/suite"
 )
 
@@ -220,7 +220,7 @@ func (c *cluster) conduct(t *testing.T) (answers [2]string) {
 			}
 		}
 		if step.lost {
-			b.Link = decision.Lost
+			b.Link = failoversync.Lost
 		}
 		b.Drained = c.program.DrainedUnits(strings.Fields(step.drained))
 		c.moment.LiveProgram, c.moment.Verdicts = &b, healthtest.Verdicts(states, troubled)

@@ -7,7 +7,7 @@ import (
 
 	"geodns/internal/base/due"
 	"geodns/internal/dns/steertxt"
-	"geodns/internal/steer/decision"
+	"geodns/internal/steer/failoversync"
 )
 
 // Values of FailoverState.By, which is empty after an automatic switch.
@@ -45,15 +45,15 @@ type FailoverState struct {
 	Role    bool      `json:"Role,omitzero"`
 	Writers string    `json:"Writers,omitzero"`
 	Alarm   time.Time `json:"Alarm,omitzero"`
-	// Commands and Turns determine the precedence of a shared decision: see decision.Decision.
+	// Commands and Turns determine the precedence of a shared decision: see failoversync.Decision.
 	Commands uint64 `json:"Commands,omitzero"`
 	Turns    uint64 `json:"Turns,omitzero"`
 	// Copy is set on a secondary, and Link is the state of its connection to the primary. Follows
 	// is set if this server does not move the failover automatically. Ahead is set if the primary
 	// has not published the decision yet.
-	Copy           bool          `json:"Copy,omitzero"`
-	Link           decision.Link `json:"-"`
-	Follows, Ahead bool          `json:"-"`
+	Copy           bool              `json:"Copy,omitzero"`
+	Link           failoversync.Link `json:"-"`
+	Follows, Ahead bool              `json:"-"`
 	// ByHand is set if the policy has failover=manual.
 	ByHand bool `json:"-"`
 }
@@ -139,7 +139,7 @@ func (fo failover) forgetChoice(x *failoverMemory) {
 	x.By, x.Reason, x.Server = "", "", ""
 	if fo.Shared() {
 		x.Commands, x.Turns = 0, 0
-		x.Memory = decision.Memory{}
+		x.Memory = failoversync.Memory{}
 	}
 }
 

@@ -16,7 +16,7 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/health"
 	"geodns/internal/steer"
-	"geodns/internal/steer/decision"
+	"geodns/internal/steer/failoversync"
 )
 
 // follows runs a failover over time, to check which node is returned after each health change.
@@ -282,11 +282,11 @@ func TestLeadOfCopy(t *testing.T) {
 	}
 }
 
-func linkOf(lost bool) decision.Link {
+func linkOf(lost bool) failoversync.Link {
 	if lost {
-		return decision.Lost
+		return failoversync.Lost
 	}
-	return decision.Connected
+	return failoversync.Connected
 }
 
 // A record without counters comes from an older release or was written by hand. Such a primary

@@ -7,7 +7,7 @@ import (
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
-	"geodns/internal/steer/decision"
+	"geodns/internal/steer/failoversync"
 	"geodns/internal/steer/ranking"
 )
 
@@ -301,7 +301,7 @@ type LiveProgram struct {
 	// Copy is set if this server is a secondary for the zone. Link is the state of the connection
 	// to the primary.
 	Copy bool
-	Link decision.Link
+	Link failoversync.Link
 	// Announced holds the decisions that the primary has sent outside the zone, because it cannot sign a new version.
 	Announced Decisions
 	// Drained has a bit set for each unit drained by command, or is nil. Units are the program's

@@ -6,7 +6,7 @@ import (
 
 	"geodns/internal/base/due"
 	"geodns/internal/health"
-	"geodns/internal/steer/decision"
+	"geodns/internal/steer/failoversync"
 )
 
 // This file decides what the latest probes prove about a failover's steps. Verdicts alone are not enough
@@ -72,7 +72,7 @@ func (fo failover) proveMove(x *failoverMemory, active int, p pass, at time.Time
 	if !fo.in.probes() || !fo.needsProof(x, active) {
 		return fo.firstHopeful(p), at.Add(peersEvery)
 	}
-	o := decision.Inputs{Steps: fo.stepHealths(active, p, x.DownSince), Waited: at.Sub(x.DownSince) >= fo.in.Probes.Wait}
+	o := failoversync.Inputs{Steps: fo.stepHealths(active, p, x.DownSince), Waited: at.Sub(x.DownSince) >= fo.in.Probes.Wait}
 	fo.noteRival(x, active, o.Steps, x.DownSince)
 	step = fo.stepNamed(o.First())
 	if isolated := fo.in.Probes.Isolated; step < 0 && isolated != nil && isolated() {
@@ -153,11 +153,11 @@ func (fo failover) firstHopeful(p pass) int {
 
 // joining reports whether a step that is not up in a pass has a record that awaits its first verdict.
 func (fo failover) joining(s *step, p pass) bool {
-	return fo.stepHealth(s, p, false, time.Time{}) == decision.Stale // at the zero time, no probe result is stale
+	return fo.stepHealth(s, p, false, time.Time{}) == failoversync.Stale // at the zero time, no probe result is stale
 }
 
 // noteRival updates x.rivalSince. since is when the active step went down, or zero if no proof is needed.
-func (fo failover) noteRival(x *failoverMemory, active int, steps []decision.Step, since time.Time) {
+func (fo failover) noteRival(x *failoverMemory, active int, steps []failoversync.Step, since time.Time) {
 	if since.IsZero() || !fo.in.probes() || fo.in.Probes.PassingSince == nil {
 		x.rivalSince = time.Time{}
 		return
@@ -165,10 +165,10 @@ func (fo failover) noteRival(x *failoverMemory, active int, steps []decision.Ste
 	var recovered time.Time // the latest time at which a probe of another working step began to pass again
 	proven := false         // one of those steps could take over now
 	for i, s := range steps {
-		if i == active || s.Health == decision.Down || s.Health == decision.Idle {
+		if i == active || s.Health == failoversync.Down || s.Health == failoversync.Idle {
 			continue
 		}
-		proven = proven || s.Health == decision.Up
+		proven = proven || s.Health == failoversync.Up
 		fo.in.eachProbed(fo.Rule, &fo.steps[i], func(m *member) {
 			for _, local := range m.targets {
 				recovered = due.Later(recovered, fo.in.Probes.PassingSince(fo.in.Slots[local]))
@@ -183,42 +183,42 @@ func (fo failover) noteRival(x *failoverMemory, active int, steps []decision.Ste
 
 // stepHealths returns the health of each failover step in a pass. since is when the active step went down,
 // or zero if no proof is needed, as when no step is active.
-func (fo failover) stepHealths(active int, p pass, since time.Time) []decision.Step {
+func (fo failover) stepHealths(active int, p pass, since time.Time) []failoversync.Step {
 	// A step that still works in part is left only for one that is proven to be whole.
 	whole := p.floors && !since.IsZero() && fo.stepEligible(&fo.steps[active], pass{stage: PartlyLive})
-	steps := make([]decision.Step, len(fo.steps))
+	steps := make([]failoversync.Step, len(fo.steps))
 	for i := range fo.steps {
-		steps[i] = decision.Step{Name: fo.steps[i].name, Health: fo.stepHealth(&fo.steps[i], p, whole, since)}
+		steps[i] = failoversync.Step{Name: fo.steps[i].name, Health: fo.stepHealth(&fo.steps[i], p, whole, since)}
 	}
 	return steps
 }
 
 // stepHealth returns the health of a failover step. If whole is set, it is up only if provenWhole.
-func (fo failover) stepHealth(s *step, p pass, whole bool, since time.Time) decision.StepHealth {
+func (fo failover) stepHealth(s *step, p pass, whole bool, since time.Time) failoversync.StepHealth {
 	up := fo.stepEligible(s, p)
-	var seen [decision.Up + 1]bool // the states that the step's records are in
+	var seen [failoversync.Up + 1]bool // the states that the step's records are in
 	fo.in.eachProbed(fo.Rule, s, func(x *member) {
 		switch w := fo.eligible(fo.in, x, p.stage); {
 		case w == Eligible && up && p.counts(x):
 			seen[fo.in.recordHealth(x, p.stage, since)] = true
 		case w == Awaited:
-			seen[decision.Stale] = true // the monitor limits this wait, which can be longer than ProbeResults.Wait
+			seen[failoversync.Stale] = true // the monitor limits this wait, which can be longer than ProbeResults.Wait
 		case w == Uncertain:
-			seen[decision.Unprobed] = true
+			seen[failoversync.Unprobed] = true
 		case w == Down && fo.needsWriter != nil && fo.in.answers(x):
-			seen[decision.Idle] = true
+			seen[failoversync.Idle] = true
 		}
 	})
-	if whole && seen[decision.Up] {
-		seen[decision.Up] = fo.provenWhole(s, since)
+	if whole && seen[failoversync.Up] {
+		seen[failoversync.Up] = fo.provenWhole(s, since)
 	}
 	// The step is as good as its most promising record.
-	for _, h := range [...]decision.StepHealth{decision.Up, decision.Stale, decision.Unprobed, decision.Failing, decision.Idle} {
+	for _, h := range [...]failoversync.StepHealth{failoversync.Up, failoversync.Stale, failoversync.Unprobed, failoversync.Failing, failoversync.Idle} {
 		if seen[h] {
 			return h
 		}
 	}
-	return decision.Down
+	return failoversync.Down
 }
 
 // provenWhole reports whether a step meets its floor in each address family, counting only the records
@@ -262,56 +262,56 @@ func (r *Rule) passes(in *Inputs, x *member, since time.Time) bool {
 		}
 		return passed == has
 	}
-	return in.recordHealth(x, Normal, since) == decision.Up
+	return in.recordHealth(x, Normal, since) == failoversync.Up
 }
 
 // failing reports whether a step that is up in a pass has failed its latest probes.
 func (fo failover) failing(s *step, p pass) bool {
 	// The results may be of any age, but the zero time would turn off the test.
 	anyAge := time.Unix(0, 0)
-	return fo.stepHealth(s, p, false, anyAge) == decision.Failing
+	return fo.stepHealth(s, p, false, anyAge) == failoversync.Failing
 }
 
 // recordHealth returns the health of a record that is eligible at a stage, based on its probes since the
 // given time. If that is zero, any result will do.
-func (in *Inputs) recordHealth(x *member, stage Stage, since time.Time) decision.StepHealth {
+func (in *Inputs) recordHealth(x *member, stage Stage, since time.Time) failoversync.StepHealth {
 	if !in.probes() {
-		return decision.Up
+		return failoversync.Up
 	}
-	h := decision.Up
+	h := failoversync.Up
 	for q := range x.quorums() {
 		targets, need := x.quorum(q, stage)
-		var count [decision.Up + 1]int
+		var count [failoversync.Up + 1]int
 		for _, local := range targets {
 			count[in.targetHealth(local, stage, since)]++
 		}
 		switch {
-		case count[decision.Up] >= need:
+		case count[failoversync.Up] >= need:
 			// This quorum is met. Otherwise, Unprobed takes precedence over Stale, and Stale over Failing.
-		case count[decision.Unprobed] > 0:
-			return decision.Unprobed
-		case count[decision.Stale] > 0:
-			h = decision.Stale
-		case h == decision.Up:
-			h = decision.Failing
+		case count[failoversync.Unprobed] > 0:
+			return failoversync.Unprobed
+		case count[failoversync.Stale] > 0:
+			h = failoversync.Stale
+		case h == failoversync.Up:
+			h = failoversync.Failing
 		}
 	}
 	return h
 }
 
-func (in *Inputs) targetHealth(local uint32, stage Stage, since time.Time) decision.StepHealth {
+func (in *Inputs) targetHealth(local uint32, stage Stage, since time.Time) failoversync.StepHealth {
 	if in.stateAt(local, stage) == health.Down {
-		return decision.Down
+		return failoversync.Down
 	}
 	switch began, outcome := in.Probes.Last(in.Slots[local]); {
 	case began.IsZero():
-		return decision.Unprobed
+		return failoversync.Unprobed
 	case began.Before(since):
-		return decision.Stale
+		return failoversync.Stale
 	case outcome == health.Failed && !since.IsZero():
-		return decision.Failing
+		return failoversync.Failing
 	}
-	return decision.Up
+	return failoversync.Up
 }
 
 // recovering reports whether a failover step has a record whose down state at a stage may be stale,

@@ -9,7 +9,7 @@ import (
 
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
-	"geodns/internal/steer/decision"
+	"geodns/internal/steer/failoversync"
 )
 
 // Name servers exchange decisions as TXT records below _state. Primaries send them in the zone, and
@@ -35,8 +35,8 @@ func (r *Rule) Shared() bool {
 // HasDecisions reports whether the zone contains decisions from its primary.
 func (p *Program) HasDecisions() bool { return len(p.active) > 0 }
 
-func (s *FailoverState) decision() decision.Decision {
-	d := decision.Decision{Commands: s.Commands, Turns: s.Turns, Step: s.Step, Forced: s.By == ByForce}
+func (s *FailoverState) decision() failoversync.Decision {
+	d := failoversync.Decision{Commands: s.Commands, Turns: s.Turns, Step: s.Step, Forced: s.By == ByForce}
 	// A server that was cut off or rebuilt has missed commands, so its count cannot show that its own is the latest.
 	if s.ByHand && s.Commands > 0 {
 		d.At = max(s.Since.Unix(), 0)
@@ -94,13 +94,13 @@ func (d Decisions) For(r *Rule, from string) FailoverState {
 
 // published returns the primary's failover decision, from the transferred zone or an announcement, and the state
 // of the link to the primary for this rule.
-func (fo failover) published() (FailoverState, decision.Link) {
+func (fo failover) published() (FailoverState, failoversync.Link) {
 	if !fo.in.Copy {
 		return FailoverState{}, fo.in.Link
 	}
 	inZone := fo.in.active.For(fo.Rule, unnamedPrimary)
 	if inZone.Step == "" {
-		return FailoverState{}, decision.Unpublished
+		return FailoverState{}, failoversync.Unpublished
 	}
 	announced := fo.in.Announced.For(fo.Rule, unnamedPrimary)
 	if announced.Step == "" || inZone.decision().Outranks(announced.decision()) {
@@ -149,22 +149,22 @@ func (x *failoverMemory) countPromotion() {
 
 // rank sets the precedence counters (Commands and Turns) for the switch that this server is about
 // to make.
-func (fo failover) rank(x *failoverMemory, next decision.Decision) {
+func (fo failover) rank(x *failoverMemory, next failoversync.Decision) {
 	switch {
-	case x.Link == decision.Unpublished && len(fo.in.active[string(fo.Owner)]) > 0:
+	case x.Link == failoversync.Unpublished && len(fo.in.active[string(fo.Owner)]) > 0:
 		// The primary published a step that is unknown here. Reset the counters so that the
 		// primary's next decision wins.
-		next = decision.Decision{}
-	case x.Link == decision.Lost && !x.decision().Counted():
+		next = failoversync.Decision{}
+	case x.Link == failoversync.Lost && !x.decision().Counted():
 		next.Turns += 2 // take precedence over a newly upgraded primary's initial decision; see failover.follow
 	}
 	x.Commands = next.Commands
 	x.Turns = next.Turns
-	x.Ahead = x.Link == decision.Lost
+	x.Ahead = x.Link == failoversync.Lost
 }
 
 // adopt adopts d, the result of merging the local decision with another server's.
-func (x *failoverMemory) adopt(d decision.Decision, other *FailoverState, at time.Time) {
+func (x *failoverMemory) adopt(d failoversync.Decision, other *FailoverState, at time.Time) {
 	if d.Step == x.Step && d.Commands == x.Commands && d.Turns == x.Turns && d.At == x.decision().At {
 		if x.By == ByForce && !d.Forced {
 			x.By = ByCommand

@@ -7,7 +7,7 @@ import (
 	"geodns/internal/base/lists"
 	"geodns/internal/config"
 	"geodns/internal/dns/wire"
-	"geodns/internal/steer/decision"
+	"geodns/internal/steer/failoversync"
 	"geodns/internal/steer/world"
 )
 
@@ -201,11 +201,11 @@ func (b *blackout) judgeLeader(z *world.Served) Prospect {
 }
 
 // predictLink implements forecast.Model.LinkAfter.
-func (b *blackout) predictLink(z *world.Served) decision.Link {
+func (b *blackout) predictLink(z *world.Served) failoversync.Link {
 	if b.judgeLeader(z) == Fails {
-		return decision.Lost
+		return failoversync.Lost
 	}
-	return decision.Primary
+	return failoversync.Primary
 }
 
 // addZone adds a zone's servers to b.servers, and returns whether one of them still answers.

@@ -15,7 +15,7 @@ import (
 	"geodns/internal/geo/place"
 	"geodns/internal/resolver"
 	"geodns/internal/steer"
-	"geodns/internal/steer/decision"
+	"geodns/internal/steer/failoversync"
 	"geodns/internal/steer/ranking"
 	"geodns/internal/steer/world"
 )
@@ -45,9 +45,9 @@ type version struct {
 	Servers int
 	// Votes is set if their verdicts are voted on, unlike those of a drill.
 	Votes bool
-	// LinkAfter, if not nil, returns who decides a zone's shared failovers during an outage: decision.Primary if some
-	// primary does, and otherwise decision.Lost. By default, a secondary keeps the decisions that it has.
-	LinkAfter func(*world.Served) decision.Link
+	// LinkAfter, if not nil, returns who decides a zone's shared failovers during an outage: failoversync.Primary if some
+	// primary does, and otherwise failoversync.Lost. By default, a secondary keeps the decisions that it has.
+	LinkAfter func(*world.Served) failoversync.Link
 	// Now is the time at which outages begin.
 	Now time.Time
 

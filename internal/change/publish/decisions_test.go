@@ -6,7 +6,7 @@ import (
 
 	"geodns/internal/dns/wire"
 	"geodns/internal/steer/conditions"
-	"geodns/internal/steer/decision"
+	"geodns/internal/steer/failoversync"
 	"geodns/internal/zonestore"
 )
 
@@ -19,12 +19,12 @@ const (
 type pair struct {
 	t                  *testing.T
 	primary, secondary *server
-	link               decision.Link
+	link               failoversync.Link
 	unsettled          int // calls to Verify
 }
 
 func newPair(t *testing.T, f *stored) *pair {
-	p := &pair{t: t, secondary: newServer(t), link: decision.Connected}
+	p := &pair{t: t, secondary: newServer(t), link: failoversync.Connected}
 	p.startPrimary(f)
 	s := p.secondary
 	s.WorldKeeper = conditions.New(s.live, conditions.Options{Health: judged(s.watch.Verdicts), Links: p})
@@ -33,8 +33,8 @@ func newPair(t *testing.T, f *stored) *pair {
 	return p
 }
 
-func (p *pair) Link(wire.Domain) decision.Link { return p.link }
-func (p *pair) Verify(wire.Domain)             { p.unsettled++ }
+func (p *pair) Link(wire.Domain) failoversync.Link { return p.link }
+func (p *pair) Verify(wire.Domain)                 { p.unsettled++ }
 
 func (p *pair) startPrimary(f *stored) {
 	s := newServerOf(p.t, f)
@@ -131,7 +131,7 @@ func TestMoveOutranksUpgradedPrimary(t *testing.T) {
 	f := &stored{}
 	f.side("db", "192.0.2.2")
 	p := newPair(t, f)
-	p.link = decision.Lost
+	p.link = failoversync.Lost
 	p.secondary.Install(zoneOf(t, "a.example.", text+"db._state TXT \"v=state1; active=192.0.2.2\"\n"), nil, zonestore.FromTransfer, "", nil)
 	p.secondary.turn("192.0.2.2")
 	p.secondary.turn()

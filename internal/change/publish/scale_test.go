@@ -12,7 +12,7 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/steer/conditions"
-	"geodns/internal/steer/decision"
+	"geodns/internal/steer/failoversync"
 	"geodns/internal/steer/monitor"
 	"geodns/internal/steer/monitor/monitortest"
 	"geodns/internal/steer/world"
@@ -123,9 +123,9 @@ func TestVerdictVisitsOnlyItsZone(t *testing.T) {
 // visits is a conditions.Links that records the zones that it is asked about.
 type visits map[string]bool
 
-func (v visits) Link(apex wire.Domain) decision.Link {
+func (v visits) Link(apex wire.Domain) failoversync.Link {
 	v[apex.String()] = true
-	return decision.Connected
+	return failoversync.Connected
 }
 
 func (visits) Verify(wire.Domain) {}

@@ -18,7 +18,7 @@ import (
 	"geodns/internal/health/probe"
 	"geodns/internal/steer"
 	"geodns/internal/steer/conditions"
-	"geodns/internal/steer/decision"
+	"geodns/internal/steer/failoversync"
 	"geodns/internal/steer/monitor"
 	"geodns/internal/steer/monitor/monitortest"
 	"geodns/internal/steer/world"
@@ -44,7 +44,7 @@ type nameServer struct {
 	slots   []uint32
 	// decisions holds the primary's records in the version that is served.
 	decisions string
-	link      decision.Link
+	link      failoversync.Link
 	// answers caches the answers from the World in answered.
 	answers  map[question][]netip.Addr
 	answered *world.World
@@ -53,11 +53,11 @@ type nameServer struct {
 func (n *nameServer) String() string { return fmt.Sprint("ns", n.number+1) }
 
 // Link implements conditions.Links.
-func (n *nameServer) Link(wire.Domain) decision.Link {
+func (n *nameServer) Link(wire.Domain) failoversync.Link {
 	if n.truth.apartFor(0, n.number) > primaryLostAfter {
-		return decision.Lost
+		return failoversync.Lost
 	}
-	return decision.Connected
+	return failoversync.Connected
 }
 
 // Verify implements conditions.Links.
@@ -115,7 +115,7 @@ func startCluster(t *testing.T, facts *truth, records string) *cluster {
 }
 
 func (c *cluster) newServer(number int, facts *truth) *nameServer {
-	n := &nameServer{number: number, truth: facts, chooser: steer.NewChooser(), link: decision.Connected}
+	n := &nameServer{number: number, truth: facts, chooser: steer.NewChooser(), link: failoversync.Connected}
 	prober := func(ctx context.Context, k monitor.Key, check *steertxt.Check) probe.Result {
 		if facts.farm != nil {
 			return facts.farm.probe(ctx, k.Addr, check)

@@ -334,7 +334,7 @@ type State struct {
 	Active string
 	// Types selects the failover if a name has separate ones for A and AAAA. Nil selects all.
 	Types []wire.Type
-	// Commands, Turns and Force describe the decision that selected Active; see package decision.
+	// Commands, Turns and Force describe the decision that selected Active; see package failoversync.
 	// By and Since record which name server made the decision, and when.
 	Commands, Turns uint64
 	Force           bool

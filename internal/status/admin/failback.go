@@ -11,7 +11,7 @@ import (
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/steer"
 	"geodns/internal/steer/conditions"
-	"geodns/internal/steer/decision"
+	"geodns/internal/steer/failoversync"
 	"geodns/internal/steer/report"
 )
 
@@ -150,7 +150,7 @@ func sideOf(s *conditions.ActiveStep) control.FailoverState {
 	out := control.FailoverState{
 		Name: s.Owner, Zone: s.Zone, Types: s.Types, Step: s.Step, First: s.First, Since: s.Since, By: s.By, Reason: s.Reason,
 		Held: s.Held, Back: s.Back, Role: s.Role, Writers: []string{}, Alarm: s.Alarm,
-		Server: s.Server, Commands: s.Commands, Turns: s.Turns, PrimaryLost: s.Link == decision.Lost, Manual: s.ByHand,
+		Server: s.Server, Commands: s.Commands, Turns: s.Turns, PrimaryLost: s.Link == failoversync.Lost, Manual: s.ByHand,
 	}
 	if s.Step != "" {
 		out.Why, out.Next = report.Why(&s.FailoverState), report.SwitchCondition(s.Rule, &s.FailoverState)

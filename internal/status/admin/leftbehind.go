@@ -9,7 +9,7 @@ import (
 	"geodns/internal/base/plain"
 	"geodns/internal/control"
 	"geodns/internal/steer/conditions"
-	"geodns/internal/steer/decision"
+	"geodns/internal/steer/failoversync"
 )
 
 // leftBehindWarnings says how to move the names and address families that geodns failback has left in place.
@@ -37,7 +37,7 @@ func describeLeftBehind(x *conditions.LeftBehind) string {
 		return fmt.Sprintf("%s %s stays at %s, because it has its own policy; to move it, repeat the command with a choice from order=%s",
 			x.Owner, x.Types, x.Step, strings.Join(x.Rule.Order(), ","))
 	}
-	cli := control.CLI{Program: "geodns", Local: x.Link == decision.Lost}
+	cli := control.CLI{Program: "geodns", Local: x.Link == failoversync.Lost}
 	command := cli.CommandOn("failback", strings.TrimSuffix(x.Owner, "."), "--to", x.TargetStep)
 	if x.IsAlias {
 		return fmt.Sprintf("the ALIAS %s stays at %s; to move it too, run: %s", x.Owner, x.Step, command)

@@ -9,7 +9,7 @@ import (
 	"geodns/internal/base/paged"
 	"geodns/internal/control"
 	"geodns/internal/steer"
-	"geodns/internal/steer/decision"
+	"geodns/internal/steer/failoversync"
 )
 
 func deadNameIncidents(o control.Overview) []control.Incident {
@@ -118,10 +118,10 @@ func TestNameThatLostOneFamily(t *testing.T) {
 func TestAdviceOnAFailoverThatWillSwitch(t *testing.T) {
 	const db = "db A 10.0.1.1\ndb A 10.0.2.1\ndb._steer TXT \"v=steer1; policy=failover; order=lon,nyc; failback=manual; check=web\"\n"
 	records := db + strings.ReplaceAll(db, "db", "ldap")
-	forced := steer.FailoverState{By: steer.ByForce, Follows: true, Link: decision.Connected}
+	forced := steer.FailoverState{By: steer.ByForce, Follows: true, Link: failoversync.Connected}
 	waitsForProbes := steer.FailoverState{Unproven: true}
-	followsPrimary := steer.FailoverState{Follows: true, Link: decision.Connected}
-	lostPrimary := steer.FailoverState{Follows: true, Link: decision.Lost}
+	followsPrimary := steer.FailoverState{Follows: true, Link: failoversync.Connected}
+	lostPrimary := steer.FailoverState{Follows: true, Link: failoversync.Lost}
 	const wait, act = "Wait a few seconds.", "Switch to a live choice."
 	for _, c := range []struct {
 		name     string

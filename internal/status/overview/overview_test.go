@@ -28,7 +28,7 @@ import (
 	"geodns/internal/health/healthtest"
 	"geodns/internal/status/cacheexpiry"
 	"geodns/internal/steer"
-	"geodns/internal/steer/decision"
+	"geodns/internal/steer/failoversync"
 	"geodns/internal/steer/world"
 )
 
@@ -166,10 +166,10 @@ func scenes(t *testing.T) []scene {
 			if r.FailsOver() {
 				now[i] = &steer.QueryState{Active: 1}
 				states[i] = &steer.RuleState{}
-				states[i].FailoverState = steer.FailoverState{Step: "lon", First: true, Held: true, Follows: true, Link: decision.Lost}
+				states[i].FailoverState = steer.FailoverState{Step: "lon", First: true, Held: true, Follows: true, Link: failoversync.Lost}
 			}
 		}
-		b.States, b.Now, b.Link = paged.Of(states), paged.Of(now), decision.Lost
+		b.States, b.Now, b.Link = paged.Of(states), paged.Of(now), failoversync.Lost
 	}
 	behind := func(in *Input) {
 		in.Peers.Peers = []control.Peer{{Address: "10.0.2.53:53", Zones: 1, Behind: 1, LagSeconds: 900, List: []control.PeerZone{{Zone: "example."}}}}

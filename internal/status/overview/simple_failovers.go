@@ -6,7 +6,7 @@ import (
 
 	"geodns/internal/control"
 	"geodns/internal/steer"
-	"geodns/internal/steer/decision"
+	"geodns/internal/steer/failoversync"
 )
 
 // overruledFor is how long the status reports that a failure or an edit has undone an operator's choice.
@@ -85,7 +85,7 @@ type recentMoves struct{ Now time.Time }
 func (rm *recentMoves) aboutToSwitch(names []*name) bool {
 	return !slices.ContainsFunc(names, func(n *name) bool {
 		state := n.inputs.ActiveStep(n.rule)
-		automatic := state.Unproven || (state.Link == decision.Connected && state.By != steer.ByForce)
+		automatic := state.Unproven || (state.Link == failoversync.Connected && state.By != steer.ByForce)
 		return !automatic || rm.Now.Sub(lastFailure(n.failed)) >= switchingTime
 	})
 }

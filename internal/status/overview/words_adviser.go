@@ -11,7 +11,7 @@ import (
 	"geodns/internal/base/problem"
 	"geodns/internal/control"
 	"geodns/internal/dns/zonefile"
-	"geodns/internal/steer/decision"
+	"geodns/internal/steer/failoversync"
 )
 
 // adviser knows on which server a command belongs, and what to check before it.
@@ -40,7 +40,7 @@ func (ad *adviser) checkOtherHalf(fix control.Advice) control.Advice {
 
 // checkBeforeSwitch is like checkOtherHalf, but also covers a secondary without a fleet.
 func (ad *adviser) checkBeforeSwitch(n *name, fix control.Advice) control.Advice {
-	if len(allServers(ad.Status)) < 2 && n.inputs.Link == decision.Lost {
+	if len(allServers(ad.Status)) < 2 && n.inputs.Link == failoversync.Lost {
 		return checkOutsideFirst("the primary", fix)
 	}
 	return ad.checkOtherHalf(fix)
@@ -74,9 +74,9 @@ func (ad *adviser) failbackAt(n *name) (cli control.CLI, sentence string) {
 		return ad.onEach(), "Run this here, and the same on each other name server:"
 	case !n.inputs.Copy:
 		return ad.here(), "Run this here, on the primary:"
-	case n.inputs.Link == decision.Lost && ad.Status.Role != nil && len(ad.Status.Role.Servers) == 2:
+	case n.inputs.Link == failoversync.Lost && ad.Status.Role != nil && len(ad.Status.Role.Servers) == 2:
 		return ad.onEach(), "Run this here, on " + ad.Status.Role.Self + ":"
-	case n.inputs.Link == decision.Lost:
+	case n.inputs.Link == failoversync.Lost:
 		return ad.onEach(), "The primary is unreachable. Run this here, and the same on each other secondary:"
 	}
 	return control.OnPrimary(), "Run this" + ad.onPrimary(n.zone) + ":"

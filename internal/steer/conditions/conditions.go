@@ -37,7 +37,7 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/health"
 	"geodns/internal/steer"
-	"geodns/internal/steer/decision"
+	"geodns/internal/steer/failoversync"
 	"geodns/internal/steer/world"
 )
 
@@ -55,7 +55,7 @@ type Health interface {
 type Links interface {
 	// Link reports whether a zone's primary is reachable. Changes take effect at the next
 	// ApplyLinks, or when a rule of the zone is updated.
-	Link(apex wire.Domain) decision.Link
+	Link(apex wire.Domain) failoversync.Link
 	// Verify is called when a failover in the zone needs a fresh answer from Link.
 	Verify(apex wire.Domain)
 }
@@ -379,7 +379,7 @@ func (n *change) follow(s *world.Served) *steered {
 	if b.Copy && b.HasDecisions() {
 		k.copies[z] = struct{}{}
 	} else if k.o.Gathering {
-		b.Link = decision.Connecting
+		b.Link = failoversync.Connecting
 	}
 	for _, r := range b.Rules() {
 		k.watch(z, b, r)

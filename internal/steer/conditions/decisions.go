@@ -9,7 +9,7 @@ import (
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/steer"
-	"geodns/internal/steer/decision"
+	"geodns/internal/steer/failoversync"
 	"geodns/internal/steer/report"
 )
 
@@ -18,14 +18,14 @@ func (n *change) refreshLink(z *steered) {
 	if _, follows := n.k.copies[z]; !follows {
 		return
 	}
-	link := decision.Connected
+	link := failoversync.Connected
 	if n.k.o.Links != nil {
 		link = n.k.o.Links.Link(z.apex)
 	}
 	n.setLink(z, link)
 }
 
-func (n *change) setLink(z *steered, link decision.Link) {
+func (n *change) setLink(z *steered, link failoversync.Link) {
 	if link != n.served(z).Steering.Link {
 		n.writable(z).Link = link
 		n.updateAll(z)
@@ -49,7 +49,7 @@ func (k *WorldKeeper) Gathered() {
 		k.o.Gathering = false
 		for _, z := range k.zones {
 			if !n.served(z).Steering.Copy {
-				n.setLink(z, decision.Primary)
+				n.setLink(z, failoversync.Primary)
 			}
 		}
 		return true
@@ -126,7 +126,7 @@ func (k *WorldKeeper) Unreported() map[wire.Domain][]wire.RR {
 	return all
 }
 
-func unreported(s *steer.FailoverState) bool { return s.Ahead && s.Link == decision.Connected }
+func unreported(s *steer.FailoverState) bool { return s.Ahead && s.Link == failoversync.Connected }
 
 func (k *WorldKeeper) records(apex wire.Domain, states []*steer.RuleState, wanted func(*steer.FailoverState) bool) (list []wire.RR) {
 	for _, state := range states {

@@ -8,7 +8,7 @@ import (
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/health"
 	"geodns/internal/steer"
-	"geodns/internal/steer/decision"
+	"geodns/internal/steer/failoversync"
 )
 
 // Answers returns the current fallback stage and candidate addresses for an address family. c may
@@ -31,17 +31,17 @@ func Answers(b *steer.LiveProgram, r *steer.Rule, f steer.Family, v *health.Verd
 // SwitchCondition describes, for status output, what would make the failover switch to another step.
 func SwitchCondition(r *steer.Rule, s *steer.FailoverState) string {
 	switch {
-	case s.Link == decision.Connecting:
+	case s.Link == failoversync.Connecting:
 		return "waiting for the primary"
-	case s.Link == decision.Connected && s.Ahead:
+	case s.Link == failoversync.Connected && s.Ahead:
 		return "reporting this decision to the primary"
-	case s.ByHand && s.Link != decision.Lost:
+	case s.ByHand && s.Link != failoversync.Lost:
 		return "switches only if you run geodns failback (failover=manual)"
-	case s.Link == decision.Connected:
+	case s.Link == failoversync.Connected:
 		return "follows the primary"
 	case s.Follows:
 		return "primary unreachable: check its site from outside; switches only if you run geodns failback --local here"
-	case s.Link == decision.Lost:
+	case s.Link == failoversync.Lost:
 		return "primary unreachable: " + trigger(r, s)
 	}
 	return trigger(r, s)

@@ -12,7 +12,7 @@ import (
 	"geodns/internal/base/due"
 	"geodns/internal/base/lists"
 	"geodns/internal/dns/wire"
-	"geodns/internal/steer/decision"
+	"geodns/internal/steer/failoversync"
 	"geodns/internal/transfer/fetch"
 )
 
@@ -66,7 +66,7 @@ type entry struct {
 	retries int
 	failed  bool
 
-	link        decision.Link
+	link        failoversync.Link
 	lastContact time.Time // when a primary last returned a usable response
 	lost        time.Time // when the primaries will count as lost unless one responds, or zero
 	waiters     int       // callers waiting in CheckPrimaries

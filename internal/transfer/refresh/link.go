@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"geodns/internal/dns/wire"
-	"geodns/internal/steer/decision"
+	"geodns/internal/steer/failoversync"
 )
 
 // A primary counts as reachable if it returned a correctly signed serial within LostAfter and that
@@ -14,12 +14,12 @@ import (
 
 // Link returns the state of the link to a zone's primaries: reachable, lost or still connecting. It
 // also schedules an early query; later queries depend on Copies.Monitored.
-func (r *Refresher) Link(apex wire.Domain) decision.Link {
+func (r *Refresher) Link(apex wire.Domain) failoversync.Link {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	e := r.zones[apex]
 	if e == nil {
-		return decision.Connecting
+		return failoversync.Connecting
 	}
 	if soon := time.Now().Add(pulse); e.at == idle && e.state.Held && e.due.After(soon) {
 		e.planPoll(soon)
@@ -57,7 +57,7 @@ func (r *Refresher) CheckPrimaries(apex wire.Domain) (heard bool) {
 	}
 	e.waiters--
 	r.setLink(e, !e.lastContact.Before(begin))
-	return e.link == decision.Connected
+	return e.link == failoversync.Connected
 }
 
 // isMonitored reports whether the zone's primaries need liveness monitoring.
@@ -68,9 +68,9 @@ func (r *Refresher) isMonitored(e *entry) bool {
 // setLink marks the zone's primaries as reachable or lost, and clears the loss deadline.
 func (r *Refresher) setLink(e *entry, heard bool) {
 	e.lost = time.Time{}
-	link := decision.Lost
+	link := failoversync.Lost
 	if heard {
-		link, e.lastContact = decision.Connected, time.Now()
+		link, e.lastContact = failoversync.Connected, time.Now()
 	}
 	if e.link != link {
 		if r.isMonitored(e) {
@@ -86,7 +86,7 @@ func (r *Refresher) setLink(e *entry, heard bool) {
 // setLossDeadline sets the time after which the zone's primaries count as lost, which is no earlier
 // than until. An existing deadline is left unchanged.
 func (r *Refresher) setLossDeadline(e *entry, until time.Time) {
-	if e.link != decision.Lost && e.lost.IsZero() {
+	if e.link != failoversync.Lost && e.lost.IsZero() {
 		e.lost = until
 		r.extendLossDeadline(e, e.lastContact.Add(LostAfter))
 	}
@@ -129,10 +129,10 @@ func (r *Refresher) queued(e *entry, now time.Time) bool {
 func (r *Refresher) noteProgress(e *entry) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if e.link != decision.Lost && !e.failed {
+	if e.link != failoversync.Lost && !e.failed {
 		e.lost = time.Time{}
 		r.setLossDeadline(e, time.Now().Add(LostAfter)) // the transfer may still stall
-		if e.link == decision.Connected {
+		if e.link == failoversync.Connected {
 			e.lastContact = time.Now()
 		}
 	}

@@ -6,7 +6,7 @@ import (
 
 	"geodns/internal/base/due"
 	"geodns/internal/dns/wire"
-	"geodns/internal/steer/decision"
+	"geodns/internal/steer/failoversync"
 	"geodns/internal/transfer/fetch"
 )
 
@@ -47,7 +47,7 @@ func (r *Refresher) queuePoll(e *entry, now time.Time) {
 	}
 	p := r.peer(e.primaries[0].Addr)
 	q := &p.settled
-	if e.link != decision.Connected || e.state.LastError != "" || r.o.Copies.Unsettled(e.apex) {
+	if e.link != failoversync.Connected || e.state.LastError != "" || r.o.Copies.Unsettled(e.apex) {
 		q = &p.unsettled
 	}
 	e.pollQueue = &q.waiting
@@ -73,12 +73,12 @@ func (r *Refresher) startPolls(q *pollQueue, now time.Time) {
 // about to change. The cause, such as clock skew, may affect them too. Each zone that changes state
 // triggers another batch.
 func (r *Refresher) pollAlike(e *entry) {
-	if len(e.primaries) == 0 || e.gone || e.link == decision.Connecting {
+	if len(e.primaries) == 0 || e.gone || e.link == failoversync.Connecting {
 		return
 	}
 	p := r.peer(e.primaries[0].Addr)
 	q := &p.settled
-	if e.link == decision.Lost {
+	if e.link == failoversync.Lost {
 		q = &p.unsettled
 	}
 	q.full = time.Time{}
@@ -111,7 +111,7 @@ func (r *Refresher) pollOrphans(now time.Time) {
 			slices.ContainsFunc(e.primaries, func(p fetch.Primary) bool { return !r.peer(p.Addr).dead() }) {
 			continue
 		}
-		if e.link == decision.Connected {
+		if e.link == failoversync.Connected {
 			// Measure from the primaries' last response for any zone, not from this zone's last
 			// poll.
 			last := e.lastContact

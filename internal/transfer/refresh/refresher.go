@@ -12,7 +12,7 @@ import (
 
 	"geodns/internal/base/due"
 	"geodns/internal/dns/wire"
-	"geodns/internal/steer/decision"
+	"geodns/internal/steer/failoversync"
 	"geodns/internal/transfer/fetch"
 )
 
@@ -100,7 +100,7 @@ func (r *Refresher) newEntries(zones []Zone) map[wire.Domain]*entry {
 	fresh := map[wire.Domain]*entry{}
 	for i := range zones {
 		if apex := zones[i].Apex; r.zones[apex] == nil && fresh[apex] == nil {
-			e := &entry{apex: apex, primaries: slices.Clone(zones[i].Primaries), link: decision.Connecting}
+			e := &entry{apex: apex, primaries: slices.Clone(zones[i].Primaries), link: failoversync.Connecting}
 			e.Value = e
 			e.state.Apex = e.apex
 			fresh[apex] = e
@@ -316,7 +316,7 @@ func (r *Refresher) Status(want func(*State) bool) (list []State) {
 	for _, e := range r.zones {
 		s = e.state
 		s.Expires, s.Expired = e.expires, e.expired
-		s.Lost = e.link == decision.Lost && s.LastError != "" && r.isMonitored(e)
+		s.Lost = e.link == failoversync.Lost && s.LastError != "" && r.isMonitored(e)
 		if s.Behind = s.Held && e.behind(); s.Behind {
 			s.SeenSerial = e.ahead[0].serial
 		}

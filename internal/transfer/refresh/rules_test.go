@@ -7,7 +7,7 @@ import (
 
 	"geodns/internal/base/due"
 	"geodns/internal/dns/wire"
-	"geodns/internal/steer/decision"
+	"geodns/internal/steer/failoversync"
 	"geodns/internal/transfer/fetch"
 )
 
@@ -192,7 +192,7 @@ func (m *model) overdue(z *simZone, at time.Time) bool {
 // check applies the rules and reports whether one is broken.
 func (m *model) check() bool {
 	states, counts := m.r.Status(anyState), m.r.Counts()
-	links := make([]decision.Link, len(states))
+	links := make([]failoversync.Link, len(states))
 	for i := range states {
 		if m.zone(states[i].Apex).monitored {
 			links[i] = m.r.Link(states[i].Apex)
@@ -276,18 +276,18 @@ func (m *model) checkProgress(z *simZone, s *State) {
 	}
 }
 
-func (m *model) checkLink(z *simZone, link decision.Link) {
+func (m *model) checkLink(z *simZone, link failoversync.Link) {
 	for _, p := range z.primaries {
 		same := z.serials[p] == z.copy.Serial()
 		if p.is == up && z.lacks(z.serials[p]) || same && (p.is == up || p.is == noTransfer) {
 			z.usable = time.Now()
-			if p.is == up && link != decision.Connected && m.overdue(z, due.Later(p.since, z.steady)) {
+			if p.is == up && link != failoversync.Connected && m.overdue(z, due.Later(p.since, z.steady)) {
 				m.fail(z, "link", "%v, but %v is usable", link, p.addr)
 			}
 		}
 	}
 	// A request that was under way may still be answered, and the first poll of a change may take a pulse.
-	if since := time.Since(due.Later(z.usable, z.repointed)); link == decision.Connected && since > LostAfter+pulse+time.Duration(len(z.primaries))*pulseWait {
+	if since := time.Since(due.Later(z.usable, z.repointed)); link == failoversync.Connected && since > LostAfter+pulse+time.Duration(len(z.primaries))*pulseWait {
 		m.fail(z, "link", "connected, but no primary has been usable for %v", since)
 	}
 }

@@ -16,7 +16,7 @@ import (
 
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
-	"geodns/internal/steer/decision"
+	"geodns/internal/steer/failoversync"
 	"geodns/internal/transfer/fetch"
 )
 
@@ -357,6 +357,6 @@ func many(n int, p ...*server) (zones []Zone) {
 	return zones
 }
 
-func (r *Refresher) Heard(apex wire.Domain) bool { return r.Link(apex) == decision.Connected }
+func (r *Refresher) Heard(apex wire.Domain) bool { return r.Link(apex) == failoversync.Connected }
 
 func anyState(*State) bool { return true }

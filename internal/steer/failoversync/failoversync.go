@@ -1,9 +1,9 @@
-// Package decision owns the rules by which name servers agree on the active step of a failover
+// Package failoversync owns the rules by which name servers agree on the active step of a failover
 // when a policy has failback=manual or role=writable. See docs/fleet.md#failover-across-name-servers.
 //
 // Invariant: given two decisions, every server keeps the same one. The package does no I/O and
 // never reads the clock.
-package decision
+package failoversync
 
 import (
 	"cmp"
