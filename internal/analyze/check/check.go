@@ -17,7 +17,7 @@ import (
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/steer"
-	"geodns/internal/steer/positions"
+	"geodns/internal/steer/sourcepos"
 )
 
 // Options configures how zone files are checked.
@@ -229,7 +229,7 @@ func inParallel(n int, worker func(next <-chan int)) {
 type checker struct {
 	o        *Options
 	z        *zoneData
-	places   *positions.Places
+	places   *sourcepos.Places
 	stats    zonefile.Stats
 	zone     *zone.Zone // nil if the zone is invalid or has no steering records
 	names    int

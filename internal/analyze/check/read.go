@@ -10,7 +10,7 @@ import (
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/steer"
-	"geodns/internal/steer/positions"
+	"geodns/internal/steer/sourcepos"
 )
 
 // reader holds the buffers that a worker reuses between zone files.
@@ -41,7 +41,7 @@ func (c *checker) read(path string) {
 		return
 	}
 	defer root.Close()
-	c.places = positions.In(path)
+	c.places = sourcepos.In(path)
 	o := zonefile.Options{File: path, Origin: origin, MaxSize: cmp.Or(c.o.MaxSize, zonedir.DefaultMaxSize), Strings: c.places.Strings()}
 	o.FollowSOA, o.SearchAbove = c.o.Layout.Detect, c.o.Layout.Detect
 	o.Open, o.Reopen = zonedir.Reopener(root, ""), zonedir.Reopener(root, path)

@@ -11,7 +11,7 @@ import (
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/steer"
-	"geodns/internal/steer/positions"
+	"geodns/internal/steer/sourcepos"
 )
 
 // ZoneFinder returns the served zone that is closest to a lower-case name, or nil.
@@ -124,7 +124,7 @@ func RecordsAt(z *zone.Zone, name []byte) (list []wire.RR) {
 
 // Entries returns the flaws of checks whose use= names none of the known entries.
 func Entries(p *steer.Program, known map[string]bool) []mistake.Flaw {
-	c := &checker{o: &Options{}, z: &zoneData{apex: p.Zone().Apex()}, places: positions.In(""), counts: map[string]int{}}
+	c := &checker{o: &Options{}, z: &zoneData{apex: p.Zone().Apex()}, places: sourcepos.In(""), counts: map[string]int{}}
 	c.entries(p, known)
 	return c.flaws()
 }

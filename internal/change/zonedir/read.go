@@ -18,7 +18,7 @@ import (
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/steer"
-	"geodns/internal/steer/positions"
+	"geodns/internal/steer/sourcepos"
 )
 
 // reading is the result of reading one zone file.
@@ -187,7 +187,7 @@ func endsMidLine(f *os.File, size int64) bool {
 func (a *attempt) compile(f io.Reader, origin []byte, size int64) {
 	const lineLength = 24 // rough average in octets, only a sizing hint
 	r, b := &a.r, a.builder
-	r.Places = positions.In(r.File)
+	r.Places = sourcepos.In(r.File)
 	names := min(size/lineLength, 1<<20)
 	last := a.files[r.Name]
 	if last != nil && last.names > 0 {

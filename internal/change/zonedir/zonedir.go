@@ -25,7 +25,7 @@ import (
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/steer"
-	"geodns/internal/steer/positions"
+	"geodns/internal/steer/sourcepos"
 	"geodns/internal/steer/world"
 )
 
@@ -190,7 +190,7 @@ type Result struct {
 	// Steering is the program that Accept compiled from the steering records. Places holds the file
 	// positions of those records.
 	Steering *steer.Program
-	Places   *positions.Places
+	Places   *sourcepos.Places
 	// Needs lists the with= zones of the policies that have problems. Their next version may cure them.
 	Needs []wire.Domain
 	// Ineffective repeats the warnings about truncated or misnamed steering records.

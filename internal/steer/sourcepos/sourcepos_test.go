@@ -1,4 +1,4 @@
-package positions
+package sourcepos
 
 import (
 	"strings"

@@ -1,9 +1,9 @@
-// Package positions owns the file positions of a zone's steering records, so that problems can be
+// Package sourcepos owns the file positions of a zone's steering records, so that problems can be
 // reported with line and column.
 //
 // Invariant: memory use is bounded by the steering records. A position points at the exact byte if
 // the text appears literally in the file, and otherwise at the record.
-package positions
+package sourcepos
 
 import (
 	"bytes"
