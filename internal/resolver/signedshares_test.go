@@ -15,7 +15,7 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/resolver"
 	"geodns/internal/steer"
-	"geodns/internal/steer/tables"
+	"geodns/internal/steer/sigtables"
 	"geodns/tests/harness/suite"
 	"geodns/tests/harness/zonegen"
 )
@@ -47,7 +47,7 @@ func TestSignedShares(t *testing.T) {
 		s := newSigning(t, parsed(t, "example.",
 			"$GENERATE 1-9 www A 10.0.0.$\n"+`www._steer TXT "v=steer1; pick=weighted; `+tags+"\"\n"), steeredWorld(t, 1))
 		before, after := clientShares(t, s.plain), clientShares(t, s.signed)
-		note := tables.Notes(s.plain, dnssec.MaxGroup)[0].Text
+		note := sigtables.Notes(s.plain, dnssec.MaxGroup)[0].Text
 		printed := regexp.MustCompile(`([\d.]+) gets (\d+)% instead of (\d+)%`).FindAllStringSubmatch(note, -1)
 		if (len(printed) == 0) != kept {
 			t.Errorf("%s: got the note %q; want it to list changed shares: %t", tags, note, !kept)

@@ -22,7 +22,7 @@ import (
 	"geodns/internal/health/healthtest"
 	"geodns/internal/resolver"
 	"geodns/internal/steer"
-	"geodns/internal/steer/tables"
+	"geodns/internal/steer/sigtables"
 	"geodns/internal/steer/world"
 	"geodns/tests/harness/suite"
 	"geodns/tests/harness/zonegen"
@@ -74,7 +74,7 @@ func (s *signing) sign(p *steer.Program, changed []wire.RR) *zone.Changeset {
 	z, c, err := dnssec.Sign(context.Background(), dnssec.Request{
 		Zone: p.Zone(), Changed: changed, Afresh: changed == nil, Keys: s.keys, Now: signedAt,
 		Tables: func(changed []wire.RR) ([]dnssec.TableSpec, [][]byte) {
-			return tables.Needed(p, p.Zone(), changed, dnssec.MaxGroup)
+			return sigtables.Needed(p, p.Zone(), changed, dnssec.MaxGroup)
 		},
 	})
 	if err != nil {
@@ -241,7 +241,7 @@ func TestSteeredAnswersValidate(t *testing.T) {
 			if secondary = s.revised(secondary, records, signatures); secondary.Revised() {
 				proofs["revision"]++
 			}
-			if _, gone := tables.Needed(s.signed, s.signed.Zone(), nil, dnssec.MaxGroup); len(gone) > 0 {
+			if _, gone := sigtables.Needed(s.signed, s.signed.Zone(), nil, dnssec.MaxGroup); len(gone) > 0 {
 				t.Fatalf("seed %d, round %d: %s is left over", seed, round, wire.NameString(gone[0]))
 			}
 		}

@@ -14,7 +14,7 @@ import (
 
 // In a signed zone, every answer that steering can give is signed ahead of time. The records of an
 // answer come from one group, and a group's table has a signature for each of its subsets. This file
-// lists the sets of records; package tables divides them into groups, and signed.go reads the tables back.
+// lists the sets of records; package sigtables divides them into groups, and signed.go reads the tables back.
 
 // AnswerSet is a set of records from which an owner's answers of one type are drawn.
 type AnswerSet struct {

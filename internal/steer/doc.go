@@ -41,7 +41,7 @@
 //
 // # Signed zones
 //
-// Package tables lists every answer that a program can give, in groups of at most eight records, for the signer
+// Package sigtables lists every answer that a program can give, in groups of at most eight records, for the signer
 // to sign ahead. The signatures are records below _sigs, from which Compile, Revise and Signed build
 // Signatures: a group and a bit for each record, so that a choice finds its signature by its mask.
 //

@@ -31,7 +31,7 @@ func (c *compiler) noteUnsteered(s *steering, problems []Problem) {
 }
 
 // RuleSignedElsewhere is the warning for steering in a zone that geodns did not sign. RuleSigning is
-// for the notes of package tables.
+// for the notes of package sigtables.
 const (
 	RuleSignedElsewhere = "steer-signed-elsewhere"
 	RuleSigning         = "steer-signing"

@@ -8,7 +8,7 @@ import (
 
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
-	"geodns/internal/steer/tables"
+	"geodns/internal/steer/sigtables"
 )
 
 // maxSignedExpire is the greatest SOA expire that is advisable for a signed zone, in seconds.
@@ -56,11 +56,11 @@ func adviseSigning(c *checker) {
 	} else if err != nil {
 		c.refuse("dnssec-keys", c.z.soa, "the server cannot sign the zone: "+err.Error(), "")
 	}
-	specs, _ := tables.Needed(c.steering.program, nil, nil, size)
+	specs, _ := sigtables.Needed(c.steering.program, nil, nil, size)
 	if err := dnssec.CheckLimits(c.z.apex, specs); err != nil {
 		c.refuse("dnssec-limit", c.z.soa, "the server cannot sign the zone: "+err.Error(), "")
 	}
-	for _, p := range tables.Notes(c.steering.program, size) {
+	for _, p := range sigtables.Notes(c.steering.program, size) {
 		c.addSteeringProblem(&p)
 	}
 }

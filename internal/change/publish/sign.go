@@ -13,7 +13,7 @@ import (
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonemd"
 	"geodns/internal/steer"
-	"geodns/internal/steer/tables"
+	"geodns/internal/steer/sigtables"
 )
 
 // Keyring decides which zones are signed, and with which keys.
@@ -272,7 +272,7 @@ func tablesOf(p *steer.Program, z *zone.Zone, keys *dnssec.Keys, partial bool) f
 		if !partial {
 			changed = nil
 		}
-		return tables.Needed(p, z, changed, keys.GroupSize())
+		return sigtables.Needed(p, z, changed, keys.GroupSize())
 	}
 }
 

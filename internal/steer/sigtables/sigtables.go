@@ -1,8 +1,8 @@
-// Package tables owns which signature tables a signed zone needs: it divides the records of each
+// Package sigtables owns which signature tables a signed zone needs: it divides the records of each
 // steer.AnswerSet into groups, for the signer to sign every subset of.
 //
 // Invariant: the tables cover every answer that the program can give, under any health.
-package tables
+package sigtables
 
 import (
 	"bytes"
