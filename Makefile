@@ -158,7 +158,7 @@ test-race: ## the race detector on the packages with goroutines (or RACE=./PACKA
 
 # These tests mostly run on a fake clock, so the detector's slowness cannot make them time out.
 RACE_QUICK := base/background base/handover service/member service/primary cluster/role service/secondary \
-	transfer/refresh transfer/report change/update daemon/process steer/conditions steer/monitor
+	transfer/refresh transfer/failoverreport change/update daemon/process steer/conditions steer/monitor
 test-race-quick: ## the race detector on the fast tests of a dozen packages with goroutines; part of .ci/run
 	scripts/deps .ci/race-packages
 	@$(QUICK_TEST) $(RACE_FLAGS) $(addprefix ./internal/,$(RACE_QUICK))

@@ -13,7 +13,7 @@ import (
 	"geodns/internal/server"
 	"geodns/internal/steer"
 	"geodns/internal/steer/world"
-	"geodns/internal/transfer/report"
+	"geodns/internal/transfer/failoverreport"
 	"geodns/internal/transfer/send"
 )
 
@@ -22,7 +22,7 @@ import (
 func (e *Exchanger) sendDecisions(x *server.Exchange, name wire.Domain) bool {
 	rest, ok := strings.CutPrefix(string(name), steer.StateLabel)
 	if !ok {
-		rest, ok = strings.CutPrefix(string(name), report.BriefingLabels)
+		rest, ok = strings.CutPrefix(string(name), failoverreport.BriefingLabels)
 	}
 	if !ok || x.Query.Type != wire.TypeAXFR || !x.TCP {
 		return false
@@ -38,12 +38,12 @@ func (e *Exchanger) sendDecisions(x *server.Exchange, name wire.Domain) bool {
 		serial = s.Zone.Serial()
 	}
 	records := e.o.Conditions.Decisions
-	if strings.HasPrefix(string(name), report.BriefingLabels) {
+	if strings.HasPrefix(string(name), failoverreport.BriefingLabels) {
 		records = func(wire.Domain) []wire.RR { return briefing(s).Records(apex) }
 	}
 	if rules := e.o.Rules.Access(apex); !rules.mayReadDecisions(x.From.Addr(), signer(x)) {
 		e.deny(x, name, wire.RcodeRefused, "reading failover decisions requires the primary's key or an entry in transfer.allow")
-	} else if z := report.Zone([]byte(name), serial, records(apex)); z == nil {
+	} else if z := failoverreport.Zone([]byte(name), serial, records(apex)); z == nil {
 		e.deny(x, name, wire.RcodeServFail, "cannot encode the failover decisions")
 	} else {
 		// This is not a real zone transfer, so it is not counted or logged. The peer logs failures.
@@ -84,11 +84,11 @@ func (e *Exchanger) handleReport(x *server.Exchange, apex wire.Domain, rules *Zo
 }
 
 // briefing returns what this server tells others about a zone.
-func briefing(s *world.Served) *report.Briefing {
+func briefing(s *world.Served) *failoverreport.Briefing {
 	if s == nil || s.Zone == nil || s.Steering == nil {
-		return &report.Briefing{}
+		return &failoverreport.Briefing{}
 	}
-	b := &report.Briefing{Copy: s.Steering.Copy, Timers: s.Steering.Timers()}
+	b := &failoverreport.Briefing{Copy: s.Steering.Copy, Timers: s.Steering.Timers()}
 	b.SetDrains(publish.DrainsOf(s.Steering.Program, ""))
 	return b
 }

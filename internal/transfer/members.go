@@ -7,7 +7,7 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/server"
-	"geodns/internal/transfer/report"
+	"geodns/internal/transfer/failoverreport"
 	"geodns/internal/transfer/send"
 )
 
@@ -26,17 +26,17 @@ type Members interface {
 // sendToMember answers a member's AXFR request for versions or a baseline. It returns false for any other request.
 func (e *Exchanger) sendToMember(x *server.Exchange, name []byte) bool {
 	var text []byte
-	switch apex, digest, baseline := report.CutBaselineName(name); {
+	switch apex, digest, baseline := failoverreport.CutBaselineName(name); {
 	case x.Query.Type != wire.TypeAXFR || !x.TCP || !e.o.Rules.IsMemberKey(signer(x)):
 		return false
 	case baseline:
 		text = e.o.Members.EncodedBaseline(apex, digest)
-	case string(name) == report.VersionsName:
+	case string(name) == failoverreport.VersionsName:
 		text = e.o.Members.EncodedVersions()
 	default:
 		return false
 	}
-	z := report.Zone(name, 0, report.TextRecords(name, text))
+	z := failoverreport.Zone(name, 0, failoverreport.TextRecords(name, text))
 	// The peer reports failures.
 	_, _ = e.o.Sender.Serve(&send.Request{Message: x.Msg, Query: x.Query, Zone: z, Session: x.Session}, x.Send)
 	return true
@@ -44,10 +44,10 @@ func (e *Exchanger) sendToMember(x *server.Exchange, name []byte) bool {
 
 // IsUpdate reports whether a request may change a zone. Its response may wait for requests of any other kind.
 func IsUpdate(x *server.Exchange) bool {
-	return x.Query.Opcode == wire.OpcodeUpdate && string(x.Query.Name.Bytes()) != report.ConfirmName
+	return x.Query.Opcode == wire.OpcodeUpdate && string(x.Query.Name.Bytes()) != failoverreport.ConfirmName
 }
 
-// confirm answers a member's update for report.ConfirmName. It returns false for any other update.
+// confirm answers a member's update for failoverreport.ConfirmName. It returns false for any other update.
 func (e *Exchanger) confirm(x *server.Exchange) bool {
 	if IsUpdate(x) || !x.TCP || !e.o.Rules.IsMemberKey(signer(x)) {
 		return false
@@ -58,7 +58,7 @@ func (e *Exchanger) confirm(x *server.Exchange) bool {
 		for _, r := range req.Updates {
 			records = append(records, wire.RR{Owner: r.Name, Data: r.Data})
 		}
-		err = e.o.Members.Confirm(report.TextOf(records))
+		err = e.o.Members.Confirm(failoverreport.TextOf(records))
 	}
 	rcode := wire.RcodeNoError
 	if err != nil {

@@ -24,8 +24,8 @@ import (
 	"geodns/internal/dns/zone"
 	"geodns/internal/service"
 	"geodns/internal/service/settings"
+	"geodns/internal/transfer/failoverreport"
 	"geodns/internal/transfer/fetch"
-	"geodns/internal/transfer/report"
 	"geodns/internal/zonestore"
 )
 
@@ -123,12 +123,12 @@ func (b *baselines) complete(ctx context.Context, limit time.Duration, members [
 // fetch asks one member for the baseline that z names, and reports whether it arrived.
 func (b *baselines) fetch(ctx context.Context, from fetch.Primary, z *zone.Zone) bool {
 	want := lineage.Of(z).Baseline()
-	name := report.BaselineName(z.Domain(), want)
-	if len(name) > report.MaxTextName {
+	name := failoverreport.BaselineName(z.Domain(), want)
+	if len(name) > failoverreport.MaxTextName {
 		return false
 	}
 	var got *zone.Zone
-	data, err := (&report.Peer{Server: from, Keys: []string{from.Key}}).Text(ctx, name, b.Settings.Keys())
+	data, err := (&failoverreport.Peer{Server: from, Keys: []string{from.Key}}).Text(ctx, name, b.Settings.Keys())
 	if err == nil {
 		got, err = decodeBaseline(data, z.Domain(), want)
 	}

@@ -8,14 +8,14 @@ import (
 
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
-	"geodns/internal/transfer/report"
+	"geodns/internal/transfer/failoverreport"
 )
 
 const exampleApex = "\x07example\x00"
 
 func exampleBaseline() *zone.Zone {
 	apex := []byte(exampleApex)
-	return report.Zone(apex, 7, report.TextRecords(apex, []byte("text")))
+	return failoverreport.Zone(apex, 7, failoverreport.TextRecords(apex, []byte("text")))
 }
 
 func TestDecodeBaseline(t *testing.T) {

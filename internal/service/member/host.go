@@ -24,8 +24,8 @@ import (
 	"geodns/internal/service/secondary"
 	"geodns/internal/service/settings"
 	"geodns/internal/steer/world"
+	"geodns/internal/transfer/failoverreport"
 	"geodns/internal/transfer/fetch"
-	"geodns/internal/transfer/report"
 	"geodns/internal/zonestore"
 )
 
@@ -108,7 +108,7 @@ func (h *host) VersionsOf(ctx context.Context, name string) (all role.Versions, 
 	if err != nil {
 		return nil, err
 	}
-	data, err := (&report.Peer{Server: to, Keys: []string{to.Key}}).Text(ctx, []byte(report.VersionsName), h.Settings.Keys())
+	data, err := (&failoverreport.Peer{Server: to, Keys: []string{to.Key}}).Text(ctx, []byte(failoverreport.VersionsName), h.Settings.Keys())
 	if err != nil {
 		return nil, err
 	}

@@ -14,11 +14,11 @@ import (
 	"geodns/internal/service/keymgr"
 	"geodns/internal/service/settings"
 	"geodns/internal/steer/world"
-	"geodns/internal/transfer/report"
+	"geodns/internal/transfer/failoverreport"
 )
 
 func served(name, text string) *world.Served {
-	return world.Serve(report.Zone([]byte(zonefile.Apex(name)), 1, report.TextRecords([]byte(zonefile.Apex(name)), []byte(text))))
+	return world.Serve(failoverreport.Zone([]byte(zonefile.Apex(name)), 1, failoverreport.TextRecords([]byte(zonefile.Apex(name)), []byte(text))))
 }
 
 func tableOf(zones ...*world.Served) *world.Table {

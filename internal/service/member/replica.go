@@ -19,8 +19,8 @@ import (
 	"geodns/internal/service/persist"
 	"geodns/internal/service/secondary"
 	"geodns/internal/service/settings"
+	"geodns/internal/transfer/failoverreport"
 	"geodns/internal/transfer/fetch"
-	"geodns/internal/transfer/report"
 )
 
 const (
@@ -119,15 +119,15 @@ func (r *replica) Await(ctx context.Context, versions role.Versions) {
 	}
 }
 
-// Request sends an update for report.ConfirmName, which has room for the versions. The signed NOERROR is the confirmation.
+// Request sends an update for failoverreport.ConfirmName, which has room for the versions. The signed NOERROR is the confirmation.
 func (r *replica) Request(ctx context.Context, name string, request role.Request) error {
 	to, err := contactOf(r.Settings, name)
 	if err != nil {
 		return err
 	}
-	apex := []byte(report.ConfirmName)
+	apex := []byte(failoverreport.ConfirmName)
 	text, _ := json.Marshal(request) // it has only numbers and strings
-	return inOwnWords(fetch.Update(ctx, to, wire.Domain(apex), report.TextRecords(apex, text), r.Settings.Keys()))
+	return inOwnWords(fetch.Update(ctx, to, wire.Domain(apex), failoverreport.TextRecords(apex, text), r.Settings.Keys()))
 }
 
 // inOwnWords drops what package fetch says about zones and their primaries.

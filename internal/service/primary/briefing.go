@@ -16,9 +16,9 @@ import (
 	"geodns/internal/service"
 	"geodns/internal/steer/world"
 	"geodns/internal/transfer"
+	"geodns/internal/transfer/failoverreport"
 	"geodns/internal/transfer/fetch"
 	"geodns/internal/transfer/notify"
-	"geodns/internal/transfer/report"
 )
 
 // briefTimeout limits a request for briefings while the server is answering.
@@ -39,7 +39,7 @@ type briefer struct {
 	asked sync.Map // the zones and secondaries that late need not ask again
 }
 
-func (b *briefer) catchUp(list []report.Briefing) {
+func (b *briefer) catchUp(list []failoverreport.Briefing) {
 	for i := range list {
 		b.Conditions.CatchUp(list[i].Apex, list[i].Timers)
 	}
@@ -47,10 +47,10 @@ func (b *briefer) catchUp(list []report.Briefing) {
 
 // fetch asks about the zones whose timers may have started during an absence, and about the primary
 // zones if drains is set.
-func (b *briefer) fetch(ctx context.Context, zones []*world.Served, absence time.Duration, drains bool) []report.Briefing {
+func (b *briefer) fetch(ctx context.Context, zones []*world.Served, absence time.Duration, drains bool) []failoverreport.Briefing {
 	rules := b.Settings.Zones()
-	secondaries := map[notify.Peer]*report.Peer{}
-	primaries := map[config.Primary]*report.Peer{}
+	secondaries := map[notify.Peer]*failoverreport.Peer{}
+	primaries := map[config.Primary]*failoverreport.Peer{}
 	for _, s := range zones {
 		if s.Zone == nil || s.Steering == nil {
 			continue
@@ -73,7 +73,7 @@ func (b *briefer) fetch(ctx context.Context, zones []*world.Served, absence time
 		}
 		for _, p := range rules.Primaries[s.Domain()] {
 			if primaries[p] == nil {
-				primaries[p] = &report.Peer{Server: b.Settings.Primary(p), Keys: []string{p.Key}}
+				primaries[p] = &failoverreport.Peer{Server: b.Settings.Primary(p), Keys: []string{p.Key}}
 			}
 			if timers {
 				primaries[p].Zones = append(primaries[p].Zones, s.Domain())
@@ -81,7 +81,7 @@ func (b *briefer) fetch(ctx context.Context, zones []*world.Served, absence time
 		}
 	}
 	all := slices.AppendSeq(slices.Collect(maps.Values(secondaries)), maps.Values(primaries))
-	list := report.Briefings(ctx, all, b.Settings.Keys())
+	list := failoverreport.Briefings(ctx, all, b.Settings.Keys())
 	for _, p := range all {
 		if p.Err != nil {
 			reason := fetch.WithoutRemedy(p.Err).Error()
@@ -114,18 +114,18 @@ func (b *briefer) late(apex wire.Domain, at netip.AddrPort) (apply func()) {
 	if _, done := b.asked.LoadOrStore(at.String()+apex.String(), nil); done || i < 0 {
 		return func() {}
 	}
-	peers := []*report.Peer{b.pr.secondaryAt(at, briefingKeys(&z.Zone, z.Notify[i]))}
+	peers := []*failoverreport.Peer{b.pr.secondaryAt(at, briefingKeys(&z.Zone, z.Notify[i]))}
 	peers[0].Zones = []wire.Domain{apex}
 	ctx, cancel := context.WithTimeout(context.Background(), briefTimeout)
 	defer cancel()
-	list := report.Briefings(ctx, peers, b.Settings.Keys())
+	list := failoverreport.Briefings(ctx, peers, b.Settings.Keys())
 	return func() { b.recoverDrains(list) }
 }
 
 // Gather fetches the decisions and briefings that a starting server needs, for at most start-wait.
 // stopped is when the previous run ended. Call the result once the first verdicts are applied.
 func (pr *Primary) Gather(ctx context.Context, stopped time.Time, upgraded bool) (apply func()) {
-	var briefings []report.Briefing
+	var briefings []failoverreport.Briefing
 	var both sync.WaitGroup
 	both.Go(func() { pr.gatherDecisions(ctx) })
 	if !upgraded { // an upgrade misses nothing

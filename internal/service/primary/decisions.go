@@ -12,9 +12,9 @@ import (
 	"geodns/internal/steer"
 	"geodns/internal/transfer"
 	"geodns/internal/transfer/copies"
+	"geodns/internal/transfer/failoverreport"
 	"geodns/internal/transfer/fetch"
 	"geodns/internal/transfer/notify"
-	"geodns/internal/transfer/report"
 )
 
 // gatherDecisions asks the secondaries on the NOTIFY list for failover decisions made while this
@@ -23,7 +23,7 @@ func (pr *Primary) gatherDecisions(ctx context.Context) {
 	if len(pr.Settings.Start.Transfer.Decisions) == 0 {
 		return
 	}
-	peers := map[notify.Peer]*report.Peer{}
+	peers := map[notify.Peer]*failoverreport.Peer{}
 	choose := pr.newSelector()
 	choose.localOnly = true // another operator could replay the signed request
 	for _, z := range pr.primaryZonesWith((*steer.Rule).Shared) {
@@ -40,7 +40,7 @@ func (pr *Primary) gatherDecisions(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, pr.Settings.Start.StartWait)
 	defer cancel()
-	report.Gather(ctx, steer.StateLabel, slices.Collect(maps.Values(peers)), pr.Settings.Keys(), pr.adoptGathered)
+	failoverreport.Gather(ctx, steer.StateLabel, slices.Collect(maps.Values(peers)), pr.Settings.Keys(), pr.adoptGathered)
 	for p, s := range peers {
 		if s.Err != nil {
 			reason := fetch.WithoutRemedy(s.Err).Error()
@@ -51,8 +51,8 @@ func (pr *Primary) gatherDecisions(ctx context.Context) {
 	}
 }
 
-func (pr *Primary) secondaryAt(at netip.AddrPort, keys []string) *report.Peer {
-	p := &report.Peer{Server: pr.Settings.Server(at, ""), Keys: keys}
+func (pr *Primary) secondaryAt(at netip.AddrPort, keys []string) *failoverreport.Peer {
+	p := &failoverreport.Peer{Server: pr.Settings.Server(at, ""), Keys: keys}
 	p.Server.Pool = new(fetch.Pool)
 	return p
 }

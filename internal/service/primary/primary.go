@@ -3,7 +3,7 @@
 //
 // Package copies has the rules for a secondary whose copy may come from another history.
 //
-// A returning server fetches a report.Briefing from its peers, with failback timers, ramps and
+// A returning server fetches a failoverreport.Briefing from its peers, with failback timers, ramps and
 // drains. Drains count only from a copy that is newer than the stored version.
 package primary
 

@@ -7,7 +7,7 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/health"
 	"geodns/internal/steer/world"
-	"geodns/internal/transfer/report"
+	"geodns/internal/transfer/failoverreport"
 )
 
 // A copy that is newer than the stored version of a primary zone has the drains that were in force
@@ -43,14 +43,14 @@ func (b *briefer) isNews(apex wire.Domain, serial uint32) bool {
 
 // newest returns, by apex, the briefings with the newest serial that this server does not know.
 // complete lists the zones whose stored drains they supersede.
-func (b *briefer) newest(list []report.Briefing) (best map[wire.Domain]*report.Briefing, complete map[wire.Domain]bool) {
+func (b *briefer) newest(list []failoverreport.Briefing) (best map[wire.Domain]*failoverreport.Briefing, complete map[wire.Domain]bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	best, complete = map[wire.Domain]*report.Briefing{}, map[wire.Domain]bool{}
+	best, complete = map[wire.Domain]*failoverreport.Briefing{}, map[wire.Domain]bool{}
 	// Among equal serials the first wins, and an older release omits the drains of single names.
-	older := func(x report.Briefing) bool { return x.NameDrains == nil }
+	older := func(x failoverreport.Briefing) bool { return x.NameDrains == nil }
 	list = append(slices.DeleteFunc(slices.Clone(list), older),
-		slices.DeleteFunc(slices.Clone(list), func(x report.Briefing) bool { return !older(x) })...)
+		slices.DeleteFunc(slices.Clone(list), func(x failoverreport.Briefing) bool { return !older(x) })...)
 	for i := range list {
 		x, apex := &list[i], list[i].Apex
 		if x.Copy && b.decides(x.Apex, x.From) && !b.Settings.Secondary(x.Apex) && b.isNews(apex, x.Serial) {
@@ -64,7 +64,7 @@ func (b *briefer) newest(list []report.Briefing) (best map[wire.Domain]*report.B
 }
 
 // recoverDrains makes the drains of the newest copies the local ones.
-func (b *briefer) recoverDrains(list []report.Briefing) {
+func (b *briefer) recoverDrains(list []failoverreport.Briefing) {
 	b.recovering.Lock()
 	defer b.recovering.Unlock()
 	for i := range list {
@@ -76,7 +76,7 @@ func (b *briefer) recoverDrains(list []report.Briefing) {
 	}
 	local, _ := b.Conditions.Drains()
 	var cancelled, missing health.Drains
-	var behind []*report.Briefing
+	var behind []*failoverreport.Briefing
 	theirs := map[*world.Served]health.Drains{}
 	for apex, x := range best {
 		b.pr.judgeBriefedSerial(x.Apex, x.From, x.Serial)

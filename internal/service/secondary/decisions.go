@@ -9,8 +9,8 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/steer"
+	"geodns/internal/transfer/failoverreport"
 	"geodns/internal/transfer/fetch"
-	"geodns/internal/transfer/report"
 )
 
 // decisionsTimeout limits how long a zone waits for takeDecisions.
@@ -24,11 +24,11 @@ func (sec *Secondary) takeDecisions(ctx context.Context, from fetch.Primary, z *
 	}
 	ctx, cancel := context.WithTimeout(ctx, decisionsTimeout)
 	defer cancel()
-	member := &report.Peer{Server: from, Keys: []string{from.Key}, Zones: []wire.Domain{z.Domain()}}
+	member := &failoverreport.Peer{Server: from, Keys: []string{from.Key}, Zones: []wire.Domain{z.Domain()}}
 	adopt := func(apex wire.Domain, _ uint32, records []wire.RR, _ netip.AddrPort) error {
 		return sec.Conditions.AdoptEarly(apex, records)
 	}
-	report.Gather(ctx, steer.StateLabel, []*report.Peer{member}, sec.Settings.Keys(), adopt)
+	failoverreport.Gather(ctx, steer.StateLabel, []*failoverreport.Peer{member}, sec.Settings.Keys(), adopt)
 	if member.Err != nil {
 		sec.Log.Info("cannot fetch failover decisions from a secondary at startup: it will report any newer ones when it reconnects",
 			"event", "decisions-unavailable", "secondary", from.Addr, "reason", fetch.WithoutRemedy(member.Err).Error())

@@ -26,9 +26,9 @@ import (
 	"geodns/internal/service"
 	"geodns/internal/service/persist"
 	"geodns/internal/service/settings"
+	"geodns/internal/transfer/failoverreport"
 	"geodns/internal/transfer/fetch"
 	"geodns/internal/transfer/refresh"
-	"geodns/internal/transfer/report"
 )
 
 // Secondary keeps the copies of other servers' zones up to date.
@@ -150,7 +150,7 @@ func (sec *Secondary) Served(z *zone.Zone) {
 // reportDecisions sends this secondary's failover decisions to its primaries until ctx is
 // cancelled.
 func (sec *Secondary) reportDecisions(ctx context.Context) {
-	s := report.Sender{
+	s := failoverreport.Sender{
 		Unreported: sec.Conditions.Unreported, Abandon: sec.Conditions.Yield, Log: sec.Log,
 		Primaries: func(apex wire.Domain) []fetch.Primary {
 			return sec.primariesOf(sec.Settings.Zones().Primaries[apex], map[config.Primary]fetch.Primary{})

@@ -1,4 +1,4 @@
-// Package report carries failover decisions from secondaries to their primary. A secondary sends
+// Package failoverreport carries failover decisions from secondaries to their primary. A secondary sends
 // them when it regains contact, and a primary fetches them at startup.
 //
 // Invariant: a secondary and its primary converge quickly once they are in contact. Either the
@@ -8,7 +8,7 @@
 // sends it as an update. If the primary refuses, WorldKeeper.Yield abandons it. Otherwise WorldKeeper.Adopt
 // keeps the higher one there, which is replicated like a drain. A starting primary fetches the
 // decisions with Gather.
-package report
+package failoverreport
 
 import (
 	"cmp"
