@@ -8,7 +8,7 @@ import (
 
 // pure packages compute: they reach no sockets, no files, no store, no log, on
 // whatever way.
-var pure = []string{"internal/dns/alias", "internal/dns/wire", "internal/dns/zone", "internal/dns/catalog", "internal/dns/zonemd", "internal/geo/place", "internal/health", "internal/steer", "internal/steer/world", "internal/resolver", "internal/transfer/copies"}
+var pure = []string{"internal/dns/alias", "internal/dns/wire", "internal/dns/zone", "internal/dns/catalog", "internal/dns/zonemd", "internal/geo/place", "internal/health", "internal/steer", "internal/steer/world", "internal/resolver", "internal/transfer/divergence"}
 
 // unreachable is what pure packages must not reach, by import path or by the
 // beginning of one.

@@ -17,7 +17,7 @@ import (
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/transfer/converge"
-	"geodns/internal/transfer/copies"
+	"geodns/internal/transfer/divergence"
 	"geodns/internal/zonestore"
 )
 
@@ -66,7 +66,7 @@ func (pr *Primary) raiseSerial(apex wire.Domain, peer netip.AddrPort, serial uin
 // copiesAhead returns the copies that an edit would have to pass. It returns none if one of them must never be passed.
 func (pr *Primary) copiesAhead(z *zone.Zone) (list []converge.Lead) {
 	leads := pr.watcher.Leads(z.Domain())
-	unpolled := func(c copies.Copy) bool { return !c.Polled && wire.NewerSerial(c.Serial, z.Serial()) }
+	unpolled := func(c divergence.Copy) bool { return !c.Polled && wire.NewerSerial(c.Serial, z.Serial()) }
 	for _, c := range pr.ledger.selectCopies(z.Domain(), unpolled) {
 		if pr.Settings.Zones().Zone(z.Domain()).Notifies(c.Peer) {
 			leads = append(leads, converge.Lead{Peer: c.Peer, Serial: c.Serial})
@@ -121,7 +121,7 @@ type Members interface {
 	BeginUpdate(zone wire.Domain) (acknowledge func() error)
 }
 
-// isFenced returns copies.Setting.Fenced for a secondary's serial.
+// isFenced returns divergence.Setting.Fenced for a secondary's serial.
 func (pr *Primary) isFenced(z *zone.Zone, theirs uint32) bool {
 	return isTakeoverLead(int32(theirs-z.Serial())) && pr.isChallenged(z)
 }
@@ -165,7 +165,7 @@ func (pr *Primary) aheadRemedy(peer netip.AddrPort, name string, theirs uint32) 
 			"geodns reload --force then raises the catalog's serial, and the secondaries delete all other zones"
 	}
 	raise := fmt.Sprintf("raise the serial in the zone file here to %d or more", pr.serialToWrite(apex, theirs))
-	if pr.ledger.selectCopies(apex, func(c copies.Copy) bool { return c.Peer == peer && c.IsSafe() }) != nil {
+	if pr.ledger.selectCopies(apex, func(c divergence.Copy) bool { return c.Peer == peer && c.IsSafe() }) != nil {
 		return "no record of " + name + " is at risk, so wait for its next change, or " + raise
 	}
 	return "save its version with " + digCommand(peer, name) + ", then " + raise
@@ -240,6 +240,6 @@ func (pr *Primary) aheadWarnings(now time.Time) (list []problem.Problem) {
 // hasOnlySafeLeads reports whether all of a secondary's copies that are ahead have been read, and would lose nothing.
 func (pr *Primary) hasOnlySafeLeads(p *control.Peer) bool {
 	peer := netip.MustParseAddrPort(p.Address)
-	isSafe := func(c copies.Copy) bool { return c.Peer == peer && c.Ahead && c.IsSafe() }
-	return len(collect(pr.ledger, func(x *copies.Ledger) []copies.Copy { return x.Select(isSafe) })) >= p.Ahead
+	isSafe := func(c divergence.Copy) bool { return c.Peer == peer && c.Ahead && c.IsSafe() }
+	return len(collect(pr.ledger, func(x *divergence.Ledger) []divergence.Copy { return x.Select(isSafe) })) >= p.Ahead
 }

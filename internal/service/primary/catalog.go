@@ -78,7 +78,7 @@ func (ct *Catalog) passSecondaries() {
 }
 
 // nextSerial returns the lowest serial for the version after old, which may be nil. The clock passes the serials
-// that a restored store has forgotten, but blindly. So it is not used where package copies can judge the secondaries, or
+// that a restored store has forgotten, but blindly. So it is not used where package divergence can judge the secondaries, or
 // where a replaced primary could pass its successor's jump.
 func (ct *Catalog) nextSerial(old *zone.Zone) uint32 {
 	now := uint32(time.Now().Unix())

@@ -8,7 +8,7 @@ import (
 
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
-	"geodns/internal/transfer/copies"
+	"geodns/internal/transfer/divergence"
 	"geodns/internal/transfer/fetch"
 )
 
@@ -20,35 +20,35 @@ const (
 )
 
 // readCopy transfers a secondary's copy, and compares it with our versions. It returns Unread if the copy has been replaced.
-func (pr *Primary) readCopy(z *zone.Zone, c copies.Copy) (*zone.Zone, copies.Contents) {
+func (pr *Primary) readCopy(z *zone.Zone, c divergence.Copy) (*zone.Zone, divergence.Contents) {
 	theirs := pr.fetchCopy(z.Domain(), c.Peer)
 	z = cmp.Or(pr.Publisher.Serving(z.Domain()), z)
 	behind := wire.NewerSerial(z.Serial(), c.Serial)
 	replaced := theirs != nil && theirs.Serial() != c.Serial && !wire.NewerSerial(theirs.Serial(), z.Serial())
 	switch {
 	case pr.Paused.Load(), pr.Stopping.Load(), replaced && !behind:
-		return nil, copies.Unread
+		return nil, divergence.Unread
 	case theirs == nil, replaced:
-		return nil, copies.Unreadable
+		return nil, divergence.Unreadable
 	case pr.isCatalog(z.Domain()):
-		return theirs, copies.CompareCatalogs(theirs, z)
+		return theirs, divergence.CompareCatalogs(theirs, z)
 	}
 	var serials []uint32
 	var madeHere bool
-	pr.ledger.edit(z.Domain(), func(x *copies.Ledger) {
+	pr.ledger.edit(z.Domain(), func(x *divergence.Ledger) {
 		serials = x.References(c)
 		madeHere = x.IsMadeHere(c.Serial)
 	})
-	contents := copies.Compare(theirs, z, func(yield func(*zone.Zone) bool) {
+	contents := divergence.Compare(theirs, z, func(yield func(*zone.Zone) bool) {
 		for _, serial := range serials {
 			if version := pr.loadVersion(z, serial); version != nil && !yield(version) {
 				return
 			}
 		}
 	})
-	mayBeOurs := behind && c.Origin != copies.Foreign && pr.store.DB != nil && !pr.store.DB.Rebuilt()
-	if contents == copies.Different && mayBeOurs && !pr.remembersSerial(z, c.Serial, madeHere) {
-		return nil, copies.Unreadable // it may be a version that we have forgotten
+	mayBeOurs := behind && c.Origin != divergence.Foreign && pr.store.DB != nil && !pr.store.DB.Rebuilt()
+	if contents == divergence.Different && mayBeOurs && !pr.remembersSerial(z, c.Serial, madeHere) {
+		return nil, divergence.Unreadable // it may be a version that we have forgotten
 	}
 	return theirs, contents
 }

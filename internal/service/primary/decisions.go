@@ -11,7 +11,7 @@ import (
 	"geodns/internal/dns/zone"
 	"geodns/internal/steer"
 	"geodns/internal/transfer"
-	"geodns/internal/transfer/copies"
+	"geodns/internal/transfer/divergence"
 	"geodns/internal/transfer/failoverreport"
 	"geodns/internal/transfer/fetch"
 	"geodns/internal/transfer/notify"
@@ -79,7 +79,7 @@ func (pr *Primary) adoptGathered(apex wire.Domain, serial uint32, records []wire
 // a serial that the secondary already has, and never be transferred, or replace a version that is ahead.
 func (pr *Primary) judgeBriefedSerial(apex wire.Domain, from netip.AddrPort, serial uint32) {
 	if z := pr.Publisher.Serving(apex); z != nil && serial != 0 && (pr.store.New || wire.NewerSerial(serial, z.Serial())) {
-		pr.judgeSighting(apex, copies.Sighting{Peer: from, Serial: serial})
+		pr.judgeSighting(apex, divergence.Sighting{Peer: from, Serial: serial})
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
 	"geodns/internal/transfer/converge"
-	"geodns/internal/transfer/copies"
+	"geodns/internal/transfer/divergence"
 	"geodns/internal/transfer/fetch"
 )
 
@@ -43,7 +43,7 @@ func differing(peers []control.Peer) (list []problem.Problem) {
 // abandonedWarnings lists the secondaries that got a version here which has lost to another primary's. That primary
 // sees only their serials, so it cannot tell.
 func (pr *Primary) abandonedWarnings() (list []problem.Problem) {
-	for apex, deliveries := range collect(pr.ledger, (*copies.Ledger).Abandoned) {
+	for apex, deliveries := range collect(pr.ledger, (*divergence.Ledger).Abandoned) {
 		z, name := pr.Publisher.Serving(apex), apex.String()
 		for _, d := range deliveries {
 			listed := slices.ContainsFunc(pr.outsidePeers(apex), func(p converge.Peer) bool { return p.Addr.Addr() == d.To })

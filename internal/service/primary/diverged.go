@@ -7,7 +7,7 @@ import (
 	"geodns/internal/base/problem"
 	"geodns/internal/change/publish"
 	"geodns/internal/dns/wire"
-	"geodns/internal/transfer/copies"
+	"geodns/internal/transfer/divergence"
 )
 
 // A store that was lost or restored from a backup lacks versions that secondaries have. A zone has
@@ -34,7 +34,7 @@ func (pr *Primary) reviewDivergence(apex wire.Domain) {
 	if !pr.diverged.serial(apex).ok || pr.Settings.Secondary(apex) || !pr.HasZone(apex) {
 		return
 	}
-	if len(pr.peersUnless(apex, pr.outsidePeers(apex), copies.Copy.IsSafe)) == 0 {
+	if len(pr.peersUnless(apex, pr.outsidePeers(apex), divergence.Copy.IsSafe)) == 0 {
 		pr.diverged.Clear(apex)
 		pr.Publisher.State.Refresh()
 		pr.Files.Retry(apex)
@@ -51,8 +51,8 @@ func (pr *Primary) reviewDivergences() {
 func (pr *Primary) divergedRemedy(apex wire.Domain, serial uint32) string {
 	name := apex.String()
 	var peer netip.AddrPort
-	for _, c := range pr.ledger.selectCopies(apex, func(c copies.Copy) bool { return c.Serial == serial }) {
-		if c.Origin == copies.Foreign || !peer.IsValid() {
+	for _, c := range pr.ledger.selectCopies(apex, func(c divergence.Copy) bool { return c.Serial == serial }) {
+		if c.Origin == divergence.Foreign || !peer.IsValid() {
 			peer = c.Peer
 		}
 	}
@@ -121,8 +121,8 @@ func (pr *Primary) divergedProblems() (list []problem.Problem) {
 
 // equalSerialWarnings lists the copies that may differ under our serial, and cause no divergence.
 func (pr *Primary) equalSerialWarnings() (list []problem.Problem) {
-	isStale := func(c copies.Copy) bool { return c.Stale }
-	for apex, all := range collect(pr.ledger, func(x *copies.Ledger) []copies.Copy { return x.Select(isStale) }) {
+	isStale := func(c divergence.Copy) bool { return c.Stale }
+	for apex, all := range collect(pr.ledger, func(x *divergence.Ledger) []divergence.Copy { return x.Select(isStale) }) {
 		z, name := pr.Publisher.Serving(apex), apex.String()
 		for _, c := range all {
 			if z == nil || c.Serial != z.Serial() || pr.diverged.serial(apex).ok || !pr.Settings.Zones().Zone(apex).Notifies(c.Peer) {

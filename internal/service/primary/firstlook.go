@@ -11,7 +11,7 @@ import (
 	"geodns/internal/base/due"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
-	"geodns/internal/transfer/copies"
+	"geodns/internal/transfer/divergence"
 	"geodns/internal/transfer/notify"
 )
 
@@ -33,16 +33,16 @@ func (pr *Primary) BeforeTransfer(z *zone.Zone, to netip.Addr, key string, has *
 	peers := pr.outsidePeers(apex)
 	atAddress := slices.DeleteFunc(slices.Clone(peers), func(p notify.Peer) bool { return member || p.Addr.Addr() != to })
 	var madeHere, firstRelay bool
-	pr.ledger.edit(apex, func(x *copies.Ledger) {
+	pr.ledger.edit(apex, func(x *divergence.Ledger) {
 		madeHere = x.IsMadeHere(z.Serial())
-		firstRelay = x.Start == copies.NewZone && !x.HasRelayed()
+		firstRelay = x.Start == divergence.NewZone && !x.HasRelayed()
 	})
 	if member && !firstRelay { // a silent secondary must not delay the members
-		peers = pr.peersUnless(apex, peers, func(c copies.Copy) bool { return !isSuspect(c) || wire.NewerSerial(c.Serial, z.Serial()) })
+		peers = pr.peersUnless(apex, peers, func(c divergence.Copy) bool { return !isSuspect(c) || wire.NewerSerial(c.Serial, z.Serial()) })
 	}
 	if len(pr.unheard(apex, peers)) > 0 && (madeHere || pr.store.StoresUpdates(apex)) {
 		if has != nil && len(atAddress) == 1 && len(pr.unheard(apex, atAddress)) > 0 {
-			pr.judgeSighting(apex, copies.Sighting{Peer: atAddress[0].Addr, Serial: *has})
+			pr.judgeSighting(apex, divergence.Sighting{Peer: atAddress[0].Addr, Serial: *has})
 		}
 		pr.askUnheard(apex, peers, to)
 	}
@@ -50,21 +50,21 @@ func (pr *Primary) BeforeTransfer(z *zone.Zone, to netip.Addr, key string, has *
 		return false // it gets only the SOA
 	}
 	shared := !member && (pr.Settings.Secondary(apex) || (pr.Members != nil && pr.Members.AllFollow()))
-	pr.ledger.edit(apex, func(x *copies.Ledger) {
+	pr.ledger.edit(apex, func(x *divergence.Ledger) {
 		x.Relay(z.Serial())
 		ours = member || x.RecordTransfer(z, to, has, shared)
 	})
-	if !member && pr.ledger.selectCopies(apex, func(c copies.Copy) bool { return c.Origin == copies.Foreign }) != nil {
+	if !member && pr.ledger.selectCopies(apex, func(c divergence.Copy) bool { return c.Origin == divergence.Foreign }) != nil {
 		pr.lookAgain(apex) // the operator may be repairing a secondary
 	}
 	return ours
 }
 
-func isSuspect(c copies.Copy) bool { return c.Pending && c.Origin == copies.Foreign }
+func isSuspect(c divergence.Copy) bool { return c.Pending && c.Origin == divergence.Foreign }
 
 // WasSentWhole implements transfer.Zones.
 func (pr *Primary) WasSentWhole(z *zone.Zone, to netip.Addr, serial uint32) (sent bool) {
-	pr.ledger.edit(z.Domain(), func(x *copies.Ledger) { sent = x.WasSentWhole(z, to, serial) })
+	pr.ledger.edit(z.Domain(), func(x *divergence.Ledger) { sent = x.WasSentWhole(z, to, serial) })
 	return sent
 }
 
@@ -72,8 +72,8 @@ func (pr *Primary) WasSentWhole(z *zone.Zone, to netip.Addr, serial uint32) (sen
 // updates wait only for the verdicts on foreign serials.
 func (pr *Primary) lookBeforeUpdate(apex wire.Domain) {
 	first := !pr.zones.Edit(apex, func(z *zoneState) { z.updated = true }).updated
-	pr.ledger.edit(apex, func(x *copies.Ledger) { first = first && x.Start != copies.Inherited })
-	peers := pr.peersUnless(apex, pr.outsidePeers(apex), func(c copies.Copy) bool { return !first && !isSuspect(c) })
+	pr.ledger.edit(apex, func(x *divergence.Ledger) { first = first && x.Start != divergence.Inherited })
+	peers := pr.peersUnless(apex, pr.outsidePeers(apex), func(c divergence.Copy) bool { return !first && !isSuspect(c) })
 	pr.askUnheard(apex, peers, netip.Addr{})
 }
 
@@ -98,11 +98,11 @@ func (pr *Primary) findOutsidePeer(apex wire.Domain, addr netip.AddrPort) (notif
 
 // unheard includes the secondaries without a copy, because one that is still loading its copy gives the same answer.
 func (pr *Primary) unheard(apex wire.Domain, peers []notify.Peer) []notify.Peer {
-	return pr.peersUnless(apex, peers, copies.Copy.IsJudged)
+	return pr.peersUnless(apex, peers, divergence.Copy.IsJudged)
 }
 
-func (pr *Primary) peersUnless(apex wire.Domain, peers []notify.Peer, omit func(copies.Copy) bool) (list []notify.Peer) {
-	pr.ledger.edit(apex, func(x *copies.Ledger) {
+func (pr *Primary) peersUnless(apex wire.Domain, peers []notify.Peer, omit func(divergence.Copy) bool) (list []notify.Peer) {
+	pr.ledger.edit(apex, func(x *divergence.Ledger) {
 		list = slices.DeleteFunc(slices.Clone(peers), func(p notify.Peer) bool { return omit(*x.CopyAt(p.Addr)) })
 	})
 	return list
@@ -123,7 +123,7 @@ func (pr *Primary) askUnheard(apex wire.Domain, peers []notify.Peer, client neti
 			if !hasAnswered(err) {
 				pr.failedLooks.add(look)
 			}
-			pr.recordAnswer(apex, copies.Sighting{Peer: p.Addr}, seen, err)
+			pr.recordAnswer(apex, divergence.Sighting{Peer: p.Addr}, seen, err)
 		})
 	}
 	asking.Wait()

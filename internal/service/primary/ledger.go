@@ -6,20 +6,20 @@ import (
 	"sync"
 
 	"geodns/internal/dns/wire"
-	"geodns/internal/transfer/copies"
+	"geodns/internal/transfer/divergence"
 )
 
-// ledgers holds the copies.Ledger of each zone.
+// ledgers holds the divergence.Ledger of each zone.
 type ledgers struct {
 	mu    sync.Mutex
 	zones map[wire.Domain]*zoneLedger // by apex
 	// kept is what the last clean stop has saved, by the zone's name, or nil. See persist.Store.KeepSent.
-	kept     map[string]copies.Kept
+	kept     map[string]divergence.Kept
 	complete bool
 }
 
 type zoneLedger struct {
-	copies.Ledger
+	divergence.Ledger
 	// judging is held while a copy is read and judged, so that transfers and updates can wait for the outcome.
 	judging sync.Mutex
 	// passing is held while replaced copies are reported, so that no such warning follows its confirmation.
@@ -43,7 +43,7 @@ func (l *ledgers) find(apex wire.Domain) *zoneLedger {
 		x = &zoneLedger{}
 		// An incomplete file may be older than the zone, and then says nothing about it.
 		if kept, ok := l.kept[apex.String()]; ok || l.complete {
-			x.Ledger = copies.Resume(kept, l.complete)
+			x.Ledger = divergence.Resume(kept, l.complete)
 		}
 		l.zones[apex] = x
 	}
@@ -51,20 +51,20 @@ func (l *ledgers) find(apex wire.Domain) *zoneLedger {
 }
 
 // edit calls f with a zone's ledger. f must not block.
-func (l *ledgers) edit(apex wire.Domain, f func(*copies.Ledger)) {
+func (l *ledgers) edit(apex wire.Domain, f func(*divergence.Ledger)) {
 	x := l.find(apex)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	f(&x.Ledger)
 }
 
-func (l *ledgers) selectCopies(apex wire.Domain, wanted func(copies.Copy) bool) (list []copies.Copy) {
-	l.edit(apex, func(x *copies.Ledger) { list = x.Select(wanted) })
+func (l *ledgers) selectCopies(apex wire.Domain, wanted func(divergence.Copy) bool) (list []divergence.Copy) {
+	l.edit(apex, func(x *divergence.Ledger) { list = x.Select(wanted) })
 	return list
 }
 
 // collect returns the lists that are not empty, by apex.
-func collect[T any](l *ledgers, list func(*copies.Ledger) []T) map[wire.Domain][]T {
+func collect[T any](l *ledgers, list func(*divergence.Ledger) []T) map[wire.Domain][]T {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	all := map[wire.Domain][]T{}
@@ -78,7 +78,7 @@ func collect[T any](l *ledgers, list func(*copies.Ledger) []T) map[wire.Domain][
 
 // encodeLedgers returns the argument of newLedgers for the next start.
 func (pr *Primary) encodeLedgers() json.RawMessage {
-	all := map[string]copies.Kept{}
+	all := map[string]divergence.Kept{}
 	for apex := range pr.World.Load().Apexes {
 		var listed []netip.AddrPort
 		for _, p := range pr.outsidePeers(apex) {
@@ -86,7 +86,7 @@ func (pr *Primary) encodeLedgers() json.RawMessage {
 				listed = append(listed, p.Addr)
 			}
 		}
-		pr.ledger.edit(apex, func(x *copies.Ledger) {
+		pr.ledger.edit(apex, func(x *divergence.Ledger) {
 			if kept := x.Keep(listed...); len(kept.Sent)+len(kept.Followers)+len(kept.Known) > 0 {
 				all[apex.String()] = kept
 			}

@@ -1,7 +1,7 @@
 // Package primary owns this server's dealings with its secondaries and with clients that send
 // updates: NOTIFY, watching serials, the catalog, and recovery when a secondary knows more.
 //
-// Package copies has the rules for a secondary whose copy may come from another history.
+// Package divergence has the rules for a secondary whose copy may come from another history.
 //
 // A returning server fetches a failoverreport.Briefing from its peers, with failback timers, ramps and
 // drains. Drains count only from a copy that is newer than the stored version.
@@ -33,7 +33,7 @@ import (
 	"geodns/internal/steer"
 	"geodns/internal/transfer"
 	"geodns/internal/transfer/converge"
-	"geodns/internal/transfer/copies"
+	"geodns/internal/transfer/divergence"
 	"geodns/internal/transfer/fetch"
 	"geodns/internal/transfer/notify"
 	"geodns/internal/transfer/send"
@@ -203,7 +203,7 @@ func (pr *Primary) Watcher() *converge.Watcher { return pr.watcher }
 func (pr *Primary) Served(z *zone.Zone) {
 	moves := pr.moves.Load()
 	behind := pr.recordVersion(z)
-	if pr.ledger.selectCopies(z.Domain(), func(c copies.Copy) bool { return isSuspect(c) && !pr.isMember(c.Peer) }) != nil {
+	if pr.ledger.selectCopies(z.Domain(), func(c divergence.Copy) bool { return isSuspect(c) && !pr.isMember(c.Peer) }) != nil {
 		pr.lookAgain(z.Domain()) // this version may change the verdict
 	}
 	pr.announce(z)
@@ -244,7 +244,7 @@ func (pr *Primary) Poll(ctx context.Context, p converge.Peer, apex wire.Domain) 
 	if hasAnswered(err) {
 		pr.failedLooks.forgetPeer(p.Addr)
 	}
-	pr.recordAnswer(apex, copies.Sighting{Peer: p.Addr, Polled: true}, seen, err)
+	pr.recordAnswer(apex, divergence.Sighting{Peer: p.Addr, Polled: true}, seen, err)
 	return seen, err
 }
 

@@ -10,7 +10,7 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/service/persist"
-	"geodns/internal/transfer/copies"
+	"geodns/internal/transfer/divergence"
 )
 
 // This file warns that a secondary's version was overwritten. The warning is stored, because no secondary may still show its cause.
@@ -32,10 +32,10 @@ func (pr *Primary) passCopies(z *zone.Zone) (wasBehind bool) {
 	passing := &pr.ledger.find(z.Domain()).passing
 	passing.Lock()
 	defer passing.Unlock()
-	var replaced []copies.Copy
-	pr.ledger.edit(z.Domain(), func(x *copies.Ledger) { replaced, wasBehind = x.Pass(z.Serial()) })
+	var replaced []divergence.Copy
+	pr.ledger.edit(z.Domain(), func(x *divergence.Ledger) { replaced, wasBehind = x.Pass(z.Serial()) })
 	for _, c := range replaced {
-		if c.Stale && c.Summary == (copies.Summary{}) && !pr.store.StoresUpdates(z.Domain()) {
+		if c.Stale && c.Summary == (divergence.Summary{}) && !pr.store.StoresUpdates(z.Domain()) {
 			continue // it was not read and not ahead, and the files have all records
 		}
 		if !pr.saved.settleIfServed(z, c) && pr.Settings.Zones().Zone(z.Domain()).Notifies(c.Peer) {
@@ -47,7 +47,7 @@ func (pr *Primary) passCopies(z *zone.Zone) (wasBehind bool) {
 
 // Overtook implements publish.Secondaries. It reports only a member's version, and leaves the others to passCopies.
 func (pr *Primary) Overtook(apex wire.Domain, theirs, ours uint32) {
-	if pr.ledger.selectCopies(apex, func(c copies.Copy) bool { return c.Serial == theirs && pr.isMember(c.Peer) }) != nil {
+	if pr.ledger.selectCopies(apex, func(c divergence.Copy) bool { return c.Serial == theirs && pr.isMember(c.Peer) }) != nil {
 		pr.reportReplaced(apex, theirs, ours)
 	}
 }
@@ -76,9 +76,9 @@ func (pr *Primary) AcceptZone(apex wire.Domain) {
 	entry := pr.ledger.find(apex)
 	entry.judging.Lock()
 	defer entry.judging.Unlock()
-	var givenUp []copies.Copy
+	var givenUp []divergence.Copy
 	entry.passing.Lock()
-	pr.ledger.edit(apex, func(x *copies.Ledger) { givenUp = x.GiveUp() })
+	pr.ledger.edit(apex, func(x *divergence.Ledger) { givenUp = x.GiveUp() })
 	pr.replaced.Clear(apex)
 	entry.passing.Unlock()
 	if theirs := pr.diverged.serial(apex); theirs.ok {

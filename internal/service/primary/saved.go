@@ -22,7 +22,7 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
-	"geodns/internal/transfer/copies"
+	"geodns/internal/transfer/divergence"
 )
 
 // savedCopies owns the files with the secondaries' copies whose records this server lacks. A file causes a warning
@@ -40,7 +40,7 @@ const (
 )
 
 // nameCopy returns the same name for the equal copies of several secondaries.
-func nameCopy(apex wire.Domain, serial uint32, s copies.Summary) string {
+func nameCopy(apex wire.Domain, serial uint32, s divergence.Summary) string {
 	return fmt.Sprintf("%sserial-%d.%016x.zone", url.PathEscape(apex.String()), serial, s.Hash())
 }
 
@@ -59,7 +59,7 @@ func listCopies(dir string) map[wire.Domain][]string {
 }
 
 // save writes a copy, unless the operator has already given it up.
-func (sc savedCopies) save(theirs *zone.Zone, c copies.Copy, s copies.Summary) (givenUp bool) {
+func (sc savedCopies) save(theirs *zone.Zone, c divergence.Copy, s divergence.Summary) (givenUp bool) {
 	if sc.dir == "" {
 		return false
 	}
@@ -109,8 +109,8 @@ func (sc savedCopies) settle(name wire.Domain, paths ...string) {
 }
 
 // settleIfServed reports whether z has the records of a copy that was different, and then deletes the copy's file.
-func (sc savedCopies) settleIfServed(z *zone.Zone, c copies.Copy) bool {
-	served := c.Summary != copies.Summary{} && c.Summary.CompareWith(z) != copies.Different
+func (sc savedCopies) settleIfServed(z *zone.Zone, c divergence.Copy) bool {
+	served := c.Summary != divergence.Summary{} && c.Summary.CompareWith(z) != divergence.Different
 	if served && sc.dir != "" {
 		_ = os.Remove(filepath.Join(sc.dir, nameCopy(z.Domain(), c.Serial, c.Summary))) // the operator may have deleted it
 	}

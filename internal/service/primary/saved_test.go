@@ -11,7 +11,7 @@ import (
 
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
-	"geodns/internal/transfer/copies"
+	"geodns/internal/transfer/divergence"
 )
 
 func TestSavedCopiesAreBounded(t *testing.T) {
@@ -19,8 +19,8 @@ func TestSavedCopiesAreBounded(t *testing.T) {
 	sc := savedCopies{log: slog.New(slog.DiscardHandler), dir: t.TempDir(), write: func(io.Writer, *zone.Zone) error { return nil }}
 	var paths []string
 	for serial := range uint32(9) {
-		sc.save(pr.Publisher.Serving(apex), copies.Copy{Sighting: copies.Sighting{Serial: serial}}, copies.Summary{})
-		paths = append(paths, filepath.Join(sc.dir, nameCopy(apex, serial, copies.Summary{})))
+		sc.save(pr.Publisher.Serving(apex), divergence.Copy{Sighting: divergence.Sighting{Serial: serial}}, divergence.Summary{})
+		paths = append(paths, filepath.Join(sc.dir, nameCopy(apex, serial, divergence.Summary{})))
 		if err := os.Chtimes(paths[serial], time.Time{}, time.Unix(1+int64(serial), 0)); err != nil {
 			t.Fatal(err)
 		}

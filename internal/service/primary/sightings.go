@@ -8,28 +8,28 @@ import (
 	"geodns/internal/dns/lineage"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
-	"geodns/internal/transfer/copies"
+	"geodns/internal/transfer/divergence"
 	"geodns/internal/transfer/fetch"
 	"geodns/internal/transfer/notify"
 )
 
-// This file gathers the facts for package copies, and carries out its verdicts.
+// This file gathers the facts for package divergence, and carries out its verdicts.
 
 // Numbered implements publish.Secondaries. It notes what the store had before a zone's first version.
 func (pr *Primary) Numbered(z *zone.Zone) {
 	b := pr.findBeginning(z.Domain())
-	pr.ledger.edit(z.Domain(), func(x *copies.Ledger) {
-		if b.Start == copies.NewZone {
-			*x = copies.Ledger{}
+	pr.ledger.edit(z.Domain(), func(x *divergence.Ledger) {
+		if b.Start == divergence.NewZone {
+			*x = divergence.Ledger{}
 		}
-		if x.Start == copies.NotStarted {
+		if x.Start == divergence.NotStarted {
 			x.Beginning = b
 		}
 	})
 }
 
-func (pr *Primary) findBeginning(apex wire.Domain) copies.Beginning {
-	b := copies.Beginning{Start: copies.Stored}
+func (pr *Primary) findBeginning(apex wire.Domain) divergence.Beginning {
+	b := divergence.Beginning{Start: divergence.Stored}
 	removed := false
 	if z := pr.Publisher.Serving(apex); z != nil {
 		b.Base, b.HasBase = z.Serial(), true
@@ -44,7 +44,7 @@ func (pr *Primary) findBeginning(apex wire.Domain) copies.Beginning {
 		removed = !info.Removed.IsZero()
 	}
 	if !b.HasBase || removed {
-		b.Start = copies.NewZone
+		b.Start = divergence.NewZone
 		b.Moved = pr.Serving.Load() || !pr.store.New
 	}
 	return b
@@ -57,27 +57,27 @@ func (pr *Primary) recordVersion(z *zone.Zone) (wasBehind bool) {
 	if !pr.Settings.Secondary(apex) {
 		return pr.passCopies(z) || pr.diverged.serial(apex).ok
 	}
-	start := copies.Inherited
+	start := divergence.Inherited
 	if self := pr.Settings.Config().Fleet.Self; self != "" && lineage.Of(z).Primary == self {
-		start = copies.Stored
+		start = divergence.Stored
 	}
 	for _, c := range pr.ledger.selectCopies(apex, isAtRisk) {
 		pr.saved.settleIfServed(z, c) // it was the successor's version
 	}
-	pr.ledger.edit(apex, func(x *copies.Ledger) { x.Follow(z, start) })
+	pr.ledger.edit(apex, func(x *divergence.Ledger) { x.Follow(z, start) })
 	if pr.diverged.serial(apex) == (optionalSerial{z.Serial(), true}) {
 		pr.diverged.Clear(apex) // another server had the missing version
 	}
 	return false
 }
 
-func isAtRisk(c copies.Copy) bool { return c.AtRisk }
+func isAtRisk(c divergence.Copy) bool { return c.AtRisk }
 
 // hasAnswered takes the error of an SOA query. A secondary without a copy refuses that query.
 func hasAnswered(err error) bool { return err == nil || fetch.CauseOf(err) == fetch.Denied }
 
 // recordAnswer handles the result of an SOA query to a secondary.
-func (pr *Primary) recordAnswer(apex wire.Domain, s copies.Sighting, seen fetch.SOAResult, err error) {
+func (pr *Primary) recordAnswer(apex wire.Domain, s divergence.Sighting, seen fetch.SOAResult, err error) {
 	switch {
 	case pr.Settings.GuardFor(s.Peer) != nil: // only the zone's data name it
 	case err == nil:
@@ -85,12 +85,12 @@ func (pr *Primary) recordAnswer(apex wire.Domain, s copies.Sighting, seen fetch.
 		s.SameDigest = seen.Match == fetch.Same
 		pr.judgeSighting(apex, s)
 	case hasAnswered(err):
-		pr.ledger.edit(apex, func(x *copies.Ledger) { x.SeeEmpty(s.Peer) })
+		pr.ledger.edit(apex, func(x *divergence.Ledger) { x.SeeEmpty(s.Peer) })
 	}
 }
 
 // judgeSighting records a secondary's serial, and acts on it.
-func (pr *Primary) judgeSighting(apex wire.Domain, s copies.Sighting) {
+func (pr *Primary) judgeSighting(apex wire.Domain, s divergence.Sighting) {
 	if pr.isMember(s.Peer) {
 		pr.recordSighting(apex, s) // members compare their histories; see package role
 		return
@@ -111,83 +111,83 @@ func (pr *Primary) judgeSighting(apex wire.Domain, s copies.Sighting) {
 }
 
 // recordSighting returns the served version and the secondary's copy, or nothing if this server does not judge the zone.
-func (pr *Primary) recordSighting(apex wire.Domain, s copies.Sighting) (z *zone.Zone, c copies.Copy) {
+func (pr *Primary) recordSighting(apex wire.Domain, s divergence.Sighting) (z *zone.Zone, c divergence.Copy) {
 	z = pr.Publisher.Serving(apex)
 	if z == nil || pr.Settings.Secondary(apex) || pr.Paused.Load() {
 		return nil, c // during an upgrade, a transfer can outlast the store
 	}
 	s.Diverged = pr.diverged.serial(apex) == optionalSerial{s.Serial, true}
-	pr.ledger.edit(apex, func(x *copies.Ledger) { c = x.See(s, z.Serial(), pr.isAlone()) })
+	pr.ledger.edit(apex, func(x *divergence.Ledger) { c = x.See(s, z.Serial(), pr.isAlone()) })
 	return z, c
 }
 
-func (pr *Primary) gatherFacts(z *zone.Zone, c copies.Copy) (f copies.Facts) {
+func (pr *Primary) gatherFacts(z *zone.Zone, c divergence.Copy) (f divergence.Facts) {
 	apex := z.Domain()
 	pr.Publisher.Storage.WaitStored(apex) // the baseline must be that of z
-	s := copies.Setting{
+	s := divergence.Setting{
 		Dynamic: pr.store.StoresUpdates(apex), FixedSerial: pr.hasFixedSerial(z), Catalog: pr.isCatalog(apex),
 		NewStore: pr.store.New, Fenced: pr.isFenced(z, c.Serial),
 		Granted: pr.store.DB != nil && pr.Settings.Zones().Zone(apex).Updates != nil,
 	}
-	pr.ledger.edit(apex, func(x *copies.Ledger) { f = x.Facts(c, z.Serial(), s) })
+	pr.ledger.edit(apex, func(x *divergence.Ledger) { f = x.Facts(c, z.Serial(), s) })
 	if marked := pr.passable.serial(apex); marked.ok && !wire.NewerSerial(c.Serial, marked.n) {
-		f.Standing = max(f.Standing, copies.Following)
+		f.Standing = max(f.Standing, divergence.Following)
 	} else if !pr.atStart.Any.Notifies(c.Peer) {
-		f.Standing = max(f.Standing, copies.MovedIn)
+		f.Standing = max(f.Standing, divergence.MovedIn)
 	}
 	if pr.store.DB == nil && f.FixedSerial {
-		f.Origin = min(f.Origin, copies.Doubtful) // without a store, every restart would report the zone
+		f.Origin = min(f.Origin, divergence.Doubtful) // without a store, every restart would report the zone
 	}
 	return f
 }
 
 // judgeCopy reads a copy if necessary, and carries out the verdict.
-func (pr *Primary) judgeCopy(z *zone.Zone, c copies.Copy, f copies.Facts) {
+func (pr *Primary) judgeCopy(z *zone.Zone, c divergence.Copy, f divergence.Facts) {
 	apex := z.Domain()
 	// Until this server writes, it may yet get the copy's version from a member. Only a refusal cannot wait for that.
 	final := pr.Settings.Role().Phase.Writes()
 	if !final {
 		pr.lookAgain(apex)
 	}
-	if !final && (!f.Dynamic || f.Origin != copies.Foreign) {
+	if !final && (!f.Dynamic || f.Origin != divergence.Foreign) {
 		return
 	}
 	var theirs *zone.Zone
 	if f.NeedsContents() {
 		theirs, f.Contents = pr.readCopy(z, c)
-		if z = pr.Publisher.Serving(apex); z == nil || f.Contents == copies.Unread || pr.Settings.Secondary(apex) {
+		if z = pr.Publisher.Serving(apex); z == nil || f.Contents == divergence.Unread || pr.Settings.Secondary(apex) {
 			return
 		}
 		f.Lead = int32(c.Serial - z.Serial()) // an edit does not wait for the transfer
 	}
-	var summary copies.Summary
-	if final && f.Contents == copies.Different && !f.Catalog {
-		summary = copies.Summarise(theirs, z)
+	var summary divergence.Summary
+	if final && f.Contents == divergence.Different && !f.Catalog {
+		summary = divergence.Summarise(theirs, z)
 		if givenUp := pr.saved.save(theirs, c, summary); givenUp {
-			f.Contents = copies.Equivalent
+			f.Contents = divergence.Equivalent
 		}
 	}
-	switch v := copies.Decide(f); {
-	case v == copies.Diverge:
+	switch v := divergence.Decide(f); {
+	case v == divergence.Diverge:
 		pr.diverge(apex, c.Peer, c.Serial)
 	case !final:
-	case v == copies.PassNow:
+	case v == divergence.PassNow:
 		final = pr.passNow(apex, c)
 	case f.Lead > 0:
 		pr.logAhead(apex, c.Peer, c.Serial)
-		if f.Dynamic && f.IsAtRisk() && f.Standing < copies.Following && !pr.diverged.serial(apex).ok {
+		if f.Dynamic && f.IsAtRisk() && f.Standing < divergence.Following && !pr.diverged.serial(apex).ok {
 			pr.passable.raiseTo(apex, c.Serial) // or the next start could take the store for a restored one
 		}
 	}
 	if z = pr.Publisher.Serving(apex); final && z != nil {
-		pr.ledger.edit(apex, func(x *copies.Ledger) { x.Settle(c.Peer, f, summary) })
+		pr.ledger.edit(apex, func(x *divergence.Ledger) { x.Settle(c.Peer, f, summary) })
 		if !wire.NewerSerial(c.Serial, z.Serial()) && pr.passCopies(z) {
 			pr.Publisher.State.Refresh()
 		}
 	}
 }
 
-func (pr *Primary) passNow(apex wire.Domain, c copies.Copy) (done bool) {
+func (pr *Primary) passNow(apex wire.Domain, c divergence.Copy) (done bool) {
 	if pr.isCatalog(apex) {
 		pr.Catalog.mu.Lock()
 		defer pr.Catalog.mu.Unlock()

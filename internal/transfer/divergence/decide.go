@@ -1,4 +1,4 @@
-// Package copies decides what a primary does about a secondary's copy that it may not have sent, as after a move or
+// Package divergence decides what a primary does about a secondary's copy that it may not have sent, as after a move or
 // a restore. It has no I/O and no clock.
 //
 // There is one rule: a copy is read before a change is refused for it, or a loss is reported. If its records are those
@@ -7,7 +7,7 @@
 //
 // For each serial that a secondary shows, the caller runs Ledger.See, Ledger.Facts, Compare if Facts.NeedsContents
 // says so, Decide and Ledger.Settle. Ledger.Pass then tells which copies a new version replaces.
-package copies
+package divergence
 
 // Origin is what a copy's serial says about where the copy came from.
 type Origin uint8
