@@ -11,7 +11,7 @@ import (
 
 	"geodns/internal/base/machine"
 	"geodns/internal/base/plain"
-	"geodns/internal/cluster/rollcall"
+	"geodns/internal/cluster/natidentity"
 	"geodns/internal/config"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/server"
@@ -80,8 +80,8 @@ func (c *configCheck) ownName(cfg *config.Config, isServer bool) (name string, o
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), rollCallWait)
 	defer cancel()
-	name, err := rollcall.Ask(ctx, &cfg.Fleet)
-	if errors.Is(err, rollcall.ErrNoAnswer) { // otherwise the port is in use, probably by the running server
+	name, err := natidentity.Ask(ctx, &cfg.Fleet)
+	if errors.Is(err, natidentity.ErrNoAnswer) { // otherwise the port is in use, probably by the running server
 		c.fail("fleet.servers", fmt.Sprintf("the server would not start: %v, and %v; %s", unknown, err, cfg.NameRemedy()))
 	}
 	return name, err == nil

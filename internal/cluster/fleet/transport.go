@@ -16,7 +16,7 @@ import (
 	"geodns/internal/base/due"
 	"geodns/internal/base/handover"
 	"geodns/internal/base/limit"
-	"geodns/internal/cluster/rollcall"
+	"geodns/internal/cluster/natidentity"
 	"geodns/internal/config"
 
 	"github.com/hashicorp/memberlist"
@@ -148,8 +148,8 @@ func (t *transport) readPackets() {
 			continue
 		}
 		t.received.Add(uint64(n))
-		if rollcall.IsCall(buf[:n]) {
-			if !rollcall.Repeat(t.members.Load(), buf[:n], t.udp.WriteToUDPAddrPort) {
+		if natidentity.IsCall(buf[:n]) {
+			if !natidentity.Repeat(t.members.Load(), buf[:n], t.udp.WriteToUDPAddrPort) {
 				t.problems.reject(wrongKey, from.String())
 			}
 			continue

@@ -12,7 +12,7 @@ import (
 
 	"geodns/internal/base/atomicfile"
 	"geodns/internal/base/machine"
-	"geodns/internal/cluster/rollcall"
+	"geodns/internal/cluster/natidentity"
 	"geodns/internal/config"
 )
 
@@ -59,7 +59,7 @@ func ownName(ctx context.Context, cfg *config.Config, name string, log *slog.Log
 		ctx, cancel := context.WithTimeout(ctx, rollCallWait)
 		defer cancel()
 		var err error
-		if name, err = rollcall.Ask(ctx, &cfg.Fleet); err != nil {
+		if name, err = natidentity.Ask(ctx, &cfg.Fleet); err != nil {
 			return "", fmt.Errorf("%w, and %w; %s", unknown, err, cfg.NameRemedy())
 		}
 	}

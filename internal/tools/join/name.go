@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"geodns/internal/analyze/offline"
-	"geodns/internal/cluster/rollcall"
+	"geodns/internal/cluster/natidentity"
 	"geodns/internal/config"
 	"geodns/internal/tools/pull"
 )
@@ -57,7 +57,7 @@ func (j *Job) identify(ctx context.Context, cfg *config.Config) (string, error) 
 	}
 	ctx, cancel := context.WithTimeout(ctx, rollCallWait)
 	defer cancel()
-	name, err := rollcall.Ask(ctx, &cfg.Fleet)
+	name, err := natidentity.Ask(ctx, &cfg.Fleet)
 	if err != nil {
 		return "", fmt.Errorf("%w, and %w; add this machine to fleet.servers and push, or if it is listed behind NAT, pass --name",
 			unknown, err)

@@ -1,11 +1,11 @@
-// Package rollcall lets a server behind NAT find out which entry of fleet.servers it is.
+// Package natidentity lets a server behind NAT find out which entry of fleet.servers it is.
 //
 // The server sends a call to the fleet address of each entry. A call holds a random token, and the name of the
 // entry that it is sent to. The call that arrives back at the server therefore holds the server's own name.
 // Many NATs do not loop traffic back, so a member that gets a call repeats it to all entries, once.
 //
 // Only a server with the fleet key can make a call, and calls go only to listed addresses.
-package rollcall
+package natidentity
 
 import (
 	"context"
