@@ -11,7 +11,7 @@ import (
 	"geodns/internal/base/trust"
 	"geodns/internal/config"
 	"geodns/internal/control"
-	"geodns/internal/daemon/placing"
+	"geodns/internal/daemon/identity"
 	"geodns/internal/daemon/process"
 	"geodns/internal/service/settings"
 	"geodns/internal/status/overview"
@@ -32,9 +32,9 @@ func (d *instance) configure() (*config.Config, error) {
 	cfg.Fleet.OwnListen = cfg.Fleet.OwnListen || len(d.o.Listen) > 0
 	if d.Settings == nil {
 		log := process.NewLogger(d.o.Stderr, d.o.Terminal, cfg.Log, &d.level) // d.Log needs the finished configuration
-		err = placing.Join(d.shared.ctx, cfg, d.o.Name, log)
+		err = identity.Join(d.shared.ctx, cfg, d.o.Name, log)
 	} else {
-		err = placing.Rejoin(cfg, d.Settings.Config())
+		err = identity.Rejoin(cfg, d.Settings.Config())
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", d.o.Config, err)

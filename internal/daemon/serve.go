@@ -22,7 +22,7 @@ import (
 	"geodns/internal/cluster/standby"
 	"geodns/internal/config"
 	"geodns/internal/control"
-	"geodns/internal/daemon/placing"
+	"geodns/internal/daemon/identity"
 	"geodns/internal/daemon/probing"
 	"geodns/internal/daemon/process"
 	"geodns/internal/server"
@@ -269,7 +269,7 @@ func (d *instance) serve(ctx context.Context) error {
 	d.work.Go(func() { d.admin.Delegations.Run(alive) })
 	d.awaitOtherServer(alive)
 	d.runWhen(func() bool { return d.member.AwaitBuiltIn(alive) }, d.startOver)
-	d.runWhen(func() bool { return placing.AwaitMove(alive, d.Settings.Config, d.store.SaveAll) }, func(ctx context.Context) int {
+	d.runWhen(func() bool { return identity.AwaitMove(alive, d.Settings.Config, d.store.SaveAll) }, func(ctx context.Context) int {
 		d.Log.Info("this machine's addresses have changed: opening the sockets again", "event", "addresses-changed")
 		return d.startOver(ctx)
 	})

@@ -15,7 +15,7 @@ import (
 	"geodns/internal/base/handover"
 	"geodns/internal/cluster/commandrelay"
 	"geodns/internal/control"
-	"geodns/internal/daemon/placing"
+	"geodns/internal/daemon/identity"
 	"geodns/internal/daemon/process"
 	"geodns/internal/server"
 )
@@ -309,7 +309,7 @@ func (d *instance) restartInProcess(sockets *handover.Sockets) error {
 	if err != nil {
 		return err
 	}
-	cfg := placing.Relocated(d.Settings.Config())
+	cfg := identity.Relocated(d.Settings.Config())
 	if cfg == nil {
 		cfg = d.Settings.Config()
 	} else if d.o.Adjust != nil {

@@ -74,7 +74,7 @@ func ListItems() []Item {
 		{File: Notified, Writer: "status/notification", Backup: Omitted, Encoding: "JSON, by receiver and incident; see savedRecord"},
 		{File: Sent, Writer: "service/persist", Backup: Omitted, Encoding: "JSON, with the store's inode and ctime; see sentFile"},
 		{File: Delegations, Writer: "service/delegation", Backup: Copied, Encoding: "JSON; see memory.go"},
-		{File: ServerName, Writer: "daemon/placing", Backup: Omitted, Encoding: "one line with the name"},
+		{File: ServerName, Writer: "daemon/identity", Backup: Omitted, Encoding: "one line with the name"},
 		{File: Withdrawn, Writer: "status/admin", Backup: Omitted, Encoding: "empty; its modification time says since when"},
 		{File: Etcd, Writer: "cluster/builtinetcd", Backup: Unneeded, Encoding: "etcd's own files"},
 		{File: EtcdToken, Writer: "cluster/builtinetcd", Backup: Copied, Encoding: "one line with the token"},

@@ -1,5 +1,5 @@
-// Package placing finds out which entry of fleet.servers this machine is, and where the server can listen for it.
-package placing
+// Package identity finds out which entry of fleet.servers this machine is, and where the server can listen for it.
+package identity
 
 import (
 	"context"
