@@ -15,7 +15,7 @@ import (
 	"geodns/internal/geo"
 	"geodns/internal/geo/builtin"
 	"geodns/internal/geo/country"
-	"geodns/internal/geo/route"
+	"geodns/internal/geo/netdistance"
 	"geodns/internal/geo/towns"
 	"geodns/internal/steer"
 	"geodns/tests/harness/suite"
@@ -58,8 +58,8 @@ func (n *near) choose(r *steer.Rule, a netip.Addr, t *steer.Trace) (site string,
 }
 
 var (
-	network = sync.OnceValue(route.New)
-	routes  sync.Map // point to *route.Site
+	network = sync.OnceValue(netdistance.New)
+	routes  sync.Map // point to *netdistance.Site
 )
 
 // cost is the distance that sites should be ranked by: the great circle for a
@@ -74,7 +74,7 @@ func cost(p *geo.Place, site point) float64 {
 		routes.Store(site, to)
 	}
 	from := network().From(p)
-	return from.Cost(to.(*route.Site))
+	return from.Cost(to.(*netdistance.Site))
 }
 
 // nearestTo finds the nearest site by brute force. It also returns any that are at most a metre

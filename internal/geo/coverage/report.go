@@ -13,8 +13,8 @@ import (
 	"strings"
 
 	"geodns/internal/geo/country"
+	"geodns/internal/geo/netdistance"
 	"geodns/internal/geo/place"
-	"geodns/internal/geo/route"
 	"geodns/internal/geo/towns"
 )
 
@@ -74,8 +74,8 @@ type Choice struct {
 // ForPolicy is like New, but rank, if not nil, orders the sites.
 func ForPolicy(sites []Site, regions Regions, rank func(*place.Place) []Choice) *Report {
 	r := &Report{Sites: slices.Clone(sites)}
-	net := route.New()
-	targets := make([]*route.Site, len(sites))
+	net := netdistance.New()
+	targets := make([]*netdistance.Site, len(sites))
 	for i, s := range sites {
 		targets[i] = net.Site(towns.Point{Lat: s.Lat, Lon: s.Lon})
 		if !s.Unplaced {
@@ -111,7 +111,7 @@ func (r *Report) SetShares(shares map[string]float64) {
 // option is a candidate site for a country.
 type option struct {
 	*Site
-	route.Route
+	netdistance.Route
 	index int
 	cost  float64
 }
@@ -119,8 +119,8 @@ type option struct {
 // survey fills a Report.
 type survey struct {
 	*Report
-	net     *route.Network
-	targets []*route.Site
+	net     *netdistance.Network
+	targets []*netdistance.Site
 	rank    func(*place.Place) []Choice // nil if the routes decide
 }
 
@@ -225,7 +225,7 @@ func (s *survey) chooseByPolicy(p *place.Place) (row Country, sites []int) {
 	return row, sites
 }
 
-func (c *Country) setRoute(way route.Route) {
+func (c *Country) setRoute(way netdistance.Route) {
 	c.Km = 10 * int(math.Round(way.Km/10))
 	c.Via = way.Via
 }
@@ -237,7 +237,7 @@ func doubt(order []option) (kind, why string) {
 	at := towns.Point{Lat: best.Lat, Lon: best.Lon}.Vector()
 	for _, o := range order[1:] {
 		switch {
-		case best.Via == "" && o.Via == "", at.Km(towns.Point{Lat: o.Lat, Lon: o.Lon}.Vector()) < route.MuchFarther:
+		case best.Via == "" && o.Via == "", at.Km(towns.Point{Lat: o.Lat, Lon: o.Lon}.Vector()) < netdistance.MuchFarther:
 			// No cables are involved, or the sites are too close for the choice to matter.
 		case o.cost < 1.1*best.cost:
 			return "close", o.Name + " is almost as close"

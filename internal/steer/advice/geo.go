@@ -8,7 +8,7 @@ import (
 
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/geo/country"
-	"geodns/internal/geo/route"
+	"geodns/internal/geo/netdistance"
 	"geodns/internal/steer"
 	"geodns/internal/steer/ranking"
 )
@@ -21,7 +21,7 @@ const manyUsers = 30
 type survey struct {
 	*policy
 	order  *steer.Ranking
-	routes []*route.Site // nil for a site that has no coordinates or no records
+	routes []*netdistance.Site // nil for a site that has no coordinates or no records
 }
 
 // detour describes a country where many users are sent to a distant site.

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"weak"
 
+	"geodns/internal/geo/netdistance"
 	"geodns/internal/geo/place"
-	"geodns/internal/geo/route"
 	"geodns/internal/geo/towns"
 )
 
@@ -26,13 +26,13 @@ type Rankings struct {
 	load  func() *place.Table
 	table *place.Table
 	base  *place.View
-	net   *route.Network
+	net   *netdistance.Network
 
 	most int // memory limit in bytes; see viewMemory
 	mu   sync.Mutex
 	made map[string]weak.Pointer[Current]
 	// routes caches the country lookup for sites that are in several sets.
-	routes map[towns.Point]*route.Site
+	routes map[towns.Point]*netdistance.Site
 }
 
 // NewRankings returns a Rankings that loads its table on first use, so servers without steering
@@ -60,8 +60,8 @@ func (k *Rankings) ready() {
 		k.base = k.table.ByPlace()
 	}
 	if k.net == nil {
-		k.net = route.New()
-		k.routes = map[towns.Point]*route.Site{}
+		k.net = netdistance.New()
+		k.routes = map[towns.Point]*netdistance.Site{}
 	}
 }
 
@@ -104,7 +104,7 @@ func (k *Rankings) Uncached(sites []Site, overrides []Override, mapped *Mapping)
 
 // newRanking returns a ranking with no precomputed orders. k.mu is held.
 func (k *Rankings) newRanking(sites []Site, overrides []Override, mapped *Mapping) *Ranking {
-	r := &Ranking{Sites: sites, Net: k.net, Routes: make([]*route.Site, len(sites)), Table: k.table, Places: k.base, Mapping: mapped}
+	r := &Ranking{Sites: sites, Net: k.net, Routes: make([]*netdistance.Site, len(sites)), Table: k.table, Places: k.base, Mapping: mapped}
 	r.name(overrides)
 	if len(k.routes) > 4*MaxSites {
 		clear(k.routes) // bound memory use when site locations keep changing

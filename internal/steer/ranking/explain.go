@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"geodns/internal/dns/wire"
+	"geodns/internal/geo/netdistance"
 	"geodns/internal/geo/place"
-	"geodns/internal/geo/route"
 )
 
 // Ranked is one site in a client's ranking.
@@ -22,7 +22,7 @@ type Ranked struct {
 	// Mapped is set if a map decided the rank. Word then names the map and its record.
 	Mapped bool
 	// Route is the route from the client to the site, if both locations are known.
-	Route    route.Route
+	Route    netdistance.Route
 	Measured bool
 }
 

@@ -20,8 +20,8 @@ import (
 	"slices"
 	"strings"
 
+	"geodns/internal/geo/netdistance"
 	"geodns/internal/geo/place"
-	"geodns/internal/geo/route"
 	"geodns/internal/geo/towns"
 )
 
@@ -59,8 +59,8 @@ type Override struct {
 // needs only a lookup.
 type Ranking struct {
 	Sites  []Site
-	Net    *route.Network
-	Routes []*route.Site // by SiteID; nil for a site without a location
+	Net    *netdistance.Network
+	Routes []*netdistance.Site // by SiteID; nil for a site without a location
 	// named indexes sites by tag, so the cost of ranking does not depend on the number of tags.
 	named  map[Selector][]SiteID
 	Table  *place.Table
@@ -160,7 +160,7 @@ func (r *Ranking) name(overrides []Override) {
 // rate appends each site's rank for p to dst, in site order. known is false if no site can be
 // ranked by tag or distance.
 func (r *Ranking) rate(dst []Rank, p *place.Place) (ranks []Rank, known bool) {
-	var from route.From
+	var from netdistance.From
 	if p.Located {
 		from = r.Net.From(p)
 	}

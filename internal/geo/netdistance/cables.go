@@ -1,4 +1,4 @@
-package route
+package netdistance
 
 // These tables are estimates, not measurements. They approximate where major cables land and where
 // providers buy transit. Times are round-trip times in ms. See docs/geo.md for how the tables are

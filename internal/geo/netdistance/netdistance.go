@@ -1,9 +1,9 @@
-// Package route owns the estimation of network distance between clients and sites. Routes are
+// Package netdistance owns the estimation of network distance between clients and sites. Routes are
 // straight lines within a region and follow cables between regions.
 //
 // Invariant: a Network is immutable, and computing a distance does not allocate. The server, check
 // and geo report all rank sites by From.Cost, so their results agree.
-package route
+package netdistance
 
 import (
 	"math"
