@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"geodns/internal/base/egress"
 	"geodns/internal/base/garbage"
-	"geodns/internal/base/guard"
 	"geodns/internal/base/plain"
 	"geodns/internal/config"
 	"geodns/internal/geo"
@@ -141,7 +141,7 @@ func (u *geoUpdate) renew(ctx context.Context, job *download.Job, out io.Writer)
 	ctx, cancel := context.WithTimeout(ctx, u.timeout)
 	defer cancel()
 	job.Force = u.force
-	info, err := job.Run(ctx, &georemote.Client{Guard: guard.New(nil), Proxy: http.ProxyFromEnvironment}, time.Now())
+	info, err := job.Run(ctx, &georemote.Client{Guard: egress.New(nil), Proxy: http.ProxyFromEnvironment}, time.Now())
 	if err == nil {
 		notef(out, "%s\n", job.File+": "+updateText(info, job.Credit))
 	}

@@ -14,7 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"geodns/internal/base/guard"
+	"geodns/internal/base/egress"
 	"geodns/internal/base/plain"
 	"geodns/internal/geo"
 	"geodns/internal/geo/country"
@@ -116,7 +116,7 @@ func (w *geoWhois) servers() error {
 		}
 		allowed = append(allowed, p)
 	}
-	w.client.Remote = &georemote.Client{Guard: guard.New(allowed), Proxy: http.ProxyFromEnvironment}
+	w.client.Remote = &georemote.Client{Guard: egress.New(allowed), Proxy: http.ProxyFromEnvironment}
 	switch u, err := url.Parse(w.bootstrap); {
 	case w.bootstrap == "" && w.client.Server == "":
 		return errors.New("--bootstrap and --server are both empty; set at least one")

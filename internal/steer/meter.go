@@ -153,7 +153,7 @@ func asker(source *Client) uint64 {
 	return source.Hi>>16 | 1<<63
 }
 
-// isLocalResolver is narrower than guard.IsInternal, because 100.64.0.0/10 can also hold a carrier's other customers.
+// isLocalResolver is narrower than egress.IsInternal, because 100.64.0.0/10 can also hold a carrier's other customers.
 func isLocalResolver(a netip.Addr) bool { return a.IsPrivate() || a.IsLoopback() }
 
 // TopNetworks returns the busiest public source networks of a site or node, with approximate answer

@@ -10,7 +10,7 @@ import (
 
 	"geodns/internal/analyze/forecast"
 	"geodns/internal/analyze/querylog"
-	"geodns/internal/base/guard"
+	"geodns/internal/base/egress"
 	"geodns/internal/base/plain"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
@@ -67,7 +67,7 @@ func Undrained(w *world.World, site string, from []string) (notes []string) {
 }
 
 // Local returns a Runner for the zones in w. perSecond reports the server's query rate.
-func Local(l *Loss, w *world.Current, g *guard.Guard, r *steer.Rankings, log *slog.Logger, perSecond func() float64) *Runner {
+func Local(l *Loss, w *world.Current, g *egress.Guard, r *steer.Rankings, log *slog.Logger, perSecond func() float64) *Runner {
 	refused := func(a netip.Addr, own bool) bool { return g.MayProbe(a, own) != "" || g.Check(a) != nil }
 	return NewRunner(l, Server{World: w.Load, Refused: refused, Table: r.Table, PerSecond: perSecond, Log: log})
 }

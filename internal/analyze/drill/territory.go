@@ -4,7 +4,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"geodns/internal/base/guard"
+	"geodns/internal/base/egress"
 	"geodns/internal/base/lists"
 	"geodns/internal/steer"
 	"geodns/internal/steer/world"
@@ -23,7 +23,7 @@ type territory struct {
 type addressKind struct{ ipv4, public bool }
 
 func classifyAddress(a netip.Addr) addressKind {
-	return addressKind{ipv4: a.Is4(), public: a.IsGlobalUnicast() && !guard.IsInternal(a)}
+	return addressKind{ipv4: a.Is4(), public: a.IsGlobalUnicast() && !egress.IsInternal(a)}
 }
 
 func newTerritory(w *world.World, site Site) *territory {

@@ -14,7 +14,7 @@ import (
 	"geodns/internal/analyze/drill"
 	"geodns/internal/analyze/forecast"
 	"geodns/internal/analyze/querylog"
-	"geodns/internal/base/guard"
+	"geodns/internal/base/egress"
 	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
 	"geodns/internal/change/publish"
@@ -238,7 +238,7 @@ func (f *Files) Summarise(r answersummary.Request) (*answersummary.Summary, erro
 
 // Plan predicts the effect of losing a site, assuming that all nodes are up.
 func (f *Files) Plan(q control.DrillPlanRequest, log *querylog.Log) (*drill.Plan, error) {
-	drills := drill.Local(new(drill.Loss), f.world, guard.New(f.config.ProbeAllow), f.rankings,
+	drills := drill.Local(new(drill.Loss), f.world, egress.New(f.config.ProbeAllow), f.rankings,
 		slog.New(slog.DiscardHandler), func() float64 { return 0 })
 	drills.Deployment = func() *drill.Deployment { return &drill.Deployment{Config: f.config} }
 	p, err := drills.PlanSite(q.Site, q.Zone, q.Weight, q.Names, log)

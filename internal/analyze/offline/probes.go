@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"geodns/internal/analyze/check"
-	"geodns/internal/base/guard"
+	"geodns/internal/base/egress"
 	"geodns/internal/base/lists"
 	"geodns/internal/base/plain"
 	"geodns/internal/change/update"
@@ -19,14 +19,14 @@ import (
 // unprobed warns about the addresses that this configuration keeps from being probed. Loopback and
 // documentation addresses are usually examples, so it returns a note about them instead.
 func (c *configCheck) unprobed(cfg *config.Config, probes []check.Probe) (notes []string) {
-	g := guard.New(cfg.ProbeAllow)
+	g := egress.New(cfg.ProbeAllow)
 	var nodes, realServers, special, examples []netip.Addr
 	var unsent []string
 	for _, p := range probes {
 		switch refusal := g.Check(p.Addr); {
-		case refusal != nil && guard.IsExample(p.Addr):
+		case refusal != nil && egress.IsExample(p.Addr):
 			examples = append(examples, p.Addr)
-		case refusal != nil && !refusal.Own && !guard.IsInternal(p.Addr):
+		case refusal != nil && !refusal.Own && !egress.IsInternal(p.Addr):
 			special = append(special, p.Addr)
 		case !p.Own && g.MayProbe(p.Addr, p.Own) != "":
 			realServers = append(realServers, p.Addr)
@@ -37,7 +37,7 @@ func (c *configCheck) unprobed(cfg *config.Config, probes []check.Probe) (notes 
 		}
 	}
 	// One line covers both kinds, because a second probe-allow would replace the first.
-	allowLine := guard.AllowLine(cfg.ProbeAllow, distinct(slices.Concat(nodes, realServers)))
+	allowLine := egress.AllowLine(cfg.ProbeAllow, distinct(slices.Concat(nodes, realServers)))
 	if realServers != nil {
 		c.warn(0, 0, "addresses in probe= are not probed unless they are listed, and count as live; to probe them, set "+allowLine)
 	} else if nodes != nil {

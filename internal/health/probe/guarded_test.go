@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"geodns/internal/base/guard"
+	"geodns/internal/base/egress"
 	"geodns/internal/dns/steertxt"
 )
 
@@ -36,7 +36,7 @@ func TestGuarded(t *testing.T) {
 			}
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), plenty)
-		r := Probe(ctx, Target{Addr: at.Addr(), Check: &c, Entry: entry, Guard: guard.New(nil)})
+		r := Probe(ctx, Target{Addr: at.Addr(), Check: &c, Entry: entry, Guard: egress.New(nil)})
 		cancel()
 		if !r.Refused || !r.Local || r.OK || !strings.HasPrefix(r.Reason, "127.0.0.1 is a loopback address") {
 			t.Errorf("%s: a guarded probe of loopback = %+v, want it refused", text, r)

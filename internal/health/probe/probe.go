@@ -14,7 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"geodns/internal/base/guard"
+	"geodns/internal/base/egress"
 	"geodns/internal/base/limit"
 	"geodns/internal/dns/steertxt"
 )
@@ -37,7 +37,7 @@ type Target struct {
 	// Sendable lists the lines that send= may send to an address on Guard's allowlist.
 	Sendable []string
 	// Guard validates Addr before every connection. It is nil if Addr comes from the configuration.
-	Guard *guard.Guard
+	Guard *egress.Guard
 	// Serves, if not nil, reports whether the zones served here give Addr to a host. A redirect may then lead to that host.
 	Serves func(host string) bool
 	// Reached, if not nil, counts the limits that are reached.
@@ -254,7 +254,7 @@ func (r *attempt) do() (res Result) {
 func (r *attempt) failure(err error) Result {
 	r.recordRTT()
 	res := r.result(err.Error(), false)
-	res.Refused = errors.As(err, new(*guard.Refusal))
+	res.Refused = errors.As(err, new(*egress.Refusal))
 	res.Local = res.Refused || isLocal(err)
 	res.NoRoute = errors.Is(err, errNoRoute)
 	res.Unconfigured = errors.As(err, new(settingsError))

@@ -16,7 +16,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"geodns/internal/base/guard"
+	"geodns/internal/base/egress"
 	"geodns/internal/base/limit"
 	"geodns/internal/base/plain"
 	"geodns/internal/base/trust"
@@ -63,13 +63,13 @@ func (n sizeLimitError) Error() string { return fmt.Sprintf("received more than 
 func (r *attempt) failed(doing string, err error) error {
 	var tooLarge sizeLimitError
 	var invalid *tls.CertificateVerificationError
-	var refusal *guard.Refusal
-	var missing guard.MissingSource
+	var refusal *egress.Refusal
+	var missing egress.MissingSource
 	var text string
 	switch {
 	case errors.As(err, &refusal):
 		return refusal
-	case errors.As(guard.NameSource(err, r.t.Source), &missing):
+	case errors.As(egress.NameSource(err, r.t.Source), &missing):
 		return &describedError{missing.Error(), errLocal}
 	case errors.As(err, &tooLarge):
 		r.t.Reached.Add(limit.ProbeData)

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"geodns/internal/base/guard"
+	"geodns/internal/base/egress"
 )
 
 func TestSend(t *testing.T) {
@@ -19,7 +19,7 @@ func TestSend(t *testing.T) {
 	})
 	to := target(t, ap, "type=tcp; send=PING; expect=+PONG")
 	wantOK(t, ask(t, to, plenty), "+PONG")
-	to.Guard = guard.New(home)
+	to.Guard = egress.New(home)
 	if res := ask(t, to, plenty); !res.Local || !strings.Contains(res.Reason, `add "PING" to probe-send`) {
 		t.Errorf("send= to an internal address gives %+v, want a local failure that advises probe-send", res)
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/internal/base/due"
-	"geodns/internal/base/guard"
+	"geodns/internal/base/egress"
 	"geodns/internal/change/publish"
 	"geodns/internal/dns/alias"
 	"geodns/internal/dns/wire"
@@ -31,7 +31,7 @@ const maxInFlight = 64
 type Options struct {
 	Zones *publish.AliasSync
 	World *world.Current
-	Guard *guard.Guard
+	Guard *egress.Guard
 	// Ask returns the records of one type; see Asker.
 	Ask func(ctx context.Context, host string, t uint16) (Reply, error)
 	Log *slog.Logger

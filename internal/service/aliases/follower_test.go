@@ -16,7 +16,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"geodns/internal/base/guard"
+	"geodns/internal/base/egress"
 	"geodns/internal/change/publish"
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
@@ -57,7 +57,7 @@ func startWith(t testing.TB, o publish.Options) *server {
 	}
 	s.Publisher = publish.New(s.keeper, o)
 	s.follower = New(Options{
-		Zones: s.Aliases, World: live, Guard: guard.New([]netip.Prefix{netip.MustParsePrefix("192.0.2.0/24"), netip.MustParsePrefix("2001:db8::/32")}),
+		Zones: s.Aliases, World: live, Guard: egress.New([]netip.Prefix{netip.MustParsePrefix("192.0.2.0/24"), netip.MustParsePrefix("2001:db8::/32")}),
 		Log: slog.New(slog.DiscardHandler), Ask: func(_ context.Context, _ string, t uint16) (Reply, error) {
 			s.mu.Lock()
 			defer s.mu.Unlock()

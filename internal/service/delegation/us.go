@@ -4,7 +4,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"geodns/internal/base/guard"
+	"geodns/internal/base/egress"
 	"geodns/internal/base/machine"
 	"geodns/internal/config"
 	"geodns/internal/dns/wire"
@@ -45,7 +45,7 @@ func (w *Watcher) describeUs(apex wire.Domain) us {
 	return u
 }
 
-func isPublicIPv4(a netip.Addr) bool { return a.Is4() && a.IsGlobalUnicast() && !guard.IsInternal(a) }
+func isPublicIPv4(a netip.Addr) bool { return a.Is4() && a.IsGlobalUnicast() && !egress.IsInternal(a) }
 
 // serves reports whether an address is known to answer with our version of the zone.
 func (u us) serves(a netip.Addr) bool {

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"geodns/internal/base/guard"
+	"geodns/internal/base/egress"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/transfer/notify"
@@ -113,18 +113,18 @@ const factsLifetime = time.Second
 type addressFacts struct {
 	made     time.Time
 	own      func() func(netip.Addr) bool // most zones never need it
-	refusals sync.Map                     // from netip.Addr to *guard.Refusal
+	refusals sync.Map                     // from netip.Addr to *egress.Refusal
 }
 
 // isOwn reports whether an address is this server's.
 func (s *selector) isOwn(a netip.Addr) bool { return s.own()(a) }
 
-func (s *selector) refusal(a netip.Addr) *guard.Refusal {
+func (s *selector) refusal(a netip.Addr) *egress.Refusal {
 	refusal, known := s.refusals.Load(a)
 	if !known {
 		refusal, _ = s.refusals.LoadOrStore(a, s.pr.Settings.Guard.Check(a))
 	}
-	return refusal.(*guard.Refusal)
+	return refusal.(*egress.Refusal)
 }
 
 // addresses returns what is known of a host. The result is zero if it has not been looked up.

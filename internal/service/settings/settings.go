@@ -10,7 +10,7 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"geodns/internal/base/guard"
+	"geodns/internal/base/egress"
 	"geodns/internal/base/machine"
 	"geodns/internal/base/problem"
 	"geodns/internal/change/gitdir"
@@ -31,7 +31,7 @@ type Current struct {
 	// File is the path of the configuration. It is set before the services start.
 	File string
 	// Guard restricts the addresses that zones can make us contact.
-	Guard *guard.Guard
+	Guard *egress.Guard
 
 	config atomic.Pointer[config.Config]
 	zones  atomic.Pointer[Zones]
@@ -45,7 +45,7 @@ type Current struct {
 
 // New returns the settings in cfg. It changes nothing else, so it can also validate cfg.
 func New(cfg *config.Config) (*Current, error) {
-	c := &Current{Start: cfg, Guard: guard.New(cfg.ProbeAllow)}
+	c := &Current{Start: cfg, Guard: egress.New(cfg.ProbeAllow)}
 	zones, err := NewZones(cfg, cfg.Secondaries())
 	if err != nil {
 		return nil, err
@@ -153,7 +153,7 @@ func (c *Current) keyVisibility(cfg *config.Config, name string) func(apex []byt
 
 // GuardFor returns the address filter for contacting a server. It returns nil (unrestricted) for a
 // configured peer.
-func (c *Current) GuardFor(to netip.AddrPort) *guard.Guard {
+func (c *Current) GuardFor(to netip.AddrPort) *egress.Guard {
 	if c.Zones().Any.Notifies(to) {
 		return nil
 	}

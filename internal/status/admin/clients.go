@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"geodns/internal/base/guard"
+	"geodns/internal/base/egress"
 	"geodns/internal/base/problem"
 	"geodns/internal/steer"
 )
@@ -70,7 +70,7 @@ func (t *clientTally) count(now time.Time, s *steer.Sample, weight int, known fu
 		t.chooser = steer.NewChooser()
 	}
 	a := s.Client.Addr()
-	private := guard.IsInternal(a) || a.IsLoopback() || a.IsLinkLocalUnicast()
+	private := egress.IsInternal(a) || a.IsLoopback() || a.IsLinkLocalUnicast()
 	suspect := private && !known(a) && !t.chooser.Places(s.Rule, &s.Client)
 
 	t.mu.Lock()

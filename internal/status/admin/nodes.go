@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"geodns/internal/base/guard"
+	"geodns/internal/base/egress"
 	"geodns/internal/cluster/fleet"
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
@@ -52,7 +52,7 @@ func (nr *nodeReader) readNodes(all bool) control.Nodes {
 		n.Drains[i].Unmatched = !nr.matchesAny(places(), &list[i])
 	}
 	if list := nr.Monitor.Unprobed(); len(list) > 0 {
-		n.Unprobed = &control.Unprobed{Addresses: list, ProbeAllow: guard.AllowLine(nr.Settings.Config().ProbeAllow, list)}
+		n.Unprobed = &control.Unprobed{Addresses: list, ProbeAllow: egress.AllowLine(nr.Settings.Config().ProbeAllow, list)}
 	}
 	n.Isolation = nr.readiness.Isolation()
 	nr.addFailovers(&n, limit)

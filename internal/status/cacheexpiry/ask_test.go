@@ -10,7 +10,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"geodns/internal/base/guard"
+	"geodns/internal/base/egress"
 	"geodns/internal/dns/dnsclient"
 	"geodns/internal/dns/wire"
 	"geodns/tests/harness"
@@ -63,7 +63,7 @@ func TestAskKeepsSourceSubnetAndGuard(t *testing.T) {
 			t.Errorf("Ask for the client %v = %s, %v; want %s", tt.client, got, err, tt.want)
 		}
 	}
-	via.Control = guard.New(nil).Control
+	via.Control = egress.New(nil).Control
 	if _, err := Ask(t.Context(), via, at, netip.Addr{}, "www.example", wire.TypeA); !strings.Contains(fmt.Sprint(err), "loopback") {
 		t.Errorf("Ask with a guard returned the error %v, want a refusal of the loopback address", err)
 	}

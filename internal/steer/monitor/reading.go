@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"geodns/internal/base/guard"
+	"geodns/internal/base/egress"
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/health"
 	"geodns/internal/health/probe"
@@ -112,7 +112,7 @@ func (m *Monitor) Unprobed() (list []netip.Addr) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for t := range m.targets.all {
-		if t.refused != "" && !t.leftToPeers() && (t.last.Refused || guard.IsInternal(t.addr)) {
+		if t.refused != "" && !t.leftToPeers() && (t.last.Refused || egress.IsInternal(t.addr)) {
 			list = append(list, t.addr)
 		}
 	}

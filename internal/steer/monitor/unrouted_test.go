@@ -6,15 +6,15 @@ import (
 	"testing/synctest"
 	"time"
 
-	"geodns/internal/base/guard"
+	"geodns/internal/base/egress"
 	"geodns/internal/health"
 	"geodns/internal/steer"
 )
 
 var privateNode = netip.MustParseAddr("10.0.0.1")
 
-func runGuarded(t *testing.T) (*bench, *guard.Guard) {
-	g := guard.New(nil)
+func runGuarded(t *testing.T) (*bench, *egress.Guard) {
+	g := egress.New(nil)
 	b := run(t, g.MayProbe)
 	b.m.EnableVoting(false)
 	b.serve()

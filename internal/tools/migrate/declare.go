@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"geodns/internal/base/guard"
+	"geodns/internal/base/egress"
 	"geodns/internal/base/lists"
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
@@ -91,7 +91,7 @@ func declare(im *Import) *declared {
 	for _, u := range d.collect(policies) {
 		d.place(u)
 	}
-	special, probed := guard.New(nil), map[string]bool{}
+	special, probed := egress.New(nil), map[string]bool{}
 	for _, p := range policies {
 		d.dropDisabled(p)
 		d.groupNodes[p] = d.hasGroupNodes(p)

@@ -15,7 +15,7 @@ import (
 	"os"
 	"time"
 
-	"geodns/internal/base/guard"
+	"geodns/internal/base/egress"
 	"geodns/internal/base/trust"
 	"geodns/internal/dns/wire"
 )
@@ -113,7 +113,7 @@ func dial(ctx context.Context, p *Primary, o *Options) (*stream, error) {
 
 // dialFailed describes a failure to open a socket to p.
 func (p *Primary) dialFailed(what string, err error) error {
-	if missing, ok := errors.AsType[guard.MissingSource](guard.NameSource(err, p.Source)); ok {
+	if missing, ok := errors.AsType[egress.MissingSource](egress.NameSource(err, p.Source)); ok {
 		return withCause(err, fault(Unreachable, "", "%v", missing))
 	}
 	return withCause(err, fault(Unreachable, seeNetwork, "%s: %v", what, err))

@@ -13,7 +13,7 @@ import (
 	"unique"
 
 	"geodns/internal/base/due"
-	"geodns/internal/base/guard"
+	"geodns/internal/base/egress"
 	"geodns/internal/config"
 	"geodns/internal/control"
 	"geodns/internal/dns/tsig"
@@ -30,7 +30,7 @@ type Settings interface {
 	// is zero, the system chooses.
 	SourceFor(to netip.Addr) netip.Addr
 	// GuardFor returns the filter that a peer's address must pass, or nil.
-	GuardFor(to netip.AddrPort) *guard.Guard
+	GuardFor(to netip.AddrPort) *egress.Guard
 	// Secondary reports whether a zone is a copy. Other zones are watched on their peers, so NOTAUTH
 	// for their first NOTIFY, which can overtake the catalog, is not logged.
 	Secondary(apex wire.Domain) bool

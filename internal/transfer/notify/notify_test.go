@@ -20,7 +20,7 @@ import (
 	"github.com/miekg/dns"
 	"go.uber.org/goleak"
 
-	"geodns/internal/base/guard"
+	"geodns/internal/base/egress"
 	"geodns/internal/dns/tsig"
 	"geodns/internal/dns/wire"
 	"geodns/tests/harness/suite"
@@ -614,9 +614,9 @@ type fixed struct {
 	loopback, watched bool
 }
 
-func (s fixed) Keys() *tsig.Keyring                { return s.keys }
-func (fixed) GuardFor(netip.AddrPort) *guard.Guard { return nil }
-func (s fixed) Secondary(wire.Domain) bool         { return !s.watched }
+func (s fixed) Keys() *tsig.Keyring                 { return s.keys }
+func (fixed) GuardFor(netip.AddrPort) *egress.Guard { return nil }
+func (s fixed) Secondary(wire.Domain) bool          { return !s.watched }
 
 func (s fixed) SourceFor(to netip.Addr) netip.Addr {
 	switch {

@@ -7,7 +7,7 @@ import (
 	"net/netip"
 	"time"
 
-	"geodns/internal/base/guard"
+	"geodns/internal/base/egress"
 )
 
 // Conn is a UDP socket.
@@ -54,7 +54,7 @@ func (n *Notifier) conn(to netip.Addr) (Conn, error) {
 	}
 	c, err := n.o.listen(network, netip.AddrPortFrom(source, 0))
 	if err != nil {
-		return nil, guard.NameSource(err, source)
+		return nil, egress.NameSource(err, source)
 	}
 	n.conns[source] = c
 	n.readers.Go(func() { n.read(c) })

@@ -21,7 +21,7 @@ import (
 	"github.com/maxmind/mmdbwriter"
 	"github.com/maxmind/mmdbwriter/mmdbtype"
 
-	"geodns/internal/base/guard"
+	"geodns/internal/base/egress"
 	"geodns/internal/geo"
 	"geodns/internal/tools/geo/remote"
 )
@@ -93,7 +93,7 @@ func read(name string) string {
 
 func expect(t *testing.T, j *Job, outcome, content string) {
 	t.Helper()
-	info, err := j.Run(t.Context(), &remote.Client{Guard: guard.New(nil)}, today())
+	info, err := j.Run(t.Context(), &remote.Client{Guard: egress.New(nil)}, today())
 	got := map[bool]string{true: "updated", false: "up to date"}[info != nil]
 	if err != nil {
 		got = err.Error()

@@ -17,7 +17,7 @@ import (
 	"net/url"
 	"time"
 
-	"geodns/internal/base/guard"
+	"geodns/internal/base/egress"
 )
 
 const (
@@ -27,7 +27,7 @@ const (
 
 // Client connects to remote servers. Connections are not reused.
 type Client struct {
-	Guard *guard.Guard
+	Guard *egress.Guard
 	// Proxy has the same meaning as http.Transport.Proxy.
 	Proxy func(*http.Request) (*url.URL, error)
 	tls   *tls.Config
@@ -132,7 +132,7 @@ func (c *Client) proxyFor(req *http.Request, named bool) (*url.URL, error) {
 // Failure converts a connection error to one that is safe to display. The text of unknown error
 // types is dropped, since it may contain the URL and any token in it.
 func Failure(host string, err error) error {
-	if r, ok := errors.AsType[*guard.Refusal](err); ok {
+	if r, ok := errors.AsType[*egress.Refusal](err); ok {
 		return fmt.Errorf("%s: not contacted, because %w", host, r)
 	}
 	_, certificate := errors.AsType[*tls.CertificateVerificationError](err)

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"geodns/internal/base/guard"
+	"geodns/internal/base/egress"
 )
 
 // echo redirects to the "to" parameter, or echoes the request's credentials.
@@ -32,9 +32,9 @@ func TestRedirects(t *testing.T) {
 	defer other.Close()
 	defer plain.Close()
 	trust := first.Client().Transport.(*http.Transport).TLSClientConfig
-	strict := &Client{Guard: guard.New(nil), tls: trust}
-	open := &Client{Guard: guard.New([]netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")}), tls: trust}
-	proxied := &Client{Guard: guard.New([]netip.Prefix{netip.MustParsePrefix("192.0.2.1/32")}), Proxy: func(*http.Request) (*url.URL, error) { return url.Parse(plain.URL) }}
+	strict := &Client{Guard: egress.New(nil), tls: trust}
+	open := &Client{Guard: egress.New([]netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")}), tls: trust}
+	proxied := &Client{Guard: egress.New([]netip.Prefix{netip.MustParsePrefix("192.0.2.1/32")}), Proxy: func(*http.Request) (*url.URL, error) { return url.Parse(plain.URL) }}
 	for _, tt := range []struct {
 		client         *Client
 		from, to, want string

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"geodns/internal/base/guard"
+	"geodns/internal/base/egress"
 	"geodns/internal/geo/place"
 	"geodns/internal/tools/geo/remote"
 )
@@ -76,7 +76,7 @@ type fixture struct {
 func newFixture(t *testing.T, rdap http.HandlerFunc, whois string) *fixture {
 	f := &fixture{Run: Run{File: &File{}, Table: place.NewBuilder().Table(), Now: time.Unix(1e9, 0), MaxAge: time.Hour, Limit: 100}}
 	f.Client = &Client{
-		Remote: &remote.Client{Guard: guard.New([]netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")})},
+		Remote: &remote.Client{Guard: egress.New([]netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")})},
 		Server: whois, Interval: time.Second, Timeout: time.Minute,
 		sleep: func(_ context.Context, d time.Duration) { f.pauses = append(f.pauses, d) },
 	}

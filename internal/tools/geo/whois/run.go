@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"geodns/internal/base/guard"
+	"geodns/internal/base/egress"
 	"geodns/internal/geo/anycast"
 	"geodns/internal/geo/place"
 )
@@ -48,7 +48,7 @@ type Result struct {
 // PoorlyLocated returns the public clients that have no country, or that the database places in one of
 // the given countries without further detail. The busiest come first.
 func PoorlyLocated(t *place.Table, queries map[netip.Addr]uint64, countries []string) []netip.Addr {
-	public := guard.New(nil)
+	public := egress.New(nil)
 	list := slices.DeleteFunc(slices.Collect(maps.Keys(queries)), func(a netip.Addr) bool {
 		if anycast.Contains(place.Unwrap(a)) {
 			return true // The registry would only return the operator's head office.
@@ -91,7 +91,7 @@ func (r *Run) Do(ctx context.Context, named, clients []netip.Addr, refresh bool)
 	r.dropLocated()
 	for _, a := range named {
 		a = place.Unwrap(a)
-		if why := guard.New(nil).CheckRange(a); why != nil {
+		if why := egress.New(nil).CheckRange(a); why != nil {
 			r.Report(Result{
 				Entry: Entry{Asked: a}, Err: fmt.Errorf("%w, so no registry has a location for it; add it to geo.networks", why),
 			})

@@ -5,7 +5,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"geodns/internal/base/guard"
+	"geodns/internal/base/egress"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/tools/migrate"
@@ -15,7 +15,7 @@ import (
 
 // nameServers collects what the zone files say about name servers. Names are in lower-case wire form.
 type nameServers struct {
-	guard *guard.Guard
+	guard *egress.Guard
 	// hosts holds the targets of each zone's NS records, and mname the primary in its SOA, by apex.
 	hosts map[string][]string
 	mname map[string]string
@@ -24,7 +24,7 @@ type nameServers struct {
 }
 
 func newNameServers() *nameServers {
-	return &nameServers{guard: guard.New(nil), hosts: map[string][]string{}, mname: map[string]string{}, special: map[string][]netip.Addr{}}
+	return &nameServers{guard: egress.New(nil), hosts: map[string][]string{}, mname: map[string]string{}, special: map[string][]netip.Addr{}}
 }
 
 // note records what matters of a record. Invalid data is reported when the result is checked.

@@ -1,10 +1,10 @@
-// Package guard owns the rules that restrict which addresses from zone data this server may contact
+// Package egress owns the rules that restrict which addresses from zone data this server may contact
 // with probes, NOTIFY or queries to secondaries.
 //
 // Invariant: a zone's author cannot use this server to reach a non-public address or the server
 // itself, unless the configuration allows it. IPv4 addresses embedded in IPv6 addresses are checked
 // too, so notation cannot bypass the rules.
-package guard
+package egress
 
 import (
 	"fmt"

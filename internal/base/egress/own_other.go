@@ -1,6 +1,6 @@
 //go:build !linux
 
-package guard
+package egress
 
 import "net/netip"
 
