@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/control"
 )
 
@@ -22,7 +22,7 @@ func aliasesText(w *printer, a *control.Aliases, now time.Time) {
 	grid(w, "ALIAS TARGET\tSTATE\tLOOKED UP\tADDRESSES\tLAST ERROR", a.Targets, func(t *control.AliasTarget) {
 		age, state := "-", t.State
 		if !t.Confirmed.IsZero() {
-			age = plain.Age(now.Sub(t.Confirmed)) + " ago"
+			age = humanize.Age(now.Sub(t.Confirmed)) + " ago"
 		}
 		if t.Held {
 			state += ", changes throttled"

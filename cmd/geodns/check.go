@@ -13,7 +13,7 @@ import (
 
 	"geodns/internal/analyze/check"
 	"geodns/internal/analyze/offline"
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/tools/clone"
@@ -227,7 +227,7 @@ func printText(out io.Writer, r *check.Report, quiet, colour bool) error {
 		w.line(green, "ok; there are no zone files to check")
 	}
 	if n := r.NonZoneErrors(); n > 0 && len(r.Zones) > 0 { // the output must not end with "ok"
-		w.line(red, plain.Count(n, "error")+" outside the zone files; see above")
+		w.line(red, humanize.Count(n, "error")+" outside the zone files; see above")
 	}
 	w.gaps(r.Gaps)
 	return w.err
@@ -242,15 +242,15 @@ func zoneSummary(w *printer, z *check.Summary) styled {
 		fmt.Fprintf(&s, "serial %d, ", z.Serial)
 	}
 	if z.Outlives > 0 {
-		fmt.Fprintf(&s, "signed, secondaries can serve it for %s without the primary, ", plain.Span(z.Outlives))
+		fmt.Fprintf(&s, "signed, secondaries can serve it for %s without the primary, ", humanize.Span(z.Outlives))
 	}
-	fmt.Fprintf(&s, "%s: ", plain.Count(z.Records, "record"))
+	fmt.Fprintf(&s, "%s: ", humanize.Count(z.Records, "record"))
 	var found []string
 	if z.Errors > 0 {
-		found = append(found, plain.Count(z.Errors, "error"))
+		found = append(found, humanize.Count(z.Errors, "error"))
 	}
 	if z.Warnings > 0 {
-		found = append(found, plain.Count(z.Warnings, "warning"))
+		found = append(found, humanize.Count(z.Warnings, "warning"))
 	}
 	if z.Omitted > 0 {
 		found = append(found, fmt.Sprintf("%d more not shown", z.Omitted))
@@ -274,7 +274,7 @@ type (
 		Zones    []zoneJSON    `json:"zones"`
 		Skipped  []string      `json:"skipped,omitempty"`
 		Notes    []string      `json:"notes,omitempty"`
-		Gaps     plain.Gaps    `json:"gaps,omitempty"`
+		Gaps     humanize.Gaps `json:"gaps,omitempty"`
 	}
 	findingJSON struct {
 		File     string `json:"file"`

@@ -22,8 +22,8 @@ import (
 	"geodns/internal/analyze/offline"
 	"geodns/internal/analyze/review/live"
 	"geodns/internal/base/child"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 	"geodns/internal/change/zonedir"
 )
 
@@ -166,7 +166,7 @@ func keepZonesOf(v *offline.Version, paths []string) error {
 func (w *diffPrinter) printServerDiff(d *live.Diff, hasExport bool) error {
 	summary := "No differences."
 	if removed, added := countRecords(&d.Diff); !d.Empty() {
-		summary = fmt.Sprintf("%s only on the server (-), %d only in the files (+).", plain.Count(removed, "record"), added)
+		summary = fmt.Sprintf("%s only on the server (-), %d only in the files (+).", humanize.Count(removed, "record"), added)
 	}
 	summary = qualifySummary(d.Gaps, summary)
 	w.printRecords(&d.Diff, summary)
@@ -188,8 +188,8 @@ func (w *diffPrinter) printServerDiff(d *live.Diff, hasExport bool) error {
 		sources = "the files and the export"
 		advice = ""
 	}
-	w.printf("Compared %s in %s with %s: those in %s, and common ones such as %s.\n", plain.Count(d.Server.Names, "name"),
-		plain.Count(len(d.Server.Zones), "zone"), w.escape(d.Server.Address.String()), sources, w.escape("_dmarc"))
+	w.printf("Compared %s in %s with %s: those in %s, and common ones such as %s.\n", humanize.Count(d.Server.Names, "name"),
+		humanize.Count(len(d.Server.Zones), "zone"), w.escape(d.Server.Address.String()), sources, w.escape("_dmarc"))
 	w.printf("geodns cannot see the server's other names%s.\n", advice)
 	w.printf("TTLs, steering records, and each zone's own SOA, NS and DNSSEC records are not compared.\n")
 	if !w.markdown {

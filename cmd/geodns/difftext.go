@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"geodns/internal/analyze/review"
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 )
 
 // diffPrinter prints a Diff as text or Markdown.
@@ -21,7 +21,7 @@ type diffPrinter struct {
 }
 
 func newDiffPrinter(out io.Writer, markdown, all bool) *diffPrinter {
-	w := &diffPrinter{newPrinter(out), markdown, plain.MaxListed, 6}
+	w := &diffPrinter{newPrinter(out), markdown, humanize.MaxListed, 6}
 	w.colour = w.colour && !markdown
 	if all {
 		w.most, w.few = math.MaxInt/4, math.MaxInt/4
@@ -47,7 +47,7 @@ func printDiff(out io.Writer, d *review.Diff, markdown, all bool) error {
 	w := newDiffPrinter(out, markdown, all)
 	summary := qualifySummary(d.Gaps, changeSummary(d))
 	if len(d.Holds) > 0 {
-		summary += " The servers will hold " + plain.Count(len(d.Holds), "change") + "."
+		summary += " The servers will hold " + humanize.Count(len(d.Holds), "change") + "."
 	}
 	w.printRecords(d, summary)
 	w.addresses(d.Addresses)
@@ -88,7 +88,7 @@ func (w *diffPrinter) printHold(h review.Hold) {
 	}
 }
 
-func qualifySummary(gaps plain.Gaps, summary string) string {
+func qualifySummary(gaps humanize.Gaps, summary string) string {
 	if len(gaps) > 0 {
 		return gaps.Summary() + " In the rest: " + summary
 	}
@@ -117,17 +117,17 @@ func changeSummary(d *review.Diff) string {
 			fallbacks[n.Name] = true
 		}
 	}
-	text := audienceSummary(d) + fmt.Sprintf("%s removed, %d added.", plain.Count(removed, "record"), added)
+	text := audienceSummary(d) + fmt.Sprintf("%s removed, %d added.", humanize.Count(removed, "record"), added)
 	readdressed := map[string]bool{}
 	for _, m := range d.Addresses {
 		readdressed[m.Name] = true
 	}
 	if len(readdressed) > 0 {
-		text += fmt.Sprintf(" Clients of %s get another address.", plain.Count(len(readdressed), "name"))
+		text += fmt.Sprintf(" Clients of %s get another address.", humanize.Count(len(readdressed), "name"))
 	}
 	if len(d.MayMove) > 0 {
 		text += fmt.Sprintf(" Clients of %s may move, because a removed choice may be active (%s).",
-			plain.Count(len(d.MayMove), "name"), plain.List(d.MayMove, maxNamed))
+			humanize.Count(len(d.MayMove), "name"), humanize.List(d.MayMove, maxNamed))
 	}
 	switch {
 	case len(moving) == 0 && len(d.ZonesWith(review.Public))+len(d.MayMove) > 0: // "No clients move" would read as an all-clear
@@ -139,16 +139,16 @@ func changeSummary(d *review.Diff) string {
 		text += " No clients move."
 	case d.Log != nil:
 		text += fmt.Sprintf(" Clients of %s move: %s of the queries for steered names.",
-			plain.Count(len(moving), "name"), shareText(d.Percent))
+			humanize.Count(len(moving), "name"), shareText(d.Percent))
 	default:
 		text += fmt.Sprintf(" Clients of %s move: up to %s of the world's %s.",
-			plain.Count(len(moving), "name"), shareText(d.Percent), d.WeighedBy)
+			humanize.Count(len(moving), "name"), shareText(d.Percent), d.WeighedBy)
 	}
 	if len(fallbacks) > 0 {
-		text += fmt.Sprintf(" Fallbacks change for %s.", plain.Count(len(fallbacks), "name"))
+		text += fmt.Sprintf(" Fallbacks change for %s.", humanize.Count(len(fallbacks), "name"))
 	}
 	if n := len(d.Unresolved); n > 0 {
-		text += fmt.Sprintf(" The addresses of %s are unknown offline (%s).", plain.Count(n, "ALIAS target"), plain.List(d.Unresolved, maxNamed))
+		text += fmt.Sprintf(" The addresses of %s are unknown offline (%s).", humanize.Count(n, "ALIAS target"), humanize.List(d.Unresolved, maxNamed))
 	}
 	return text
 }
@@ -161,13 +161,13 @@ func audienceSummary(d *review.Diff) (text string) {
 	if zones := d.ZonesWith(review.Public); len(zones) == 1 {
 		text = fmt.Sprintf("1 private zone becomes public (%s). ", zones[0])
 	} else if len(zones) > 1 {
-		text = fmt.Sprintf("%d private zones become public (%s). ", len(zones), plain.List(zones, maxNamed))
+		text = fmt.Sprintf("%d private zones become public (%s). ", len(zones), humanize.List(zones, maxNamed))
 	}
 	if zones := d.ZonesWith(review.Narrower); len(zones) > 0 {
-		text += fmt.Sprintf("query-allow cuts clients off from %s (%s). ", plain.Count(len(zones), "zone"), plain.List(zones, maxNamed))
+		text += fmt.Sprintf("query-allow cuts clients off from %s (%s). ", humanize.Count(len(zones), "zone"), humanize.List(zones, maxNamed))
 	}
 	if zones := d.ZonesWith(review.Wider); len(zones) > 0 {
-		text += fmt.Sprintf("query-allow admits more clients to %s (%s). ", plain.Count(len(zones), "zone"), plain.List(zones, maxNamed))
+		text += fmt.Sprintf("query-allow admits more clients to %s (%s). ", humanize.Count(len(zones), "zone"), humanize.List(zones, maxNamed))
 	}
 	return text
 }
@@ -239,7 +239,7 @@ func (w *diffPrinter) addresses(list []review.AddressMove) {
 		bullet = "- "
 	}
 	for _, m := range firstOf(list, w.most) {
-		from, to := plain.List(m.From, w.few), plain.List(m.To, w.few)
+		from, to := humanize.List(m.From, w.few), humanize.List(m.To, w.few)
 		w.printf("%s%s\n", bullet, w.escape(fmt.Sprintf("%s %s: the clients of %s go to %s (%s)", m.Name, m.Type, from, to, m.Place)))
 	}
 	w.printf("\n")
@@ -254,7 +254,7 @@ func (w *diffPrinter) defaults(list []review.DefaultDiff) {
 	w.heading("the change of version has these effects")
 	rows := [][]string{{"RECORDS", "SETTING", "BEFORE", "AFTER"}}
 	for _, d := range firstOf(list, 2*w.most) { // one check alone has eight rows
-		rows = append(rows, []string{plain.List(d.Records, w.few/2), d.Setting, d.Before, d.After})
+		rows = append(rows, []string{humanize.List(d.Records, w.few/2), d.Setting, d.Before, d.After})
 	}
 	w.rows(rows)
 	w.omitted(len(list), len(rows)-1, "rows")
@@ -286,7 +286,7 @@ func (w *diffPrinter) name(n *review.NameDiff, weighedBy string) {
 		for _, p := range m.Networks {
 			networks = append(networks, p.String())
 		}
-		clients := strings.Trim(plain.List(countries, w.few)+"; "+plain.List(networks, w.few/2), "; ")
+		clients := strings.Trim(humanize.List(countries, w.few)+"; "+humanize.List(networks, w.few/2), "; ")
 		if m.Everyone {
 			clients = "all"
 		}

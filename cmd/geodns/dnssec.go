@@ -15,7 +15,7 @@ import (
 
 	"geodns/internal/base/atomicfile"
 	"geodns/internal/base/bulk"
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/problem"
 	"geodns/internal/control"
 )
@@ -125,7 +125,7 @@ func signingsText(w *printer, list []control.Signing, now time.Time) {
 		w.printf("no zone is signed; %s\n", problem.AnyWorkflow.Apply(`set "dnssec: on" for a zone in the "zone" section`))
 	}
 	moment := func(t time.Time) string {
-		return t.UTC().Format("2006-01-02 15:04 UTC") + " (in " + plain.Age(t.Sub(now)) + ")"
+		return t.UTC().Format("2006-01-02 15:04 UTC") + " (in " + humanize.Age(t.Sub(now)) + ")"
 	}
 	line := func(label string, texts ...string) {
 		for _, text := range texts {
@@ -179,16 +179,16 @@ func signingLine(w *printer, sum *control.SigningSummary, now time.Time) {
 		n := sum.States[p]
 		if p == control.KeysElsewhere && sum.ByPrimary > 0 {
 			n -= sum.ByPrimary
-			states = append(states, plain.Count(sum.ByPrimary, "zone")+" signed by the primary")
+			states = append(states, humanize.Count(sum.ByPrimary, "zone")+" signed by the primary")
 		}
 		if n > 0 {
-			states = append(states, plain.Count(n, "zone")+" in state "+string(p))
+			states = append(states, humanize.Count(n, "zone")+" in state "+string(p))
 			hasNextStep = hasNextStep || !slices.Contains(atRest, p)
 		}
 	}
 	text := strings.Join(states, ", ")
 	if sum.Expires.After(now) {
-		text += "; signatures valid for " + plain.Age(sum.Expires.Sub(now))
+		text += "; signatures valid for " + humanize.Age(sum.Expires.Sub(now))
 	}
 	if hasNextStep {
 		text += "; geodns dnssec status shows the next step"
@@ -373,7 +373,7 @@ func writeKeyFiles(dir string, files []control.KeyFile) (paths []string, err err
 // writeKeyFile writes a file from the server, which must not be able to choose its place or replace
 // another key.
 func writeKeyFile(dir string, f control.KeyFile) (string, error) {
-	if _, ok := control.KeyName(f.Name); !ok || f.Name[0] != 'K' || f.Name != plain.Text(filepath.Base(f.Name)) {
+	if _, ok := control.KeyName(f.Name); !ok || f.Name[0] != 'K' || f.Name != humanize.Text(filepath.Base(f.Name)) {
 		return "", fmt.Errorf("the server sent the invalid file name %q", f.Name)
 	}
 	path := filepath.Join(dir, f.Name)

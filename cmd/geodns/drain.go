@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/control"
 )
 
@@ -176,7 +176,7 @@ func drainText(w *printer, cmd *cobra.Command, res *control.DrainResult, undrain
 	if len(res.Primaries) > 0 {
 		w.printf("this drain is local because this server is a secondary of %s; other servers still answer with %s; "+
 			"to drain it everywhere, run geodns drain on the primary%s\n",
-			strings.Join(res.Primaries, ", "), res.Drains[0].Name, plain.Aside(res.Primary))
+			strings.Join(res.Primaries, ", "), res.Drains[0].Name, humanize.Aside(res.Primary))
 	}
 	printChanges(w, res.Changed, isTerminal(w.w))
 	w.more(res.ChangedAll-len(res.Changed), "names")
@@ -193,7 +193,7 @@ func drainText(w *printer, cmd *cobra.Command, res *control.DrainResult, undrain
 	switch {
 	case res.Refused:
 		notef(stderr, "refused (no changes made): %s would have no live nodes left; use --force to drain anyway\n",
-			plain.Count(res.Lost, "name"))
+			humanize.Count(res.Lost, "name"))
 		return
 	case len(res.Remaining) > 0 && res.DryRun:
 		verb = "not changed; the drain would be cancelled"
@@ -242,7 +242,7 @@ func drainSubject(d *control.Drain, places []control.Place) string {
 			of = append(of, p.Kind+" of "+p.Zone)
 		}
 	}
-	return d.Name + plain.Aside(plain.List(of, maxEqualRows))
+	return d.Name + humanize.Aside(humanize.List(of, maxEqualRows))
 }
 
 // spanText formats a drain's start and end. zone is as for timeIn.
@@ -257,7 +257,9 @@ func spanText(d *control.Drain, now time.Time, zone *time.Location) (text string
 	return text + " until " + timeIn(zone, d.Until, now) + remaining(d.Until, now)
 }
 
-func remaining(t, now time.Time) string { return " (in " + plain.Age(t.Sub(now)+time.Second/2) + ")" }
+func remaining(t, now time.Time) string {
+	return " (in " + humanize.Age(t.Sub(now)+time.Second/2) + ")"
+}
 
 // timeIn formats t, with the date unless it is today. The status uses time.UTC throughout, and a command's reply uses
 // time.Local, as --at does. The zone is named unless it is the local one and equals UTC.
@@ -297,7 +299,7 @@ func printChanges(w *printer, changes []control.NameChange, onTerminal bool) {
 			if subject != equal[0] {
 				continue
 			}
-			subject = plain.List(equal, examples) + " names,"
+			subject = humanize.List(equal, examples) + " names,"
 			grouped = true
 		}
 		w.line(row.colour, subject+" "+row.recordType+": "+row.text)
@@ -367,7 +369,7 @@ func answerText(n *control.Name) string {
 			at = append(at, fmt.Sprintf("%s %d", s.Site, s.Records.Live))
 		}
 	}
-	text += plain.Aside(strings.Join(at, ", "))
+	text += humanize.Aside(strings.Join(at, ", "))
 	if fallback := n.FallbackText(); fallback != "" {
 		text += ", " + fallback
 	}

@@ -11,8 +11,8 @@ import (
 	"golang.org/x/term"
 
 	"geodns/internal/analyze/drill"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 )
 
 // This file words the findings of a plan, and fits the plan on a screen.
@@ -113,7 +113,7 @@ func describeUnprobed(p *drill.Plan) (lines []string) {
 		}
 	}
 	if p.Unreachable > 0 {
-		lines = append(lines, plain.Count(p.Unreachable, "name")+" would have no reachable address")
+		lines = append(lines, humanize.Count(p.Unreachable, "name")+" would have no reachable address")
 	}
 	return lines
 }
@@ -123,18 +123,18 @@ func listPlanNotes(p *drill.Plan, most int) (notes []string) {
 		notes = append(notes, "a record is probed only with check=, and an address that is not public only if probe-allow lists it")
 	}
 	if s := p.NameServers; s != nil && len(s.Unlisted) > 0 {
-		notes = append(notes, "unknown whether these name servers steer, which the plan assumes: "+plain.List(s.Unlisted, most))
+		notes = append(notes, "unknown whether these name servers steer, which the plan assumes: "+humanize.List(s.Unlisted, most))
 	}
 	var names []string // of one zone
 	for i := p.Vital; i < len(p.Dark); i++ {
 		names = append(names, p.Dark[i].Name)
 		if i+1 == len(p.Dark) || p.Dark[i+1].Zone != p.Dark[i].Zone {
-			notes = append(notes, "only at "+p.Site+": "+plain.List(slices.Compact(names), most))
+			notes = append(notes, "only at "+p.Site+": "+humanize.List(slices.Compact(names), most))
 			names = nil
 		}
 	}
 	if left := p.DarkAll - len(p.Dark); left > 0 {
-		notes = append(notes, "only at "+p.Site+": "+plain.Count(left, "more name"))
+		notes = append(notes, "only at "+p.Site+": "+humanize.Count(left, "more name"))
 	}
 	return append(notes, p.Undrained...)
 }
@@ -147,17 +147,17 @@ func printNameServers(w *printer, p *drill.Plan, most int) {
 	}
 	lost := "none known"
 	if len(s.Lost) > 0 {
-		lost = plain.List(s.Lost, most)
+		lost = humanize.List(s.Lost, most)
 	}
 	answers := "all zones are still answered"
 	switch s.Answers {
 	case drill.Fails:
 		answers = "some zones are no longer answered"
 	case drill.Unknown:
-		answers = "unknown whether one is left for " + plain.List(s.Unplaced, most)
+		answers = "unknown whether one is left for " + humanize.List(s.Unplaced, most)
 	}
 	w.printf("name servers at %s: %s; %s\n", p.Site, lost, answers)
-	w.printf("primary: %s; vote: %s; automatic takeover: %s%s\n", s.Primary, s.Vote, s.Takeover, plain.Aside(s.TakeoverWhy))
+	w.printf("primary: %s; vote: %s; automatic takeover: %s%s\n", s.Primary, s.Vote, s.Takeover, humanize.Aside(s.TakeoverWhy))
 }
 
 // summarizeFindings counts the findings that do not show in the exit code. It returns "" if there are none.
@@ -167,10 +167,10 @@ func summarizeFindings(p *drill.Plan) string {
 		zones = append(zones, d.Zone)
 	}
 	if zones != nil {
-		parts = append(parts, plain.Count(len(slices.Compact(zones)), "domain")+" would lose the apex, www, mail or all name servers")
+		parts = append(parts, humanize.Count(len(slices.Compact(zones)), "domain")+" would lose the apex, www, mail or all name servers")
 	}
 	if p.Waiting > 0 {
-		parts = append(parts, plain.Count(p.Waiting, "failover")+" may wait for a person")
+		parts = append(parts, humanize.Count(p.Waiting, "failover")+" may wait for a person")
 	}
 	if slices.ContainsFunc(p.Sites, func(l drill.Load) bool { return l.Over && !l.Lost }) {
 		parts = append(parts, "a remaining site would exceed its capacity")

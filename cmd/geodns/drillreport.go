@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"geodns/internal/analyze/drill"
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 )
 
 // reportRows is how many names a long report has on a terminal. A row with a long name wraps.
@@ -27,7 +27,7 @@ func reportText(w *printer, r *drill.Report, brief bool) {
 		gap = "\n"
 	}
 	w.printf("simulated outage of %s lasted %s (%s):%s%s, %d probes not sent\n", r.Site,
-		lasted, r.End, gap, plain.Count(r.Targets, "target"), r.Probes)
+		lasted, r.End, gap, humanize.Count(r.Targets, "target"), r.Probes)
 	printMeasuredTable(w, rows, isWide)
 	w.more(len(r.Names)-len(rows), "names, which did no worse")
 	w.more(r.NamesAll-len(r.Names), "names, which were not sampled")
@@ -134,7 +134,7 @@ func printDrilledServers(w *printer, r *drill.Report) {
 		w.printf("drilled name servers: %s\n", strings.Join(drilled, ", "))
 	}
 	if r.LeftOut > 0 {
-		w.line(yellow, "the drill left out "+plain.Count(r.LeftOut, "other name server")+"; --fleet drills all members of a fleet")
+		w.line(yellow, "the drill left out "+humanize.Count(r.LeftOut, "other name server")+"; --fleet drills all members of a fleet")
 	}
 }
 
@@ -145,7 +145,7 @@ func printMissingMember(w *printer, m *drill.Member) {
 func printManualFailovers(w *printer, s *drill.State) {
 	const maxNamed = 3
 	if len(s.Manual) > 0 {
-		w.line(yellow, "failback=manual: once moved, the clients of "+plain.List(s.Manual, maxNamed)+
+		w.line(yellow, "failback=manual: once moved, the clients of "+humanize.List(s.Manual, maxNamed)+
 			" return only with geodns failback NAME")
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"geodns/internal/analyze/drill"
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/control"
 )
 
@@ -135,7 +135,7 @@ func (v *drillView) line(text json.RawMessage) error {
 		v.progress("")
 		notef(v.out, "simulating an outage of %s from %s until %s; %s will fail; press Ctrl-C to stop\n", e.Begun.Site,
 			timeIn(time.Local, e.Begun.Since, e.Begun.Since), timeIn(time.Local, e.Begun.Until, e.Begun.Since),
-			plain.Count(v.plan.Targets, "target"))
+			humanize.Count(v.plan.Targets, "target"))
 		printManualFailovers(newPrinter(v.out), e.Begun)
 	case e.Missing != nil && !v.json:
 		v.progress("")
@@ -188,7 +188,7 @@ func (v *drillView) end() error {
 	}
 	if v.refused {
 		notef(v.errs, "refused (no changes made): %s would have no live nodes left; wait for any that are down, or use --force to run the drill anyway\n",
-			plain.Count(v.plan.Lost, "name"))
+			humanize.Count(v.plan.Lost, "name"))
 	}
 	return failedIf(v.refused || !v.report.OK(), w.err)
 }

@@ -8,8 +8,8 @@ import (
 
 	"geodns/internal/analyze/drill"
 	"geodns/internal/analyze/querylog"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 	"geodns/internal/control"
 )
 
@@ -18,8 +18,8 @@ const maxCountries = 6
 
 // planText prints the predicted effects of an outage, most severe first. Each list has at most so many entries.
 func planText(w *printer, p *drill.Plan, most int) {
-	w.printf("if %s%s were lost: %s would stop answering%s\n", p.Site, plain.Aside(plain.List(p.Zones, min(most, 3))),
-		plain.Count(p.Targets, "probed target"), within(p.Nets, min(most, 4)))
+	w.printf("if %s%s were lost: %s would stop answering%s\n", p.Site, humanize.Aside(humanize.List(p.Zones, min(most, 3))),
+		humanize.Count(p.Targets, "probed target"), within(p.Nets, min(most, 4)))
 	if p.Log != nil {
 		w.printf("of %d queries in the log, %d are for steered names%s\n", p.Log.Questions, p.Log.Steered, logText(p.Log))
 	}
@@ -37,7 +37,7 @@ func planText(w *printer, p *drill.Plan, most int) {
 		w.printf("\nin the worst case, clients stop using %s after %s%s: %s until the answers for %s change, plus their TTL of %ds\n",
 			p.Site, seconds(c.Total), but, seconds(c.Server), c.Name, c.TTL)
 	}
-	w.printf("%s with records at the site, %d without\n", plain.Count(atSite(p), "steered name"), p.NamesAll+p.Unaffected-atSite(p))
+	w.printf("%s with records at the site, %d without\n", humanize.Count(atSite(p), "steered name"), p.NamesAll+p.Unaffected-atSite(p))
 	if text := summarizeFindings(p); text != "" {
 		w.remark(red, text)
 	}
@@ -59,12 +59,12 @@ func within(nets []string, most int) string {
 	if len(nets) == 0 {
 		return ""
 	}
-	return " in " + plain.List(nets, most)
+	return " in " + humanize.List(nets, most)
 }
 
 func logText(l *querylog.Summary) (text string) {
 	if l.Skipped > 0 {
-		text += fmt.Sprintf("; %s skipped as invalid, first error: %s", plain.Count(int(l.Skipped), "line"), l.Why)
+		text += fmt.Sprintf("; %s skipped as invalid, first error: %s", humanize.Count(int(l.Skipped), "line"), l.Why)
 	}
 	if l.LeftOut > 0 {
 		text += fmt.Sprintf("; %d queries skipped: the limit is %d distinct queries", l.LeftOut, querylog.MaxQueries)
@@ -102,7 +102,7 @@ func planTable(w *printer, p *drill.Plan, most int) {
 		case n.Waits.IsCertain():
 			who, what = "all", "waits for a person"
 		case n.Kept != nil:
-			who, what = "all", "keeps "+plain.List(n.Kept, 2)+"; clients try the other hosts"
+			who, what = "all", "keeps "+humanize.List(n.Kept, 2)+"; clients try the other hosts"
 		case m != nil:
 			who, what = clientsText(m), m.From.String()+" -> "+m.To.String()
 		case p.Log != nil && n.Type != "MX" && n.Type != "SRV" && len(n.Moves) == 0:
@@ -220,9 +220,9 @@ func tickText(t *drill.Tick) string {
 		answers = append(answers, fmt.Sprintf("%s %d", cmp.Or(a.Site, "no site"), a.N))
 	}
 	state := fmt.Sprintf("%s elapsed, %s left: %d of %s failed over", wholeSeconds(t.Seconds),
-		wholeSeconds(t.Left), t.Gone, plain.Count(t.Names, "name"))
+		wholeSeconds(t.Left), t.Gone, humanize.Count(t.Names, "name"))
 	if t.Over {
-		state = fmt.Sprintf("outage ended %s ago: %d of %s recovered", wholeSeconds(t.Seconds), t.Back, plain.Count(t.Names, "name"))
+		state = fmt.Sprintf("outage ended %s ago: %d of %s recovered", wholeSeconds(t.Seconds), t.Back, humanize.Count(t.Names, "name"))
 		if t.Back < t.Names {
 			state += ", the others await enough successful probes"
 		}
@@ -231,7 +231,7 @@ func tickText(t *drill.Tick) string {
 }
 
 func wholeSeconds(s float64) string {
-	return plain.Age(time.Duration(s*float64(time.Second)) + time.Second/2)
+	return humanize.Age(time.Duration(s*float64(time.Second)) + time.Second/2)
 }
 
 func millis(ms *float64) string {

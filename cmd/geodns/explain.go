@@ -13,8 +13,8 @@ import (
 
 	"geodns/internal/analyze/answersummary"
 	"geodns/internal/analyze/offline"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/control"
 	"geodns/internal/resolver/explain"
@@ -160,7 +160,7 @@ func (x *explanation) printSummary(w *printer, s *answersummary.Summary) {
 	printParagraphs(w, s.Paragraphs())
 	var footer []string
 	if len(s.OtherTypes) > 0 {
-		footer = append(footer, "The name also has "+plain.Join(s.OtherTypes, "and")+" records.")
+		footer = append(footer, "The name also has "+humanize.Join(s.OtherTypes, "and")+" records.")
 	}
 	reports := lists.Map(s.Types, func(t answersummary.Type) *explain.Report { return t.Report })
 	if !x.long {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/control"
 	"geodns/internal/dns/idn"
 	"geodns/internal/steer"
@@ -102,9 +102,9 @@ func activeStepText(s *control.FailoverState, a *control.AnswerSet) string {
 	step := cmp.Or(a.StandIn, s.Step, "none")
 	addresses := strings.Join(a.Addresses, ", ")
 	if a.Stage == control.StageNormal {
-		return step + plain.Aside(addresses)
+		return step + humanize.Aside(addresses)
 	}
-	return step + plain.Aside(strings.TrimPrefix(addresses+"; "+control.StageText(a.Stage), "; "))
+	return step + humanize.Aside(strings.TrimPrefix(addresses+"; "+control.StageText(a.Stage), "; "))
 }
 
 // doneText describes the action taken and what happens next.
@@ -165,7 +165,7 @@ func alarmLine(s *control.FailoverState, now time.Time) string {
 	} else {
 		text += strings.Join(s.Writers, " and ") + " are writable at the same time"
 	}
-	text += ", for " + plain.Age(now.Sub(s.Alarm))
+	text += ", for " + humanize.Age(now.Sub(s.Alarm))
 	if s.Step == "" {
 		return text + "; no previous writer is known"
 	}
@@ -187,9 +187,9 @@ func failoverLine(s *control.FailoverState, now time.Time) string {
 	case others != nil:
 		text = fmt.Sprintf("%s %s: %s is active, but %s", s.Name, s.Types, s.Step, strings.Join(others, " and "))
 	}
-	text += fmt.Sprintf(" (for %s, %s); ", plain.Age(max(0, now.Sub(s.Since))), s.Why)
+	text += fmt.Sprintf(" (for %s, %s); ", humanize.Age(max(0, now.Sub(s.Since))), s.Why)
 	if !s.Back.IsZero() {
-		return text + "a preferred choice takes over in " + plain.Age(s.Back.Sub(now)+time.Second/2)
+		return text + "a preferred choice takes over in " + humanize.Age(s.Back.Sub(now)+time.Second/2)
 	}
 	return text + s.Next
 }

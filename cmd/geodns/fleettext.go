@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/control"
 )
 
@@ -19,7 +19,7 @@ func fleetText(w *printer, f *control.Fleet, r *control.Role, now time.Time) {
 		if s.Self {
 			heard = "here"
 		} else if !s.LastHeard.IsZero() {
-			heard = plain.Age(now.Sub(s.LastHeard)) + " ago"
+			heard = humanize.Age(now.Sub(s.LastHeard)) + " ago"
 		}
 		figures := cells("-", "-", "-", "-", "-")
 		if s.Heard {
@@ -57,8 +57,8 @@ func disputesTable(w *printer, f *control.Fleet, now time.Time) {
 	table(w, "DISPUTED\tCHECK\tFOR\tVOTE", rows, f.DisputesAll-len(f.Disputes), "disputed targets", func(v *control.Vote) {
 		check := v.Check
 		if n := count[keyOf(v)]; n > 1 {
-			check += plain.Aside(plain.Count(n, "target"))
+			check += humanize.Aside(humanize.Count(n, "target"))
 		}
-		w.printf("%s\t%s\t%s\t%s\n", v.Address, check, plain.Age(now.Sub(v.Since)), w.paint(yellow, v.String()))
+		w.printf("%s\t%s\t%s\t%s\n", v.Address, check, humanize.Age(now.Sub(v.Since)), w.paint(yellow, v.String()))
 	})
 }

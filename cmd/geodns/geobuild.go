@@ -15,8 +15,8 @@ import (
 	"github.com/schollz/progressbar/v3"
 	"github.com/spf13/cobra"
 
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 	geobuild "geodns/internal/tools/geo/build"
 )
 
@@ -87,7 +87,7 @@ func (b *geoBuild) run(cmd *cobra.Command, more []string) error {
 	bar.end()
 	if problems, ok := errors.AsType[geobuild.Problems](err); ok {
 		fmt.Fprintln(stderr, cleanLines(problems.Error()))
-		fmt.Fprintf(stderr, "nothing was written: correct %s, or use --skip-bad\n", plain.Count(problems.Total, "bad line"))
+		fmt.Fprintf(stderr, "nothing was written: correct %s, or use --skip-bad\n", humanize.Count(problems.Total, "bad line"))
 		return errReported
 	}
 	if err != nil {
@@ -95,11 +95,11 @@ func (b *geoBuild) run(cmd *cobra.Command, more []string) error {
 	}
 	if data.Problems.Total > 0 {
 		fmt.Fprintln(stderr, cleanLines(data.Problems.Error()))
-		fmt.Fprintf(stderr, "warning: %s skipped\n", plain.Count(data.Problems.Total, "bad line"))
+		fmt.Fprintf(stderr, "warning: %s skipped\n", humanize.Count(data.Problems.Total, "bad line"))
 	}
 	if data.Doubts.Total > 0 {
 		notef(stderr, "%s\nwarning: %s with cells that were not read\n", data.Doubts.First[0].Error(),
-			plain.Count(data.Doubts.Total, "line"))
+			humanize.Count(data.Doubts.Total, "line"))
 	}
 	if data.Len() == 0 {
 		return errors.New("the files contain no locations, so nothing was written; check that each file's format matches its flag")
@@ -155,7 +155,7 @@ func (b *geoBuild) summary(out io.Writer, d *geobuild.Data) error {
 		if !f.Date.IsZero() {
 			date = "dated " + day(f.Date)
 		}
-		w.printf("%s: %s, %s\n", f.Source.Path, plain.Count(f.Ranges, "range"), date)
+		w.printf("%s: %s, %s\n", f.Source.Path, humanize.Count(f.Ranges, "range"), date)
 	}
 	if len(d.Unplaced) > 0 {
 		codes := slices.SortedFunc(maps.Keys(d.Unplaced), func(a, b string) int {
@@ -167,9 +167,9 @@ func (b *geoBuild) summary(out io.Writer, d *geobuild.Data) error {
 			codes[i] = fmt.Sprintf("%s %d", c, d.Unplaced[c])
 		}
 		shown := firstOf(codes, 8)
-		w.printf("skipped because of unknown country codes: %s (%s)\n", plain.Count(total, "range"), strings.Join(shown, ", "))
+		w.printf("skipped because of unknown country codes: %s (%s)\n", humanize.Count(total, "range"), strings.Join(shown, ", "))
 	}
-	w.printf("wrote %s: %s in %s, dated %s\n", b.out, plain.Count(d.Len(), "range"), plain.Count(d.Countries(), "country"), day(d.Date))
+	w.printf("wrote %s: %s in %s, dated %s\n", b.out, humanize.Count(d.Len(), "range"), humanize.Count(d.Countries(), "country"), day(d.Date))
 	if slices.ContainsFunc(b.sources, func(s geobuild.Source) bool { return s.Kind == geobuild.Tor }) {
 		w.printf("Tor's files contain the IPFire Location Database: " +
 			"if you redistribute the result, credit that database and name its licence, CC BY-SA 4.0\n")

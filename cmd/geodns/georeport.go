@@ -12,7 +12,7 @@ import (
 
 	"geodns/internal/analyze/forecast"
 	"geodns/internal/analyze/offline"
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/config"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
@@ -140,7 +140,7 @@ func parseSites(args []string) (sites []coverage.Site, err error) {
 		return nil, errors.New("no site given; specify sites such as fra=50.11,8.68 or Singapore,SG")
 	}
 	for _, arg := range args {
-		s, err := parseSite(plain.Text(arg))
+		s, err := parseSite(humanize.Text(arg))
 		if err != nil {
 			return nil, fmt.Errorf("site %q: %w", arg, err)
 		}

@@ -13,7 +13,7 @@ import (
 
 	"geodns/internal/base/egress"
 	"geodns/internal/base/garbage"
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/config"
 	"geodns/internal/geo"
 	"geodns/internal/service/geography"
@@ -152,12 +152,12 @@ func updateText(info *geo.Info, credit string) string {
 	if info == nil {
 		return "up to date"
 	}
-	text := "updated, " + plain.Count(info.Networks, "network")
+	text := "updated, " + humanize.Count(info.Networks, "network")
 	if !info.Built.IsZero() {
 		text += ", built " + day(info.Built)
 	}
 	if info.Skipped.Count > 0 {
-		text += ", " + plain.Count(info.Skipped.Count, "bad line") + " skipped"
+		text += ", " + humanize.Count(info.Skipped.Count, "bad line") + " skipped"
 	}
 	if credit != "" {
 		text += "; " + credit

@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"geodns/internal/base/egress"
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/geo"
 	"geodns/internal/geo/country"
 	"geodns/internal/service/geography"
@@ -139,7 +139,7 @@ func (w *geoWhois) clients(cmd *cobra.Command) ([]netip.Addr, error) {
 		return nil, err
 	}
 	if n := log.Skipped + log.LeftOut; n > 0 {
-		notef(cmd.ErrOrStderr(), "warning: skipped %s in the query log: %s\n", plain.Count(int(n), "line"),
+		notef(cmd.ErrOrStderr(), "warning: skipped %s in the query log: %s\n", humanize.Count(int(n), "line"),
 			cmp.Or(log.Why, "too many distinct queries"))
 	}
 	counts := map[netip.Addr]uint64{}

@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 )
 
 // guess holds the words of a failed command line. Their order is ignored, since tools disagree about it.
@@ -127,13 +127,13 @@ func (g guess) rankCommand(cmd *cobra.Command) matchRank {
 func correctCommand(parent *cobra.Command, word string) string {
 	g := newGuess(parent.Root(), []string{word})
 	near := slices.DeleteFunc(parent.SuggestionsFor(word), func(name string) bool {
-		isMostlyDifferent := plain.Distance(name, word) > len(word)/2
+		isMostlyDifferent := humanize.Distance(name, word) > len(word)/2
 		return isMostlyDifferent && !strings.HasPrefix(name, strings.ToLower(word))
 	})
 	if len(near) == 0 || g.hasOneOf(showVerbs+" "+editVerbs) || g.suggest(byNoun) != nil {
 		return ""
 	}
-	return slices.MinFunc(near, func(a, b string) int { return plain.Distance(a, word) - plain.Distance(b, word) })
+	return slices.MinFunc(near, func(a, b string) int { return humanize.Distance(a, word) - humanize.Distance(b, word) })
 }
 
 func describeLead(root *cobra.Command, l lead) string {

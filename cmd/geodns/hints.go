@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 	"geodns/internal/control"
 )
 
@@ -94,7 +94,7 @@ func hintAtFlag(cmd *cobra.Command, line []string, invalid flagError) []string {
 		name, _, _ = strings.Cut(letters, "=")
 	}
 	if flags := correctFlag(cmd, strings.ToLower(name)); flags != nil {
-		return []string{"Did you mean " + plain.Join(flags, "or") + "?"}
+		return []string{"Did you mean " + humanize.Join(flags, "or") + "?"}
 	}
 	if !cmd.HasParent() {
 		return hintAtRootFlag(cmd, line, name)
@@ -124,7 +124,7 @@ func correctFlag(cmd *cobra.Command, name string) (flags []string) {
 	}
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		isPart := strings.HasPrefix(f.Name, name) || strings.HasPrefix(name, f.Name+"-")
-		isTypo := plain.Distance(f.Name, name) <= min(2, len(name)/4)
+		isTypo := humanize.Distance(f.Name, name) <= min(2, len(name)/4)
 		if !f.Hidden && (isPart || isTypo) {
 			flags = append(flags, formatFlag(f, ""))
 		}

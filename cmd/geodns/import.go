@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/control"
 	"geodns/internal/tools/migrate"
 	"geodns/internal/tools/migrate/bind"
@@ -56,7 +56,7 @@ source cannot be read.`,
 				return err
 			}
 			w := newPrinter(cmd.OutOrStdout())
-			w.printf("%s%s", cleanLines(summary), cleanLines(im.Format(plain.MaxListed)))
+			w.printf("%s%s", cleanLines(summary), cleanLines(im.Format(humanize.MaxListed)))
 			next := control.CLI{Program: os.Args[0]}.Command("check", "--config", filepath.Join(out, migrate.ConfigFile))
 			w.printf("wrote %s; next, run: %s\n", out, next)
 			return failedIf(len(im.Findings(true)) > 0, w.err)

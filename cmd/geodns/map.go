@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"geodns/internal/base/bulk"
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/config"
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/zonefile"
@@ -27,7 +27,7 @@ type mapLearn struct {
 	within, name string
 	minSamples   int
 	// gaps lists what was not fully read. unfit is set if the records must not be used because of that.
-	gaps  plain.Gaps
+	gaps  humanize.Gaps
 	unfit bool
 }
 
@@ -140,7 +140,7 @@ func (x *mapLearn) run(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	notef(stderr, "records for %s and %s", plain.Count(len(r.Countries), "country"), plain.Count(len(r.Networks), "network"))
+	notef(stderr, "records for %s and %s", humanize.Count(len(r.Countries), "country"), humanize.Count(len(r.Networks), "network"))
 	if r.Single == "" {
 		notef(stderr, "; %d changed\nexpected gain over today's steering of %s\n", r.Changed, today.Name)
 	} else {
@@ -179,7 +179,7 @@ func (x *mapLearn) readSamples(stderr io.Writer, sites []string, logs map[string
 			if err != nil {
 				return nil, err
 			}
-			notef(stderr, "%s: %s: %s, %s\n", site, name, plain.Count(f.Good, "sample"), plain.Count(f.Bad, "bad line"))
+			notef(stderr, "%s: %s: %s, %s\n", site, name, humanize.Count(f.Good, "sample"), humanize.Count(f.Bad, "bad line"))
 			for _, w := range f.Warnings {
 				notef(stderr, "  warning: %s\n", w)
 			}
@@ -187,7 +187,7 @@ func (x *mapLearn) readSamples(stderr io.Writer, sites []string, logs map[string
 		}
 		// Real logs have a few bad lines, which do not move a median.
 		if bad > 0 || good == 0 {
-			x.gaps.Add(plain.Skipped, "the logs of %s have %s and %s", site, plain.Count(good, "sample"), plain.Count(bad, "bad line"))
+			x.gaps.Add(humanize.Skipped, "the logs of %s have %s and %s", site, humanize.Count(good, "sample"), humanize.Count(bad, "bad line"))
 			x.unfit = x.unfit || bad >= good
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/problem"
 	"geodns/internal/control"
 )
@@ -208,7 +208,7 @@ func placesTable(w *printer, n *control.Nodes) {
 		case x.Drained != "":
 			drained, code = x.Drained, yellow
 		case len(owners) > 0:
-			drained, code = "for "+plain.List(owners, 3), yellow
+			drained, code = "for "+humanize.List(owners, 3), yellow
 		case x.Records.Live < x.Records.All:
 			code = red
 		}
@@ -225,14 +225,14 @@ func targetsTable(w *printer, n *control.Nodes, now time.Time) {
 		took, last := "-", "never"
 		if !x.At.IsZero() {
 			took = fmt.Sprintf("%.1fms", x.Seconds*1e3)
-			last = plain.Age(now.Sub(x.At))
+			last = humanize.Age(now.Sub(x.At))
 		}
 		next := "now"
 		switch {
 		case x.Refused != "":
 			next = "never"
 		case !x.Next.IsZero():
-			next = plain.Age(x.Next.Sub(now) + time.Second/2)
+			next = humanize.Age(x.Next.Sub(now) + time.Second/2)
 		}
 		w.printf("%s\t%s\t%s\t%s\t%s\t%s\n", x.Address, checkText(x), took, last, next, verdictText(w, x, now))
 	})
@@ -247,7 +247,7 @@ func checkText(t *control.Target) string {
 	case t.For != "":
 		return text + " for " + t.For
 	case t.OtherNames > 0:
-		return text + " and " + plain.Count(t.OtherNames, "more name")
+		return text + " and " + humanize.Count(t.OtherNames, "more name")
 	}
 	return text
 }
@@ -261,7 +261,7 @@ func verdictText(w *printer, t *control.Target, now time.Time) styled {
 	}
 	text := w.paint(code, cmp.Or(string(t.Standing), t.Verdict))
 	if !t.Since.IsZero() && t.Standing == "" { // the time is that of the verdict
-		text += cells(" for " + plain.Age(now.Sub(t.Since)))
+		text += cells(" for " + humanize.Age(now.Sub(t.Since)))
 	}
 	var notes []string
 	hasVerdict := t.Verdict == "up" || t.Verdict == "down" // for a refused target, that of the peers
@@ -357,7 +357,7 @@ func loadsText(w *printer, n *control.Nodes, now time.Time) {
 			w.printf("%s\t%s\t%s\t%s\t%s\n", x.Name, x.Kind, x.Zone, figures, w.paint(code, spills))
 		})
 	table(w, "RAMP OF\tNAME\tENDS IN\tGETS", n.Ramps, n.RampsAll-len(n.Ramps), "ramps", func(x *control.Ramp) {
-		w.printf("%s\t%s\t%s\t%s\n", x.Site+x.Address, x.Name, plain.Age(x.Until.Sub(now)),
+		w.printf("%s\t%s\t%s\t%s\n", x.Site+x.Address, x.Name, humanize.Age(x.Until.Sub(now)),
 			w.paint(yellow, fmt.Sprintf("%.0f%% of its clients", x.Share)))
 	})
 }

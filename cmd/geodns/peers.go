@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/control"
 )
 
@@ -63,7 +63,7 @@ func peersText(w *printer, p *control.Peers, now time.Time) {
 			lag = secondsText(one.LagSeconds)
 		}
 		if c := &one.Convergence; !c.At.IsZero() {
-			took = fmt.Sprintf("%s, %s ago", secondsText(c.Seconds), plain.Age(now.Sub(c.At)))
+			took = fmt.Sprintf("%s, %s ago", secondsText(c.Seconds), humanize.Age(now.Sub(c.At)))
 			p50, p99 = secondsText(c.P50), secondsText(c.P99)
 		}
 		w.printf("%s\t%d\t%d\t%d\t%s\t%s\t%s\t%s\t%s\n", one.Label(), one.Zones, one.InSync, one.Behind,
@@ -91,14 +91,14 @@ func secondsText(s float64) string {
 	if s < 60 {
 		return fmt.Sprintf("%.1fs", s)
 	}
-	return plain.Age(time.Duration(s * float64(time.Second)))
+	return humanize.Age(time.Duration(s * float64(time.Second)))
 }
 
 // peerText returns the STATE column for a secondary.
 func peerText(w *printer, p *control.Peer, now time.Time) styled {
 	switch {
 	case !p.Silent.IsZero():
-		return w.paint(red, "unresponsive for "+plain.Age(now.Sub(p.Silent)))
+		return w.paint(red, "unresponsive for "+humanize.Age(now.Sub(p.Silent)))
 	case p.Differs > 0:
 		return w.paint(red, "differs")
 	case p.LagSeconds > control.PeerGracePeriod.Seconds():
@@ -147,16 +147,16 @@ func peerZoneText(z *control.PeerZone, now time.Time) string {
 	text := z.Zone + ": "
 	switch z.State {
 	case control.PeerMissing:
-		text += fmt.Sprintf("missing for %s", plain.Age(now.Sub(z.Since)))
+		text += fmt.Sprintf("missing for %s", humanize.Age(now.Sub(z.Since)))
 	case control.PeerBehind:
-		text += fmt.Sprintf("%s, ours is %d; behind for %s", has, z.Ours, plain.Age(now.Sub(z.Since)))
+		text += fmt.Sprintf("%s, ours is %d; behind for %s", has, z.Ours, humanize.Age(now.Sub(z.Since)))
 	case control.PeerDiffers:
 		text += fmt.Sprintf("differs: both have serial %d, but not the same records; %s", z.Ours, z.Repair())
 	case control.PeerAhead:
 		text += fmt.Sprintf("%s, ours is %d; ahead for %s. The secondary will not transfer the zone until our serial is higher. "+
 			"Unless it was promoted to primary, save its version with dig AXFR, copy what you need into the zone file, "+
 			"then raise the serial here to %d or more, or force a full transfer on the secondary",
-			has, z.Ours, plain.Age(now.Sub(z.Since)), *cmp.Or(z.Serial, &z.Ours)+1)
+			has, z.Ours, humanize.Age(now.Sub(z.Since)), *cmp.Or(z.Serial, &z.Ours)+1)
 	default:
 		text += has
 	}

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/term"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 )
 
 // printer writes human-readable output and keeps the first write error. Like printf, it cleans what it is given.
@@ -55,7 +55,7 @@ type styled string
 func cells(texts ...string) styled {
 	list := make([]string, len(texts))
 	for i := range texts {
-		list[i] = plain.Text(texts[i])
+		list[i] = humanize.Text(texts[i])
 	}
 	return styled(strings.Join(list, "\t"))
 }
@@ -83,7 +83,7 @@ func clean(args []any) {
 type untrusted struct{ value any }
 
 func (u untrusted) Format(f fmt.State, verb rune) {
-	_, _ = io.WriteString(f, plain.Text(fmt.Sprintf(fmt.FormatString(f, verb), u.value)))
+	_, _ = io.WriteString(f, humanize.Text(fmt.Sprintf(fmt.FormatString(f, verb), u.value)))
 }
 
 const (
@@ -94,7 +94,7 @@ const (
 )
 
 func (p *printer) paint(code, text string) styled {
-	text = plain.Text(text)
+	text = humanize.Text(text)
 	if !p.colour || code == "" {
 		return styled(text)
 	}
@@ -188,17 +188,17 @@ func isTerminal(w io.Writer) bool {
 }
 
 // printGaps lists what a command has not fully read. The command's summary must mention it too.
-func printGaps(stderr io.Writer, gaps plain.Gaps) {
-	for _, g := range firstOf(gaps, plain.MaxListed) {
+func printGaps(stderr io.Writer, gaps humanize.Gaps) {
+	for _, g := range firstOf(gaps, humanize.MaxListed) {
 		notef(stderr, "incomplete: %s\n", g.Text)
 	}
-	if more := len(gaps) - plain.MaxListed; more > 0 {
+	if more := len(gaps) - humanize.MaxListed; more > 0 {
 		notef(stderr, "incomplete: and %d more\n", more)
 	}
 }
 
 // gaps ends a result with the sentence that it is incomplete, if it is.
-func (p *printer) gaps(gaps plain.Gaps) {
+func (p *printer) gaps(gaps humanize.Gaps) {
 	if len(gaps) > 0 {
 		p.line(red, gaps.Summary())
 	}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/control"
 )
 
@@ -85,7 +85,7 @@ func settleHeldFiles(cmd *cobra.Command, r *remote, p *control.Promotion) {
 }
 
 func keylessText(zones []string) string {
-	return "this server lacks the signing keys of " + plain.List(zones, plain.MaxListed) + ": as the primary it answers for them, " +
+	return "this server lacks the signing keys of " + humanize.List(zones, humanize.MaxListed) + ": as the primary it answers for them, " +
 		"but cannot change them or renew their signatures; promote a signer instead, set \"signer: true\" for this server " +
 		"while a signer runs, or use geodns dnssec import"
 }
@@ -109,15 +109,15 @@ func promotionText(w *printer, stderr io.Writer, p *control.Promotion) {
 	} else if len(p.Unheard) > 0 {
 		line("not heard: %s; when they return, their copies are compared with this server's, and the newest wins", strings.Join(p.Unheard, ", "))
 	}
-	for _, c := range firstOf(p.Taken, plain.MaxListed) {
+	for _, c := range firstOf(p.Taken, humanize.MaxListed) {
 		w.printf("  %s: the newest copy, serial %d, comes from %s\n", c.Zone, c.Serial, c.From)
 	}
-	if more := len(p.Taken) - plain.MaxListed; more > 0 {
-		w.printf("  %s come from other servers\n", plain.Count(more, "more zone"))
+	if more := len(p.Taken) - humanize.MaxListed; more > 0 {
+		w.printf("  %s come from other servers\n", humanize.Count(more, "more zone"))
 	}
 	if len(p.Unraised) > 0 {
 		line("the serial cannot be raised for %s; a secondary outside fleet.servers that has a later one needs a full transfer",
-			plain.List(p.Unraised, plain.MaxListed))
+			humanize.List(p.Unraised, humanize.MaxListed))
 	}
 	if len(p.Keyless) > 0 && p.DryRun {
 		line("%s", keylessText(p.Keyless))
@@ -126,14 +126,14 @@ func promotionText(w *printer, stderr io.Writer, p *control.Promotion) {
 	if p.FormerKeyless {
 		line("%s lacks signing keys, so its drains, undrains and failbacks in those zones do not carry over; repeat them here", p.Former)
 	}
-	for i := range firstOf(p.Held, plain.MaxListed) {
+	for i := range firstOf(p.Held, humanize.MaxListed) {
 		heldText(w, &p.Held[i])
 	}
-	if more := len(p.Held) - plain.MaxListed; more > 0 {
-		line("%s not loaded; see geodns status", plain.Count(more, "more file"))
+	if more := len(p.Held) - humanize.MaxListed; more > 0 {
+		line("%s not loaded; see geodns status", humanize.Count(more, "more file"))
 	}
 	if len(p.Fileless) > 0 {
-		line("served without a file: %s; update the checkout", plain.List(p.Fileless, plain.MaxListed))
+		line("served without a file: %s; update the checkout", humanize.List(p.Fileless, humanize.MaxListed))
 	}
 }
 
@@ -142,10 +142,10 @@ func printMoves(w *printer, p *control.Promotion) {
 	if p.DryRun {
 		verb = "would move"
 	}
-	for _, m := range firstOf(p.Moves, plain.MaxListed) {
+	for _, m := range firstOf(p.Moves, humanize.MaxListed) {
 		w.remark(yellow, fmt.Sprintf("%s %s from %s to %s, because %[3]s is not up as seen from here", m.Name, verb, m.From, m.To))
 	}
-	w.more(len(p.Moves)-plain.MaxListed, "failovers")
+	w.more(len(p.Moves)-humanize.MaxListed, "failovers")
 }
 
 func promotionHeadline(p *control.Promotion) string {
@@ -191,6 +191,6 @@ func recordsText(w *printer, label string, lines []string, all int, note string)
 		w.printf("    %s: %s%s\n", label, strings.Join(strings.Fields(text), " "), note)
 	}
 	if more := all - len(lines); more > 0 {
-		w.printf("    %s: %s%s\n", label, plain.Count(more, "more record"), note)
+		w.printf("    %s: %s%s\n", label, humanize.Count(more, "more record"), note)
 	}
 }

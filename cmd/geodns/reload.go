@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/control"
 )
 
@@ -88,7 +88,7 @@ func reloadText(w *printer, stderr io.Writer, res *control.Reload) {
 		for _, f := range z.Findings {
 			w.printf("%s\n", f.String())
 		}
-		w.printf("%s: serial %d, %s\n", z.Name, z.Serial, plain.Count(z.Records, "record"))
+		w.printf("%s: serial %d, %s\n", z.Name, z.Serial, humanize.Count(z.Records, "record"))
 	}
 	w.more(res.ChangedAll-len(res.Changed), "changed zones")
 	for _, name := range res.Gone {
@@ -140,7 +140,7 @@ func reloadSummary(res *control.Reload) string {
 		text = "no zones read"
 	}
 	if res.ChangedAll > 0 {
-		text = plain.Count(res.ChangedAll, "zone") + " read"
+		text = humanize.Count(res.ChangedAll, "zone") + " read"
 	}
 	if res.GoneAll > 0 {
 		text += fmt.Sprintf(", %d gone", res.GoneAll)

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"geodns/internal/analyze/offline"
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/config"
 	"geodns/internal/control"
 )
@@ -137,7 +137,7 @@ func (r *remote) client(cmd *cobra.Command, timeout time.Duration) (*control.Cli
 // checkOutput accepts text, json, and the other formats that a command has.
 func checkOutput(format string, others ...string) error {
 	if all := append([]string{"text", "json"}, others...); !slices.Contains(all, format) {
-		return usagef("--output %q is invalid: expected %s", format, plain.Join(all, "or"))
+		return usagef("--output %q is invalid: expected %s", format, humanize.Join(all, "or"))
 	}
 	return nil
 }

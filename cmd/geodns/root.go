@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 )
 
 // run executes a command line and returns its exit code.
@@ -101,7 +101,7 @@ func newGroup(use, short string, commands ...*cobra.Command) *cobra.Command {
 	names := lists.Map(commands, (*cobra.Command).Name)
 	cmd := &cobra.Command{
 		Use: use, Short: short, Args: unknownCommand, SuggestionsMinimumDistance: 2,
-		RunE: func(*cobra.Command, []string) error { return usagef("missing command: %s", plain.Join(names, "or")) },
+		RunE: func(*cobra.Command, []string) error { return usagef("missing command: %s", humanize.Join(names, "or")) },
 	}
 	cmd.AddCommand(commands...)
 	return cmd

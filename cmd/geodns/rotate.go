@@ -3,8 +3,8 @@ package main
 import (
 	"github.com/spf13/cobra"
 
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 	"geodns/internal/tools/rotation"
 	"geodns/internal/tools/starter"
 )
@@ -94,7 +94,7 @@ func printRetirement(w *printer, r *rotation.Result) {
 	w.printf("- Save fleet.key in your password manager. Colleagues who have the old key need the new one.\n")
 	w.printf("- Make a new backup, because restoring an older one would bring back the old key.\n")
 	if len(r.Without) > 0 {
-		w.printf("- Rebuild or retire %s, which did not get the new key.\n", plain.Join(r.Without, "and"))
+		w.printf("- Rebuild or retire %s, which did not get the new key.\n", humanize.Join(r.Without, "and"))
 	}
 	if len(r.Sealed) > 0 {
 		w.printf("- If the old key was stolen, replace these secrets, because it still opens them in git's history:\n")

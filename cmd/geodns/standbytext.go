@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/control"
 )
 
@@ -20,7 +20,7 @@ func membersText(w *printer, members []control.RoleServer) {
 		if s.Unreloaded {
 			config = "not reloaded"
 		}
-		commit := cmp.Or(plain.Clip(s.Commit, 8, ""), "-")
+		commit := cmp.Or(humanize.Clip(s.Commit, 8, ""), "-")
 		if s.PullOverdue {
 			commit += " (pull overdue)"
 		} else if s.PullFailure != "" {
@@ -50,7 +50,7 @@ func configChangeText(w *printer, c *control.ConfigChange, former string) {
 			former, strings.Join(c.Differing, ", ")))
 	}
 	if len(c.Revived) > 0 {
-		w.remark(red, fmt.Sprintf("this server accepts what %s had revoked or never had: %s", former, plain.List(c.Revived, plain.MaxListed)))
+		w.remark(red, fmt.Sprintf("this server accepts what %s had revoked or never had: %s", former, humanize.List(c.Revived, humanize.MaxListed)))
 	}
 	if c.Unreloaded {
 		w.remark(yellow, "the configuration file here was changed but not reloaded; run geodns reload")

@@ -15,7 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/control"
 )
 
@@ -141,8 +141,8 @@ func (v *view) show(s *control.Status, now time.Time) error {
 	}
 	n := &s.Nodes
 	_, err := fmt.Fprintf(v.out, "%s %.1f queries per second; targets: %s; %s; %d of %s degraded\n", now.Format(time.TimeOnly),
-		s.Queries.PerSecond, countsText(&n.Counts)+isolationNote(n.Isolation), plain.Count(len(n.Drains), "drain"),
-		n.NamesDegraded, plain.Count(n.NamesAll, "steered name"))
+		s.Queries.PerSecond, countsText(&n.Counts)+isolationNote(n.Isolation), humanize.Count(len(n.Drains), "drain"),
+		n.NamesDegraded, humanize.Count(n.NamesAll, "steered name"))
 	return err
 }
 
@@ -173,7 +173,7 @@ func detailsText(w *printer, s *control.Status, now time.Time) {
 		w.remark(yellow, "restart required for: "+strings.Join(s.Restart, ", "))
 	}
 	for _, z := range firstOf(s.Removed, maxRemoved) {
-		w.remark(yellow, z.Name+" removed "+plain.Age(now.Sub(z.At))+" ago; to recover it, "+s.Workflows.Zones.RestoreZone(z.Name))
+		w.remark(yellow, z.Name+" removed "+humanize.Age(now.Sub(z.At))+" ago; to recover it, "+s.Workflows.Zones.RestoreZone(z.Name))
 	}
 	w.more(len(s.Removed)-maxRemoved, "removed zones")
 	if s.Drill != nil {
@@ -210,7 +210,7 @@ func levelColour(level control.Level) string {
 }
 
 func serverText(w *printer, s *control.Status, now time.Time) {
-	w.printf("geodns %s\tpid %d, up %s\n", s.Version, s.PID, plain.Age(now.Sub(s.Started)))
+	w.printf("geodns %s\tpid %d, up %s\n", s.Version, s.PID, humanize.Age(now.Sub(s.Started)))
 	w.printf("state\t%s\n", stateText(w, s))
 	w.printf("configuration\t%s\n", s.Config)
 	w.printf("listening\t%s\n", strings.Join(s.Listen, " "))
@@ -218,7 +218,7 @@ func serverText(w *printer, s *control.Status, now time.Time) {
 		w.printf("over TLS\t%s\n", strings.Join(s.TLS, " "))
 	}
 	for _, x := range s.XDP {
-		text := x.Mode + " mode, " + plain.Count(x.Queues, "queue")
+		text := x.Mode + " mode, " + humanize.Count(x.Queues, "queue")
 		if x.Mode == "" {
 			text = "not in use"
 		} else if x.ZeroCopy {
@@ -230,7 +230,7 @@ func serverText(w *printer, s *control.Status, now time.Time) {
 		w.printf("status page\thttp://%s/\n", s.HTTP)
 		w.printf("metrics\thttp://%s/metrics\n", s.HTTP)
 	}
-	w.printf("zones\t%d with %s, %s\n", s.Zones, plain.Count(s.Records, "record"), countRefused(s.Broken, s.BrokenAll))
+	w.printf("zones\t%d with %s, %s\n", s.Zones, humanize.Count(s.Records, "record"), countRefused(s.Broken, s.BrokenAll))
 	signingLine(w, s.DNSSEC, now)
 	if s.Delegations != nil {
 		w.printf("delegations\t%s\n", s.Delegations.Summary())
@@ -252,13 +252,13 @@ func serverText(w *printer, s *control.Status, now time.Time) {
 	if q.Seconds > 0 {
 		w.printf("queries\t%.1f per second over the last %.0f s\n", q.PerSecond, q.Seconds)
 	}
-	w.printf("total\t%s (UDP %d, TCP %d), %s, %d dropped\n", plain.Count(int(q.Total), "query"),
-		q.UDP, q.TCP, plain.Count(int(q.Responses), "response"), q.Dropped)
-	w.printf("TCP\t%s open\n", plain.Count(q.TCPConnections, "connection"))
+	w.printf("total\t%s (UDP %d, TCP %d), %s, %d dropped\n", humanize.Count(int(q.Total), "query"),
+		q.UDP, q.TCP, humanize.Count(int(q.Responses), "response"), q.Dropped)
+	w.printf("TCP\t%s open\n", humanize.Count(q.TCPConnections, "connection"))
 	if l := s.LastReload; l == nil {
 		w.printf("last reload\tnone\n")
 	} else {
-		w.printf("last reload\t%s ago: %s\n", plain.Age(now.Sub(l.At)), reloadSummary(l))
+		w.printf("last reload\t%s ago: %s\n", humanize.Age(now.Sub(l.At)), reloadSummary(l))
 	}
 }
 

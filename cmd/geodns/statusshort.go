@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/problem"
 	"geodns/internal/control"
 )
@@ -43,7 +43,7 @@ func shortStatus(w *printer, s *control.Status, now time.Time) {
 		lines, rest = append(lines, rest[0]...), rest[1:]
 	}
 	if len(rest) > 0 {
-		lines = append(lines, w.paint(yellow, "! "+plain.Count(len(rest), "more message")+" did not fit."))
+		lines = append(lines, w.paint(yellow, "! "+humanize.Count(len(rest), "more message")+" did not fit."))
 	}
 	w.printLines(append(lines, footer...))
 }
@@ -83,7 +83,7 @@ func unexplained(s *control.Status, now time.Time) (list []string) {
 }
 
 func serverSummary(s *control.Status) string {
-	text := fmt.Sprintf("%s, %s, %.0f queries/s.", stateText(&printer{}, s), plain.Count(s.Zones, "zone"), s.Queries.PerSecond)
+	text := fmt.Sprintf("%s, %s, %.0f queries/s.", stateText(&printer{}, s), humanize.Count(s.Zones, "zone"), s.Queries.PerSecond)
 	r := s.Role
 	if r == nil || r.Term == 0 {
 		return "This server: " + text

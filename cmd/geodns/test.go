@@ -13,7 +13,7 @@ import (
 
 	"geodns/internal/analyze/offline"
 	"geodns/internal/analyze/review"
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 )
 
 type testFlags struct {
@@ -139,13 +139,13 @@ type testReport struct {
 	Failed  int             `json:"failed"`
 	Skipped int             `json:"skipped"`
 	Results []review.Result `json:"results"`
-	Gaps    plain.Gaps      `json:"gaps,omitempty"`
+	Gaps    humanize.Gaps   `json:"gaps,omitempty"`
 	// Untested lists the steered zones that have no expectation file.
 	Untested []string `json:"untested,omitempty"`
 }
 
 // gapResults turns gaps into failures, for a format that has nothing else.
-func gapResults(gaps plain.Gaps) (list []review.Result) {
+func gapResults(gaps humanize.Gaps) (list []review.Result) {
 	for _, g := range gaps {
 		list = append(list, review.Result{File: "input", Text: "the input is complete", Status: review.Failed, Why: g.Text})
 	}
@@ -168,10 +168,10 @@ func (t *testReport) print(out io.Writer, server bool) error {
 			"The server may have other zones, nodes that are down, or no client subnet support.\n")
 	}
 	if unjudged != nil {
-		w.line(yellow, "not tested, for lack of the downloaded geolocation data: "+plain.List(unjudged, 5))
+		w.line(yellow, "not tested, for lack of the downloaded geolocation data: "+humanize.List(unjudged, 5))
 	}
 	if len(t.Untested) > 0 {
-		w.line(yellow, "not tested, for lack of expectations: "+plain.List(t.Untested, 5))
+		w.line(yellow, "not tested, for lack of expectations: "+humanize.List(t.Untested, 5))
 	}
 	colour := green
 	if t.Failed > 0 || len(t.Gaps.Fatal()) > 0 {
@@ -187,7 +187,7 @@ func failureText(r *review.Result, colour bool) styled {
 	var b strings.Builder
 	notef(&b, "  %s\n", r.Why)
 	for i := 1; i < len(r.Failures); i++ {
-		if i == plain.MaxListed {
+		if i == humanize.MaxListed {
 			fmt.Fprintf(&b, "  and %d more; -o json lists them\n", len(r.Failures)-i)
 			break
 		}

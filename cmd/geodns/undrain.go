@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/control"
 )
 
@@ -60,10 +60,10 @@ func describeRemaining(cmd *cobra.Command, drains []control.RemainingDrain, now 
 		if d.InZone {
 			note = d.Name + " of " + d.Zone + " has drain=yes"
 		}
-		notes = append(notes, "note: "+plain.Text(note)+"\n  "+plain.Text(remedy))
+		notes = append(notes, "note: "+humanize.Text(note)+"\n  "+humanize.Text(remedy))
 	}
-	if more := len(notes) - plain.MaxListed; more > 0 {
-		notes = append(notes[:plain.MaxListed], fmt.Sprintf("and %d more; geodns status --all lists them", more))
+	if more := len(notes) - humanize.MaxListed; more > 0 {
+		notes = append(notes[:humanize.MaxListed], fmt.Sprintf("and %d more; geodns status --all lists them", more))
 	}
 	return styled(strings.Join(notes, "\n"))
 }

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/term"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 )
 
 // Text is wrapped at the terminal's width, within these limits.
@@ -49,7 +49,7 @@ var unbreakable = regexp.MustCompile(program + plainWords + `(?:` + wordChar + `
 
 // breakLines fills lines of a width. Without a positive width, the text is one line.
 func breakLines(text string, width int) (lines []string) {
-	text = plain.Text(text)
+	text = humanize.Text(text)
 	if width <= 0 {
 		return []string{text}
 	}

@@ -3,7 +3,7 @@ package main
 import (
 	"github.com/spf13/cobra"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/control"
 )
 
@@ -76,7 +76,7 @@ With --drop-updates, revert undoes all updates, and so also deletes the records 
 func revertText(w *printer, res *control.RevertResult) {
 	linesText(w, "-", res.Removed.First, res.Removed.All)
 	linesText(w, "+", res.Added.First, res.Added.All)
-	back := plain.Count(res.Added.All, "record")
+	back := humanize.Count(res.Added.All, "record")
 	switch {
 	case res.Added.All+res.Removed.All == 0:
 		w.printf("%s: nothing to put back\n", res.Zone)
@@ -91,6 +91,6 @@ func revertText(w *printer, res *control.RevertResult) {
 	}
 	if res.Left > 0 {
 		w.printf("updates still replace %s of the file; geodns zone diff %s lists the names that you can add to this command\n",
-			plain.Count(res.Left, "record"), res.Zone)
+			humanize.Count(res.Left, "record"), res.Zone)
 	}
 }

@@ -3,7 +3,7 @@ package main
 import (
 	"github.com/spf13/cobra"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/control"
 )
 
@@ -70,5 +70,5 @@ func writtenText(w *printer, res *control.WriteResult) {
 	if res.Same {
 		what = "is already up to date"
 	}
-	w.printf("%s: serial %d, %s: %s %s\n", res.Zone, res.Serial, plain.Count(res.Records, "record"), res.File, what)
+	w.printf("%s: serial %d, %s: %s %s\n", res.Zone, res.Serial, humanize.Count(res.Records, "record"), res.File, what)
 }

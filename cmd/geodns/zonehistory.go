@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/control"
 	"geodns/internal/dns/steertxt"
 )
@@ -77,7 +77,7 @@ func linesText(w *printer, sign string, lines []string, all int) {
 		w.printf("%s %s\n", sign, l)
 	}
 	if n := all - len(lines); n > 0 {
-		w.printf("%s and %s more\n", sign, plain.Count(n, "record"))
+		w.printf("%s and %s more\n", sign, humanize.Count(n, "record"))
 	}
 }
 
@@ -91,7 +91,7 @@ func originOf(v *control.Version) string {
 
 // originText formats a version's time, origin and author.
 func originText(v *control.Version) string {
-	text := v.At.UTC().Format(time.RFC3339) + ", by " + originOf(v) + plain.Aside(v.By)
+	text := v.At.UTC().Format(time.RFC3339) + ", by " + originOf(v) + humanize.Aside(v.By)
 	if v.Note != "" {
 		text += ": " + v.Note
 	}

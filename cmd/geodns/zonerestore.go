@@ -3,7 +3,7 @@ package main
 import (
 	"github.com/spf13/cobra"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/problem"
 	"geodns/internal/control"
 )
@@ -44,7 +44,7 @@ func restoreText(w *printer, res *control.RestoreResult) {
 		if res.DryRun {
 			what = "not written"
 		}
-		w.printf("%s: %s with %s %s, serial %d\n", res.Zone, res.File, plain.Count(res.Records, "record"), what, res.Serial)
+		w.printf("%s: %s with %s %s, serial %d\n", res.Zone, res.File, humanize.Count(res.Records, "record"), what, res.Serial)
 		if res.Workflow == problem.Pulled {
 			w.remark(yellow, "a file that git lacks can stop geodns pull; "+res.Workflow.Apply("save an identical copy"))
 		}
@@ -58,7 +58,7 @@ func restoreText(w *printer, res *control.RestoreResult) {
 		what = "not changed; would be restored"
 	}
 	w.printf("%s: %s from %s with %s, as serial %d (serial %d is lost, and earlier changes may be)\n", res.Zone, what,
-		from, plain.Count(res.Records, "record"), res.Serial, res.Lost)
+		from, humanize.Count(res.Records, "record"), res.Serial, res.Lost)
 	if res.Added.All+res.Removed.All > 0 {
 		w.printf("the next version merges the file's later edits:\n")
 		recordsText(w, "added", res.Added.First, res.Added.All, "")

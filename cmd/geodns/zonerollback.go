@@ -3,7 +3,7 @@ package main
 import (
 	"github.com/spf13/cobra"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/control"
 )
 
@@ -51,18 +51,18 @@ func rollbackText(w *printer, res *control.RollbackResult, primary string) {
 	if res.SOA {
 		soa = ", SOA changed"
 	}
-	dynamic := plain.Count(res.DelDynamic, "record") + " that dynamic updates or a former primary added"
+	dynamic := humanize.Count(res.DelDynamic, "record") + " that dynamic updates or a former primary added"
 	if res.DryRun {
 		if res.DelDynamic > 0 {
 			w.printf("this would remove %s\n", dynamic)
 		}
 		w.printf("%s: not changed; would roll back to serial %d (published as %d): %s removed, %d added%s\n",
-			name, res.To, res.After, plain.Count(res.DelAll, "record"), res.AddAll, soa)
+			name, res.To, res.After, humanize.Count(res.DelAll, "record"), res.AddAll, soa)
 		rollbackWarnings(w, res)
 		return
 	}
 	w.printf("%s: rolled back to serial %d (published as %d): %s removed, %d added%s\n", name, res.To,
-		res.After, plain.Count(res.DelAll, "record"), res.AddAll, soa)
+		res.After, humanize.Count(res.DelAll, "record"), res.AddAll, soa)
 	if res.DelDynamic > 0 {
 		w.printf("this removed %s; to undo that, run geodns zone rollback %s %d\n", dynamic, name, res.Before)
 		w.printf("that undoes the whole rollback; to get only some records back, send their updates again\n")

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"geodns/internal/base/due"
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/control"
 )
 
@@ -131,9 +131,9 @@ func notifiedText(w *printer, list []control.NotifyStatus) {
 		case t.Known && t.Acknowledged == t.Serial && !t.Pending:
 			what = fmt.Sprintf("acknowledged serial %d at %s", t.Acknowledged, t.At.UTC().Format(time.RFC3339))
 		case t.Pending && t.Attempts > 0:
-			what = fmt.Sprintf("notified of serial %d, no response after %s", t.Serial, plain.Count(t.Attempts, "attempt"))
+			what = fmt.Sprintf("notified of serial %d, no response after %s", t.Serial, humanize.Count(t.Attempts, "attempt"))
 		case !t.Pending:
-			what = fmt.Sprintf("did not acknowledge serial %d after %s", t.Serial, plain.Count(t.Attempts, "attempt"))
+			what = fmt.Sprintf("did not acknowledge serial %d after %s", t.Serial, humanize.Count(t.Attempts, "attempt"))
 		}
 		if t.Error != "" {
 			what += ": " + t.Error
@@ -152,7 +152,7 @@ func copyText(w *printer, z *control.Zone, now time.Time) {
 	case c.Confirmed.IsZero():
 		parts = append(parts, "from "+c.Primary+" before the server was started")
 	default:
-		text := "confirmed by " + c.Primary + " " + plain.Age(now.Sub(c.Confirmed)) + " ago"
+		text := "confirmed by " + c.Primary + " " + humanize.Age(now.Sub(c.Confirmed)) + " ago"
 		if c.Kind != "" {
 			text += ", transferred by " + c.Kind
 		}
@@ -167,13 +167,13 @@ func copyText(w *printer, z *control.Zone, now time.Time) {
 	if c.Next.IsZero() {
 		parts = append(parts, "refreshing now")
 	} else {
-		parts = append(parts, "next refresh in "+plain.Age(c.Next.Sub(now)))
+		parts = append(parts, "next refresh in "+humanize.Age(c.Next.Sub(now)))
 	}
 	switch {
 	case z.State == control.StateExpired:
-		parts = append(parts, "expired "+plain.Age(now.Sub(c.Expires))+" ago")
+		parts = append(parts, "expired "+humanize.Age(now.Sub(c.Expires))+" ago")
 	case !c.Expires.IsZero():
-		parts = append(parts, "expires in "+plain.Age(c.Expires.Sub(now)))
+		parts = append(parts, "expires in "+humanize.Age(c.Expires.Sub(now)))
 	}
 	w.printf("%s: %s\n", name, strings.Join(parts, "; "))
 	for _, text := range []string{c.Error, c.Warning} {

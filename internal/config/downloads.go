@@ -4,8 +4,8 @@ import (
 	"path/filepath"
 	"slices"
 
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/osfile"
-	"geodns/internal/base/plain"
 )
 
 // LoadWithDownloads is like Load for a command that judges answers, and so needs all geolocation files.
@@ -83,5 +83,5 @@ func (r *reader) checkDownloadDirectories(c *Config) {
 
 // DescribeAwaited says what the absence of downloaded files means.
 func DescribeAwaited(files []string) string {
-	return "this machine has not downloaded " + plain.Join(files, "and") + ", so clients are located with the built-in or remaining data"
+	return "this machine has not downloaded " + humanize.Join(files, "and") + ", so clients are located with the built-in or remaining data"
 }

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 )
 
 // Error is a single problem in a configuration.
@@ -29,9 +29,9 @@ type Error struct {
 // Error returns "file:line:column: message".
 func (e Error) Error() string {
 	if e.Line == 0 {
-		return plain.Text(e.File + ": " + e.Message)
+		return humanize.Text(e.File + ": " + e.Message)
 	}
-	return plain.Text(fmt.Sprintf("%s:%d:%d: %s", e.File, e.Line, e.Column, e.Message))
+	return humanize.Text(fmt.Sprintf("%s:%d:%d: %s", e.File, e.Line, e.Column, e.Message))
 }
 
 // Errors is the list of problems in a configuration, in file order.

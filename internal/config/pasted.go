@@ -6,14 +6,14 @@ import (
 	"encoding/pem"
 
 	"geodns/internal/base/bulk"
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 )
 
 // This file warns of the slips of copying and pasting that leave a file valid, but change its meaning.
 
 // warnTypography warns of a character in a secret that its author cannot see, or did not type.
 func (r *reader) warnTypography(key, file, secret string) {
-	if odd, ok := plain.FindTypography(secret); ok && !odd.Prose {
+	if odd, ok := humanize.FindTypography(secret); ok && !odd.Prose {
 		r.warnKey(key, "%s contains %s, which is sent as part of the secret; retype the text", file, odd.Found)
 	}
 }

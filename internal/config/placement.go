@@ -6,9 +6,9 @@ import (
 	"net/netip"
 	"slices"
 
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
 	"geodns/internal/base/machine"
-	"geodns/internal/base/plain"
 )
 
 // An entry of fleet.servers says where others reach a server. This file derives where it listens and sends from.
@@ -115,7 +115,7 @@ func (f *Fleet) PlacementNotes() (notes []string) {
 		note := fmt.Sprintf("%s, the address of %s, is not on this machine", at.Addr(), f.Self)
 		if inside := f.Placement[at.Addr()].Inside; len(inside) > 0 {
 			note += ", so the server expects NAT, and also listens on " +
-				plain.Join(lists.Strings(inside), "and") + "; without NAT, correct the address"
+				humanize.Join(lists.Strings(inside), "and") + "; without NAT, correct the address"
 		} else {
 			note += ", which has no route for it either; the server waits for the address or a route"
 		}

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 )
 
 // suggest returns a hint for an unknown key under prefix: our word for it, the closest match in fields,
@@ -19,7 +19,7 @@ func suggest(prefix, name string, fields []field) string {
 	}
 	best, least := "", max(1, utf8.RuneCountInString(name)/3)+1
 	for _, f := range fields {
-		if d := plain.Distance(name, f.name); d < least {
+		if d := humanize.Distance(name, f.name); d < least {
 			best, least = f.name, d
 		}
 	}
@@ -52,7 +52,7 @@ func findKeyPath(prefix, name string, fields []field) string {
 
 // shorten truncates and quotes a user-supplied key as needed to fit on one line.
 func shorten(key string) string {
-	key = plain.Clip(key, 80, "..")
+	key = humanize.Clip(key, 80, "..")
 	if strings.ContainsFunc(key, func(c rune) bool { return !strconv.IsPrint(c) }) {
 		return strconv.Quote(key)
 	}

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 )
 
 var quotedOrComment = regexp.MustCompile(`"(\\.|[^"\\])*"|'[^']*'|(^|[ \t])#.*`)
@@ -18,7 +18,7 @@ func findTypography(file, text string) (found Errors) {
 			continue
 		}
 		bare := quotedOrComment.ReplaceAllStringFunc(line, func(s string) string { return strings.Repeat(" ", len(s)) })
-		if t, ok := plain.FindTypography(bare); ok && !t.Prose && len(found) < plain.MaxListed {
+		if t, ok := humanize.FindTypography(bare); ok && !t.Prose && len(found) < humanize.MaxListed {
 			column := utf8.RuneCountInString(line[:t.At]) + 1
 			found = append(found, Error{File: file, Line: n + 1, Column: column, Message: "found " + t.Found + "; " + t.Remedy})
 		}

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/dns/zonefile"
 )
 
@@ -39,7 +39,7 @@ func (c *Config) UnsentPasswords(cited map[string][]netip.Addr) (found []zonefil
 			}
 		}
 		if len(outside) > 0 {
-			detail := `: "networks" omits ` + plain.List(outside, 5) +
+			detail := `: "networks" omits ` + humanize.List(outside, 5) +
 				", so checks that need the entry's secrets or command do not run there"
 			found = append(found, u.finding(zonefile.Warning, detail, "add the addresses if they are your nodes, or correct the zone"))
 		}

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"unicode"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 )
 
 // CLI holds the settings needed to build a geodns command line for this server.
@@ -42,7 +42,7 @@ func (c CLI) Command(args ...string) string {
 	}
 	for i, w := range words {
 		if w == "" || strings.ContainsFunc(w, special) {
-			words[i] = "'" + strings.ReplaceAll(plain.Text(w), "'", `'\''`) + "'"
+			words[i] = "'" + strings.ReplaceAll(humanize.Text(w), "'", `'\''`) + "'"
 		}
 	}
 	return strings.Join(words, " ")

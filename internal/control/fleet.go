@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 )
 
 // Fleet is what this server knows about the name servers of its fleet.
@@ -40,7 +40,7 @@ type FleetStop struct {
 
 // Summary counts the servers, as in "4 of 5 servers heard, 3 sites".
 func (f *Fleet) Summary() string {
-	text := fmt.Sprintf("%d of %s heard, %s", f.Heard, plain.Count(len(f.Servers), "server"), plain.Count(f.Sites, "site"))
+	text := fmt.Sprintf("%d of %s heard, %s", f.Heard, humanize.Count(len(f.Servers), "server"), humanize.Count(f.Sites, "site"))
 	if n := len(f.Unreached); n > 0 {
 		text += fmt.Sprintf(", %d not reached", n)
 	}
@@ -164,7 +164,7 @@ func (v Vote) String() string {
 			text += " (here)"
 		}
 		if len(s.Up) > 0 && len(s.Down) > 0 {
-			text += " (" + plain.List(s.Up, 3) + " up, " + plain.List(s.Down, 3) + " down)"
+			text += " (" + humanize.List(s.Up, 3) + " up, " + humanize.List(s.Down, 3) + " down)"
 		}
 		groups[s.Verdict] = append(groups[s.Verdict], text)
 	}
@@ -196,7 +196,7 @@ func sitesSay(sites []string, verdict string) string {
 	case len(sites) == 1:
 		return sites[0] + " " + singular
 	case len(sites) > maxSites:
-		return plain.List(sites, maxSites) + " " + plural
+		return humanize.List(sites, maxSites) + " " + plural
 	}
-	return plain.Join(sites, "and") + " " + plural
+	return humanize.Join(sites, "and") + " " + plural
 }

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/problem"
 )
 
@@ -46,7 +46,7 @@ func (i *Isolation) Problem() problem.Problem {
 	if i.Site != "" {
 		outside = "any node outside " + i.Site
 	}
-	held := fmt.Sprintf("health changes for %s are deferred until", plain.Count(i.Held, "target"))
+	held := fmt.Sprintf("health changes for %s are deferred until", humanize.Count(i.Held, "target"))
 	if i.Held == 0 {
 		held = "deferral of health changes ended at"
 		if time.Now().Before(i.Until) {
@@ -54,6 +54,6 @@ func (i *Isolation) Problem() problem.Problem {
 		}
 	}
 	text := fmt.Sprintf("isolated since %s: no response from the connectivity checks (%s) or from %s; %s %s",
-		i.Since.UTC().Format(time.RFC3339), plain.Count(len(i.Anchors), "anchor"), outside, held, i.Until.UTC().Format(time.RFC3339))
+		i.Since.UTC().Format(time.RFC3339), humanize.Count(len(i.Anchors), "anchor"), outside, held, i.Until.UTC().Format(time.RFC3339))
 	return problem.Problem{Code: problem.Isolated, Text: text, Remedy: "check this server's network"}
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 )
 
 // MaxListed is the default limit for the lists in Nodes. Problems are listed first.
@@ -260,7 +260,7 @@ func (f *Flaky) String() string {
 	if f.Probes == 0 {
 		return "flaky by the fleet's vote"
 	}
-	return "flaky: " + strconv.Itoa(f.Failed) + " of its last " + strconv.Itoa(f.Probes) + " probes failed" + plain.Aside(f.Reason)
+	return "flaky: " + strconv.Itoa(f.Failed) + " of its last " + strconv.Itoa(f.Probes) + " probes failed" + humanize.Aside(f.Reason)
 }
 
 // StageNormal means that a name is answered from live records. StageOtherFamily means that the

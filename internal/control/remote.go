@@ -19,7 +19,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/dns/lineage"
 )
 
@@ -158,7 +158,7 @@ func (f *finder) unfit(req *http.Request) []string {
 	for i, r := range roles {
 		if r.Term != 0 && r != newest {
 			why[i] = fmt.Sprintf("%s has not heard that %s is the primary in term %d",
-				f.servers[i], plain.Text(newest.Primary), newest.Term)
+				f.servers[i], humanize.Text(newest.Primary), newest.Term)
 		}
 	}
 	return why
@@ -167,7 +167,7 @@ func (f *finder) unfit(req *http.Request) []string {
 func refusedBy(server *url.URL, res *http.Response, body []byte) string {
 	refusal := Refusal{Text: res.Status}
 	_ = json.Unmarshal(body, &refusal) // a proxy's error page is not JSON
-	return fmt.Sprintf("%s: %s", server, plain.Text(refusal.Text))
+	return fmt.Sprintf("%s: %s", server, humanize.Text(refusal.Text))
 }
 
 func unreachable(server *url.URL, err error) string {

@@ -14,9 +14,9 @@ import (
 
 	"geodns/internal/base/due"
 	"geodns/internal/base/handover"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/limit"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 	"geodns/internal/change/update"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/cluster/standby"
@@ -393,7 +393,7 @@ func (d *instance) announceServing() {
 	zones := d.World.Load().Zones.Len()
 	d.Log.Info("serving", "event", "server-started", "version", d.o.Version, "zones", zones,
 		"listen", addresses(d.server.Addrs()), "tls", addresses(d.server.TLSAddrs()))
-	d.manager().Ready("serving " + plain.Count(zones, "zone"))
+	d.manager().Ready("serving " + humanize.Count(zones, "zone"))
 	if d.o.Ready != nil {
 		d.keys.Await() // the caller expects its signed zones too
 		d.o.Ready()

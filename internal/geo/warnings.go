@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/geo/place"
 )
 
@@ -26,7 +26,7 @@ func Warnings(sources []Info, now time.Time) (list []Error) {
 		}
 		if bad := s.Skipped; bad.Count > 0 {
 			list = append(list, Error{File: s.File, Line: bad.Line, Column: bad.Column, Message: fmt.Sprintf(
-				"%s skipped; example: %s", plain.Count(bad.Count, "bad line"), bad.Reason)})
+				"%s skipped; example: %s", humanize.Count(bad.Count, "bad line"), bad.Reason)})
 		}
 		warn := func(first place.Skipped, what string) {
 			if first.Count > 1 {

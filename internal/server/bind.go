@@ -8,8 +8,8 @@ import (
 	"strings"
 	"syscall"
 
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/machine"
-	"geodns/internal/base/plain"
 )
 
 // ExplainBind adds a remedy to a bind error.
@@ -30,7 +30,7 @@ func ExplainBind(err error) error {
 		if at.Addr.Port() == 53 && at.Addr.Addr().IsUnspecified() {
 			remedy = `if that is a local resolver such as systemd-resolved, list specific addresses in "listen"`
 		}
-		return plain.Advised{Err: fmt.Errorf("%s: %w, %s", where, errno, who), Remedy: remedy}
+		return humanize.Advised{Err: fmt.Errorf("%s: %w, %s", where, errno, who), Remedy: remedy}
 	case syscall.EACCES:
 		return fmt.Errorf("%s: %w; ports below 1024 need root or CAP_NET_BIND_SERVICE: use another port, such as 5353", where, errno)
 	case syscall.EADDRNOTAVAIL, syscall.EAFNOSUPPORT:

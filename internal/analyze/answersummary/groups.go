@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"geodns/internal/analyze/forecast"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 	"geodns/internal/dns/wire"
 	"geodns/internal/geo/country"
 	"geodns/internal/geo/coverage"
@@ -169,9 +169,9 @@ func describeClients(clients []*forecast.Client, world weights, mapped bool) str
 	}
 	switch {
 	case len(places) > 0 && unknown:
-		return "in " + plain.Join(places, "and") + ", or of unknown location,"
+		return "in " + humanize.Join(places, "and") + ", or of unknown location,"
 	case len(places) > 0:
-		return "in " + plain.Join(places, "and")
+		return "in " + humanize.Join(places, "and")
 	case unknown:
 		return "of unknown location"
 	}

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"geodns/internal/analyze/forecast"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 	"geodns/internal/resolver/explain"
 )
 
@@ -52,12 +52,12 @@ func (g Group) sentence() string {
 		text = "Clients " + g.Clients + " get "
 	}
 	if len(g.Sites) > 0 {
-		text += plain.Join(g.Sites, "and") + ": "
+		text += humanize.Join(g.Sites, "and") + ": "
 	}
 	if g.Records[0] == forecast.NoData && len(g.Records) == 1 {
 		return text + "an empty answer."
 	}
-	return text + plain.List(g.Records, maxRecords)
+	return text + humanize.List(g.Records, maxRecords)
 }
 
 // unsteered lists the records of all types in one paragraph, or says why there are none.

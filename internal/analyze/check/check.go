@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/mistake"
-	"geodns/internal/base/plain"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -91,7 +91,7 @@ type Report struct {
 	// Undownloaded is the part of Skipped that can change answers, so even a quiet check shows it.
 	Undownloaded []string
 	// Gaps lists the zone data that could not be checked.
-	Gaps plain.Gaps
+	Gaps humanize.Gaps
 	// Version describes the files for mistake.Decide. It omits the warnings that the options suppress.
 	Version mistake.Version
 	// nonZone counts the findings outside zone files, by severity.

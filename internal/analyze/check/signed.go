@@ -9,7 +9,7 @@ import (
 	"maps"
 	"time"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/dns/wire"
 )
 
@@ -34,7 +34,7 @@ func (t *tally) add(r recID) {
 // reportTally adds one finding for the whole tally, positioned at the first affected record.
 func (c *checker) reportTally(rule string, t tally, noun, message, remedy string) {
 	if t.count > 0 {
-		c.at(rule, t.first, plain.Count(t.count, noun)+" "+message, remedy)
+		c.at(rule, t.first, humanize.Count(t.count, noun)+" "+message, remedy)
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/dns/wire"
 	"geodns/internal/steer"
 )
@@ -52,7 +52,7 @@ func (c *checker) texts(n *node) {
 // textSlips reports characters from a word processor, and an SPF record that lost its spaces. Such
 // characters are normal in prose, but not at its start, where they stand for the zone file's quotes.
 func (c *checker) textSlips(r recID, t []byte) {
-	odd, ok := plain.FindTypography(string(t))
+	odd, ok := humanize.FindTypography(string(t))
 	first, _, _ := bytes.Cut(t, []byte(" "))
 	oneToken := len(t) > 0 && len(first) == len(t) && t[0] < utf8.RuneSelf
 	notProse := bytes.Contains(first, []byte("=")) || oneToken

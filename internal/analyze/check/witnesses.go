@@ -3,8 +3,8 @@ package check
 import (
 	"slices"
 
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 	"geodns/internal/dns/wire"
 	"geodns/internal/steer"
 )
@@ -33,7 +33,7 @@ func noteUnwitnessedFailovers(c *checker) {
 		return
 	}
 	names := slices.Compact(lists.Map(rules, func(r *steer.Rule) string { return text(slices.Concat(r.Owner, c.z.apex)) }))
-	claim := plain.List(names, 3) + " can fail over automatically, and will not return (failback=manual), but "
+	claim := humanize.List(names, 3) + " can fail over automatically, and will not return (failback=manual), but "
 	servers := slices.Collect(c.z.of(c.z.find(c.z.apex), wire.TypeNS))
 	pos := c.z.pos(c.z.soa)
 	if w.Sites == 2 || (w.Sites == 0 && len(servers) == 2) {

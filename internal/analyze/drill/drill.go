@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"geodns/internal/analyze/forecast"
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/config"
 	"geodns/internal/geo/place"
 	"geodns/internal/steer"
@@ -88,9 +88,9 @@ func (s *Site) unknown(w *world.World) error {
 	switch {
 	case len(elsewhere) > 0:
 		return fmt.Errorf("site %q not found in the steering policies for zone %s; it is declared in %s",
-			s.Name, s.Zone, plain.List(elsewhere, maxNamed))
+			s.Name, s.Zone, humanize.List(elsewhere, maxNamed))
 	case len(all) == 0:
 		return fmt.Errorf("site %q not found: no steering policy on this server uses sites", s.Name)
 	}
-	return fmt.Errorf("site %q not found; known sites: %s", s.Name, plain.List(all, maxNamed))
+	return fmt.Errorf("site %q not found; known sites: %s", s.Name, humanize.List(all, maxNamed))
 }

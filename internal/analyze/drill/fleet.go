@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"geodns/internal/base/due"
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 )
 
 // In a drill of the fleet, each member runs a drill of its own, with its own deadline and lookout. The member that has
@@ -62,7 +62,7 @@ func (r *Runner) ServeMember(ctx context.Context, from string, order []byte) ([]
 		return nil, err
 	}
 	if m.Stop != "" {
-		end := ending{why: plain.Text(m.Stop), harm: plain.Text(m.Harm), early: true, recalled: true}
+		end := ending{why: humanize.Text(m.Stop), harm: humanize.Text(m.Harm), early: true, recalled: true}
 		planned := r.cancelPlanning(end.why, func(o *Order) bool { return o.isPartOf(m.ID) })
 		return json.Marshal(memberResult{Stopped: cmp.Or(r.endOutage(m.ID, end), planned)})
 	}
@@ -74,7 +74,7 @@ func (r *Runner) ServeMember(ctx context.Context, from string, order []byte) ([]
 	}
 	err := r.runHere(ctx, o, func(e Event) error {
 		if e.Refused {
-			return fmt.Errorf("%s would have no live nodes left there", plain.Count(e.Plan.Lost, "name"))
+			return fmt.Errorf("%s would have no live nodes left there", humanize.Count(e.Plan.Lost, "name"))
 		}
 		result.Report = e.Report
 		return nil
@@ -163,12 +163,12 @@ func (f *fleetDrill) runOn(ctx context.Context, name string) {
 	case err != nil:
 		m.Error = err.Error()
 	case rep == nil:
-		m.Error = "it refused the drill: " + plain.Text(result.Refusal)
+		m.Error = "it refused the drill: " + humanize.Text(result.Refusal)
 		f.endAll(name, ending{why: "it was refused"})
 	default:
 		m = rep.asMember(name)
 		if rep.Early {
-			f.endAll(name, ending{why: plain.Text(rep.End), harm: plain.Text(rep.Harm), recalled: result.Recalled})
+			f.endAll(name, ending{why: humanize.Text(rep.End), harm: humanize.Text(rep.Harm), recalled: result.Recalled})
 		}
 	}
 	if m.Error != "" {

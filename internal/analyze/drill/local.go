@@ -11,7 +11,7 @@ import (
 	"geodns/internal/analyze/forecast"
 	"geodns/internal/analyze/querylog"
 	"geodns/internal/base/egress"
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/steer"
@@ -44,7 +44,7 @@ func Undrained(w *world.World, site string, from []string) (notes []string) {
 			continue
 		}
 		for _, s := range others {
-			if len(notes) >= plain.MaxListed {
+			if len(notes) >= humanize.MaxListed {
 				break
 			}
 			var addrs []netip.Addr

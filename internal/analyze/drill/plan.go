@@ -10,8 +10,8 @@ import (
 
 	"geodns/internal/analyze/forecast"
 	"geodns/internal/analyze/querylog"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
@@ -65,7 +65,7 @@ type Plan struct {
 	Worst   Converge          `json:"worst"`
 	Log     *querylog.Summary `json:"log"` // null without a query log
 	// Gaps lists the input that the plan does not cover. The command that read the input sets it.
-	Gaps plain.Gaps `json:"gaps,omitempty"`
+	Gaps humanize.Gaps `json:"gaps,omitempty"`
 
 	scene *scene
 }

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"geodns/internal/base/due"
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 )
 
 // A member whose outage ends early stops all others, because the member that has started the drill may be lost.
@@ -40,7 +40,7 @@ func (r *Runner) StopEverywhere(ctx context.Context, why string) (State, error) 
 		return own, nil
 	case len(unconfirmed) > 0:
 		return State{}, fmt.Errorf("no drill is running on this server, but a drill may still run on %s (no reply, or release 1.5.0 or older); "+
-			"run geodns drill stop there", plain.List(unconfirmed, len(unconfirmed)))
+			"run geodns drill stop there", humanize.List(unconfirmed, len(unconfirmed)))
 	}
 	return State{}, errors.New("no drill is running")
 }

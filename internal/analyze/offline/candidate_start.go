@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"geodns/internal/analyze/check"
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/config"
 	"geodns/internal/dns/zonefile"
 )
@@ -34,7 +34,7 @@ func (n Candidate) CheckMember(configuration string, identify func(*config.Confi
 	}
 	var found []error
 	for _, f := range report.Findings {
-		if f.Severity == zonefile.Error && len(found) < plain.MaxListed {
+		if f.Severity == zonefile.Error && len(found) < humanize.MaxListed {
 			found = append(found, fmt.Errorf("%s: %s", f.Pos, f.Text()))
 		}
 	}

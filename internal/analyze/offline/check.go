@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"geodns/internal/analyze/check"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/cluster/etcd"
 	"geodns/internal/config"
@@ -313,7 +313,7 @@ func (c *configCheck) etcd(fleet *config.Fleet) error {
 	line, column := config.Position(c.config, "fleet.etcd")
 	problems := client.Diagnose(context.Background()).Problems
 	if len(problems) == 0 {
-		c.notes = append(c.notes, "etcd works: "+plain.Count(len(fleet.Etcd.Servers), "server")+" answered, and a test write succeeded")
+		c.notes = append(c.notes, "etcd works: "+humanize.Count(len(fleet.Etcd.Servers), "server")+" answered, and a test write succeeded")
 	}
 	for _, p := range problems {
 		c.found = append(c.found, fileFinding(c.config, line, column, zonefile.Error, "configuration", p.String()))

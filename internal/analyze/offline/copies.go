@@ -5,8 +5,8 @@ import (
 	"path/filepath"
 	"slices"
 
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/osfile"
-	"geodns/internal/base/plain"
 	"geodns/internal/change/zonedir"
 )
 
@@ -46,7 +46,7 @@ func (v *Version) inputs() []string {
 }
 
 // SharedInputs lists what both versions read from one place, although each has a different copy of its own.
-func SharedInputs(before, after *Version) (gaps plain.Gaps) {
+func SharedInputs(before, after *Version) (gaps humanize.Gaps) {
 	if before.home == "" || after.home == "" {
 		return nil // a database shares everything else with the other version
 	}
@@ -66,7 +66,7 @@ func SharedInputs(before, after *Version) (gaps plain.Gaps) {
 			if sameFile(path, now) {
 				unread = before.Display(old)
 			}
-			gaps.Add(plain.WrongSide, "both versions read %s, and not %s; give each its own configuration, with a relative path",
+			gaps.Add(humanize.WrongSide, "both versions read %s, and not %s; give each its own configuration, with a relative path",
 				path, unread)
 			break
 		}
@@ -75,14 +75,14 @@ func SharedInputs(before, after *Version) (gaps plain.Gaps) {
 }
 
 // UnreadExpectations lists a copy of the zones directory beside the configuration, if it has expectations.
-func (v *Version) UnreadExpectations() (gaps plain.Gaps) {
+func (v *Version) UnreadExpectations() (gaps humanize.Gaps) {
 	if v.home == "" || osfile.Inside(v.home, v.Dir()) {
 		return nil
 	}
 	for _, end := range endings(v.Dir()) {
 		own := filepath.Join(v.home, end)
 		if names, _ := zonedir.NewFinder(own, layoutOf(v.config)).Expectations(); len(names) > 0 && !sameFile(own, v.Dir()) {
-			gaps.Add(plain.WrongSide, "the zones and expectations in %s were not read, because the configuration names %s; "+
+			gaps.Add(humanize.WrongSide, "the zones and expectations in %s were not read, because the configuration names %s; "+
 				"use a relative path there, or specify the directory", own, v.Dir())
 		}
 	}

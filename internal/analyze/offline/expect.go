@@ -13,7 +13,7 @@ import (
 
 	"geodns/internal/analyze/review"
 	"geodns/internal/base/atomicfile"
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
@@ -37,7 +37,7 @@ func (v *Version) expectFiles() (list []expectFile, err error) {
 		})
 		if i < 0 {
 			errs = append(errs, fmt.Errorf("%s:1: no zone has this name; name the file after its zone, as in example.org%s, or remove it",
-				plain.Text(v.Display(file)), zonedir.ExpectSuffix))
+				humanize.Text(v.Display(file)), zonedir.ExpectSuffix))
 			continue
 		}
 		list = append(list, expectFile{file, v.Results[i].Apex})
@@ -72,7 +72,7 @@ func (v *Version) Test(server *review.Server) (results []review.Result, err erro
 		if err != nil {
 			return nil, v.rename(err)
 		}
-		some, err := t.Test(plain.Text(v.Display(f.path)), data, f.apex)
+		some, err := t.Test(humanize.Text(v.Display(f.path)), data, f.apex)
 		if err != nil {
 			return nil, err
 		}
@@ -107,7 +107,7 @@ func (v *Version) Record() (written []string, err error) {
 		return nil, errors.New("--record cannot write to a git revision; specify a directory or a configuration")
 	}
 	if files := v.config.Geo.Awaited(); files != nil {
-		return nil, fmt.Errorf("--record needs %s, or the servers would not meet the lines; run geodns geo update", plain.Join(files, "and"))
+		return nil, fmt.Errorf("--record needs %s, or the servers would not meet the lines; run geodns geo update", humanize.Join(files, "and"))
 	}
 	files, err := v.expectFiles()
 	if err != nil {

@@ -15,8 +15,8 @@ import (
 	"geodns/internal/analyze/forecast"
 	"geodns/internal/analyze/querylog"
 	"geodns/internal/base/egress"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/config"
@@ -34,7 +34,7 @@ type Files struct {
 	// Results holds the outcome for each file.
 	Results []zonedir.Result
 
-	gaps     plain.Gaps
+	gaps     humanize.Gaps
 	config   *config.Config
 	world    *world.Current
 	rankings *steer.Rankings

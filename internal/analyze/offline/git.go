@@ -13,8 +13,8 @@ import (
 	"strings"
 
 	"geodns/internal/base/child"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/osfile"
-	"geodns/internal/base/plain"
 	"geodns/internal/config"
 	"geodns/internal/geo"
 )
@@ -28,7 +28,7 @@ type checkout struct {
 	top      string // the repository's working tree; "" if it is bare
 	// skipped lists the links and submodules that were not copied.
 	skipped config.Errors
-	gaps    plain.Gaps
+	gaps    humanize.Gaps
 	// submodules lists the paths of the submodules, copied or not.
 	submodules []string
 }
@@ -44,7 +44,7 @@ func git(env []string, args ...string) (string, error) {
 	cmd.Stdout = &stdout
 	cmd.Stderr = &stderr
 	if err := child.Run(cmd); err != nil {
-		return "", fmt.Errorf("git: %s", plain.Text(cmp.Or(strings.TrimSpace(stderr.String()), err.Error())))
+		return "", fmt.Errorf("git: %s", humanize.Text(cmp.Or(strings.TrimSpace(stderr.String()), err.Error())))
 	}
 	return strings.TrimRight(stdout.String(), "\r\n"), nil
 }
@@ -58,7 +58,7 @@ func checkOut(arg, within string) (c *checkout, path string, err error) {
 	if err != nil {
 		return nil, "", fmt.Errorf(
 			"%s is not a file, a directory or a git revision (%w); check its spelling, and fetch it if it is a revision",
-			plain.Text(arg), err)
+			humanize.Text(arg), err)
 	}
 	prefix, _ := git(nil, "rev-parse", "--show-prefix") // empty in a bare repository
 	here, _ := os.Getwd()
@@ -88,7 +88,7 @@ func checkOut(arg, within string) (c *checkout, path string, err error) {
 	}
 	if err == nil && (!filepath.IsLocal(cmp.Or(path, ".")) || !exists(filepath.Join(c.tree, path))) {
 		err = fmt.Errorf("%s not found in revision %s; name the configuration or the zones directory, as in %[2]s:zones",
-			plain.Text(path), revision)
+			humanize.Text(path), revision)
 	}
 	return c, filepath.Join(c.tree, path), err
 }

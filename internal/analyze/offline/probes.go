@@ -7,8 +7,8 @@ import (
 
 	"geodns/internal/analyze/check"
 	"geodns/internal/base/egress"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 	"geodns/internal/change/update"
 	"geodns/internal/config"
 	"geodns/internal/control"
@@ -64,7 +64,7 @@ func distinct(list []netip.Addr) []netip.Addr {
 
 // listOf names the first addresses of a list, and counts the rest.
 func listOf(list []netip.Addr) string {
-	return plain.List(lists.Strings(distinct(list)), plain.MaxListed)
+	return humanize.List(lists.Strings(distinct(list)), humanize.MaxListed)
 }
 
 // registers implements check.Options.Registers.

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/machine"
-	"geodns/internal/base/plain"
 	"geodns/internal/cluster/natidentity"
 	"geodns/internal/config"
 	"geodns/internal/dns/zonefile"
@@ -55,7 +55,7 @@ func (c *configCheck) start(loaded *config.Config, isServer bool) {
 	}
 	for _, at := range cfg.Fleet.EtcdListen() {
 		if err := server.Obstacle("tcp", at); err != nil { // the server would still answer
-			c.notes = append(c.notes, "automatic takeover would not work on this machine: "+plain.WithoutRemedy(err).Error())
+			c.notes = append(c.notes, "automatic takeover would not work on this machine: "+humanize.WithoutRemedy(err).Error())
 		}
 	}
 }

@@ -10,9 +10,9 @@ import (
 
 	"geodns/internal/analyze/forecast"
 	"geodns/internal/analyze/review"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
 	"geodns/internal/base/osfile"
-	"geodns/internal/base/plain"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/config"
 	"geodns/internal/dns/zone"
@@ -83,8 +83,8 @@ func (v *Version) load(s Source, cfg *config.Config, arg string) (err error) {
 			continue
 		}
 		for _, f := range r.Findings {
-			if f.Severity == zonefile.Error && len(broken) < plain.MaxListed {
-				broken = append(broken, plain.Text(v.Display(f.String())))
+			if f.Severity == zonefile.Error && len(broken) < humanize.MaxListed {
+				broken = append(broken, humanize.Text(v.Display(f.String())))
 			}
 		}
 	}
@@ -100,14 +100,14 @@ func (v *Version) abandon(err error) error {
 		return nil
 	}
 	if c := v.checkout; c != nil && c.skipped != nil {
-		err = fmt.Errorf("%s\n%s", err.Error(), plain.Text(c.skipped[0].Error()))
+		err = fmt.Errorf("%s\n%s", err.Error(), humanize.Text(c.skipped[0].Error()))
 	}
 	defer v.Close()
 	return v.rename(err)
 }
 
 // configure returns the configuration that an argument of Open stands for, and copies it if it is a revision.
-func (v *Version) configure(s Source, arg, within string) (cfg *config.Config, gaps plain.Gaps, err error) {
+func (v *Version) configure(s Source, arg, within string) (cfg *config.Config, gaps humanize.Gaps, err error) {
 	if _, missing := os.Stat(arg); missing != nil && (!IsDatabase(arg) || strings.Contains(arg, ":")) {
 		return v.configureRevision(s, arg, within)
 	}
@@ -120,7 +120,7 @@ func (v *Version) configure(s Source, arg, within string) (cfg *config.Config, g
 	return cfg, append(gaps, emptySubmodules(cfg)...), nil
 }
 
-func (v *Version) configureRevision(s Source, arg, within string) (cfg *config.Config, gaps plain.Gaps, err error) {
+func (v *Version) configureRevision(s Source, arg, within string) (cfg *config.Config, gaps humanize.Gaps, err error) {
 	var path string
 	if v.checkout, path, err = checkOut(arg, within); err != nil {
 		return nil, nil, err
@@ -151,7 +151,7 @@ func (v *Version) Uncopied() []string {
 func (v *Version) Undownloaded() []string { return lists.Map(undownloaded(v.config), v.Display) }
 
 // settings returns the configuration that a path stands for, and adds what it has to guess to gaps.
-func (s Source) settings(path string, c *checkout, gaps *plain.Gaps) (cfg *config.Config, err error) {
+func (s Source) settings(path string, c *checkout, gaps *humanize.Gaps) (cfg *config.Config, err error) {
 	if IsDatabase(path) {
 		if cfg, err = (Source{Path: cmp.Or(s.Path, configName), NoSecrets: s.NoSecrets}).load(); err == nil {
 			cfg.Geo.Databases = nil

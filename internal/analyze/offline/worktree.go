@@ -8,7 +8,7 @@ import (
 	"regexp"
 	"strings"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/config"
 )
 
@@ -95,18 +95,18 @@ func (c *checkout) ownGeography(g *config.Geo) {
 			continue
 		}
 		if _, err := c.git(nil, "-C", c.top, "ls-files", "--error-unmatch", "--", rel); err == nil {
-			c.gaps.Add(plain.WrongSide, "%s not found, so the working tree's version was read; compare with a revision that has it", *file)
+			c.gaps.Add(humanize.WrongSide, "%s not found, so the working tree's version was read; compare with a revision that has it", *file)
 		}
 		*file = filepath.Join(c.top, rel)
 	}
 }
 
 // gapsFor lists what the copy lacks of the files that a configuration needs.
-func (c *checkout) gapsFor(cfg *config.Config) plain.Gaps {
+func (c *checkout) gapsFor(cfg *config.Config) humanize.Gaps {
 	gaps := c.gaps
 	for _, e := range c.skipped {
 		if mayHoldZones(cfg, e.File) || filepath.Base(e.File) == configName {
-			gaps.Add(plain.Skipped, "%s may hold zones or their settings, and was not read", e.File)
+			gaps.Add(humanize.Skipped, "%s may hold zones or their settings, and was not read", e.File)
 		}
 	}
 	return gaps

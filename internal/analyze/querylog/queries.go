@@ -15,7 +15,7 @@ import (
 
 	"geodns/internal/base/bulk"
 	"geodns/internal/base/due"
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 )
@@ -33,7 +33,7 @@ type Log struct {
 	First time.Time `json:"first"`
 	Last  time.Time `json:"last"`
 	// Gaps lists what was not fully read. It stays with the command that read the log.
-	Gaps plain.Gaps `json:"-"`
+	Gaps humanize.Gaps `json:"-"`
 }
 
 // Query is a distinct query and its count.
@@ -90,7 +90,7 @@ func (keep Keep) ReadLog(in io.Reader, file string) (*Log, error) {
 }
 
 // ReadFiles is like ReadLog for a log and its rotated files, as Search finds them. What cannot be read
-// of those is a gap of the kind plain.Unnamed.
+// of those is a gap of the kind humanize.Unnamed.
 func (keep Keep) ReadFiles(path string) (*Log, error) {
 	l := &logReader{known: map[Query]int{}, keep: keep}
 	current, err := os.Open(path) // before the listing, so that a rotation hides no file
@@ -111,11 +111,11 @@ func (keep Keep) ReadFiles(path string) (*Log, error) {
 			_ = f.Close()
 		}
 		if err != nil {
-			l.Gaps.Add(plain.Skipped, "%v; repair this rotated file, or move it away", err)
+			l.Gaps.Add(humanize.Skipped, "%v; repair this rotated file, or move it away", err)
 		}
 	}
 	for i := named; i < len(l.Gaps); i++ {
-		l.Gaps[i].Kind = plain.Unnamed
+		l.Gaps[i].Kind = humanize.Unnamed
 	}
 	return l.result(path)
 }
@@ -165,14 +165,14 @@ type logReader struct {
 
 func (l *logReader) noteGaps(file string) {
 	if l.Skipped > 0 {
-		l.Gaps.Add(plain.Skipped, "%d of the entries in %s cannot be read; remove them. The first: %s", l.Skipped, file, l.Why)
+		l.Gaps.Add(humanize.Skipped, "%d of the entries in %s cannot be read; remove them. The first: %s", l.Skipped, file, l.Why)
 	}
 	if l.LeftOut > 0 {
-		l.Gaps.Add(plain.Cut, "%s has over %d distinct queries, so %d were left out; use a shorter log, or a sample",
+		l.Gaps.Add(humanize.Cut, "%s has over %d distinct queries, so %d were left out; use a shorter log, or a sample",
 			file, MaxQueries, l.LeftOut)
 	}
 	if l.masked > 0 {
-		l.Gaps.Add(plain.Guessed, "%s is masked, so the location of %d queries is a guess; use a log that keeps /24 and /32",
+		l.Gaps.Add(humanize.Guessed, "%s is masked, so the location of %d queries is a guess; use a log that keeps /24 and /32",
 			file, l.masked)
 	}
 }
@@ -202,7 +202,7 @@ func (l *logReader) readDnstap(in io.Reader, file string) error {
 		l.Skipped, l.Why = r.Skipped, r.Why
 		if errors.Is(err, io.EOF) {
 			if r.Cut {
-				l.Gaps.Add(plain.Cut, "%s ends within an entry; copy it again", file)
+				l.Gaps.Add(humanize.Cut, "%s ends within an entry; copy it again", file)
 			}
 			return nil
 		} else if err != nil {
@@ -331,4 +331,4 @@ func (x *logLine) set(client, name, typ string) error {
 }
 
 // clip shortens input for a message.
-func clip(text string) string { return plain.Clip(text, 40, "..") }
+func clip(text string) string { return humanize.Clip(text, 40, "..") }

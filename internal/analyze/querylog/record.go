@@ -10,7 +10,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/dns/wire"
 )
 
@@ -42,8 +42,8 @@ var protocols = map[uint64]string{1: "udp", 2: "tcp", 3: "tls", 4: "https"}
 // Record decodes the rest of the entry.
 func (e *Entry) Record() Record {
 	r := Record{
-		Time: e.Time, Server: plain.Text(string(e.server)), Source: prefixText(e.Source), Protocol: protocols[e.protocol],
-		Site: e.text("site="), Reason: e.reason(), Extra: plain.Text(string(e.extra)), Weight: e.Weight,
+		Time: e.Time, Server: humanize.Text(string(e.server)), Source: prefixText(e.Source), Protocol: protocols[e.protocol],
+		Site: e.text("site="), Reason: e.reason(), Extra: humanize.Text(string(e.extra)), Weight: e.Weight,
 	}
 	if e.Subnet.IsValid() {
 		r.Subnet = e.Subnet.String()
@@ -64,7 +64,7 @@ func (e *Entry) Record() Record {
 	}
 	for _, rr := range m.Answer {
 		if h := rr.Header(); h.Rrtype != dns.TypeRRSIG {
-			r.Answers = append(r.Answers, plain.Text(strings.TrimPrefix(rr.String(), h.String())))
+			r.Answers = append(r.Answers, humanize.Text(strings.TrimPrefix(rr.String(), h.String())))
 		}
 	}
 	return r
@@ -77,7 +77,7 @@ func prefixText(p netip.Prefix) string {
 	return p.String()
 }
 
-func (e *Entry) text(key string) string { return plain.Text(string(e.note(key))) }
+func (e *Entry) text(key string) string { return humanize.Text(string(e.note(key))) }
 
 var locatedBy = map[string]string{"subnet": ", by client subnet", "source": ", by source address", "no": ", location unknown"}
 

@@ -5,8 +5,8 @@ import (
 	"sync"
 
 	"geodns/internal/analyze/forecast"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/paged"
-	"geodns/internal/base/plain"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/steer"
@@ -82,7 +82,7 @@ func foretellMoves(before, after *world.Table) (notes []string) {
 		statesOf := func(apex wire.Domain) []*steer.RuleState { return states[apex] }
 		for _, m := range moves.Find(moves.NewVersion(before, statesOf), moves.NewVersion(after, statesOf), listSuspects()) {
 			if position > 0 && !reported[m.Name] {
-				notes = append(notes, "if geodns status shows "+m.Active+" as active, this change is risky: it "+m.Text+plain.Aside(m.Remedy))
+				notes = append(notes, "if geodns status shows "+m.Active+" as active, this change is risky: it "+m.Text+humanize.Aside(m.Remedy))
 			}
 			reported[m.Name] = true
 		}

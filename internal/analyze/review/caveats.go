@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"geodns/internal/analyze/forecast"
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/dns/wire"
 )
 
@@ -24,7 +24,7 @@ func (t *Tester) lackedData(x *expectation) string {
 	if caveats.Awaited == nil || !mayChange {
 		return ""
 	}
-	return "the result depends on " + plain.Text(plain.Join(caveats.Awaited, "and")) + ", which this machine has not downloaded"
+	return "the result depends on " + humanize.Text(humanize.Join(caveats.Awaited, "and")) + ", which this machine has not downloaded"
 }
 
 const outdatedRemedy = "; the line held with the built-in data of geodns 1.3, which had no states; " +

@@ -12,7 +12,7 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/internal/analyze/forecast"
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/resolver/explain"
@@ -54,7 +54,7 @@ type Failure struct {
 }
 
 func (f *Failure) String() string {
-	return plain.Text(fmt.Sprintf("%s got %s: %s", strings.TrimSpace(plain.List(f.Clients, 8)+" "+f.Outage), f.Got, f.Problem))
+	return humanize.Text(fmt.Sprintf("%s got %s: %s", strings.TrimSpace(humanize.List(f.Clients, 8)+" "+f.Outage), f.Got, f.Problem))
 }
 
 // Tester checks and records expectations.
@@ -110,7 +110,7 @@ func (t *Tester) testLine(s Suite, x *expectation) Result {
 	skipped.Why = t.lackedData(x)
 	switch {
 	case err != nil:
-		r.Why = plain.Text(err.Error())
+		r.Why = humanize.Text(err.Error())
 	case byPlace && skipped.Why != "":
 		return skipped
 	case r.Failures != nil:
@@ -385,7 +385,7 @@ func (t *Tester) exists(name []byte) (found bool) {
 
 func notFound(word string, zones []*world.Served) error {
 	return fmt.Errorf("%s is not a site, node, address or host of this zone; check its spelling (sites in use: %s)",
-		word, cmp.Or(plain.List(sitesOf(zones), 12), "none"))
+		word, cmp.Or(humanize.List(sitesOf(zones), 12), "none"))
 }
 
 // expand returns the outages that down= and drained= stand for.

@@ -10,7 +10,7 @@ import (
 
 	"geodns/internal/analyze/forecast"
 	"geodns/internal/analyze/querylog"
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/dns/alias"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -39,7 +39,7 @@ type Diff struct {
 	// Holds lists the changes that wait for a confirmation on the servers. The caller sets it.
 	Holds []Hold `json:"holds,omitempty"`
 	// Gaps lists the input that the comparison does not cover. The caller sets it.
-	Gaps plain.Gaps `json:"gaps,omitempty"`
+	Gaps humanize.Gaps `json:"gaps,omitempty"`
 }
 
 // Hold is a change that the servers serve only after a command.

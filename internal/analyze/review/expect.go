@@ -10,7 +10,7 @@ import (
 
 	"geodns/internal/analyze/forecast"
 	"geodns/internal/base/bulk"
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/geo/country"
@@ -81,7 +81,7 @@ func (s *selector) matches(c *forecast.Client) bool {
 	return true
 }
 
-// parse reads the expectations for the zone with the given apex. It reports up to plain.MaxListed
+// parse reads the expectations for the zone with the given apex. It reports up to humanize.MaxListed
 // invalid lines.
 func parse(file string, data []byte, apex wire.Domain) (list []expectation, err error) {
 	if data = bulk.Decode(data); bytes.IndexByte(data, 0) >= 0 {
@@ -95,10 +95,10 @@ func parse(file string, data []byte, apex wire.Domain) (list []expectation, err 
 			err = x.parse(fields, apex)
 		}
 		if err != nil {
-			if t, found := plain.FindTypography(line); found {
+			if t, found := humanize.FindTypography(line); found {
 				err = fmt.Errorf("found %s; %s", t.Found, t.Remedy)
 			}
-			if errs = append(errs, fmt.Errorf("%s:%d: %s", file, x.line, plain.Text(err.Error()))); len(errs) == plain.MaxListed {
+			if errs = append(errs, fmt.Errorf("%s:%d: %s", file, x.line, humanize.Text(err.Error()))); len(errs) == humanize.MaxListed {
 				break
 			}
 		} else if len(fields) > 0 {
@@ -138,7 +138,7 @@ func splitLine(line string) (fields []string, err error) {
 }
 
 func (x *expectation) parse(fields []string, apex wire.Domain) (err error) {
-	x.text = plain.Text(strings.Join(fields, " "))
+	x.text = humanize.Text(strings.Join(fields, " "))
 	if len(fields) < 4 {
 		return errors.New("the line is incomplete; " + lineForm)
 	}
@@ -174,7 +174,7 @@ func (x *expectation) parse(fields []string, apex wire.Domain) (err error) {
 	for _, field := range fields[1:] {
 		if strings.HasPrefix(field, `"`) {
 			x.words = append(x.words, field)
-		} else if _, found := plain.FindTypography(field); found {
+		} else if _, found := humanize.FindTypography(field); found {
 			return errors.New("invalid character") // parse names it
 		} else if strings.Contains(field, "=") {
 			return fmt.Errorf("%s must come before %s; put record data in quotes", field, x.verb)

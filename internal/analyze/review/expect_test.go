@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/dns/wire"
 )
 
@@ -72,7 +72,7 @@ func FuzzParse(f *testing.F) {
 			t.Fatalf("the error has no place: %v", err)
 		}
 		for _, x := range list {
-			if len(x.from) == 0 || len(x.words) == 0 || x.Name == "" || x.text != plain.Text(x.text) {
+			if len(x.from) == 0 || len(x.words) == 0 || x.Name == "" || x.text != humanize.Text(x.text) {
 				t.Fatalf("parse accepted %+v, want clients, a name, answers and printable text", x)
 			}
 			if strings.ContainsFunc(text, func(r rune) bool { return r < ' ' && r != '\n' || r > '~' }) {

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"geodns/internal/analyze/forecast"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/steer/world"
@@ -82,7 +82,7 @@ func audience(a *world.Access) string {
 	if len(a.Networks) == 0 {
 		return "served to nobody"
 	}
-	return "served to " + plain.List(lists.Strings(a.Networks), plain.MaxListed)
+	return "served to " + humanize.List(lists.Strings(a.Networks), humanize.MaxListed)
 }
 
 // absorbs reports whether m answers for the names of a removed zone, as it does if they moved to the parent.

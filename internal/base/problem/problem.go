@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 )
 
 // Code identifies a kind of problem, and never changes. Table lists all codes.
@@ -62,7 +62,7 @@ func Oldest(list []Problem) Problem {
 }
 
 // Arrange groups problems by code, in the order in which the codes first appear, and sorts each group
-// by zone. A group ends with a count after plain.MaxListed problems, unless it has only one more.
+// by zone. A group ends with a count after humanize.MaxListed problems, unless it has only one more.
 // Each problem gets Unready from its row.
 func Arrange(all []Problem) []Problem {
 	var codes []Code
@@ -79,10 +79,10 @@ func Arrange(all []Problem) []Problem {
 		group := groups[code]
 		// Those without a zone come last: they may be an owner's own count.
 		slices.SortStableFunc(group, func(a, b Problem) int { return cmp.Compare(cmp.Or(a.Zone, "\xff"), cmp.Or(b.Zone, "\xff")) })
-		if more := len(group) - plain.MaxListed; more > 1 {
+		if more := len(group) - humanize.MaxListed; more > 1 {
 			text := fmt.Sprintf("%d more problems of this kind (%s)", more, code)
-			rest := Problem{Code: code, Text: text, Unready: group[0].Unready, Since: Oldest(group[plain.MaxListed:]).Since}
-			group = append(group[:plain.MaxListed], rest)
+			rest := Problem{Code: code, Text: text, Unready: group[0].Unready, Since: Oldest(group[humanize.MaxListed:]).Since}
+			group = append(group[:humanize.MaxListed], rest)
 		}
 		list = append(list, group...)
 	}

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 )
 
 func TestArrange(t *testing.T) {
@@ -22,15 +22,15 @@ func TestArrange(t *testing.T) {
 }
 
 func TestArrangeCapsEachCode(t *testing.T) {
-	for n, last := range map[int]string{plain.MaxListed + 1: "z20.", 50: "30 more problems of this kind (zone-file-broken)"} {
+	for n, last := range map[int]string{humanize.MaxListed + 1: "z20.", 50: "30 more problems of this kind (zone-file-broken)"} {
 		var all []Problem
 		for i := range n {
 			zone := fmt.Sprintf("z%02d.", n-1-i)
 			all = append(all, Problem{Code: FileBroken, Zone: zone, Text: zone})
 		}
 		reasons, warnings := Lines(Arrange(append(all, Problem{Code: "one", Text: "kept"})))
-		if len(reasons) != plain.MaxListed+1 || reasons[0] != "z00." || reasons[plain.MaxListed] != last || len(warnings) != 1 {
-			t.Errorf("%d problems: Lines = %q, %q; want %d reasons from z00. to %q, and one warning", n, reasons, warnings, plain.MaxListed+1, last)
+		if len(reasons) != humanize.MaxListed+1 || reasons[0] != "z00." || reasons[humanize.MaxListed] != last || len(warnings) != 1 {
+			t.Errorf("%d problems: Lines = %q, %q; want %d reasons from z00. to %q, and one warning", n, reasons, warnings, humanize.MaxListed+1, last)
 		}
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"geodns/internal/base/atomicfile"
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/problem"
 )
 
@@ -80,7 +80,7 @@ func (s State) Problems() []problem.Problem {
 	}
 	if s.Overdue {
 		return []problem.Problem{{
-			Code: problem.PullFailed, Text: "this server has not pulled for " + plain.Span(time.Since(s.Since)),
+			Code: problem.PullFailed, Text: "this server has not pulled for " + humanize.Span(time.Since(s.Since)),
 			Remedy: TimerRemedy, Since: s.Since,
 		}}
 	}

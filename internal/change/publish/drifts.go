@@ -7,7 +7,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/dns/lineage"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -176,7 +176,7 @@ func deletion(d *draft, updates []Version, inFile func(*wire.RR) bool) *RiskErro
 		for _, rr := range Authored(d.cur, v.Changes.Del) {
 			if inFile(&rr) && !has(v.Zone, &rr) {
 				return &RiskError{
-					Harm:    "deletes a record of the zone file: " + plain.Clip(zonefile.Lines([]wire.RR{rr}, 1)[0], maxQuoted, "..."),
+					Harm:    "deletes a record of the zone file: " + humanize.Clip(zonefile.Lines([]wire.RR{rr}, 1)[0], maxQuoted, "..."),
 					Summary: "deletes a record of the zone file",
 					Remedy:  `stop or correct the program that sent it; if it is intended, change the file instead, or set "drift: warn" for the zone`,
 				}

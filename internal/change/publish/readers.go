@@ -3,7 +3,7 @@ package publish
 import (
 	"slices"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -66,7 +66,7 @@ func (p *Publisher) admitEditedSteering(k Kind, cur *zone.Zone, editions []Versi
 }
 
 func unreadableBy(members []string, afterwards string) *RiskError {
-	names := plain.List(members, 3)
+	names := humanize.List(members, 3)
 	harm := "uses version 2 of the steering records, which the release on " + names + " cannot read"
 	return &RiskError{
 		Harm: harm, Summary: harm,

@@ -5,8 +5,8 @@ import (
 	"maps"
 	"slices"
 
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/mistake"
-	"geodns/internal/base/plain"
 	"geodns/internal/change/publish"
 )
 
@@ -38,7 +38,7 @@ func (s *scan) compare(f *file, r *reading) {
 	}
 	text += fmt.Sprintf(" (more than %d percent)", s.ShrinkLimit)
 	if len(names) > 0 {
-		text += ", at " + plain.List(names, 3)
+		text += ", at " + humanize.List(names, 3)
 	}
 	if !verdict.Refused {
 		r.Warn("shrink-limit", "the new version removes "+text, "if that is not intended, undo the edit or revert the commit")

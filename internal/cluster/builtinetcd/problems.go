@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/problem"
 	"geodns/internal/cluster/etcd"
 	"geodns/internal/cluster/role"
@@ -141,7 +141,7 @@ func (v *Voter) majorityRemedy(view role.View, reports map[string]report) string
 	repair := "open " + portsAfter(v.o.Address.Port()) + " between the servers; if most servers have lost their disks"
 	command := "geodns promote --new-etcd"
 	if silent := v.unheard(reports); len(silent) > 0 {
-		repair = "start or reconnect " + plain.Join(silent, "and") + "; only if they are permanently lost"
+		repair = "start or reconnect " + humanize.Join(silent, "and") + "; only if they are permanently lost"
 		command += " --force"
 	} else if slices.ContainsFunc(v.o.Fleet().Voters(), func(m config.Member) bool { return v.attendance.wasMissing(m.Name) }) {
 		return "wait a minute, because the servers have only just heard each other again"

@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"geodns/internal/base/child"
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/cluster/etcd"
 	"geodns/internal/config"
 )
@@ -188,5 +188,5 @@ func (f *firstLine) Write(p []byte) (int, error) {
 
 func (f *firstLine) String() string {
 	line, _, _ := bytes.Cut(bytes.TrimSpace(f.text), []byte("\n"))
-	return plain.Text(strings.ReplaceAll(string(line), "\t", " "))
+	return humanize.Text(strings.ReplaceAll(string(line), "\t", " "))
 }

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/cluster/role"
 )
 
@@ -50,7 +50,7 @@ func (r *Relay) SendDrill(ctx context.Context, member string, order []byte) ([]b
 	case reply.Kind == kindTooLarge:
 		return nil, errors.New("its report is too large to pass on")
 	case reply.Kind != kindResult:
-		return nil, errors.New(plain.Text(reply.Why))
+		return nil, errors.New(humanize.Text(reply.Why))
 	}
 	return reply.Drill, nil
 }

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/cluster/role"
 	"geodns/internal/control"
 )
@@ -41,7 +41,7 @@ func (r *Relay) Pass(ctx context.Context, req control.RelayedRequest) (primary s
 	if errors.Is(err, errSilent) {
 		return to.Name, res, notDone("cannot pass the command to the primary, %s%s: %v; "+
 			"it needs a release after 1.2.0, and TCP must reach the fleet's port in both directions",
-			to.Name, plain.Aside(to.Release), err)
+			to.Name, humanize.Aside(to.Release), err)
 	}
 	if err != nil {
 		return to.Name, res, notDone("cannot reach the primary, %s: %v; if it has just failed, try again once geodns status shows "+
@@ -61,7 +61,7 @@ func (r *Relay) Pass(ctx context.Context, req control.RelayedRequest) (primary s
 		err = mayBeDone("the primary, %s, has carried out the command, but the result is too large to pass on; "+
 			"run such commands on %[1]s", to.Name)
 	case reply.Kind != kindResult:
-		err = notDone("the primary, %s, refused the command: %s", to.Name, plain.Text(reply.Why))
+		err = notDone("the primary, %s, refused the command: %s", to.Name, humanize.Text(reply.Why))
 	}
 	return to.Name, reply.Response, err
 }

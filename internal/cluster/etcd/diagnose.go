@@ -13,7 +13,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc/status"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/problem"
 	"geodns/internal/base/trust"
 	"geodns/internal/config"
@@ -131,7 +131,7 @@ func (c *Client) probeAll(ctx context.Context, servers []*clientv3.Client) (list
 		clusters[keys.Header.GetClusterId()] = true
 		if _, err := c.decode(keys); err != nil {
 			list = append(list, problem.Problem{
-				Code: problem.EtcdPrefixTaken, Text: plain.Text(err.Error()),
+				Code: problem.EtcdPrefixTaken, Text: humanize.Text(err.Error()),
 				Remedy: "give this fleet its own fleet.etcd.prefix and restart, or delete that key if nothing uses it",
 			})
 		}
@@ -212,6 +212,6 @@ func (c *Client) explain(server *clientv3.Client, err error) problem.Problem {
 		remedy = "fleet.etcd.cert-file must hold a valid client certificate from the CA in etcd's trusted-ca-file"
 	}
 	return problem.Problem{
-		Code: problem.EtcdUnusable, Peer: url, Text: fmt.Sprintf("cannot use etcd at %s: %s", url, plain.Text(cause)), Remedy: remedy,
+		Code: problem.EtcdUnusable, Peer: url, Text: fmt.Sprintf("cannot use etcd at %s: %s", url, humanize.Text(cause)), Remedy: remedy,
 	}
 }

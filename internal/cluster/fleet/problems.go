@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/problem"
 )
 
@@ -104,7 +104,7 @@ func (p *problems) report(kind trouble, peer string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	x := &p.latest[kind]
-	x.peer = plain.Text(clip(peer, maxPeerText))
+	x.peer = humanize.Text(clip(peer, maxPeerText))
 	x.seen = time.Now()
 	x.times++
 	if x.seen.Sub(x.logged) >= problemLasts {
@@ -142,7 +142,7 @@ func (p trouble) of(peer string) problem.Problem {
 func (f *Fleet) unreadablePeers() []problem.Problem {
 	for _, p := range f.peers {
 		if p.listed && p.Unreadable {
-			return []problem.Problem{otherFormat.of(plain.Text(clip(p.Name, maxPeerText)))}
+			return []problem.Problem{otherFormat.of(humanize.Text(clip(p.Name, maxPeerText)))}
 		}
 	}
 	return nil

@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"time"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 )
 
 // Topic is one kind of value that servers share. Other releases read the values, so a topic's name, keys and encoding
@@ -103,7 +103,7 @@ func (t Topic[T]) fit(key string, v T) []byte {
 	}
 	text := t.Text(&v)
 	for room := MaxSharedSize; ; room = room * 15 / 16 {
-		*text = plain.Clip(*text, room, "...")
+		*text = humanize.Clip(*text, room, "...")
 		data := t.encode(v)
 		if len(key)+len(data) <= MaxSharedSize || room == 0 {
 			return data

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/problem"
 	"geodns/internal/change/gitdir"
 	"geodns/internal/control"
@@ -26,7 +26,7 @@ func (t *Tracker) Describe(r *control.Role) {
 	reports := t.Reports()
 	releases := map[string]string{}
 	for _, s := range t.o.Fleet.Status().Servers {
-		releases[s.Name] = plain.Text(s.Release)
+		releases[s.Name] = humanize.Text(s.Release)
 	}
 	for i := range r.Servers {
 		s := &r.Servers[i]
@@ -74,7 +74,7 @@ func Problems(r *control.Role) (list []problem.Problem) {
 		if drift >= warnAfter {
 			list = append(list, problem.Problem{
 				Code: problem.MemberDrifted, Remedy: remedy(s, primary),
-				Text: fmt.Sprintf("%s has been out of step for %s: %s", s.Name, plain.Age(drift), strings.Join(s.Drift(), "; ")),
+				Text: fmt.Sprintf("%s has been out of step for %s: %s", s.Name, humanize.Age(drift), strings.Join(s.Drift(), "; ")),
 			})
 		} else if r.Self == r.Primary && otherCommit(s, primary) && drift >= pulledWithin {
 			list = append(list, problem.Problem{
@@ -95,13 +95,13 @@ func pullProblem(s *control.RoleServer) problem.Problem {
 	if s.PullOverdue {
 		return problem.Problem{
 			Code: problem.MemberPullFailed, Remedy: gitdir.TimerRemedy + " on " + s.Name, Since: s.PullSince,
-			Text: s.Name + " has not pulled for " + plain.Span(age),
+			Text: s.Name + " has not pulled for " + humanize.Span(age),
 		}
 	}
 	repair := "repair the cause on " + s.Name + " or in the repository, then run geodns pull on " + s.Name
 	return problem.Problem{
 		Code: problem.MemberPullFailed, Remedy: repair, Since: s.PullSince,
-		Text: fmt.Sprintf("geodns pull has been failing on %s for %s: %s", s.Name, plain.Age(age), s.PullFailure),
+		Text: fmt.Sprintf("geodns pull has been failing on %s for %s: %s", s.Name, humanize.Age(age), s.PullFailure),
 	}
 }
 

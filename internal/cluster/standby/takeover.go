@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/problem"
 	"geodns/internal/control"
 	"geodns/internal/dns/lineage"
@@ -60,7 +60,7 @@ func (t *Tracker) TakeoverProblems() []problem.Problem {
 	text := "this server took over with a configuration that differs from that of " + c.former.Primary + " in " +
 		strings.Join(c.Differing, ", ")
 	if len(c.Revived) > 0 {
-		text += ", and accepts what that server had revoked or never had: " + plain.List(c.Revived, plain.MaxListed)
+		text += ", and accepts what that server had revoked or never had: " + humanize.List(c.Revived, humanize.MaxListed)
 	}
 	update := t.o.Settings.Workflows().Config.Update("update it")
 	remedy := "if this geodns.yaml is older, " + update + "; if it is newer, run geodns reload --force"

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/net/idna"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/dns/wire"
 )
 
@@ -65,7 +65,7 @@ func convertLabel(label string) string {
 	if isASCII(label) || !utf8.ValidString(label) {
 		return label
 	}
-	if _, pasted := plain.FindTypography(label); pasted {
+	if _, pasted := humanize.FindTypography(label); pasted {
 		return label // the xn-- form would hide the mistake from the rules that report it
 	}
 	ascii, err := idna.Lookup.ToASCII(label)

@@ -3,7 +3,7 @@ package steertxt
 import (
 	"strings"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 )
 
 // KindOf returns the kind of steering record given by the version tag, ignoring case: "steer" for
@@ -30,7 +30,7 @@ func Begins(kind string, text []byte) bool {
 }
 
 // Resembles reports whether word is kind, or kind with a typing mistake.
-func Resembles(word, kind string) bool { return plain.Distance(word, kind) <= 1 }
+func Resembles(word, kind string) bool { return humanize.Distance(word, kind) <= 1 }
 
 func firstTag(text []byte) (key, value string, ok bool) {
 	const most = 80 // octets; enough to recognise any first tag

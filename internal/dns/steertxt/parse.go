@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 )
 
 // maxProblems limits the problems reported per record. Errors and warnings are counted separately.
@@ -231,7 +231,7 @@ func (p *parser) split() {
 			p.all = append(p.all, t)
 			continue
 		}
-		if odd, ok := plain.FindTypography(key); ok {
+		if odd, ok := humanize.FindTypography(key); ok {
 			p.fail(t.At, "", "the tag "+quote(t.Key)+" contains "+odd.Found, odd.Remedy)
 			continue
 		}
@@ -293,7 +293,7 @@ func (p *parser) readVersion() bool {
 	p.problems, p.errors = p.problems[:0], 0
 	i := slices.IndexFunc(p.all, func(t Tag) bool { return t.Key == "v" })
 	first, _, _ := strings.Cut(p.text, ";")
-	switch odd, ok := plain.FindTypography(first); {
+	switch odd, ok := humanize.FindTypography(first); {
 	case ok:
 		p.add(false, RuleVersion, odd.At, "v", "the record contains "+odd.Found, odd.Remedy)
 	case i < 0:

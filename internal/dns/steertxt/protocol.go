@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 )
 
 // CheckType is a probe protocol, as given in type=.
@@ -111,7 +111,7 @@ func portsText() string {
 // namesWhere lists the check types that match, as in "smtp, imap and pop3".
 func namesWhere(match func(protocol) bool) string {
 	names := slices.DeleteFunc(typeNames(), func(name string) bool { return !match(CheckType(name).protocol()) })
-	return plain.Join(names, "and")
+	return humanize.Join(names, "and")
 }
 
 // protocol returns the properties of t, or the zero value for an unknown type.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 )
 
 // slips looks for typing mistakes in tags. blank returns the fields of an unused record of the same
@@ -30,7 +30,7 @@ func (p *parser) slip(t *Tag, blank func() []field) {
 	failed := slices.ContainsFunc(p.problems, about)
 	var rule, text, remedy string
 	at := 0
-	odd, typographic := plain.FindTypography(t.Value)
+	odd, typographic := humanize.FindTypography(t.Value)
 	onlyDisplayed := p.record == site && t.Key == "name"
 	harmless := !failed && (odd.Prose || onlyDisplayed)
 	if typographic && !harmless {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/dns/wire"
 )
 
@@ -252,7 +252,7 @@ func Nearest(key string, words []string) string {
 		if len(key) > 32 {
 			break
 		}
-		if n := plain.Distance(key, w); n < edits && 2*n < len(w)+1 && 2*n < len(key)+1 {
+		if n := humanize.Distance(key, w); n < edits && 2*n < len(w)+1 && 2*n < len(key)+1 {
 			best, edits = w, n
 		}
 	}

@@ -3,7 +3,7 @@ package zonefile
 import (
 	"bytes"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 )
 
 // checkEncoding reports a file that was saved in a form that other DNS tools cannot read.
@@ -40,7 +40,7 @@ func (p *parser) checkEncoding() {
 // findTypography returns a finding for a character such as the no-break space in an unquoted token.
 func findTypography(p *parser, toks []token, rule string) (Finding, bool) {
 	for i := range toks {
-		if odd, ok := plain.FindTypography(string(p.text(&toks[i]))); ok && !odd.Prose && !toks[i].quoted {
+		if odd, ok := humanize.FindTypography(string(p.text(&toks[i]))); ok && !odd.Prose && !toks[i].quoted {
 			return Finding{Pos: p.place(&toks[i], odd.At), Rule: rule, Message: "found " + odd.Found, Remedy: odd.Remedy}, true
 		}
 	}

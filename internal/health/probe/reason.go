@@ -17,8 +17,8 @@ import (
 	"unicode/utf8"
 
 	"geodns/internal/base/egress"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/limit"
-	"geodns/internal/base/plain"
 	"geodns/internal/base/trust"
 )
 
@@ -49,7 +49,7 @@ func clean(s string) string {
 	}
 	out := b.String()
 	if len(out) > maxReason {
-		return plain.Clip(out, maxReason-len("…"), "…")
+		return humanize.Clip(out, maxReason-len("…"), "…")
 	}
 	return cmp.Or(out, "no reason given")
 }

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/problem"
 	"geodns/internal/dns/steertxt"
 )
@@ -60,11 +60,11 @@ func (s *Subjects) Problems(e *Entry) []problem.Problem {
 		return nil
 	}
 	warn := func(text, remedy string) []problem.Problem {
-		return []problem.Problem{{Code: problem.StatusFileUnmatched, Text: plain.Text("the status file " + e.File + text), Remedy: remedy}}
+		return []problem.Problem{{Code: problem.StatusFileUnmatched, Text: humanize.Text("the status file " + e.File + text), Remedy: remedy}}
 	}
 	if e.Unlisted != "" || file.isList(known) {
 		if names := slices.DeleteFunc(slices.Sorted(maps.Keys(file.lines)), known); len(names) > 0 {
-			return warn(" has names that match no node or address of its checks: "+plain.Clip(plain.List(names, 5), maxReason, ".."),
+			return warn(" has names that match no node or address of its checks: "+humanize.Clip(humanize.List(names, 5), maxReason, ".."),
 				"correct or remove them")
 		}
 	} else if !isAgentLine(file.heads[0]) || slices.ContainsFunc(file.heads[1:], known) {

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/dns/alias"
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
@@ -84,7 +84,7 @@ func (e *explainer) aliasHost(f *steertxt.Found) AliasHost {
 	case h.Confirmed.IsZero():
 		h.Note = "not confirmed by this server yet"
 	default:
-		h.Note = "looked up " + plain.Age(time.Since(h.Confirmed)) + " ago"
+		h.Note = "looked up " + humanize.Age(time.Since(h.Confirmed)) + " ago"
 	}
 	if h.Error == "" && !f.Gone.IsZero() {
 		h.Error = "it has had no address since " + f.Gone.UTC().Format(time.RFC3339)

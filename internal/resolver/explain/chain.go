@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/health"
@@ -258,7 +258,7 @@ func (ch *chain) liveWhy(m *steer.Member) string {
 		}
 		why += fmt.Sprintf("%scheck %s of %s is %s", sep, p.Check, p.Target, p.State)
 		if p.State == health.Down && ch.failure != nil {
-			why += plain.Aside(ch.failure(p.Slot))
+			why += humanize.Aside(ch.failure(p.Slot))
 		}
 	}
 	return why

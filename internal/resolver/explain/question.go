@@ -11,7 +11,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/control"
 	"geodns/internal/dns/dnsclient"
 	"geodns/internal/dns/wire"
@@ -74,7 +74,7 @@ func Parse(name, typ, client, ecs string) (a Query, err error) {
 	}
 	if a.Client, err = netip.ParseAddr(client); err != nil || a.Client.Zone() != "" {
 		err = fmt.Errorf("client %q is not a valid IP address (examples: 192.0.2.1, 2001:db8::1)", client)
-		return a, plain.Advised{Err: err, Remedy: "use --ecs for a prefix"}
+		return a, humanize.Advised{Err: err, Remedy: "use --ecs for a prefix"}
 	}
 	a.Client = a.Client.Unmap()
 	if ecs == "" {

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 )
 
 // maxNotes limits the notes of the short form, so that it fits one screen.
@@ -24,10 +24,10 @@ type Paragraph struct {
 // Text returns the paragraph with its final line break, optionally in colour.
 func (g Paragraph) Text(colour bool) string {
 	p := painter{on: colour}
-	p.paint(bold, plain.Text(g.Headline))
+	p.paint(bold, humanize.Text(g.Headline))
 	p.out.WriteByte('\n')
 	for _, line := range slices.Concat(cutAfter(g.Lines, maxListed), cutAfter(g.Notes, maxNotes)) {
-		p.out.WriteString("  " + plain.Text(line) + "\n")
+		p.out.WriteString("  " + humanize.Text(line) + "\n")
 	}
 	return p.out.String()
 }
@@ -85,7 +85,7 @@ func (r *Report) Notes() (notes []string) {
 	for _, a := range r.Aliases {
 		for _, h := range a.Hosts {
 			text := "ALIAS to " + strings.Join(lists.Map(h.Path, nameInSentence), " -> ") + ": " + h.Note
-			notes = append(notes, text+plain.Aside(h.Error))
+			notes = append(notes, text+humanize.Aside(h.Error))
 		}
 	}
 	for i := range r.Choices {
@@ -132,5 +132,5 @@ func (c *Choice) notes() (notes []string) {
 
 // label names an item with its node and site, as in "192.0.2.10 (web1, fra)".
 func (it *Item) label() string {
-	return nameInSentence(it.Name) + plain.Aside(strings.Trim(it.Node+", "+it.Site, ", "))
+	return nameInSentence(it.Name) + humanize.Aside(strings.Trim(it.Node+", "+it.Site, ", "))
 }

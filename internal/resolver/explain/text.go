@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 )
 
 // maxListed is the maximum number of items per list in text output. JSON output is not truncated.
@@ -41,7 +41,7 @@ func (r *Report) Text(w io.Writer, colour bool) error {
 	root.add(r.Answer.branch())
 	p := painter{on: colour}
 	if r.Verdict != "" {
-		p.paint(bold, plain.Text(r.Verdict))
+		p.paint(bold, humanize.Text(r.Verdict))
 		p.out.WriteString("\n\n")
 	}
 	p.tree(&root, "")

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 )
 
 // branch is a node in the output tree, printed as one line.
@@ -43,11 +43,11 @@ func (p *painter) paint(style, text string) {
 
 // tree writes a line and its children, prefixing the children with lead.
 func (p *painter) tree(b *branch, lead string) {
-	p.paint(b.style, plain.Text(b.text))
+	p.paint(b.style, humanize.Text(b.text))
 	p.out.WriteByte('\n')
 	width := 0
 	for i := range b.children {
-		width = max(width, utf8.RuneCountInString(plain.Text(b.children[i].key)))
+		width = max(width, utf8.RuneCountInString(humanize.Text(b.children[i].key)))
 	}
 	for i := range b.children {
 		child := &b.children[i]
@@ -59,7 +59,7 @@ func (p *painter) tree(b *branch, lead string) {
 		if child.mark != "" {
 			p.paint(child.markStyle, child.mark+" ")
 		}
-		if key := plain.Text(child.key); key != "" {
+		if key := humanize.Text(child.key); key != "" {
 			p.out.WriteString(key)
 			if child.text != "" {
 				p.out.WriteString(strings.Repeat(" ", width-utf8.RuneCountInString(key)+2))

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/dns/wire"
 	"geodns/internal/resolver"
 )
@@ -158,9 +158,9 @@ func (d *Diagram) result() string {
 			names = append(names, l.Name)
 		}
 	}
-	chosen := plain.Join(names, "and")
+	chosen := humanize.Join(names, "and")
 	if len(names) > 3 {
-		chosen = plain.List(names, 2)
+		chosen = humanize.List(names, 2)
 	}
 	only := ""
 	if d.Map != nil && d.Map.Only {

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/problem"
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
@@ -49,7 +49,7 @@ func (f *Follower) describe(t *target, noted absence) control.AliasTarget {
 	if t.err != nil {
 		out.State = control.AliasFailing
 		out.Since = t.failing
-		out.Error = plain.Text(t.err.Error())
+		out.Error = humanize.Text(t.err.Error())
 	} else if !t.asked {
 		out.State = control.AliasWaiting
 	}
@@ -129,7 +129,7 @@ func (f *Follower) Unresolved() (list []string) {
 		}
 	}
 	slices.Sort(list)
-	return plain.Top(list)
+	return humanize.Top(list)
 }
 
 // zoneProblems returns the rules that the served aliases break.
@@ -159,11 +159,11 @@ func problemOf(t *control.AliasTarget, apexes []wire.Domain) (p problem.Problem)
 	}
 	switch {
 	case t.Names != nil:
-		what += " of " + plain.List(t.Names, 3)
+		what += " of " + humanize.List(t.Names, 3)
 	case p.Zone != "":
 		what += " (zone " + p.Zone + ")"
 	default:
-		what += " (" + plain.Count(len(apexes), "zone") + ")"
+		what += " (" + humanize.Count(len(apexes), "zone") + ")"
 	}
 	switch t.State {
 	case control.AliasGone:

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"time"
 
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/mistake"
-	"geodns/internal/base/plain"
 	"geodns/internal/change/publish"
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
@@ -193,7 +193,7 @@ func (j *Judge) spareIndirect(p *publish.Proposal, direct Scope, flaws []mistake
 func (j *Judge) flawHarm(p *publish.Proposal, scope Scope, flaws []mistake.Flaw) *harm {
 	first := flaws[0]
 	h := &harm{id: first.ID, summary: first.Summary, good: p.Before.Zone.Serial()}
-	h.text = first.Summary + ": " + plain.Clip(first.Text, maxQuoted, "...")
+	h.text = first.Summary + ": " + humanize.Clip(first.Text, maxQuoted, "...")
 	if len(flaws) > 1 {
 		h.text += fmt.Sprintf(" (and %d more)", len(flaws)-1)
 	}
@@ -243,7 +243,7 @@ func (j *Judge) refuse(p *publish.Proposal, harms []*harm) error {
 }
 
 func author(p *publish.Proposal) string {
-	by := plain.List(slices.Compact(slices.Sorted(slices.Values(p.By))), 3)
+	by := humanize.List(slices.Compact(slices.Sorted(slices.Values(p.By))), 3)
 	switch p.Kind {
 	case publish.KindFile:
 		return "an edit of " + by

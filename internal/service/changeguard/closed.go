@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/problem"
 	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
@@ -90,7 +90,7 @@ func (j *Judge) ReviewConfig(cfg *config.Config) (reloaded func(), err error) {
 	if texts != nil {
 		return nil, fmt.Errorf("%s (%s in all)%s; the configuration is held, and later commits wait too; "+
 			"correct it before the next restart, or accept it with %s",
-			slices.Min(texts), plain.Count(len(texts), "zone"), describeOpen(open), j.Settings.Config().Mistakes().ForceHere())
+			slices.Min(texts), humanize.Count(len(texts), "zone"), describeOpen(open), j.Settings.Config().Mistakes().ForceHere())
 	}
 	return func() {
 		for _, c := range closings {
@@ -117,7 +117,7 @@ func describeOpen(zones []string) string {
 	case 1:
 		return "; " + zones[0] + " is still open to everyone"
 	}
-	return "; " + plain.List(zones, 3) + " are still open to everyone"
+	return "; " + humanize.List(zones, 3) + " are still open to everyone"
 }
 
 // repairWindow is how long after its opening a zone is closed again without a warning.

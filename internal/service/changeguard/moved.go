@@ -3,9 +3,9 @@ package changeguard
 import (
 	"slices"
 
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
 	"geodns/internal/base/mistake"
-	"geodns/internal/base/plain"
 	"geodns/internal/change/publish"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -133,9 +133,9 @@ func refusesMove(policy mistake.Policy, list []moves.Move) bool {
 // moveHarm describes some moves. good is as in harm.
 func (j *Judge) moveHarm(list []moves.Move, good uint32) *harm {
 	first := list[0]
-	h := &harm{id: first.Text, text: first.Text + plain.Aside(first.Remedy), summary: "moves clients", good: good, moves: list}
+	h := &harm{id: first.Text, text: first.Text + humanize.Aside(first.Remedy), summary: "moves clients", good: good, moves: list}
 	if len(list) > 1 {
-		h.text += ", and affects " + plain.Count(len(list)-1, "more name")
+		h.text += ", and affects " + humanize.Count(len(list)-1, "more name")
 	}
 	if first.Kind == moves.Emptied {
 		h.broken = wire.NameString([]byte(first.Name))

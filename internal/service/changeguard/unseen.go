@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/change/publish"
 	"geodns/internal/dns/wire"
 	"geodns/internal/steer/world"
@@ -66,5 +66,5 @@ func (j *Judge) AnnounceClosed() (lines []string) {
 			lines = append(lines, apex.String()+" was public, and is now closed to all clients outside its query-allow")
 		}
 	}
-	return plain.Top(lines)
+	return humanize.Top(lines)
 }

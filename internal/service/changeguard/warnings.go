@@ -7,7 +7,7 @@ import (
 	"time"
 	"weak"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/problem"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -17,7 +17,7 @@ import (
 // shownFor ends a warning about a change that was probably intended, since it has not been undone.
 const shownFor = time.Hour
 
-// warnings holds the last plain.MaxListed warnings, oldest first.
+// warnings holds the last humanize.MaxListed warnings, oldest first.
 type warnings struct {
 	mu   sync.Mutex
 	list []*warning
@@ -84,7 +84,7 @@ func (ws *warnings) add(w *warning) (news bool) {
 		ws.list[i] = w
 		return replaced.Remedy != w.Remedy || replaced.expired()
 	}
-	ws.list = append(ws.list[max(0, len(ws.list)+1-plain.MaxListed):], w)
+	ws.list = append(ws.list[max(0, len(ws.list)+1-humanize.MaxListed):], w)
 	return true
 }
 
@@ -119,7 +119,7 @@ func (j *Judge) problem(w *warning) problem.Problem {
 
 func (j *Judge) report(apex wire.Domain, h *harm, code problem.Code, text, remedy string) {
 	name := apex.String()
-	p := problem.Problem{Code: code, Zone: name, Text: plain.Text(name + ": " + text), Remedy: remedy}
+	p := problem.Problem{Code: code, Zone: name, Text: humanize.Text(name + ": " + text), Remedy: remedy}
 	j.raise(&warning{Problem: p, harm: h, apex: apex, at: time.Now().Add(h.grace)})
 }
 

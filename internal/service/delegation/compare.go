@@ -11,8 +11,8 @@ import (
 
 	"github.com/miekg/dns"
 
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -201,6 +201,6 @@ func display(name string) string { return cmp.Or(strings.TrimSuffix(name, "."), 
 
 func joinAddresses(list []netip.Addr) string { return strings.Join(lists.Strings(list), " and ") }
 
-func (s server) String() string { return display(s.host) + plain.Aside(joinAddresses(s.addrs)) }
+func (s server) String() string { return display(s.host) + humanize.Aside(joinAddresses(s.addrs)) }
 
-func listServers(list []server) string { return plain.List(lists.Strings(list), maxNamed) }
+func listServers(list []server) string { return humanize.List(lists.Strings(list), maxNamed) }

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/internal/control"
 	"geodns/internal/dns/zonefile"
@@ -47,10 +47,10 @@ func (w *Watcher) describeBlindness() []problem.Problem {
 		return nil
 	}
 	slices.Sort(names)
-	why := plain.Aside(w.zones[zonefile.Apex(names[0])].last.whyBlind())
+	why := humanize.Aside(w.zones[zonefile.Apex(names[0])].last.whyBlind())
 	return []problem.Problem{{
 		Code:   problem.DelegationUnknown,
-		Text:   "the delegation of " + plain.List(lists.Map(names, display), maxNamed) + " could not be checked for a day" + why,
+		Text:   "the delegation of " + humanize.List(lists.Map(names, display), maxNamed) + " could not be checked for a day" + why,
 		Remedy: "check that this server reaches its resolver, and port 53 of the parent's name servers",
 	}}
 }
@@ -111,7 +111,7 @@ func (w *Watcher) adviseOnDelegating(names []string) string {
 		text += "; before that, remove the provider's DS record and wait for its TTL, or move the keys as dnssec.md describes"
 	}
 	if len(names) > 1 {
-		text += "; also not delegated: " + plain.List(lists.Map(names[1:], display), maxNamed)
+		text += "; also not delegated: " + humanize.List(lists.Map(names[1:], display), maxNamed)
 	}
 	return text
 }

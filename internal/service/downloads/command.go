@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"geodns/internal/base/child"
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 )
 
 // errOtherSettings means that the command succeeded without writing a file that the server waits for.
@@ -29,5 +29,5 @@ func RunCommand(ctx context.Context, configFile string) error {
 		return err
 	}
 	text := strings.ReplaceAll(strings.TrimSpace(printed.String()), "\n", "; ")
-	return errors.New(plain.Clip(plain.Text(text), 500, "..."))
+	return errors.New(humanize.Clip(humanize.Text(text), 500, "..."))
 }

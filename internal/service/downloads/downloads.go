@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"geodns/internal/base/due"
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/problem"
 	"geodns/internal/change/gitdir"
 	"geodns/internal/config"
@@ -150,7 +150,7 @@ func (d *Downloader) Problems(awaited []string) []problem.Problem {
 		return []problem.Problem{p}
 	}
 	if age := time.Since(last.failingSince); last.err != nil && age >= patience {
-		text := "downloads of geolocation data have been failing for " + plain.Age(age) + ": " + last.err.Error()
+		text := "downloads of geolocation data have been failing for " + humanize.Age(age) + ": " + last.err.Error()
 		return []problem.Problem{{Code: problem.GeographyWarning, Text: text, Remedy: retryRemedy}}
 	}
 	return nil

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/limit"
-	"geodns/internal/base/plain"
 	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/dns/dnssec"
@@ -90,7 +90,7 @@ func (ld *Loader) acceptZones(list []*zonedir.Result) {
 			r.Warn(ruleDropped,
 				fmt.Sprintf("loading this file deletes %s added by dynamic updates or a former primary (served in serial %d, "+
 					"but missing from the file), starting with: %s",
-					plain.Count(len(c.Dropped), "record"), c.Before.Serial(), zonefile.Lines(c.Dropped, 1)[0]),
+					humanize.Count(len(c.Dropped), "record"), c.Before.Serial(), zonefile.Lines(c.Dropped, 1)[0]),
 				fmt.Sprintf("to keep them, run geodns zone rollback %s %d, then %s",
 					r.Apex.String(), c.Before.Serial(), ld.Settings.Workflows().Zones.SaveZone(r.Apex.String())))
 		}
@@ -161,7 +161,7 @@ func isRetired(n *steer.Node, z *zone.Zone) bool {
 func (ld *Loader) fresh(r *zonedir.Result) []zonefile.Finding {
 	var now []string
 	for _, f := range r.Findings {
-		if f.Severity == zonefile.Warning && len(now) < plain.MaxListed {
+		if f.Severity == zonefile.Warning && len(now) < humanize.MaxListed {
 			now = append(now, f.Message) // omit the line number, which other edits can shift
 		}
 	}
@@ -185,7 +185,7 @@ func (ld *Loader) report(r *zonedir.Result) {
 		ld.Reached.Add(limit.ZonesLost)
 	}
 	for i, f := range findings {
-		if i == plain.MaxListed {
+		if i == humanize.MaxListed {
 			ld.Log.Error("further zone file problems omitted: run geodns check to see them all",
 				"event", "more-findings-omitted", "file", r.File, "findings", len(findings)-i)
 			break

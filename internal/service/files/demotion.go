@@ -3,7 +3,7 @@ package files
 import (
 	"fmt"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/control"
 )
@@ -22,7 +22,7 @@ func (ld *Loader) awaitedWarnings() []string {
 		return nil
 	}
 	return []string{
-		fmt.Sprintf("still serving %s without a file until the catalog %s has been transferred", plain.Count(len(absent), "zone"), catalog),
+		fmt.Sprintf("still serving %s without a file until the catalog %s has been transferred", humanize.Count(len(absent), "zone"), catalog),
 	}
 }
 

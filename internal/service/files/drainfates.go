@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 	"geodns/internal/base/storelayout"
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
@@ -198,7 +198,7 @@ func (ld *Loader) RenameWarnings() (list []string) {
 				d.Name, fate, repeatCommand(&again, time.Now())))
 		}
 	}
-	return plain.Top(list)
+	return humanize.Top(list)
 }
 
 // repeatCommand returns the command that sets what remains of a drain.

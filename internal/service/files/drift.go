@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"strings"
 
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
@@ -39,7 +39,7 @@ func (ld *Loader) problemsOf(apex wire.Domain, d publish.Drift) (list []problem.
 		return wire.NameString(rr.Owner)
 	}
 	add := func(code problem.Code, records []wire.RR, text, remedy string) {
-		p := problem.Problem{Code: code, Zone: name, Text: plain.Text(name + ": " + text), Remedy: remedy}
+		p := problem.Problem{Code: code, Zone: name, Text: humanize.Text(name + ": " + text), Remedy: remedy}
 		if len(records) <= maxNamed {
 			p.Names = strings.Join(lists.Map(records, nameOf), "\n")
 		}
@@ -52,7 +52,7 @@ func (ld *Loader) problemsOf(apex wire.Domain, d publish.Drift) (list []problem.
 	revertName := func(rr wire.RR) string { return revert + " " + nameOf(rr) + where }
 	if n := len(d.Missing); n > 0 {
 		add(problem.RecordsMissing, d.Missing,
-			fmt.Sprintf("updates have deleted or changed %s of its file: %s", plain.Count(n, "record"), firstOf(d.Missing)),
+			fmt.Sprintf("updates have deleted or changed %s of its file: %s", humanize.Count(n, "record"), firstOf(d.Missing)),
 			"run "+revert+where+" to put the file's records back, or delete them from the file too; geodns zone diff "+name+" lists them")
 	}
 	if len(d.StandIns) > 0 {
@@ -61,7 +61,7 @@ func (ld *Loader) problemsOf(apex wire.Domain, d publish.Drift) (list []problem.
 	}
 	if n := len(d.Replaced); n > 0 {
 		add(problem.AddressReplaced, d.Replaced,
-			fmt.Sprintf("updates have replaced %s of its file: %s", plain.Count(n, "record"), firstOf(d.Replaced)),
+			fmt.Sprintf("updates have replaced %s of its file: %s", humanize.Count(n, "record"), firstOf(d.Replaced)),
 			"if that is intended, delete them from the file; otherwise run "+revertName(d.Replaced[0]))
 	}
 	return list
@@ -75,7 +75,7 @@ func standInText(list []wire.RR) string {
 const maxQuoted = 120
 
 func firstOf(list []wire.RR) string {
-	text := plain.Clip(zonefile.Lines(list, 1)[0], maxQuoted, "...")
+	text := humanize.Clip(zonefile.Lines(list, 1)[0], maxQuoted, "...")
 	if len(list) > 1 {
 		text += fmt.Sprintf(" (and %d more)", len(list)-1)
 	}

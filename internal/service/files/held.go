@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/problem"
 	"geodns/internal/base/storelayout"
 	"geodns/internal/change/publish"
@@ -118,7 +118,7 @@ func warnKept(r *zonedir.Result, kept []wire.RR) {
 	if shown := min(len(kept), 5); r.Zone != nil && shown > 0 {
 		r.Warn(ruleKept,
 			fmt.Sprintf("this file lacks %s that the zone keeps, including %s",
-				plain.Count(len(kept), "record"), strings.Join(zonefile.Lines(kept[:shown], shown), ", ")),
+				humanize.Count(len(kept), "record"), strings.Join(zonefile.Lines(kept[:shown], shown), ", ")),
 			fmt.Sprintf("compare the file with geodns zone export %s, delete outdated records with a dynamic update, "+
 				"then run geodns zone reload %[1]s to end this warning", r.Apex.String()))
 	}
@@ -224,7 +224,7 @@ func (ld *Loader) unloadedWarnings(r *control.Reload) (list []string) {
 		apex := zonefile.Apex(f.Zone)
 		list = append(list, ld.heldProblem(apex, ld.zones.Get(apex).held).String())
 	}
-	return plain.Top(list)
+	return humanize.Top(list)
 }
 
 // HeldFiles lists the files that are held.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"geodns/internal/base/bulk"
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/problem"
 	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
@@ -95,7 +95,7 @@ func (ld *Loader) noteOpening(r *zonedir.Result, o *publish.Opening) {
 	}
 	text := ""
 	if o.Published > 0 {
-		text = ", including " + plain.Count(o.Published, "dynamic record") + " that its file lacks (" +
+		text = ", including " + humanize.Count(o.Published, "dynamic record") + " that its file lacks (" +
 			control.OnPrimary().CommandOn("zone revert", r.Apex.String(), "--drop-updates") + " undoes all updates)"
 	}
 	if o.Abandoned != nil {

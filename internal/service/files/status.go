@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/control"
@@ -90,12 +90,12 @@ func findingOf(f zonefile.Finding) control.Finding {
 	return control.Finding{At: f.Pos.String(), Severity: f.Severity.String(), Message: f.Message, Remedy: f.Remedy, Rule: f.Rule}
 }
 
-// findingsOf returns up to plain.MaxListed findings, errors first.
+// findingsOf returns up to humanize.MaxListed findings, errors first.
 func findingsOf(r *zonedir.Result) []control.Finding {
 	sorted := slices.Clone(r.Findings)
 	slices.SortStableFunc(sorted, func(a, b zonefile.Finding) int { return cmp.Compare(a.Severity, b.Severity) })
 	out := []control.Finding{}
-	for _, f := range sorted[:min(len(sorted), plain.MaxListed)] {
+	for _, f := range sorted[:min(len(sorted), humanize.MaxListed)] {
 		out = append(out, findingOf(f))
 	}
 	return out

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/problem"
 	"geodns/internal/base/storelayout"
 	"geodns/internal/change/publish"
@@ -51,7 +51,7 @@ func (ld *Loader) Problems(scope problem.Scope) (list []problem.Problem) {
 		if z.kept != "" && !z.merged.allDeleted(served) {
 			merges = append(merges, problem.Problem{Code: problem.RecordsKept, Zone: name, Text: z.kept})
 		}
-		if len(rollbacks) < plain.MaxListed { // each one reads the store
+		if len(rollbacks) < humanize.MaxListed { // each one reads the store
 			rollbacks = append(rollbacks, ld.rollbackWarning(apex)...)
 		}
 	}
@@ -61,7 +61,7 @@ func (ld *Loader) Problems(scope problem.Scope) (list []problem.Problem) {
 // brokenProblems describes the first broken files, and counts the others.
 func (ld *Loader) brokenProblems() (list []problem.Problem) {
 	broken := ld.Broken()
-	for _, z := range broken[:min(len(broken), plain.MaxListed)] {
+	for _, z := range broken[:min(len(broken), humanize.MaxListed)] {
 		text := "zone " + z.Name
 		if z.Name == "" {
 			text = z.File
@@ -203,7 +203,7 @@ func (ld *Loader) updatesEnded(before *settings.Zones) (list []string) {
 			list = append(list, p.String())
 		}
 	}
-	return plain.Top(list)
+	return humanize.Top(list)
 }
 
 // withWarnings lists the zones whose with= refers to a removed zone, or that use an outdated policy.
@@ -324,7 +324,7 @@ func (ld *Loader) noteIneffective(results []zonedir.Result) {
 	}
 	marks := ld.store.Marks(storelayout.Ineffective)
 	kept := ld.Ineffective()
-	kept = kept[:min(len(kept), plain.MaxListed)]
+	kept = kept[:min(len(kept), humanize.MaxListed)]
 	for name := range marks.All() {
 		if !slices.ContainsFunc(kept, func(u control.Unsteered) bool { return u.Zone == name.String() }) {
 			marks.Clear(name)

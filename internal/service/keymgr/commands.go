@@ -11,7 +11,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/problem"
 	"geodns/internal/control"
 	"geodns/internal/dns/zonefile"
@@ -58,10 +58,10 @@ func (k *KeyKeeper) edit(name string, change func(*entry, state) error) (control
 	apex := e.apex
 	switch {
 	case k.Settings.Secondary(apex) && s.Phase != control.KeysMoveDS:
-		err = fmt.Errorf("%s is a secondary zone; run this command on its primary%s", s.Zone, plain.Aside(k.Settings.PrimaryOf(apex)))
+		err = fmt.Errorf("%s is a secondary zone; run this command on its primary%s", s.Zone, humanize.Aside(k.Settings.PrimaryOf(apex)))
 	case k.spareOnly(e) != nil:
 		err = fmt.Errorf("this server has only copies of the keys of %s; run this command on the primary%s",
-			s.Zone, plain.Aside(k.Settings.Role().Primary))
+			s.Zone, humanize.Aside(k.Settings.Role().Primary))
 	default:
 		err = change(e, s)
 	}
@@ -272,7 +272,7 @@ func (k *KeyKeeper) Export(name string) (files []control.KeyFile, err error) {
 	}
 	if files == nil {
 		return nil, fmt.Errorf("%s has no keys on this server; run this command on its primary%s",
-			e.state.Zone, plain.Aside(k.Settings.PrimaryOf(e.apex)))
+			e.state.Zone, humanize.Aside(k.Settings.PrimaryOf(e.apex)))
 	}
 	return files, nil
 }

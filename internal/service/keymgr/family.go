@@ -15,7 +15,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/change/publish"
 	"geodns/internal/config"
 	"geodns/internal/dns/dnssec"
@@ -80,7 +80,7 @@ func (f *childFaults) of(parent wire.Domain, w *world.World, cfg *config.Config)
 		}
 	}
 	for above, list := range f.byParent {
-		f.byParent[above] = plain.Top(list)
+		f.byParent[above] = humanize.Top(list)
 	}
 	// The search visits every zone, so its result is kept longer the more zones there are.
 	const perZone, few = 100 * time.Microsecond, 100

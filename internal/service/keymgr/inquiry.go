@@ -12,7 +12,7 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/internal/base/due"
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/change/publish"
 	"geodns/internal/dns/dnsclient"
 	"geodns/internal/dns/wire"
@@ -377,7 +377,7 @@ func (k *KeyKeeper) Await() (warnings []string) {
 			warnings = append(warnings, k.warnings(e)...)
 		}
 	}
-	return plain.Top(warnings)
+	return humanize.Top(warnings)
 }
 
 func (k *KeyKeeper) awaitAll() {

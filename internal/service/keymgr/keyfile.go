@@ -16,7 +16,7 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/internal/base/bulk"
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/control"
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/zonefile"
@@ -175,13 +175,13 @@ func parsePairs(files []control.KeyFile) (list []*pair, err error) {
 		}
 		for _, suffix := range []string{".key", ".private"} {
 			if _, ok := texts[name+suffix]; !ok {
-				return nil, fmt.Errorf("%s%s is missing; a key needs both its .key and its .private file", plain.Text(name), suffix)
+				return nil, fmt.Errorf("%s%s is missing; a key needs both its .key and its .private file", humanize.Text(name), suffix)
 			}
 		}
 		if strings.HasSuffix(f.Name, ".key") {
 			p, err := parsePair(texts[name+".key"], texts[name+".private"])
 			if err != nil {
-				return nil, fmt.Errorf("%s: %w", plain.Text(name), err)
+				return nil, fmt.Errorf("%s: %w", humanize.Text(name), err)
 			}
 			if !slices.ContainsFunc(list, func(q *pair) bool { return q.public == p.public && q.zone == p.zone }) {
 				list = append(list, p)

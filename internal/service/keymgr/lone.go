@@ -20,7 +20,7 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/internal/base/bulk"
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/control"
 )
 
@@ -133,7 +133,7 @@ func identify(zone string, files []control.KeyFile, published []public, ds []*dn
 	for _, f := range files {
 		list, err := parseLone(zone, bulk.Decode(f.Text))
 		if err != nil {
-			unread = append(unread, fmt.Errorf("%s: %w", plain.Text(f.Name), err))
+			unread = append(unread, fmt.Errorf("%s: %w", humanize.Text(f.Name), err))
 			continue
 		}
 		i := slices.IndexFunc(list, func(p *pair) bool { return slices.Contains(published, p.public) || p.namedByAny(zone, ds) })

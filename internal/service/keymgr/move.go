@@ -11,8 +11,8 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/internal/base/bulk"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 	"geodns/internal/control"
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
@@ -41,7 +41,7 @@ func parseOthers(files []control.KeyFile) (name string, list []public, ttl time.
 			}
 			p, owner, err := publicIn(k)
 			if err != nil {
-				return "", nil, 0, fmt.Errorf("%s has an invalid DNSKEY record; save it again", plain.Text(f.Name))
+				return "", nil, 0, fmt.Errorf("%s has an invalid DNSKEY record; save it again", humanize.Text(f.Name))
 			} else if name != "" && owner != name {
 				return "", nil, 0, errors.New("the keys belong to several zones; import one zone at a time")
 			}
@@ -51,7 +51,7 @@ func parseOthers(files []control.KeyFile) (name string, list []public, ttl time.
 		}
 		if parser.Err() != nil { // the error would quote the file, which may be a private key
 			return "", nil, 0,
-				fmt.Errorf("%s is not a list of records; save the output of dig ZONE DNSKEY, without +short", plain.Text(f.Name))
+				fmt.Errorf("%s is not a list of records; save the output of dig ZONE DNSKEY, without +short", humanize.Text(f.Name))
 		}
 	}
 	if len(list) == 0 {

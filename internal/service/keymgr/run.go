@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 	"geodns/internal/config"
 	"geodns/internal/control"
 	"geodns/internal/dns/dnssec"
@@ -285,5 +285,5 @@ func (k *KeyKeeper) Warnings() (warnings []string) {
 	for _, e := range k.entries() {
 		warnings = append(warnings, k.warnings(e)...)
 	}
-	return plain.Top(warnings)
+	return humanize.Top(warnings)
 }

@@ -11,7 +11,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/problem"
 	"geodns/internal/change/publish"
 	"geodns/internal/config"
@@ -213,7 +213,7 @@ func (k *KeyKeeper) status(e *entry, full bool) control.Signing {
 	if full && spare != nil && !dnssec.Managed(z) {
 		addRecords(&out, spare, &o)
 		out.State, out.Since = spare.Phase, spare.Since
-		out.Todo = "for the next step, run this command on the primary" + plain.Aside(k.Settings.Role().Primary)
+		out.Todo = "for the next step, run this command on the primary" + humanize.Aside(k.Settings.Role().Primary)
 		return out
 	}
 	if full {
@@ -225,7 +225,7 @@ func (k *KeyKeeper) status(e *entry, full bool) control.Signing {
 		}
 		return out
 	}
-	out.Problems = append(out.Problems, plain.Top(withheld)...)
+	out.Problems = append(out.Problems, humanize.Top(withheld)...)
 	if local && s.active() && s.Doubt != contradicted {
 		k.addProblems(&out, &s, &o, setting, now)
 	} else if !local && s.active() {
@@ -374,9 +374,9 @@ func addExpiry(out *control.Signing, z *zone.Zone, v *dnssec.Survey, local bool,
 	} else if dnssec.Managed(z) {
 		remedy = "see the runbook expiring-signatures.md"
 	}
-	text := "signatures were not renewed, and expire in " + plain.Age(left)
+	text := "signatures were not renewed, and expire in " + humanize.Age(left)
 	if left <= 0 {
-		text = "signatures expired " + plain.Age(-left) + " ago"
+		text = "signatures expired " + humanize.Age(-left) + " ago"
 		// A zone that no DS refers to is not validated.
 		validated := out.State != control.KeysPublishing && out.State != control.KeysAwaitingDS
 		out.Bogus = out.Bogus || validated

@@ -6,7 +6,7 @@ import (
 	"weak"
 
 	"geodns/internal/base/due"
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/problem"
 	"geodns/internal/control"
 	"geodns/internal/dns/zonefile"
@@ -69,14 +69,14 @@ func (k *KeyKeeper) summarise() (sum *control.SigningSummary, warnings []problem
 	}
 	if sum != nil {
 		sum.Bogus = append(sum.Bogus, sum.Misconfigured...)
-		sum.Bogus = sum.Bogus[:min(len(sum.Bogus), plain.MaxListed)]
+		sum.Bogus = sum.Bogus[:min(len(sum.Bogus), humanize.MaxListed)]
 	}
 	return sum, warnings
 }
 
 // addFailing adds a zone whose signatures are not being renewed.
 func addFailing(sum *control.SigningSummary, s *control.Signing) {
-	if len(sum.Failing) < plain.MaxListed {
+	if len(sum.Failing) < humanize.MaxListed {
 		sum.Failing = append(sum.Failing, s.Zone)
 	}
 	if s.Expires.IsZero() {

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"geodns/internal/base/due"
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/problem"
 	"geodns/internal/cluster/builtinetcd"
 	"geodns/internal/cluster/fleet"
@@ -128,7 +128,7 @@ func (be *builtInEtcd) builtInObstacle() error {
 	}
 	for _, at := range f.EtcdListen() {
 		if err := server.Obstacle("tcp", at); err != nil {
-			return fmt.Errorf("automatic takeover cannot be set up: %w", plain.WithoutRemedy(err))
+			return fmt.Errorf("automatic takeover cannot be set up: %w", humanize.WithoutRemedy(err))
 		}
 	}
 	return nil
@@ -144,7 +144,7 @@ func (be *builtInEtcd) takeoverStatus() *control.Takeover {
 }
 
 func notSetUp(awaited []string) error {
-	return errors.New("automatic takeover waits for " + plain.Join(awaited, "and") + " to run with fleet.etcd.built-in")
+	return errors.New("automatic takeover waits for " + humanize.Join(awaited, "and") + " to run with fleet.etcd.built-in")
 }
 
 // explainFounding says what a new fleet with the built-in etcd waits for.
@@ -155,6 +155,6 @@ func (t *takeover) explainFounding(p *problem.Problem) {
 	p.Remedy = "wait a few seconds for a server to become the primary; if your zones were signed before, " +
 		"run geodns promote on the server that has their keys"
 	if awaited := t.voter.Awaited(); len(awaited) > 0 {
-		p.Remedy = "start or reconnect " + plain.Join(awaited, "and") + "; one server then becomes the primary by itself"
+		p.Remedy = "start or reconnect " + humanize.Join(awaited, "and") + "; one server then becomes the primary by itself"
 	}
 }

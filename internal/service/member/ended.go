@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/problem"
 	"geodns/internal/cluster/role"
 	"geodns/internal/control"
@@ -163,7 +163,7 @@ func (dr *drainReview) problems(r *control.Role) []problem.Problem {
 	}
 	return []problem.Problem{{
 		Code:   problem.DrainsEnded,
-		Text:   "these drains ended when this server " + when + ": " + plain.List(names, plain.MaxListed),
+		Text:   "these drains ended when this server " + when + ": " + humanize.List(names, humanize.MaxListed),
 		Remedy: "if they are still needed, repeat them on " + r.Primary + ", starting with " + drainCommand(&list[0]),
 	}}
 }

@@ -14,7 +14,7 @@ import (
 	"strings"
 
 	"geodns/internal/base/atomicfile"
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/problem"
 	"geodns/internal/base/storelayout"
 	"geodns/internal/change/publish"
@@ -250,11 +250,11 @@ func changedNames(old, next *zone.Zone, among map[string]bool) (names []string) 
 }
 
 func listNames(names []string) string {
-	n := min(len(names), plain.MaxListed)
-	for n > 1 && len(plain.List(names, n)) > maxExportNames {
+	n := min(len(names), humanize.MaxListed)
+	for n > 1 && len(humanize.List(names, n)) > maxExportNames {
 		n--
 	}
-	return plain.List(names, n)
+	return humanize.List(names, n)
 }
 
 // exported returns the paths of the exported files.
@@ -273,8 +273,8 @@ func zoneFilesIn(dir string) (paths []string) {
 // problems describes the exported files, for the status of a server that calls this one who.
 func (ex *exports) problems(code problem.Code, who string) (list []problem.Problem) {
 	paths := ex.exported()
-	for _, path := range paths[:min(len(paths), plain.MaxListed)] {
-		text := who + " had changes that are no longer served" + plain.Aside(namesIn(path)) + ", and exported its copy to " + path
+	for _, path := range paths[:min(len(paths), humanize.MaxListed)] {
+		text := who + " had changes that are no longer served" + humanize.Aside(namesIn(path)) + ", and exported its copy to " + path
 		remedy := "compare it with " + control.OnPrimary().CommandOn("zone export", originOf(path)) +
 			", and pull the commits or repeat the updates that you need; if you do not need them all, then delete the file"
 		list = append(list, problem.Problem{Code: code, File: filepath.Base(path), Text: text, Remedy: remedy})

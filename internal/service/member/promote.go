@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/change/publish"
 	"geodns/internal/cluster/role"
 	"geodns/internal/cluster/standby"
@@ -77,7 +77,7 @@ func adviseLoser(err error, winner, self string) error {
 	if err == nil || winner == "" || winner == self {
 		return err
 	}
-	return plain.Advised{Err: err, Remedy: "make changes on " + winner + ", or run geodns promote here again to have it hand over"}
+	return humanize.Advised{Err: err, Remedy: "make changes on " + winner + ", or run geodns promote here again to have it hand over"}
 }
 
 // describeZones lists the zones that a promotion cannot fully take over.
@@ -120,7 +120,7 @@ func (pm *promoter) describeFiles(out *control.Promotion) {
 		if served != nil {
 			merges := (err == nil && rules.Zone(f.apex).Updates != nil) || pm.Publisher.Storage.HasUngrantedUpdates(served)
 			held.OnlyAdds = merges && pm.Publisher.Storage.MustGuess(served)
-			if len(out.Held) < plain.MaxListed {
+			if len(out.Held) < humanize.MaxListed {
 				pm.describeRecords(&held, served, f.name, merges)
 			}
 		}
@@ -151,11 +151,11 @@ func (pm *promoter) describeRecords(held *control.HeldFile, served *zone.Zone, n
 		removed, kept = pm.Publisher.Storage.SplitByMerge(served, file, c.Del)
 	}
 	// The list is cut short, so the records that would be removed come first.
-	lines := append(zonefile.Lines(removed, plain.MaxListed), zonefile.Lines(kept, plain.MaxListed)...)
-	held.OnlyServed = append(held.OnlyServed, lines[:min(len(lines), plain.MaxListed)]...)
+	lines := append(zonefile.Lines(removed, humanize.MaxListed), zonefile.Lines(kept, humanize.MaxListed)...)
+	held.OnlyServed = append(held.OnlyServed, lines[:min(len(lines), humanize.MaxListed)]...)
 	held.OnlyServedAll = len(c.Del)
 	held.Kept = len(kept)
-	held.OnlyInFile = append(held.OnlyInFile, zonefile.Lines(c.Add, plain.MaxListed)...)
+	held.OnlyInFile = append(held.OnlyInFile, zonefile.Lines(c.Add, humanize.MaxListed)...)
 	held.OnlyInFileAll = len(c.Add)
 }
 
@@ -207,7 +207,7 @@ func (pm *promoter) foundWithAll(dryRun bool) (role.Promotion, error) {
 	}
 	switch reaching := pm.takeover.voter.WhoReaches(); {
 	case reaching != nil:
-		p.Refused = "etcd still works for " + plain.Join(reaching, "and") + ", so repair this server's connection to it"
+		p.Refused = "etcd still works for " + humanize.Join(reaching, "and") + ", so repair this server's connection to it"
 	case p.Unheard != nil:
 		p.Refused = "not heard: " + strings.Join(p.Unheard, ", ") + "; if they are only cut off, there can be two primaries, " +
 			"and going ahead can lose updates"

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"geodns/internal/base/due"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 	"geodns/internal/change/publish"
 	"geodns/internal/cluster/fleet"
 	"geodns/internal/cluster/role"
@@ -43,7 +43,7 @@ var (
 type UncarriedError []wire.Domain
 
 func (e UncarriedError) Error() string {
-	return ErrNoVersion.Error() + " in " + plain.List(lists.Map(e, wire.Domain.String), 3)
+	return ErrNoVersion.Error() + " in " + humanize.List(lists.Map(e, wire.Domain.String), 3)
 }
 
 // SecondCopy waits until other members have this server's versions. It has no state.

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"geodns/internal/base/due"
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/problem"
 	"geodns/internal/cluster/fleet"
 	"geodns/internal/cluster/role"
@@ -434,7 +434,7 @@ func (sg *signers) leftKeys(r *control.Role) []problem.Problem {
 		return nil
 	}
 	return []problem.Problem{{
-		Code: problem.KeysLeft, Text: "this server is not a signer, but has the private keys of " + plain.List(zones, plain.MaxListed),
+		Code: problem.KeysLeft, Text: "this server is not a signer, but has the private keys of " + humanize.List(zones, humanize.MaxListed),
 		Remedy: "delete their files in " + sg.Settings.Config().KeyDirectory() + `, or set "signer: true"`,
 	}}
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/problem"
 	"geodns/internal/cluster/role"
 	"geodns/internal/cluster/standby"
@@ -139,13 +139,13 @@ func (sr *statusReader) roleProblems(r *control.Role) []problem.Problem {
 		p = problem.Problem{
 			Code: problem.PrimaryCutOff,
 			Text: fmt.Sprintf("this server has not heard the primary %s for %s, but it reaches %s",
-				r.Primary, plain.Age(silence), strings.Join(r.HeardBy, ", ")),
+				r.Primary, humanize.Age(silence), strings.Join(r.HeardBy, ", ")),
 			Remedy: "repair the network between the two",
 		}
 	default:
 		p = problem.Problem{
 			Code:   problem.PrimarySilent,
-			Text:   fmt.Sprintf("the primary %s has not been heard for %s, so zones cannot be changed", r.Primary, plain.Age(silence)),
+			Text:   fmt.Sprintf("the primary %s has not been heard for %s, so zones cannot be changed", r.Primary, humanize.Age(silence)),
 			Remedy: checkFirst + "if it will not return soon, run geodns promote on one server",
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"geodns/internal/base/due"
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/problem"
 	"geodns/internal/cluster/builtinetcd"
 	"geodns/internal/cluster/etcd"
@@ -201,14 +201,14 @@ func protectionProblems(p role.Protection, r *control.Role, unprotected time.Dur
 	if alone := time.Since(p.AloneSince); !p.AloneSince.IsZero() && alone >= aloneAfter {
 		list = append(list, problem.Problem{
 			Code:   problem.PrimaryAlone,
-			Text:   fmt.Sprintf("this primary has had no standby for %s, so it may have the only copy of acknowledged updates", plain.Age(alone)),
+			Text:   fmt.Sprintf("this primary has had no standby for %s, so it may have the only copy of acknowledged updates", humanize.Age(alone)),
 			Remedy: "start or reconnect another server with fleet.etcd, and see geodns status there",
 		})
 	}
 	if p.WhyNot != nil && unprotected >= unprotectedAfter {
 		list = append(list, problem.Problem{
 			Code:   problem.Unprotected,
-			Text:   fmt.Sprintf("the fleet has not been protected for %s: %s", plain.Age(unprotected), oneLine(p.WhyNot)),
+			Text:   fmt.Sprintf("the fleet has not been protected for %s: %s", humanize.Age(unprotected), oneLine(p.WhyNot)),
 			Remedy: "another fault can stop changes; see geodns status --peers and " + diagnose,
 		})
 	}

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"geodns/internal/base/due"
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/storelayout"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
@@ -45,7 +45,7 @@ func markQuotas() map[storelayout.Mark]markQuota {
 			loss: "cannot store all held zone files: a restart may load them",
 		},
 		storelayout.Ineffective: {
-			max: plain.MaxListed, event: "steering-warnings-store-failed",
+			max: humanize.MaxListed, event: "steering-warnings-store-failed",
 			loss: "cannot store steering warnings: geodns status may omit them after a restart",
 		},
 		storelayout.Forced: {

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/problem"
 	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
@@ -111,7 +111,7 @@ func (st *Store) ZonesRemoved(apexes []wire.Domain, why, back string) {
 	}
 	workflow := st.Settings.Workflows().Zones
 	for i, apex := range apexes {
-		if i == plain.MaxListed {
+		if i == humanize.MaxListed {
 			st.Log.Warn("more zones were removed: see geodns status", "event", "more-zones-removed", "zones", len(apexes)-i)
 			break
 		}
@@ -122,7 +122,7 @@ func (st *Store) ZonesRemoved(apexes []wire.Domain, why, back string) {
 		}
 		attrs := []any{"zone", name, "remedy", remedy}
 		if list := st.Publisher.Programs.Dependents(apex); len(list) > 0 {
-			attrs = append(attrs, "still used by (with=)", strings.Join(list[:min(len(list), plain.MaxListed)], " "))
+			attrs = append(attrs, "still used by (with=)", strings.Join(list[:min(len(list), humanize.MaxListed)], " "))
 		}
 		st.Log.With("event", "zone-removed").Warn("zone removed: "+why+", so its names are no longer served", attrs...)
 	}

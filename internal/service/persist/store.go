@@ -22,7 +22,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/problem"
 	"geodns/internal/change/publish"
 	"geodns/internal/config"
@@ -247,7 +247,7 @@ func (st *Store) SaveAll(verify bool) error {
 	switch zones, state := st.Publisher.Storage.UnstoredCount(), st.Conditions.Unstored(); {
 	case err != nil:
 	case zones > 0:
-		err = fmt.Errorf("%s could not be stored", plain.Count(zones, "zone"))
+		err = fmt.Errorf("%s could not be stored", humanize.Count(zones, "zone"))
 	case state != "":
 		err = errors.New(state)
 	case st.healthUnstored.Load():

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/problem"
 )
 
@@ -19,7 +19,7 @@ func (st *Store) WriteProblems() (list []problem.Problem) {
 	const remedy = "check for a full disk"
 	path := st.Settings.Start.Store
 	if n := st.Publisher.Storage.UnstoredCount(); n > 0 {
-		text := fmt.Sprintf("cannot write %s to the store %s: recent changes will be lost on restart", plain.Count(n, "zone"), path)
+		text := fmt.Sprintf("cannot write %s to the store %s: recent changes will be lost on restart", humanize.Count(n, "zone"), path)
 		list = append(list, problem.Problem{Code: problem.StoreFailed, Text: text, Remedy: remedy})
 	}
 	if f := st.Publisher.Storage.LastWriteFailure(); f != nil && time.Since(f.At) < refusalShown {

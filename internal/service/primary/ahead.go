@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"geodns/internal/base/due"
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/problem"
 	"geodns/internal/change/publish"
 	"geodns/internal/control"
@@ -193,7 +193,7 @@ func (pr *Primary) ceilingWarnings() (list []problem.Problem) {
 
 // aheadWarnings lists the secondaries that have newer or different versions, and those whose versions were replaced.
 func (pr *Primary) aheadWarnings(now time.Time) (list []problem.Problem) {
-	s := pr.watcher.Status(plain.MaxListed)
+	s := pr.watcher.Status(humanize.MaxListed)
 	list = differing(s.Peers)
 	anyAhead := false
 	for i := range s.Peers {
@@ -213,13 +213,13 @@ func (pr *Primary) aheadWarnings(now time.Time) (list []problem.Problem) {
 			"If that server was promoted to primary, "+
 			"make this server its secondary (see \"When the old primary returns\" in docs/unlisted.md); "+
 			"if not, %s",
-			p.Address, plain.Count(p.Ahead, "zone"), *z.Serial, z.Zone, z.Ours,
+			p.Address, humanize.Count(p.Ahead, "zone"), *z.Serial, z.Zone, z.Ours,
 			pr.aheadRemedy(netip.MustParseAddrPort(p.Address), z.Zone, *z.Serial))
 		harmless := pr.hasOnlySafeLeads(p)
 		if harmless {
 			text = fmt.Sprintf("%s has a higher serial in %s than this server (for example, serial %d of %s; local serial %d), "+
 				"so it is ignoring local changes, including drains and new signatures; %s",
-				p.Address, plain.Count(p.Ahead, "zone"), *z.Serial, z.Zone, z.Ours,
+				p.Address, humanize.Count(p.Ahead, "zone"), *z.Serial, z.Zone, z.Ours,
 				pr.aheadRemedy(netip.MustParseAddrPort(p.Address), z.Zone, *z.Serial))
 			text += `; if that server was promoted to primary, see "When the old primary returns" in docs/unlisted.md instead`
 		}

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"geodns/internal/base/atomicfile"
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/problem"
 	"geodns/internal/change/publish"
 	"geodns/internal/control"
@@ -122,7 +122,7 @@ func (pr *Primary) savedWarnings() (list []problem.Problem) {
 		name := apex.String()
 		p := problem.Problem{
 			Code: problem.CopySaved, Zone: name,
-			Text: "a secondary had other records in " + name + " than this server, which has saved that copy as " + plain.List(paths, maxSaved),
+			Text: "a secondary had other records in " + name + " than this server, which has saved that copy as " + humanize.List(paths, maxSaved),
 			Remedy: "compare the saved copy with " + control.OnPrimary().CommandOn("zone export", name) +
 				", and repeat the changes that you need; then ",
 		}

@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"time"
 
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/limit"
-	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/internal/base/storelayout"
 	"geodns/internal/config"
@@ -131,7 +131,7 @@ func (sec *Secondary) Force() (fetched []string) {
 // readCatalog records a version of a consumed catalog and returns the changes to its members.
 func (sec *Secondary) readCatalog(z *zone.Zone) (changes catalog.Changes) {
 	c, problems := sec.lastCatalog(z.Domain()).Next(z)
-	for _, p := range problems[:min(len(problems), plain.MaxListed)] {
+	for _, p := range problems[:min(len(problems), humanize.MaxListed)] {
 		sec.Log.Error("catalog zone has errors: fix it on the primary", "event", "catalog-invalid",
 			"catalog", wire.NameString(z.Apex()), "problem", p.Error())
 	}

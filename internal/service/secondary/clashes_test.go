@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/dns/catalog"
 	"geodns/internal/dns/wire"
 	"geodns/internal/service"
@@ -18,12 +18,12 @@ func TestClashesKeepTheLogLimit(t *testing.T) {
 	sec := &Secondary{Parts: &service.Parts{Log: slog.New(slog.NewTextHandler(&log, nil))}}
 	var now catalog.Ownership
 	for range 2 {
-		for range plain.MaxListed + 1 {
+		for range humanize.MaxListed + 1 {
 			now.Clashes = append(now.Clashes, wire.Domain(fmt.Sprintf("\x04%04d\x00", len(now.Clashes))))
 		}
 		sec.logClashes(now)
-		if got := strings.Count(log.String(), "\n"); got != plain.MaxListed {
-			t.Errorf("%d zones in two catalogs gave %d log lines, want %d", len(now.Clashes), got, plain.MaxListed)
+		if got := strings.Count(log.String(), "\n"); got != humanize.MaxListed {
+			t.Errorf("%d zones in two catalogs gave %d log lines, want %d", len(now.Clashes), got, humanize.MaxListed)
 		}
 	}
 }

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/config"
@@ -216,7 +216,7 @@ func (sec *Secondary) logClashes(now catalog.Ownership) {
 		if slices.Contains(sec.clashes, name) {
 			continue
 		}
-		if i >= plain.MaxListed {
+		if i >= humanize.MaxListed {
 			break
 		}
 		sec.Log.Error("zone is listed in multiple catalogs and stays in its current one: "+

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/problem"
 	"geodns/internal/config"
 	"geodns/internal/dns/catalog"
@@ -119,7 +119,7 @@ func (sec *Secondary) forceReplacements() (messages []string) {
 			continue
 		}
 		if names := sec.allowReplacements(c.last); len(names) > 0 {
-			messages = append(messages, "these catalog members now replace removed local zones: "+plain.List(names, plain.MaxListed))
+			messages = append(messages, "these catalog members now replace removed local zones: "+humanize.List(names, humanize.MaxListed))
 			sec.Refresh()
 		}
 	}
@@ -173,7 +173,7 @@ func (o *overlaps) logChanged() {
 	} {
 		for apex := range o.order {
 			name := apex.String()
-			zones := plain.List(kind.found[apex], plain.MaxListed)
+			zones := humanize.List(kind.found[apex], humanize.MaxListed)
 			var warning problem.Problem
 			if zones != "" {
 				text := fmt.Sprintf("%s: %s (catalog %s)", kind.text, zones, name)

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/problem"
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
@@ -53,7 +53,7 @@ func (sec *Secondary) unserved(states []refresh.State) (list []problem.Problem) 
 		if copyState(&s) == control.StateServing {
 			continue
 		}
-		if len(list) == plain.MaxListed {
+		if len(list) == humanize.MaxListed {
 			more++
 			continue
 		}
@@ -128,7 +128,7 @@ func (c *consumed) describeDropped() string {
 		names = append(names, apex.String())
 	}
 	slices.Sort(names)
-	return " (no longer in the catalog, but still served here: " + plain.List(names, plain.MaxListed) + ")"
+	return " (no longer in the catalog, but still served here: " + humanize.List(names, humanize.MaxListed) + ")"
 }
 
 // unrefreshed returns one warning about the served zones that are failing to refresh, if any. If lost is
@@ -163,8 +163,8 @@ func (sec *Secondary) unrefreshed(states []refresh.State, now time.Time, lost bo
 		remedy = "this server keeps trying, and catches up by itself once a primary responds" // a lost primary is polled
 	}
 	text := fmt.Sprintf("%s not refreshed for %s%s; the first to expire is %s, in %s: %s",
-		plain.Count(n, "zone"), plain.Age(now.Sub(since)), means, first.Apex.String(),
-		plain.Age(first.Expires.Sub(now)), first.LastError)
+		humanize.Count(n, "zone"), humanize.Age(now.Sub(since)), means, first.Apex.String(),
+		humanize.Age(first.Expires.Sub(now)), first.LastError)
 	return []problem.Problem{{Code: code, Text: text, Remedy: remedy}}
 }
 

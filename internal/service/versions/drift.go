@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/change/publish"
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
@@ -46,7 +46,7 @@ func (vs *Commands) compareWithFile(z *zone.Zone) (*publish.FileComparison, erro
 	switch {
 	case errors.Is(err, publish.ErrNoBaseline) && vs.Settings.Secondary(z.Domain()):
 		return nil, fmt.Errorf("%s is a secondary zone; run this command on its primary%s",
-			name, plain.Aside(vs.Settings.PrimaryOf(z.Domain())))
+			name, humanize.Aside(vs.Settings.PrimaryOf(z.Domain())))
 	case errors.Is(err, publish.ErrNoBaseline):
 		return nil, fmt.Errorf("cannot compare %s with its file: %w; compare the file with geodns zone export %[1]s instead", name, err)
 	}
@@ -66,7 +66,7 @@ func (vs *Commands) Revert(name string, o control.RevertRequest, by string) (con
 	res := control.RevertResult{Zone: apex.String(), DryRun: o.DryRun, Removed: allOf(nil), Added: allOf(nil)}
 	if vs.Settings.Secondary(apex) {
 		return res, fmt.Errorf("cannot revert %s: it is a secondary zone; revert it on the primary%s",
-			res.Zone, plain.Aside(vs.Settings.PrimaryOf(apex)))
+			res.Zone, humanize.Aside(vs.Settings.PrimaryOf(apex)))
 	}
 	owners, err := ownersIn(apex, o.Names)
 	if err != nil {

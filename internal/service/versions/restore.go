@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/problem"
 	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
@@ -132,7 +132,7 @@ func listOf(list []wire.RR) control.RecordList {
 	if len(list) == 0 {
 		return control.RecordList{}
 	}
-	return control.RecordList{First: zonefile.Lines(list, plain.MaxListed), All: len(list)}
+	return control.RecordList{First: zonefile.Lines(list, humanize.MaxListed), All: len(list)}
 }
 
 // restoreRemoved recreates a removed zone's file and serves the zone.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/change/publish"
 	"geodns/internal/control"
 	"geodns/internal/dns/dnssec"
@@ -82,7 +82,7 @@ func (vs *Commands) mayRollBack(apex wire.Domain, z *zone.Zone, res *control.Rol
 	if rules.Secondary(apex) {
 		return fmt.Errorf(
 			"cannot roll back %s: it is a secondary zone, so the next transfer would undo the rollback; roll it back on the primary%s",
-			res.Zone, plain.Aside(vs.Settings.PrimaryOf(apex)))
+			res.Zone, humanize.Aside(vs.Settings.PrimaryOf(apex)))
 	}
 	res.File = vs.Dir.StateOf(res.Zone).File
 	res.Merged = vs.Files.Merges(apex)

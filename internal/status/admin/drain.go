@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"geodns/internal/analyze/drill"
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/change/publish"
 	"geodns/internal/cluster/fleet"
 	"geodns/internal/control"
@@ -105,7 +105,7 @@ func backupWarnings(effects []conditions.Effect) (list []string) {
 			list = append(list, r.SteerName+": "+advice.BackupText+"; "+advice.BackupRemedy)
 		}
 	}
-	return plain.Top(list)
+	return humanize.Top(list)
 }
 
 // familyWarnings warns about the names that keep a working host, but not for the clients of one address family.
@@ -123,7 +123,7 @@ func familyWarnings(effects []conditions.Effect) (list []string) {
 			}
 		}
 	}
-	return plain.Top(list)
+	return humanize.Top(list)
 }
 
 // Undrain cancels a drain.
@@ -142,7 +142,7 @@ func (sc *steeringCommands) Undrain(o control.UndrainRequest) (control.DrainResu
 	}
 	out, err := sc.Conditions.UndrainAs(conditions.Caller{Token: o.Token, OwnOnly: o.OwnOnly}, o.Zone, name, o.DryRun, o.Owners...)
 	if theirs, ok := errors.AsType[conditions.PrimaryDrainError](err); ok {
-		err = fmt.Errorf("%w%s", err, plain.Aside(sc.Settings.PrimaryOf(zonefile.Apex(theirs.Zone))))
+		err = fmt.Errorf("%w%s", err, humanize.Aside(sc.Settings.PrimaryOf(zonefile.Apex(theirs.Zone))))
 	}
 	if errors.Is(err, conditions.ErrNotOwn) {
 		err = &control.Refusal{Status: http.StatusForbidden, Text: err.Error()}

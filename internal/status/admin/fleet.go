@@ -6,7 +6,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/problem"
 	"geodns/internal/cluster/fleet"
 	"geodns/internal/control"
@@ -49,11 +49,11 @@ func fleetOf(status *fleet.Status) *control.Fleet {
 	sites := map[string]bool{}
 	for _, s := range status.Servers {
 		x := control.FleetServer{
-			Name: plain.Text(s.Name), Site: plain.Text(s.Site), Release: plain.Text(s.Release), Address: s.Address.String(),
+			Name: humanize.Text(s.Name), Site: humanize.Text(s.Site), Release: humanize.Text(s.Release), Address: s.Address.String(),
 			Self: s.Self, Heard: s.Heard, LastHeard: s.LastHeard, HearsUs: s.Self || (s.Heard && s.HearsUs),
 			Problems:  []control.FleetProblem{},
 			PerSecond: float64(s.Queries), Zones: int(s.Zones), Serials: control.SerialsUnknown,
-			Geography: plain.Text(s.Geography), Isolated: s.Isolated, Down: int(s.Down),
+			Geography: humanize.Text(s.Geography), Isolated: s.Isolated, Down: int(s.Down),
 		}
 		if s.Duplicate.IsValid() {
 			x.Duplicate = s.Duplicate.String()
@@ -127,7 +127,7 @@ func partialLoads(f *control.Fleet, loads []control.Load) []problem.Problem {
 			names = append(names, l.Name)
 		}
 	}
-	of := "fleet-capacity= of " + plain.List(names, 3)
+	of := "fleet-capacity= of " + humanize.List(names, 3)
 	switch {
 	case names == nil:
 		return nil
@@ -163,13 +163,13 @@ func voteOf(t *monitor.Target, self, here string, peers []fleet.Ballot) control.
 	for len(ballots) > 0 {
 		var servers health.Count
 		label := ballots[0].Site
-		site := control.SiteVote{Site: plain.Text(label), Here: label == own.Site}
+		site := control.SiteVote{Site: humanize.Text(label), Here: label == own.Site}
 		for ; len(ballots) > 0 && ballots[0].Site == label; ballots = ballots[1:] {
 			switch b := ballots[0]; b.State {
 			case health.Up:
-				site.Up = append(site.Up, plain.Text(b.Server))
+				site.Up = append(site.Up, humanize.Text(b.Server))
 			case health.Down:
-				site.Down = append(site.Down, plain.Text(b.Server))
+				site.Down = append(site.Down, humanize.Text(b.Server))
 			}
 			servers = servers.With(ballots[0].State)
 		}

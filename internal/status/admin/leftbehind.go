@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 	"geodns/internal/control"
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/failoversync"
@@ -25,9 +25,9 @@ func leftBehindWarnings(list []conditions.LeftBehind) (warnings []string) {
 	}
 	slices.Sort(companions)
 	companions = slices.Compact(companions)
-	warnings = append(warnings, plain.Top(companions)...)
-	if more := len(companions) - plain.MaxListed; more > 0 {
-		warnings = append(warnings, "the same holds for "+plain.Count(more, "more name"))
+	warnings = append(warnings, humanize.Top(companions)...)
+	if more := len(companions) - humanize.MaxListed; more > 0 {
+		warnings = append(warnings, "the same holds for "+humanize.Count(more, "more name"))
 	}
 	return warnings
 }

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/steer/conditions"
 )
 
@@ -14,7 +14,7 @@ func TestCompanionsAreLimited(t *testing.T) {
 		list[i].Owner = fmt.Sprintf("box%d.example.", i)
 		list[i].TargetStep = "nyc"
 	}
-	if got := len(leftBehindWarnings(list)); got != plain.MaxListed+1 {
-		t.Errorf("got %d lines, want %d names and a count of the rest", got, plain.MaxListed)
+	if got := len(leftBehindWarnings(list)); got != humanize.MaxListed+1 {
+		t.Errorf("got %d lines, want %d names and a count of the rest", got, humanize.MaxListed)
 	}
 }

@@ -3,7 +3,7 @@ package admin
 import (
 	"slices"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/problem"
 	"geodns/internal/cluster/fleet"
 	"geodns/internal/dns/wire"
@@ -39,7 +39,7 @@ func (tag *newTag) findProblems(servers []fleet.Server, w *world.World) []proble
 	var old, zones []string
 	for i := range servers {
 		if tag.isIgnored(&servers[i]) {
-			old = append(old, plain.Text(servers[i].Name))
+			old = append(old, humanize.Text(servers[i].Name))
 		}
 	}
 	if old == nil {
@@ -54,10 +54,10 @@ func (tag *newTag) findProblems(servers []fleet.Server, w *world.World) []proble
 		return nil
 	}
 	slices.Sort(zones)
-	names := plain.List(old, maxInNote)
+	names := humanize.List(old, maxInNote)
 	return []problem.Problem{{
 		Code: problem.FleetTagUnknown, Remedy: "upgrade geodns on " + names + " to " + tag.release + " or later",
-		Text: "the release on " + names + " does not know " + tag.text + " in " + plain.List(zones, maxInNote) +
+		Text: "the release on " + names + " does not know " + tag.text + " in " + humanize.List(zones, maxInNote) +
 			", so it " + tag.harm + ", and refuses zone files with that tag",
 	}}
 }

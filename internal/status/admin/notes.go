@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 	"geodns/internal/dns/wire"
 	"geodns/internal/steer/monitor"
 	"geodns/internal/steer/world"
@@ -45,7 +45,7 @@ func uncheckedNote(w *world.World) []string {
 	if len(names) == 0 {
 		return nil
 	}
-	return []string{"a policy without check= probes nothing, so dead nodes stay in the answers of " + plain.List(names, maxInNote) +
+	return []string{"a policy without check= probes nothing, so dead nodes stay in the answers of " + humanize.List(names, maxInNote) +
 		"; write v=steer2 with a check such as check=http, or with check=none if you want no probes"}
 }
 
@@ -66,7 +66,7 @@ func redirectNotes(all []monitor.Redirected) (notes []string) {
 	}
 	add := func(checks []string, text string) {
 		if len(checks) > 0 {
-			notes = append(notes, "probes of check "+plain.List(slices.Compact(checks), maxInNote)+" "+text)
+			notes = append(notes, "probes of check "+humanize.List(slices.Compact(checks), maxInNote)+" "+text)
 		}
 	}
 	add(failing, "fail at a redirect"+follow)
@@ -81,7 +81,7 @@ func oldMemberNote(servers []string) []string {
 	if len(servers) == 0 {
 		return nil
 	}
-	return []string{"the release on " + plain.List(servers, maxInNote) + " cannot read version 2 of the steering records, " +
+	return []string{"the release on " + humanize.List(servers, maxInNote) + " cannot read version 2 of the steering records, " +
 		"so it does not steer those names and answers with dead nodes too; upgrade geodns there"}
 }
 
@@ -123,7 +123,7 @@ func (pr *peerReader) findOnPlainSecondaries(w *world.World, find func(*world.Se
 	}
 	slices.Sort(servers)
 	slices.Sort(names)
-	return plain.List(servers, maxInNote), plain.List(slices.Compact(names), maxInNote)
+	return humanize.List(servers, maxInNote), humanize.List(slices.Compact(names), maxInNote)
 }
 
 // listSharedFailovers returns a zone's names whose clients must all use one choice.

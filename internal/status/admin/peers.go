@@ -6,7 +6,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/cluster/fleet"
 	"geodns/internal/config"
 	"geodns/internal/control"
@@ -38,7 +38,7 @@ func (pr *peerReader) Peers(all bool) control.Peers {
 
 // secondaries returns the sync status of the secondaries.
 func (pr *peerReader) secondaries(all bool) control.Peers {
-	limit := plain.MaxListed
+	limit := humanize.MaxListed
 	if all {
 		limit = math.MaxInt
 	}

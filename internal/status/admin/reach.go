@@ -3,7 +3,7 @@ package admin
 import (
 	"slices"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/service/member"
 	"geodns/internal/transfer"
@@ -31,7 +31,7 @@ func (sc *steeringCommands) withheldWarnings(zones []string, dry bool) (list []s
 	behind := slices.DeleteFunc(slices.Clone(zones), func(zone string) bool {
 		return sc.Publisher.State.Withheld(zonefile.Apex(zone)) == nil
 	})
-	for _, zone := range behind[:min(len(behind), plain.MaxListed)] {
+	for _, zone := range behind[:min(len(behind), humanize.MaxListed)] {
 		list = append(list, "not replicated to secondaries: one of them has a newer version of "+zone+
 			" (see geodns status); run the command on the current primary, or on each server")
 		if !dry {
@@ -44,7 +44,7 @@ func (sc *steeringCommands) withheldWarnings(zones []string, dry bool) (list []s
 		return withheld || !sc.Publisher.IsBehind(zonefile.Apex(zone))
 	})
 	if len(ignored) > 0 {
-		list = append(list, "not replicated to the secondaries that have a newer version of "+plain.List(ignored, maxInNote)+
+		list = append(list, "not replicated to the secondaries that have a newer version of "+humanize.List(ignored, maxInNote)+
 			" (see geodns status); if another server is the primary now, run the command there")
 	}
 	if slices.ContainsFunc(zones, sc.stripped) {

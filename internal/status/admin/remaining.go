@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/control"
 	"geodns/internal/health"
 	"geodns/internal/status/overview"
@@ -61,7 +61,7 @@ func (sc *steeringCommands) describeLocalDrains(name string, extent *conditions.
 func nameOtherDrains(name string, remaining []control.RemainingDrain) error {
 	names := convert(remaining, func(d *control.RemainingDrain) string { return d.Name })
 	slices.Sort(names)
-	return fmt.Errorf("%s has no drain of its own, but is affected by the drain of %s", name, plain.List(slices.Compact(names), plain.MaxListed))
+	return fmt.Errorf("%s has no drain of its own, but is affected by the drain of %s", name, humanize.List(slices.Compact(names), humanize.MaxListed))
 }
 
 // attachRemaining adds the drains to an error, because only the client knows the flags that its next command needs.

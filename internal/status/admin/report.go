@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"geodns/internal/base/due"
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/cluster/fleet"
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
@@ -173,7 +173,7 @@ func drainReports(f *fleet.Fleet) map[string]map[string]overview.DrainReport {
 		}
 		report := h.Value
 		report.At = h.At
-		all[h.Key][plain.Text(h.Server)] = report
+		all[h.Key][humanize.Text(h.Server)] = report
 	}
 	return all
 }
@@ -233,7 +233,7 @@ func (fr *FleetReader) addSerials(f *control.Fleet, servers []fleet.Server) {
 		for _, zone := range slices.Sorted(maps.Keys(both)) {
 			if a, b := there[zone], here[zone]; a == nil || b == nil || *a != *b {
 				f.Servers[i].OtherSerials = append(f.Servers[i].OtherSerials,
-					control.FleetSerial{Zone: plain.Text(zone), There: a, Here: b})
+					control.FleetSerial{Zone: humanize.Text(zone), There: a, Here: b})
 			}
 		}
 	}

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/cluster/fleet"
 	"geodns/internal/config"
 	"geodns/internal/control"
@@ -26,7 +26,7 @@ func (fr *FleetReader) stoppedMembers() (list []control.FleetStop) {
 		if i < 0 {
 			continue
 		}
-		stop := control.FleetStop{Name: plain.Text(s.Name), Address: members[i].Address.String(), At: s.At}
+		stop := control.FleetStop{Name: humanize.Text(s.Name), Address: members[i].Address.String(), At: s.At}
 		if s.Name != fr.Settings.Role().Primary { // without a primary, zones cannot be changed
 			stop.QuietUntil = s.At.Add(fleet.StopLasts)
 		}

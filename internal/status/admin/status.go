@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"geodns/internal/analyze/drill"
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/cluster/fleet"
 	"geodns/internal/control"
 	"geodns/internal/server"
@@ -99,7 +99,7 @@ func (sr *statusReader) readStatus(all bool) control.Status {
 	}
 	s.SecondariesNeed = append(s.SecondariesNeed, unreadableSteering(sr.Fleet, w)...)
 	s.Unsteered = sr.surveyor.Unsteered()
-	s.Unsteered, s.UnsteeredAll = s.Unsteered[:min(len(s.Unsteered), plain.MaxListed)], len(s.Unsteered)
+	s.Unsteered, s.UnsteeredAll = s.Unsteered[:min(len(s.Unsteered), humanize.MaxListed)], len(s.Unsteered)
 	for i := range s.Broken {
 		sr.Files.FillFromServed(&s.Broken[i]) // dynamic updates still apply while the file is broken
 	}
@@ -135,13 +135,13 @@ func unreadableSteering(f *fleet.Fleet, w *world.World) []string {
 	if servers == nil {
 		return nil
 	}
-	return []string{"version 2 of the steering records (upgrade " + plain.List(servers, 3) + ")"}
+	return []string{"version 2 of the steering records (upgrade " + humanize.List(servers, 3) + ")"}
 }
 
 // oldMembers returns the servers of the fleet that cannot read version 2 of the steering records.
 func oldMembers(f *fleet.Fleet) (servers []string) {
 	for _, s := range f.OldSteering() {
-		servers = append(servers, plain.Text(s.Name))
+		servers = append(servers, humanize.Text(s.Name))
 	}
 	return servers
 }

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/change/publish"
 	"geodns/internal/config"
 	"geodns/internal/control"
@@ -126,7 +126,7 @@ func TestPeersAreTruncated(t *testing.T) {
 	for i := range 30 {
 		serveText(t, parts.Publisher, fmt.Sprintf("z%d.", i), "")
 	}
-	for all, want := range map[bool]int{false: plain.MaxListed, true: 30} {
+	for all, want := range map[bool]int{false: humanize.MaxListed, true: 30} {
 		p := pr.Peers(all)
 		if one := p.Peers[0]; one.Address != "[2001:db8::1]:53" || one.Unknown != 30 || len(one.List) != want || one.ListAll != 30 || one.List[0].Serial != nil {
 			t.Errorf("peers with all=%v: %+v, want %d of 30 unknown zones listed", all, p, want)

@@ -3,7 +3,7 @@ package admin
 import (
 	"fmt"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/control"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/steer/conditions"
@@ -32,7 +32,7 @@ func (sc *steeringCommands) unsignedWarnings(out *conditions.Drained) (list []st
 			list = append(list, fmt.Sprintf("not replicated to secondaries: run the command on each of them too (%v)", err))
 		}
 	}
-	return plain.Top(list)
+	return humanize.Top(list)
 }
 
 // canGetKeys reports whether this server is one of several signers.

@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"geodns/internal/base/handover"
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/problem"
 	"geodns/internal/config"
 )
@@ -186,7 +186,7 @@ func (s *Server) Problems() []problem.Problem {
 	if s.failure == nil {
 		return nil
 	}
-	text := fmt.Sprintf("remote commands are unavailable: %s", plain.Text(s.failure.Error()))
+	text := fmt.Sprintf("remote commands are unavailable: %s", humanize.Text(s.failure.Error()))
 	const remedy = "free the address or correct api.listen, then run geodns reload"
 	return []problem.Problem{{Code: problem.APIListenFailed, Text: text, Remedy: remedy}}
 }

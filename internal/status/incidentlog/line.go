@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/control"
 	"geodns/internal/status/overview"
 )
@@ -22,7 +22,7 @@ func (r *recorder) writeLine(e *entry, all []control.Incident) {
 	case e.level == absent:
 		event = overview.EventIncidentEnded
 		x = e.worst
-		text = "Ended after " + e.formatAge(e.changed) + plain.Aside(e.describeRecovery()) + ": " + x.Headline + describeRest(&x, all)
+		text = "Ended after " + e.formatAge(e.changed) + humanize.Aside(e.describeRecovery()) + ": " + x.Headline + describeRest(&x, all)
 	default:
 		event = overview.EventIncidentChanged
 		text = "Changed to " + string(x.Level) + " after " + e.formatAge(e.changed) + ": " + describe(&x)
@@ -55,7 +55,7 @@ func (e *entry) formatAge(at time.Time) string {
 	age := at.Sub(e.began).Round(time.Second)
 	text := age.String()
 	if age < 2*time.Minute {
-		text = plain.Span(age)
+		text = humanize.Span(age)
 	}
 	if e.mayBeOlder {
 		return "at least " + text

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"geodns/internal/base/child"
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/trust"
 	"geodns/internal/config"
 )
@@ -154,7 +154,7 @@ type busyError struct {
 }
 
 func (e *busyError) Error() string {
-	return fmt.Sprintf("%v, and asks for a pause of %s", e.error, plain.Span(e.retryAfter))
+	return fmt.Sprintf("%v, and asks for a pause of %s", e.error, humanize.Span(e.retryAfter))
 }
 
 // retryAfter returns the pause that a response asks for (RFC 9110 10.2.3), up to maxRetryAfter. It is not positive if there is none.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/config"
 	"geodns/internal/control"
 )
@@ -112,7 +112,7 @@ func sendToAlertmanager(to config.Receiver, m *message, call caller) error {
 		return []alertmanagerAlert{{
 			Labels: map[string]string{
 				"alertname": "GeodnsIncident", "receiver": to.Name, "severity": s.String(),
-				"kind": m.Incident.Kind, "incident": plain.Text(m.alertID()),
+				"kind": m.Incident.Kind, "incident": humanize.Text(m.alertID()),
 			},
 			// Alertmanager's templates pass these to chats unescaped.
 			Annotations: map[string]string{

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/control"
 )
 
@@ -172,14 +172,14 @@ func listed(start string, names []string, limit int) string {
 	if len(names) == 0 {
 		return ""
 	}
-	return start + plain.List(names, limit) + "."
+	return start + humanize.List(names, limit) + "."
 }
 
 // lines returns the message as plain text, beginning with its subject.
 func (m *message) lines() (lines []string) {
 	size := 0
 	add := func(text string) {
-		text = plain.Clip(plain.Text(strings.TrimSpace(text)), maxLine, "..")
+		text = humanize.Clip(humanize.Text(strings.TrimSpace(text)), maxLine, "..")
 		if size += len(text); text != "" && size < maxText {
 			lines = append(lines, text)
 		}

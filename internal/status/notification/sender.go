@@ -24,7 +24,7 @@ import (
 
 	"geodns/internal/base/atomicfile"
 	"geodns/internal/base/due"
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/problem"
 	"geodns/internal/cluster/fleet"
 	"geodns/internal/config"
@@ -336,7 +336,7 @@ func (t *tracker) compose(id string, r *record, all []control.Incident) (m messa
 		m.Ended = c.ended
 	}
 	r.Kind = m.Incident.Kind
-	r.Headline = plain.Clip(plain.Text(m.Incident.Headline), maxHeadline, "..")
+	r.Headline = humanize.Clip(humanize.Text(m.Incident.Headline), maxHeadline, "..")
 	m.first = e.first
 	m.alert = severityOf(r.Level)
 	m.previous = m.alert
@@ -409,7 +409,7 @@ func (s *Sender) Test(ctx context.Context, o control.NotificationTest) ([]contro
 		sending.Go(func() {
 			err := s.attempt(ctx, to, m)
 			if exit, ok := errors.AsType[*exec.ExitError](err); ok {
-				list[i].Error = err.Error() + plain.Aside(strings.Join(strings.Fields(string(exit.Stderr)), " "))
+				list[i].Error = err.Error() + humanize.Aside(strings.Join(strings.Fields(string(exit.Stderr)), " "))
 			} else if err != nil {
 				list[i].Error = err.Error()
 			}

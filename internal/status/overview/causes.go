@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
@@ -39,7 +39,7 @@ func link(s *survey, list []finding) {
 	}
 	for i := range list {
 		x, r := &list[i], &list[root(i)]
-		if x.Subjects = first(x.Subjects, plain.MaxListed); x != r {
+		if x.Subjects = first(x.Subjects, humanize.MaxListed); x != r {
 			x.Cause = r.ID
 		}
 		if x != r && !s.kinds[x.Kind].aboutUsers() {

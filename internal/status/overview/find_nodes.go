@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"geodns/internal/base/due"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 	"geodns/internal/control"
 )
 
@@ -94,7 +94,7 @@ func lastFailure(nodes []*node) (since time.Time) {
 func failedNodes(nodes []*node) []string {
 	return lists.Map(nodes, func(n *node) string {
 		if address := slices.Min(n.Addresses); address != n.Name {
-			return n.Name + plain.Aside(address)
+			return n.Name + humanize.Aside(address)
 		}
 		return n.Name
 	})

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/internal/control"
 )
@@ -50,7 +50,7 @@ func problemIncident(kind, headline, affected string, problems []problem.Problem
 	}
 	f := newFinding(kind, time.Time{})
 	f.Failed = where(lists.Map(problems, subjectOf), func(subject string) bool { return subject != "" })
-	f.FailedTruncated = len(problems) > plain.MaxListed
+	f.FailedTruncated = len(problems) > humanize.MaxListed
 	f.describe = func(x *control.Incident) { describeProblems(x, headline, affected, problems) }
 	return []finding{f}
 }
@@ -222,7 +222,7 @@ func findMisconfiguredZones(s *survey) (list []finding) {
 func examineBogus(s *survey, wrongDS *problem.Problem, zones ...string) finding {
 	f := newFinding(kindDNSSECBogus, time.Time{})
 	f.Failed = lists.Map(zones, short)
-	f.FailedTruncated = len(zones) >= plain.MaxListed
+	f.FailedTruncated = len(zones) >= humanize.MaxListed
 	f.describe = func(x *control.Incident) { describeBogus(s, x, zones[0], wrongDS) }
 	return f
 }
@@ -235,7 +235,7 @@ func findSigningFaults(s *survey) []finding {
 	}
 	f := newFinding(kindDNSSECFailing, time.Time{})
 	f.Failed = lists.Map(sum.Failing, short)
-	f.FailedTruncated = len(f.Failed) >= plain.MaxListed
+	f.FailedTruncated = len(f.Failed) >= humanize.MaxListed
 	f.Deadline = sum.MostUrgent.At
 	f.deadlineIsNear = s.isNear(sum.MostUrgent)
 	f.describe = func(x *control.Incident) { describeSigningFault(s, x, cmp.Or(sum.MostUrgent.Zone, sum.Failing[0])) }
@@ -290,6 +290,6 @@ func (s *survey) isYoung(kind string, since time.Time) bool {
 
 // areNonCritical reports whether all zones have "critical: false". That is unknown for a list that may have been cut short.
 func (s *survey) areNonCritical(zones ...string) bool {
-	areKnown := len(zones) < plain.MaxListed && !slices.Contains(zones, "")
+	areKnown := len(zones) < humanize.MaxListed && !slices.Contains(zones, "")
 	return areKnown && s.NonCritical != nil && allAre(zones, s.NonCritical)
 }

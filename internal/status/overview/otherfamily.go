@@ -4,8 +4,8 @@ import (
 	"net/netip"
 	"slices"
 
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 	"geodns/internal/dns/wire"
 	"geodns/internal/health"
 	"geodns/internal/steer"
@@ -75,7 +75,7 @@ func (o *OtherFamily) text() string {
 func (o *OtherFamily) fact() string {
 	text := clause(o.names, "also has ", "also have ")
 	if o.siteless {
-		return text + plain.List(lists.Strings(o.addrs), plain.MaxListed) + " outside all sites"
+		return text + humanize.List(lists.Strings(o.addrs), humanize.MaxListed) + " outside all sites"
 	}
 	return text + join(o.addrs)
 }

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 	"geodns/internal/control"
 )
 
@@ -69,15 +69,15 @@ func addReported(s *survey, list []control.Incident) []control.Incident {
 
 // repeatIncident leaves the remedy to the server that sees the fault, because its commands are meant to run there.
 func repeatIncident(s *survey, r *IncidentReport) control.Incident {
-	id := plain.Text(r.ID)
-	server := plain.Text(r.Server)
+	id := humanize.Text(r.ID)
+	server := humanize.Text(r.Server)
 	kind, _, _ := strings.Cut(id, ":")
 	fix := todo("Run geodns status on "+server+".", "It has the details and the remedy.")
 	return control.Incident{
 		ID: id, Kind: kind, Level: chooseLevel(s.kinds[kind], facts{fromPeer: true}),
 		ReportedBy: server, Since: r.Since, Deadline: r.Deadline,
-		Headline: server + " reports: " + plain.Text(r.Headline), Detail: strings.TrimSpace(s.clock.since(r.Since)),
-		Advice: []control.Advice{users(cmp.Or(plain.Text(r.Users), "Unknown from here."), ""), fix},
+		Headline: server + " reports: " + humanize.Text(r.Headline), Detail: strings.TrimSpace(s.clock.since(r.Since)),
+		Advice: []control.Advice{users(cmp.Or(humanize.Text(r.Users), "Unknown from here."), ""), fix},
 		Next:   &fix, Runbook: s.kinds[kind].runbook,
 	}
 }

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"geodns/internal/base/due"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
 )
@@ -130,7 +130,7 @@ func LocalDrains(role *control.Role, all map[string]map[string]DrainReport) map[
 	servers := map[string][]string{}
 	for _, x := range where(role.Servers, func(x control.RoleServer) bool { return x.Heard }) {
 		for _, reports := range all {
-			if name := plain.Text(reports[x.Name].Local); name != "" {
+			if name := humanize.Text(reports[x.Name].Local); name != "" {
 				servers[name] = lists.AppendNew(servers[name], x.Name)
 			}
 		}

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/internal/control"
 )
@@ -364,7 +364,7 @@ func findWaitingKeys(s *survey) []control.Incident {
 	}
 	return []control.Incident{{
 		Kind: kindDNSSECWaiting, Subjects: silent,
-		Headline: "Publishing the DNSSEC keys of " + plain.Count(zones, "zone") + " waits for " + join(silent) + ". Signing continues.",
+		Headline: "Publishing the DNSSEC keys of " + humanize.Count(zones, "zone") + " waits for " + join(silent) + ". Signing continues.",
 		Advice: []control.Advice{
 			users("No.", ""), todo("Bring back "+join(silent)+".", "This lists the zones:", s.CLI.Command("dnssec", "status")),
 		},

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/internal/control"
 )
@@ -142,7 +142,7 @@ func findDegradation(s *survey) (list []control.Incident) {
 		list = append(list, keptZone(s, &z))
 	}
 	if len(list) > maxFileIncidents {
-		count := plain.Count(len(list), "zone file")
+		count := humanize.Count(len(list), "zone file")
 		if s.Status.BrokenAll > len(s.Status.Broken) {
 			count = "At least " + count
 		}
@@ -164,8 +164,8 @@ func findDegradation(s *survey) (list []control.Incident) {
 	}
 	texts, _ := problem.Lines(reasons)
 	for _, x := range messages(kindDegraded, "This name server is degraded.", texts) {
-		x.Failed = lists.Map(reasons, func(p problem.Problem) string { return string(p.Code) + plain.Aside(subjectOf(p)) })
-		x.FailedTruncated = len(reasons) > plain.MaxListed
+		x.Failed = lists.Map(reasons, func(p problem.Problem) string { return string(p.Code) + humanize.Aside(subjectOf(p)) })
+		x.FailedTruncated = len(reasons) > humanize.MaxListed
 		if len(s.problems.listed(problem.ReloadFailed)) > 0 {
 			x.Advice = append([]control.Advice{users(rightsMayRemain, "")}, x.Advice...)
 		}
@@ -181,7 +181,7 @@ func findWarnings(s *survey) []control.Incident {
 	if keys := s.Status.Restart; len(keys) > 0 {
 		texts = append(texts, "restart required for: "+strings.Join(keys, ", "))
 	}
-	return messages(kindWarnings, "This name server has "+plain.Count(len(texts), "warning")+".", texts)
+	return messages(kindWarnings, "This name server has "+humanize.Count(len(texts), "warning")+".", texts)
 }
 
 // messages turns status messages, which include their own remedies, into one incident.
@@ -204,8 +204,8 @@ func findLostKeyFiles(s *survey) []control.Incident {
 	}
 	zones := lists.Map(names, short)
 	return []control.Incident{{
-		Kind: kindKeyFileLost, Failed: first(zones, plain.MaxListed), FailedTruncated: len(zones) > plain.MaxListed,
-		Headline: "A DNSSEC key file of " + plain.List(zones, 3) + " is gone or unreadable.",
+		Kind: kindKeyFileLost, Failed: first(zones, humanize.MaxListed), FailedTruncated: len(zones) > humanize.MaxListed,
+		Headline: "A DNSSEC key file of " + humanize.List(zones, 3) + " is gone or unreadable.",
 		Advice: []control.Advice{
 			users("Not yet.", "But a restart may destroy the last copy of the key."),
 			done("It signs with the key in its memory.", ""),

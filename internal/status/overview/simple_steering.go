@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"geodns/internal/base/due"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
 )
@@ -21,7 +21,7 @@ func describeHealthy(s *survey) control.Incident {
 	}
 	switch up := count[control.HealthUp]; {
 	case len(s.names) == 0:
-		x.Headline, x.Detail = "Serving "+plain.Count(zoneCount(s.Input), "zone")+".", "No name is steered."
+		x.Headline, x.Detail = "Serving "+humanize.Count(zoneCount(s.Input), "zone")+".", "No name is steered."
 	case count[control.HealthUnknown] > 0:
 		x.Headline, x.Detail = "No node is known to be down.", "Waiting for probe results."
 	case up == 0:
@@ -128,7 +128,7 @@ func findSpills(s *survey) (list []control.Incident) {
 			if l.FleetIsFuller() {
 				tag = "fleet-capacity="
 				detail = fmt.Sprintf("It gets %.0f answers per second from %s, %.0f of them from this one, and has a capacity of %d.",
-					l.FleetRate, plain.Count(l.Servers, "name server"), l.Rate, l.FleetCapacity)
+					l.FleetRate, humanize.Count(l.Servers, "name server"), l.Rate, l.FleetCapacity)
 			}
 			list = append(list, control.Incident{
 				Kind: kindOverCapacity, Subjects: []string{l.Name, short(l.Zone)},

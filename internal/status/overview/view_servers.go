@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 	"geodns/internal/control"
 )
 
@@ -19,7 +19,7 @@ func nameServers(s *survey) control.NameServers {
 		case fault != noPeerFault:
 			n.Level = control.LevelWarning
 		case p.InSync < p.Zones:
-			waiting, text = "Waiting for secondaries.", fmt.Sprintf("has confirmed %d of %s", p.InSync, plain.Count(p.Zones, "zone"))
+			waiting, text = "Waiting for secondaries.", fmt.Sprintf("has confirmed %d of %s", p.InSync, humanize.Count(p.Zones, "zone"))
 		case p.SerialOnly > 0:
 			text = "is in sync (only serials compared)"
 		}

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 	"geodns/internal/control"
 )
 
@@ -24,7 +24,7 @@ func upcoming(s *survey) (list []control.Event) {
 			if x.down() {
 				subject = x.Name
 			}
-			text := "will be live after " + plain.Count(nodes[0].failure.Rise, "good probe")
+			text := "will be live after " + humanize.Count(nodes[0].failure.Rise, "good probe")
 			if nodes[0].failure.Own != "" {
 				text = "will be live when the other sites reach it"
 			}

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"geodns/internal/base/due"
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
@@ -72,7 +72,7 @@ func addZones(s *survey, o *control.Overview) {
 				v.Changed, v.By = version.At, by
 			}
 			if !version.Initial {
-				text := fmt.Sprintf("changed: %s added, %d removed", plain.Count(version.Added, "record"), version.Deleted)
+				text := fmt.Sprintf("changed: %s added, %d removed", humanize.Count(version.Added, "record"), version.Deleted)
 				if version.DiffOmitted {
 					text = "changed"
 				}
@@ -109,7 +109,7 @@ func zoneState(s *survey, z *control.Zone) (control.Level, string) {
 		switch {
 		case i >= 0 && p.List[i].State != control.PeerInSync:
 			notes = append(notes, fmt.Sprintf("%s on %s for %s", p.List[i].State, p.Label(),
-				plain.Span(s.Now.Sub(due.Later(p.List[i].Since, s.Status.Started)))))
+				humanize.Span(s.Now.Sub(due.Later(p.List[i].Since, s.Status.Started)))))
 		case i >= 0 || !p.Silent.IsZero() || p.ListAll > len(p.List):
 			notes = append(notes, "unknown on "+p.Label())
 		default:

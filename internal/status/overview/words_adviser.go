@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/internal/control"
 	"geodns/internal/dns/zonefile"
@@ -152,7 +152,7 @@ func (ad *adviser) onPrimary(zones ...string) string {
 	if len(zones) == 0 || ad.PrimaryOf == nil {
 		return " on the primary"
 	}
-	return " on the primary" + plain.Aside(ad.PrimaryOf(zonefile.Apex(zones[0])))
+	return " on the primary" + humanize.Aside(ad.PrimaryOf(zonefile.Apex(zones[0])))
 }
 
 func (ad *adviser) adviseOnSigning(zone string) control.Advice {

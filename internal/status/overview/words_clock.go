@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/control"
 )
 
@@ -40,7 +40,7 @@ func (ck *clock) since(t time.Time) string {
 	if t.IsZero() {
 		return ""
 	}
-	return fmt.Sprintf("Since %s, for %s. ", ck.format(t), plain.Span(ck.Now.Sub(t)))
+	return fmt.Sprintf("Since %s, for %s. ", ck.format(t), humanize.Span(ck.Now.Sub(t)))
 }
 
 // extent returns the words that limit a drain to a name and a time.

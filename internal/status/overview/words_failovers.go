@@ -3,8 +3,8 @@ package overview
 import (
 	"slices"
 
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
 	"geodns/internal/steer/report"
@@ -52,7 +52,7 @@ func adviseOnSwitch(s *survey, names []*name) (did, fix control.Advice) {
 	}
 	cli, at := s.adviser.failbackAt(n)
 	fix.Long = "Switch only if the data at " + n.bestStep() + " is recent enough. " + at
-	for _, x := range first(s.adviser.switchedAlike(names), plain.MaxListed) {
+	for _, x := range first(s.adviser.switchedAlike(names), humanize.MaxListed) {
 		fix.Commands = lists.AppendNew(fix.Commands, cli.CommandOn("failback", x.Name, "--to", x.bestStep()))
 	}
 	return did, s.adviser.checkBeforeSwitch(n, addCompanions(fix, cli, s.adviser.switchedAlike(names)))
@@ -62,14 +62,14 @@ func adviseOnSwitch(s *survey, names []*name) (did, fix control.Advice) {
 func addCompanions(fix control.Advice, cli control.CLI, names []*name) control.Advice {
 	moving := setOf(distinct(names))
 	var staying []string
-	for _, n := range first(names, plain.MaxListed) {
+	for _, n := range first(names, humanize.MaxListed) {
 		for _, c := range n.inputs.FindCompanions(n.rule, n.activeStep(), n.bestStep()) {
 			other := short(wire.NameString(slices.Concat(c.Rule.Owner, n.served.Apex())))
 			if moving[other] {
 				continue
 			}
 			staying = append(staying, other)
-			if len(fix.Commands) < plain.MaxListed {
+			if len(fix.Commands) < humanize.MaxListed {
 				fix.Commands = lists.AppendNew(fix.Commands, cli.CommandOn("failback", other, "--to", c.To))
 			}
 		}

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 	"geodns/internal/control"
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
@@ -240,7 +240,7 @@ func afterRepair(n *name, stage steer.Stage) string {
 	switch stage {
 	case steer.Nothing, steer.OtherFamily:
 		negative := time.Duration(n.served.Zone.NegativeTTL()) * time.Second
-		return "Caches can keep that for " + plain.Span(negative) + " after the repair."
+		return "Caches can keep that for " + humanize.Span(negative) + " after the repair."
 	case steer.Confined:
 		return "Some resolvers give that failure to all their clients, until a minute after the repair."
 	}

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"geodns/internal/base/due"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 	"geodns/internal/control"
 	"geodns/internal/steer"
 )
@@ -128,9 +128,9 @@ func (n *node) checkAside() string {
 	case check == nil:
 		return ""
 	case check.Port == 0:
-		return plain.Aside("check " + check.Name)
+		return humanize.Aside("check " + check.Name)
 	default:
-		return plain.Aside(fmt.Sprintf("check %s, port %d", check.Name, check.Port))
+		return humanize.Aside(fmt.Sprintf("check %s, port %d", check.Name, check.Port))
 	}
 }
 
@@ -197,7 +197,7 @@ func describeBusyNodes(s *survey, x *control.Incident, names []*name, struggle b
 	}
 	switch {
 	case signLasts:
-		did.Long += " This goes on for at least " + plain.Span(steer.CascadeLasts) + " after a node is steady again."
+		did.Long += " This goes on for at least " + humanize.Span(steer.CascadeLasts) + " after a node is steady again."
 	case ends.After(s.Now):
 		did.Long += " This goes on until at least " + s.clock.deadline(ends) + "."
 	}
@@ -339,14 +339,14 @@ func waitFor(targets []*control.Target) control.Advice {
 	for _, t := range targets {
 		missing = max(missing, t.Rise-t.Successes)
 	}
-	return todo("Wait.", "The probes pass again. The recovery needs "+plain.Count(missing, "more good probe")+".")
+	return todo("Wait.", "The probes pass again. The recovery needs "+humanize.Count(missing, "more good probe")+".")
 }
 
 // adviseOnResponding corrects the remedy for nodes that are down although all of them respond.
 func adviseOnResponding(fix control.Advice, m *impact) control.Advice {
 	nodes := m.nodes
 	if missing := missingProbes(nodes); missing > 0 {
-		return todo("Wait.", "After repeated failures, the recovery needs "+plain.Count(missing, "more good probe")+".")
+		return todo("Wait.", "After repeated failures, the recovery needs "+humanize.Count(missing, "more good probe")+".")
 	}
 	if failures := lists.Map(nodes, func(n *node) *control.Target { return n.failure }); allAre(failures, isRecovering) {
 		return waitFor(failures)

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 	"geodns/internal/base/problem"
 	"geodns/internal/control"
 )
@@ -16,7 +16,7 @@ func describeProblems(x *control.Incident, headline, affected string, problems [
 	x.Headline = headline
 	x.Advice = []control.Advice{users(affected, ""), adviseOnProblem(problems[0])}
 	if len(problems) > 1 {
-		x.Detail = "The long status has " + plain.Count(len(problems), "message") + " about this."
+		x.Detail = "The long status has " + humanize.Count(len(problems), "message") + " about this."
 	}
 }
 
@@ -85,7 +85,7 @@ func aliasUsers(t *control.AliasTarget) string {
 	if t.Names == nil {
 		return ""
 	}
-	return "It is the ALIAS target of " + plain.List(lists.Map(t.Names, short), 3) + "."
+	return "It is the ALIAS target of " + humanize.List(lists.Map(t.Names, short), 3) + "."
 }
 
 const asCachesExpire = "Yes, as the caches of resolvers expire."
@@ -115,7 +115,7 @@ func describeBogus(s *survey, x *control.Incident, zone string, wrongDS *problem
 	if wrongDS != nil {
 		fix = adviseOnProblem(*wrongDS)
 	}
-	x.Headline = "DNSSEC validation fails for " + plain.List(x.Failed, 3) + "."
+	x.Headline = "DNSSEC validation fails for " + humanize.List(x.Failed, 3) + "."
 	affected := users("Yes, if the parent has a DS.", "Validating resolvers return SERVFAIL for the zone.")
 	x.Advice = []control.Advice{affected, done("It serves the last version that it has.", ""), fix}
 }
@@ -138,7 +138,7 @@ func describeUnrefreshed(s *survey, x *control.Incident, next *control.TransferS
 	x.Detail = sentence("The last error for " + zone + ": " + next.Error)
 	x.Advice = []control.Advice{
 		users("Not yet, but they miss recent changes.",
-			zone+" expires in "+plain.Span(next.Expires.Sub(s.Now))+", and this server then returns SERVFAIL."),
+			zone+" expires in "+humanize.Span(next.Expires.Sub(s.Now))+", and this server then returns SERVFAIL."),
 		done("It serves its copy, and keeps trying.", ""),
 		todo("Repair the primary, the link or the TSIG key.", "Then run this on "+s.Server+":", s.CLI.CommandOn("zone retransfer", zone)),
 	}
@@ -149,7 +149,7 @@ func onDate(t time.Time) string { return " on " + t.UTC().Format("2 Jan 2006 at 
 
 // describePeer completes a sentence about a secondary.
 func describePeer(p *control.Peer, fault peerFault) string {
-	zones := plain.Count(cmp.Or(p.Ahead, p.Behind), "zone")
+	zones := humanize.Count(cmp.Or(p.Ahead, p.Behind), "zone")
 	if p.Behind+p.Ahead == 1 && len(p.List) > 0 {
 		zones = short(p.List[0].Zone)
 	}

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/limit"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 	"geodns/internal/control"
 	"geodns/internal/resolver/explain"
 )
@@ -86,7 +86,7 @@ func (h *Handler) explainPage(q control.Question, v *view) *response {
 		e.Headline, e.Detail = "Which answer does a client get, and why?", "Enter a name and the address of a client or its resolver."
 	} else if r, err := h.src.Explain(q); err != nil {
 		// Drop the hint about --ecs, because the form's client field accepts a prefix.
-		e.Headline, e.Detail = "This query is not valid.", sentence(plain.WithoutRemedy(err).Error())
+		e.Headline, e.Detail = "This query is not valid.", sentence(humanize.WithoutRemedy(err).Error())
 		status = http.StatusBadRequest
 	} else {
 		e.describe(r)

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/control"
 )
 
@@ -30,7 +30,7 @@ func newRenderer() *renderer {
 	r := &renderer{assets: map[string]*response{}}
 	r.templates = template.New("").Funcs(template.FuncMap{
 		"number": number, "rate": rate, "percent": percent, "mark": mark, "look": lookOf, "word": wordOf, "response": responseTime,
-		"count": plain.Count, "list": plain.List, "revision": func() string { return r.revision },
+		"count": humanize.Count, "list": humanize.List, "revision": func() string { return r.revision },
 	})
 	types := map[string]string{".css": "text/css; charset=utf-8", ".js": "text/javascript; charset=utf-8", ".svg": "image/svg+xml"}
 	hash, indentation := crc32.NewIEEE(), regexp.MustCompile(`\n\s*`)
@@ -54,9 +54,9 @@ func (r *renderer) render(name string, data any) template.HTML {
 	var b strings.Builder
 	if err := r.templates.ExecuteTemplate(&b, name, data); err != nil {
 		return template.HTML(fmt.Sprintf(`<p id="%s">Internal error: cannot render this section: %s</p>`,
-			name, template.HTMLEscapeString(plain.Text(err.Error()))))
+			name, template.HTMLEscapeString(humanize.Text(err.Error()))))
 	}
-	return template.HTML(plain.Text(strings.NewReplacer("\r", "", "\n", "&#10;", "\t", "&#9;").Replace(b.String())))
+	return template.HTML(humanize.Text(strings.NewReplacer("\r", "", "\n", "&#10;", "\t", "&#9;").Replace(b.String())))
 }
 
 // snapshot holds an Overview and its HTML and JSON forms, each rendered at most once.

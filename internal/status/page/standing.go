@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/control"
 )
 
@@ -46,12 +46,12 @@ func (s site) Tally() string {
 			up--
 		}
 	}
-	text := fmt.Sprintf("%d of %s up", up, plain.Count(s.NodesAll, "node"))
+	text := fmt.Sprintf("%d of %s up", up, humanize.Count(s.NodesAll, "node"))
 	for _, g := range groupBy(s.Nodes, wordOf) {
 		switch word := wordOf(g[0]); {
 		case word == "":
 		case len(g) == s.NodesAll:
-			return plain.Count(len(g), "node") + " " + word
+			return humanize.Count(len(g), "node") + " " + word
 		default:
 			text += fmt.Sprintf(", %d %s", len(g), word)
 		}

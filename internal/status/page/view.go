@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"geodns/internal/base/due"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 	"geodns/internal/control"
 )
 
@@ -183,7 +183,7 @@ func (s site) Problems() folded[trouble] {
 			names = append(names, n.Name)
 			since = due.Later(since, n.Since)
 		}
-		p := trouble{Health: g[0].Health, Nodes: plain.List(names, 6), Reason: cmp.Or(g[0].Reason, stateOf(g[0].Health))}
+		p := trouble{Health: g[0].Health, Nodes: humanize.List(names, 6), Reason: cmp.Or(g[0].Reason, stateOf(g[0].Health))}
 		if len(g) == s.NodesAll && len(g) > 1 {
 			p.Nodes = "All nodes"
 		} else if !since.IsZero() {

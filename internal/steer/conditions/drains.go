@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
 	"geodns/internal/base/paged"
-	"geodns/internal/base/plain"
 	"geodns/internal/health"
 	"geodns/internal/steer"
 )
@@ -112,7 +112,7 @@ func (k *WorldKeeper) SetForeign(zone string, list health.Drains) {
 		}
 		names := lists.Map(list, func(d health.Drain) string { return d.Name })
 		k.o.Log.Info("drains updated by zone transfer", "event", "transferred-drains-changed", "zone", zone, "drains", len(list),
-			"names", plain.List(names, 3))
+			"names", humanize.List(names, 3))
 		n.transferred = transferred
 		n.setDrains(n.local)
 		return true

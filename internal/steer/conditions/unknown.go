@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 )
 
 // This file builds the errors for commands with unknown names.
@@ -51,7 +51,7 @@ func find(places []Place, zone, name string) (found []Place, err error) {
 			found = append(found, *p)
 		case p.Name == name:
 			elsewhere = appendUnique(elsewhere, p.Zone)
-		case plain.Distance(p.Name, name) <= max(1, len(name)/3):
+		case humanize.Distance(p.Name, name) <= max(1, len(name)/3):
 			near = appendUnique(near, p.Name+" ("+p.Zone+")")
 		}
 	}
@@ -60,9 +60,9 @@ func find(places []Place, zone, name string) (found []Place, err error) {
 	case len(found) > 0:
 		return found, nil
 	case len(elsewhere) > 0:
-		return nil, fmt.Errorf("%s in zone %s; it is declared in %s", what, zone, plain.List(elsewhere, maxNamed))
+		return nil, fmt.Errorf("%s in zone %s; it is declared in %s", what, zone, humanize.List(elsewhere, maxNamed))
 	case len(near) > 0:
-		return nil, fmt.Errorf("%s; did you mean %s?", what, plain.List(near, maxNamed))
+		return nil, fmt.Errorf("%s; did you mean %s?", what, humanize.List(near, maxNamed))
 	case len(places) == 0:
 		return nil, fmt.Errorf("%s: no steering policy on this server uses sites or nodes", what)
 	}
@@ -70,7 +70,7 @@ func find(places []Place, zone, name string) (found []Place, err error) {
 	for i := range places {
 		all = appendUnique(all, places[i].Name+" ("+places[i].Zone+")")
 	}
-	return nil, fmt.Errorf("%s; known names: %s", what, plain.List(all, maxNamed))
+	return nil, fmt.Errorf("%s; known names: %s", what, humanize.List(all, maxNamed))
 }
 
 // PrimaryDrainError reports that only the primary of Zone can cancel a drain.
@@ -132,7 +132,7 @@ func (o *suggestions) unknown(zoneName, name string) error {
 	}
 	// List similar names first.
 	slices.SortStableFunc(o.failovers, func(a, b string) int { return cmp.Compare(suggestionRank(a, name), suggestionRank(b, name)) })
-	return fmt.Errorf("%s; known failovers: %s", what, plain.List(o.failovers, maxNamed))
+	return fmt.Errorf("%s; known failovers: %s", what, humanize.List(o.failovers, maxNamed))
 }
 
 func suggestionRank(owner, name string) int {

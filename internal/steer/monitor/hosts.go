@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/health/probe"
 	"geodns/internal/steer"
@@ -109,9 +109,9 @@ func (p *hostProbe) probe(ctx context.Context, o Prober, k Key, check *steertxt.
 	case p.blocked:
 		best.Reason = "the host resolves only to 0.0.0.0 or ::"
 	case p.alone:
-		best.Reason = "cannot look up the host, although other look-ups work: " + plain.Text(p.err.Error())
+		best.Reason = "cannot look up the host, although other look-ups work: " + humanize.Text(p.err.Error())
 	case p.err != nil && len(p.addrs) == 0:
-		best.Reason = "cannot look up the host: " + plain.Text(p.err.Error())
+		best.Reason = "cannot look up the host: " + humanize.Text(p.err.Error())
 		best.Local = true // the fault may be in this server's resolver
 	case best.Refused:
 		best.Reason += ": add it to probe-allow to enable probing"

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/problem"
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
@@ -80,5 +80,5 @@ func tagsNotIn(other, tags []string) string {
 		}
 		list = append(list, tag)
 	}
-	return cmp.Or(plain.Text(strings.Join(list, " ")), "the default")
+	return cmp.Or(humanize.Text(strings.Join(list, " ")), "the default")
 }

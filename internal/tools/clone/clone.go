@@ -15,7 +15,7 @@ import (
 
 	"geodns/internal/base/atomicfile"
 	"geodns/internal/base/child"
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 )
 
 // CopyPatterns match the copies that editors, people and interrupted writes make of a secret. A pattern such as *.key*
@@ -32,7 +32,7 @@ func Git(dir string, args ...string) (string, error) {
 	cmd.Stderr = &stderr
 	err := child.Run(cmd)
 	if message := strings.TrimSpace(stderr.String()); err != nil && message != "" {
-		err = errors.New("git: " + plain.Text(message))
+		err = errors.New("git: " + humanize.Text(message))
 	}
 	return strings.TrimSpace(stdout.String()), err
 }

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"geodns/internal/base/fleetkey"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 	"geodns/internal/base/sealed"
 )
 
@@ -56,7 +56,7 @@ func CheckIndex(dir string) (warnings []string, err error) {
 		})
 		if len(added) > 0 {
 			return nil, fmt.Errorf("this commit would publish the fleet's key in %s; "+
-				"unstage each file with git rm --cached, and move any copy out of the clone", plain.List(added, plain.MaxListed))
+				"unstage each file with git rm --cached, and move any copy out of the clone", humanize.List(added, humanize.MaxListed))
 		}
 	}
 	return lists.Map(copies, describeCopy), nil

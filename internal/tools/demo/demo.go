@@ -15,7 +15,7 @@ import (
 	"sync"
 	"syscall"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/config"
 	"geodns/internal/control"
 )
@@ -59,7 +59,7 @@ func Run(ctx context.Context, o Options, serve Serve) error {
 	err := run(ctx, o, serve)
 	if errors.Is(err, syscall.EADDRINUSE) {
 		// Replace the server's advice, which mentions a flag that the demo does not have.
-		what := plain.WithoutRemedy(err)
+		what := humanize.WithoutRemedy(err)
 		return fmt.Errorf("%v; stop the program that is using the port, or choose another port with %s%d",
 			what, o.spell("--port ", o.makeCommand()+" PORT="), min(o.Port, MaxPort-200)+100)
 	}

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"unicode"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/change/gitdir"
 	"geodns/internal/tools/pull"
 )
@@ -121,5 +121,5 @@ func chooseBranch(r pull.Refs) (string, error) {
 	case slices.Contains(r.Branches, "main"):
 		return "main", nil
 	}
-	return "", fmt.Errorf("the repository has no default branch; on the git server, choose one of %s", plain.List(r.Branches, 3))
+	return "", fmt.Errorf("the repository has no default branch; on the git server, choose one of %s", humanize.List(r.Branches, 3))
 }

@@ -18,8 +18,8 @@ import (
 	"geodns/internal/base/atomicfile"
 	"geodns/internal/base/bulk"
 	"geodns/internal/base/fleetkey"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/osfile"
-	"geodns/internal/base/plain"
 	"geodns/internal/config"
 	"geodns/internal/tools/pull"
 )
@@ -74,7 +74,7 @@ func (j *Job) checkOwnFiles(clone string, cfg *config.Config) error {
 	})
 	if len(own) > 0 {
 		return fmt.Errorf("this machine has files of its own, which differ from the repository: %s; "+
-			"push the same contents, or move them out of %s", plain.List(own, 3), j.top)
+			"push the same contents, or move them out of %s", humanize.List(own, 3), j.top)
 	}
 	return err
 }
@@ -127,7 +127,7 @@ func (j *Job) installKey(file string) (bool, error) {
 	if err := j.write(file, 0, 0o640, bulk.Decode(j.KeyFile)); err != nil {
 		return false, err
 	}
-	j.note("Installed " + file + ", with " + plain.Count(len(j.keys), "key") + ".")
+	j.note("Installed " + file + ", with " + humanize.Count(len(j.keys), "key") + ".")
 	return true, nil
 }
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"geodns/internal/base/due"
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/control"
 )
 
@@ -49,7 +49,7 @@ func waitingFor(r *control.Role) (what string, patience time.Duration) {
 	}
 	switch {
 	case len(unheard) > 0:
-		return plain.Join(unheard, "and") + ": run geodns join there, or if you have, check the ports between the servers", meetWait
+		return humanize.Join(unheard, "and") + ": run geodns join there, or if you have, check the ports between the servers", meetWait
 	case r.Term == 0 && (r.Takeover == nil || !r.Takeover.BuiltIn):
 		return "a primary: run geodns promote on one server", meetWait
 	case r.Takeover != nil && !r.Takeover.Protected:

@@ -14,7 +14,7 @@ import (
 	"strings"
 
 	"geodns/internal/base/bulk"
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/geo"
 )
 
@@ -76,7 +76,7 @@ func (s *Samples) Read(site string, in io.Reader, name string) (f File, err erro
 	case lines.Err() != nil:
 		return f, fmt.Errorf("cannot read %s: %w", name, lines.Err())
 	case f.Good == 0 && f.Bad > 0:
-		return f, fmt.Errorf("no valid samples: %s", plain.Text(f.Warnings[0]))
+		return f, fmt.Errorf("no valid samples: %s", humanize.Text(f.Warnings[0]))
 	case huge > f.Good/2 && format.separator != 0:
 		return f, fmt.Errorf("%s: most times are above a second, so they seem to be microseconds, but CSV has milliseconds; "+
 			"for nginx's $tcpinfo_rtt, put a space after the address", name)

@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 )
 
 // Pos is a place in the source. Line is 0 for a whole file.
@@ -41,7 +41,7 @@ type Finding struct {
 	Differs bool
 }
 
-func (f Finding) String() string { return plain.Text(f.Pos.String() + ": " + f.Text) }
+func (f Finding) String() string { return humanize.Text(f.Pos.String() + ": " + f.Text) }
 
 func (f Finding) Error() string { return f.String() }
 
@@ -104,10 +104,10 @@ func formatEntry(same []Finding, most int) string {
 		if f.Pos.File == same[i].Pos.File {
 			places = append(places, fmt.Sprint("line ", f.Pos.Line))
 		} else {
-			places = append(places, plain.Text(f.Pos.String()))
+			places = append(places, humanize.Text(f.Pos.String()))
 		}
 	}
-	return fmt.Sprintf("%s (%d times; also at %s)", same[0], len(same), plain.List(places, most))
+	return fmt.Sprintf("%s (%d times; also at %s)", same[0], len(same), humanize.List(places, most))
 }
 
 // Format lists up to most differences and most notes.
@@ -210,7 +210,7 @@ func safe(s, extra string, most int) string {
 func commentLines(mark, text string) string {
 	var b strings.Builder
 	for line := range strings.Lines(text) {
-		line = plain.Text(strings.ReplaceAll(strings.TrimRight(line, "\r\n"), "\t", " "))
+		line = humanize.Text(strings.ReplaceAll(strings.TrimRight(line, "\r\n"), "\t", " "))
 		b.WriteString(strings.TrimRight(mark+" "+line, " ") + "\n")
 	}
 	return b.String()

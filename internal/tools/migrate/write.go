@@ -15,9 +15,9 @@ import (
 
 	"geodns/internal/analyze/check"
 	"geodns/internal/analyze/offline"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
 	"geodns/internal/base/osfile"
-	"geodns/internal/base/plain"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/config"
 	"geodns/internal/dns/zonefile"
@@ -103,8 +103,8 @@ func (im *Import) Write(dir string) (summary string, err error) {
 		return "", err
 	}
 	warnings := im.verify(temp, dir)
-	summary = fmt.Sprintf("%s imported from %s: %s, %s, %s from geodns check\n", plain.Count(served, "zone"), plain.Text(im.Source.Path),
-		plain.Count(len(im.entries(true)), "difference"), plain.Count(len(im.entries(false)), "note"), plain.Count(warnings, "warning"))
+	summary = fmt.Sprintf("%s imported from %s: %s, %s, %s from geodns check\n", humanize.Count(served, "zone"), humanize.Text(im.Source.Path),
+		humanize.Count(len(im.entries(true)), "difference"), humanize.Count(len(im.entries(false)), "note"), humanize.Count(warnings, "warning"))
 	if err := (file{name: ReportFile, text: im.Format(math.MaxInt) + summary, mode: 0o644}).write(temp); err != nil {
 		return "", err
 	}

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"geodns/internal/base/child"
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 )
 
 // maxMessage limits git's part of a failure, so that the remedy after it is never cut off.
@@ -47,7 +47,7 @@ func (r repository) gitWith(ctx context.Context, env []string, args ...string) (
 	if err != nil {
 		settings, _ := r.run(ctx, nil, "config", "--list")
 		text := strings.Join(strings.Fields(hideCredentials(err.Error(), settings)), " ")
-		return "", gitError{text: plain.Clip(text, maxMessage, "..."), timedOut: errors.As(err, new(timeoutError))}
+		return "", gitError{text: humanize.Clip(text, maxMessage, "..."), timedOut: errors.As(err, new(timeoutError))}
 	}
 	return out, nil
 }

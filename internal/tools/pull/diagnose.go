@@ -13,8 +13,8 @@ import (
 	"path/filepath"
 	"strings"
 
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/osfile"
-	"geodns/internal/base/plain"
 	"geodns/internal/change/gitdir"
 )
 
@@ -46,7 +46,7 @@ func (r repository) obstacle(ctx context.Context) string {
 		return found.foreign + " belongs to another user, as after sudo git; " + r.ownerRemedy(os.Geteuid())
 	case len(found.leftovers) > 0:
 		return "an interrupted git command or a power cut has left files behind; if no git command is running, delete " +
-			plain.List(found.leftovers, 3)
+			humanize.List(found.leftovers, 3)
 	case found.emptyObject || r.damaged(ctx):
 		return r.dir + " is damaged; follow docs/git.md#repair-a-damaged-checkout"
 	case r.has("rebase-merge") || r.has("rebase-apply"):

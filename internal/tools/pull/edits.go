@@ -14,7 +14,7 @@ import (
 	"slices"
 	"strings"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 )
 
 // edits lists the files that git reports as edited, but that a new commit can replace without a loss.
@@ -50,7 +50,7 @@ func (r repository) localEdits(ctx context.Context, commit string) (local edits,
 		}
 	}
 	if len(own) > 0 {
-		err = failure{r.top + " has local edits in " + plain.List(own, 3), "push the same contents, or set them aside there with git stash"}
+		err = failure{r.top + " has local edits in " + humanize.List(own, 3), "push the same contents, or set them aside there with git stash"}
 	}
 	return local, err
 }

@@ -10,7 +10,7 @@ import (
 
 	"geodns/internal/analyze/offline"
 	"geodns/internal/base/atomicfile"
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 )
 
 // acceptedFile, in the git directory, holds the last commit that a pull has judged and checked out. If it is lost or
@@ -46,8 +46,8 @@ func (j *Job) judge(ctx context.Context, commit, previous string) error {
 	}
 	warnings, err := after.Judge(before)
 	for i, text := range warnings {
-		if i == plain.MaxListed {
-			j.Note(plain.Count(len(warnings)-i, "more warning") + " omitted; run geodns check")
+		if i == humanize.MaxListed {
+			j.Note(humanize.Count(len(warnings)-i, "more warning") + " omitted; run geodns check")
 			break
 		}
 		j.Note(fmt.Sprintf("warning about commit %.8s: %s", commit, text))

@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"geodns/internal/analyze/offline"
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/change/gitdir"
 	"geodns/internal/config"
 )
@@ -83,7 +83,7 @@ func (j *Job) Run(ctx context.Context) error {
 		}
 	}
 	if err != nil {
-		text := plain.Clip(plain.Text(strings.ReplaceAll(err.Error(), "\n", "; ")), 1000, "...")
+		text := humanize.Clip(humanize.Text(strings.ReplaceAll(err.Error(), "\n", "; ")), 1000, "...")
 		return errors.Join(err, gitdir.Record(j.dir, text, cmp.Or(last.Since, time.Now())))
 	}
 	return cmp.Or(gitdir.Record(j.dir, "", time.Time{}), j.asServer(j.readable))

@@ -14,7 +14,7 @@ import (
 	"syscall"
 
 	"geodns/internal/base/atomicfile"
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/config"
 	"geodns/internal/control"
 )
@@ -93,7 +93,7 @@ func (j *Job) reload(ctx context.Context, always bool) error {
 // noteRefused names the first held changes, and counts the other files that the server has not loaded.
 func (j *Job) noteRefused(res *control.Reload) {
 	others := res.BrokenAll
-	for _, z := range res.Broken[:min(len(res.Broken), plain.MaxListed)] {
+	for _, z := range res.Broken[:min(len(res.Broken), humanize.MaxListed)] {
 		if z.Confirm == "" || len(z.Findings) == 0 {
 			continue
 		}
@@ -105,7 +105,7 @@ func (j *Job) noteRefused(res *control.Reload) {
 		j.Note(text + z.Findings[0].Message + "; " + z.Findings[0].Remedy)
 	}
 	if others > 0 {
-		j.Note("the server refused the change or removal of " + plain.Count(others, "zone file") + "; see geodns status")
+		j.Note("the server refused the change or removal of " + humanize.Count(others, "zone file") + "; see geodns status")
 	}
 }
 

@@ -7,8 +7,8 @@ import (
 	"errors"
 	"fmt"
 
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 	"geodns/internal/control"
 )
 
@@ -65,7 +65,7 @@ func (r Result) Refusal() error {
 	case r.BrokenAll > 0:
 		files := lists.Map(r.Broken, func(z control.Zone) string { return z.File })
 		return fmt.Errorf("commit %.8s is checked out, but the server refuses the change or removal of %s; see geodns status",
-			r.Commit, plain.List(files, 3))
+			r.Commit, humanize.List(files, 3))
 	}
 	return nil
 }

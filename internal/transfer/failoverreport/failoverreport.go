@@ -20,7 +20,7 @@ import (
 	"sync"
 	"time"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/dns/wire"
 	"geodns/internal/transfer/fetch"
 )
@@ -105,7 +105,7 @@ func (s *Sender) report(ctx context.Context, apex wire.Domain, records []wire.RR
 			"the primary's active choices wherever they differ", "event", "decisions-abandoned",
 			"zone", apex.String(), "error", err,
 			"remedy", "on the primary, check that transfer.decisions lists this server's key; to move the traffic back, run there: "+
-				plain.List(commands, maxCommands))
+				humanize.List(commands, maxCommands))
 	}
 }
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/status/overview"
 	"geodns/tests/harness/project"
 	"geodns/tests/harness/suite"
@@ -23,7 +23,7 @@ func TestIncidentReference(t *testing.T) {
 		}
 		wait := ""
 		if row.Patience > 0 {
-			wait = plain.Span(row.Patience)
+			wait = humanize.Span(row.Patience)
 		}
 		level := string(row.Level)
 		if row.NeedsPerson {

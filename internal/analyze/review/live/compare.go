@@ -10,8 +10,8 @@ import (
 
 	"geodns/internal/analyze/forecast"
 	"geodns/internal/analyze/review"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 	"geodns/internal/dns/alias"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -43,7 +43,7 @@ func (c *comparison) report(ctx context.Context) {
 		case errors.Is(err, errGaveUp):
 			unasked++
 		case err != nil:
-			c.diff.Gaps.Add(plain.Skipped, "cannot compare %s, %v; try again, or specify another of the zone's servers", nameText(name), err)
+			c.diff.Gaps.Add(humanize.Skipped, "cannot compare %s, %v; try again, or specify another of the zone's servers", nameText(name), err)
 		default:
 			change := c.compareName(ctx, name)
 			lost := slices.Concat(change.Del, c.compareExport(name))
@@ -54,7 +54,7 @@ func (c *comparison) report(ctx context.Context) {
 		}
 	}
 	if unasked > 0 {
-		c.diff.Gaps.Add(plain.Cut, "skipped %s of %s, because %v", plain.Count(unasked, "name"), apex, errGaveUp)
+		c.diff.Gaps.Add(humanize.Cut, "skipped %s of %s, because %v", humanize.Count(unasked, "name"), apex, errGaveUp)
 	}
 	c.diff.Server.Zones = append(c.diff.Server.Zones, apex)
 	if !all.Empty() {
@@ -75,7 +75,7 @@ func (c *comparison) compareName(ctx context.Context, name string) zone.Changese
 	ours := c.keepCompared(r, recordsOf(node, name))
 	switch {
 	case len(theirs)+len(ours) == 0 && r.cut == "" && c.exported.questions[name] != nil:
-		c.diff.Gaps.Add(plain.Skipped,
+		c.diff.Gaps.Add(humanize.Skipped,
 			"the export has %s, but neither the server nor the files do; correct that name, or make a new export", nameText(name))
 	case c.repeatsWildcard(name, node):
 		return zone.Changeset{}
@@ -224,7 +224,7 @@ func (c *comparison) excuseSteering(name string, change *zone.Changeset) {
 		change.Del = without(change.Del, lost)
 		change.Add = without(change.Add, more)
 		texts := lists.Map(more, func(rr wire.RR) string { return forecast.Describe(c.Files.ZoneOf(name), t, rr.Data, nil).Data })
-		c.diff.notef("%s is steered: the files have the server's answer, and also %s", q, plain.List(texts, plain.MaxListed))
+		c.diff.notef("%s is steered: the files have the server's answer, and also %s", q, humanize.List(texts, humanize.MaxListed))
 	}
 }
 
@@ -262,7 +262,7 @@ func (c *comparison) excuseAlias(ctx context.Context, name string, node zone.Nod
 func (c *comparison) resolveStandIn(ctx context.Context, standIn wire.RR, host string) (list []wire.RR) {
 	addresses, err := c.LookUp(ctx, host)
 	if err != nil {
-		c.diff.Gaps.Add(plain.Skipped, "cannot compare %s, type %s: %v; check the target of the ALIAS, and this machine's resolver",
+		c.diff.Gaps.Add(humanize.Skipped, "cannot compare %s, type %s: %v; check the target of the ALIAS, and this machine's resolver",
 			wire.NameString(standIn.Owner), wire.TypeString(standIn.Type), err)
 	}
 	for _, a := range addresses {

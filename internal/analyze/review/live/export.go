@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"geodns/internal/analyze/check"
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/dns/alias"
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
@@ -87,7 +87,7 @@ func (e *exports) readFile(path string, o *Options, d *Diff) error {
 		if i < 0 {
 			// If only a subdomain moves, the rest of the export stays where it is.
 			if origin == nil || !wire.HasSuffix(rr.Owner, origin) {
-				d.Gaps.Add(plain.Skipped, "%s: %s is in none of the zones; correct the name, or add its zone", pos, wire.NameString(rr.Owner))
+				d.Gaps.Add(humanize.Skipped, "%s: %s is in none of the zones; correct the name, or add its zone", pos, wire.NameString(rr.Owner))
 			}
 			return nil
 		}
@@ -102,7 +102,7 @@ func (e *exports) readFile(path string, o *Options, d *Diff) error {
 			return fmt.Errorf("cannot read the export: %w", f)
 		}
 		if f.Severity == zonefile.Error {
-			d.Gaps.Add(plain.Skipped, "%s", f)
+			d.Gaps.Add(humanize.Skipped, "%s", f)
 		}
 	}
 	if isRegular && origin != nil { // a pipe cannot be read again, so it gets only the parser's warnings

@@ -17,8 +17,8 @@ import (
 
 	"geodns/internal/analyze/forecast"
 	"geodns/internal/analyze/review"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 )
@@ -86,7 +86,7 @@ func Compare(ctx context.Context, o Options) (*Diff, error) {
 			continue
 		}
 		if err := server.checkAuthority(ctx, apex); err != nil {
-			d.Gaps.Add(plain.Skipped, "cannot compare %s with %s: %v", nameText(apex), server.address, err)
+			d.Gaps.Add(humanize.Skipped, "cannot compare %s with %s: %v", nameText(apex), server.address, err)
 			continue
 		}
 		// Unlike the file, the served zone has the addresses of its ALIAS records.
@@ -101,7 +101,7 @@ func Compare(ctx context.Context, o Options) (*Diff, error) {
 		}
 	}
 	if d.Server.Zones == nil {
-		return nil, errors.New(strings.Join(plain.Top(lists.Map(d.Gaps, func(g plain.Gap) string { return g.Text })), "\n"))
+		return nil, errors.New(strings.Join(humanize.Top(lists.Map(d.Gaps, func(g humanize.Gap) string { return g.Text })), "\n"))
 	}
 	return d, nil
 }
@@ -112,7 +112,7 @@ func (d *Diff) skipDelegated(z *zone.Zone, servers []wire.RR) {
 	name := wire.NameString(z.Apex())
 	own := z.Set(z.Apex(), wire.TypeNS).AppendTo(nil, z.Apex())
 	if others := without(servers, own); len(others) > 0 {
-		d.Gaps.Add(plain.Skipped,
+		d.Gaps.Add(humanize.Skipped,
 			"cannot compare %s, which is delegated to %s; compare its file with that server, and specify only the other files here",
 			name, wire.NameString(others[0].Data))
 		return

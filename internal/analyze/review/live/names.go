@@ -8,8 +8,8 @@ import (
 
 	"github.com/miekg/dns"
 
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 	"geodns/internal/dns/alias"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -100,7 +100,7 @@ func (c *comparison) askServer(ctx context.Context, server *client) {
 			c.followReply(name, r, wanted)
 		}
 	}
-	c.diff.Gaps.Add(plain.Cut, "the answers for %s keep leading to more names; specify an export with --export", wire.NameString(c.zone.Apex()))
+	c.diff.Gaps.Add(humanize.Cut, "the answers for %s keep leading to more names; specify an export with --export", wire.NameString(c.zone.Apex()))
 }
 
 // listNames sets c.listed.

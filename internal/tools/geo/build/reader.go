@@ -12,8 +12,8 @@ import (
 
 	"geodns/internal/base/bulk"
 	"geodns/internal/base/due"
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/osfile"
-	"geodns/internal/base/plain"
 	"geodns/internal/geo"
 	"geodns/internal/geo/country"
 	"geodns/internal/geo/place"
@@ -102,7 +102,7 @@ func (r *reader) errorAt(at int, message string) geo.Error {
 }
 
 // clip shortens input for a message.
-func clip(s string) string { return plain.Clip(s, 64, "...") }
+func clip(s string) string { return humanize.Clip(s, 64, "...") }
 
 // add records a range from the current line. An empty Place masks earlier sources.
 func (r *reader) add(first, last place.Key, four bool, p Place) {

@@ -13,7 +13,7 @@ import (
 	"strconv"
 	"strings"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/tools/migrate"
 )
 
@@ -168,7 +168,7 @@ func (c *config) listen() {
 			}
 			if lost := c.acls.missing(l, granted); lost != nil {
 				c.im.Differs(s.at, "geodns listens on single addresses or on all; add the server's addresses in %s to listen",
-					plain.List(lost, 5))
+					humanize.List(lost, 5))
 			}
 		}
 	}

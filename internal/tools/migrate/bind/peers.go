@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/plain"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/tools/migrate"
@@ -168,7 +168,7 @@ func (p *peers) updates(z *zone) {
 		}
 		if lost := p.acls.missing(l, granted); lost != nil {
 			p.im.Differs(s.at, "updates are refused to %s: geodns grants them to keys, regardless of the address; see docs/update.md",
-				plain.List(lost, 10))
+				humanize.List(lost, 10))
 		}
 		return
 	}

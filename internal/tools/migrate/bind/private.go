@@ -5,7 +5,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/tools/migrate"
 )
 
@@ -112,7 +112,7 @@ func (r *zoneReader) restrict(z *zone) {
 		z.name())
 	if z.audience.lost != nil {
 		r.im.Differs(z.at, "queries for %s are refused to %s: query-allow lists only networks; add theirs",
-			z.name(), plain.List(z.audience.lost, 10))
+			z.name(), humanize.List(z.audience.lost, 10))
 	}
 }
 

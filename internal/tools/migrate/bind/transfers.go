@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/tools/migrate"
 )
 
@@ -153,7 +153,7 @@ func (p *peers) reportLost(l *acl, granted []*client) {
 	lost := p.acls.missing(l, granted)
 	if lost != nil {
 		p.im.Differs(l.at, "transfers are refused to %s: transfer.allow has no exceptions, conditions or views; "+
-			"add those that may have the zone", plain.List(lost, 10))
+			"add those that may have the zone", humanize.List(lost, 10))
 	}
 	for _, name := range lost {
 		if key, ok := strings.CutPrefix(name, "key:"); ok {

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"geodns/internal/base/plain"
+	"geodns/internal/base/humanize"
 	"geodns/internal/dns/wire"
 	"geodns/internal/tools/migrate"
 )
@@ -108,7 +108,7 @@ func readZones(c *config, vs *views) (served []*zone) {
 		if w.public {
 			remedy = "it is public, so do nothing, or block only those clients in a firewall"
 		}
-		c.im.Differs(w.at, "some clients cannot query %s here, but geodns answers everybody; %s", plain.List(names, 5), remedy)
+		c.im.Differs(w.at, "some clients cannot query %s here, but geodns answers everybody; %s", humanize.List(names, 5), remedy)
 	}
 	return served
 }

@@ -1,6 +1,6 @@
-// Package plain owns the formatting of counts, durations and untrusted text, and the edit distance
+// Package humanize owns the formatting of counts, durations and untrusted text, and the edit distance
 // used for typo suggestions, so that logs, command output and errors are consistent.
-package plain
+package humanize
 
 import (
 	"fmt"
