@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"geodns/internal/base/bulk"
+	"geodns/internal/base/bulkinput"
 	"geodns/internal/base/problem"
 	"geodns/internal/config"
 	"geodns/internal/control"
@@ -102,7 +102,7 @@ func (n *network) token() (string, error) {
 			return "", fmt.Errorf("cannot open the token file: %w", errors.Unwrap(err))
 		}
 		defer f.Close()
-		data, err := io.ReadAll(io.LimitReader(bulk.Text(f), maxTokenFile))
+		data, err := io.ReadAll(io.LimitReader(bulkinput.Text(f), maxTokenFile))
 		if err != nil {
 			return "", fmt.Errorf("cannot read the token: %w", err)
 		}
@@ -128,7 +128,7 @@ func (n *network) roots() (*x509.CertPool, error) {
 		return nil, fmt.Errorf("cannot read the certificate authority: %w", err)
 	}
 	pool := x509.NewCertPool()
-	if !pool.AppendCertsFromPEM(bulk.Decode(data)) {
+	if !pool.AppendCertsFromPEM(bulkinput.Decode(data)) {
 		return nil, fmt.Errorf("%s has no certificate in PEM format", file)
 	}
 	return pool, nil

@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"geodns/internal/base/atomicfile"
-	"geodns/internal/base/bulk"
+	"geodns/internal/base/bulkinput"
 	"geodns/internal/base/humanize"
 	"geodns/internal/base/problem"
 	"geodns/internal/control"
@@ -317,7 +317,7 @@ func readKeyFile(path string) (control.KeyFile, error) {
 		return control.KeyFile{}, fmt.Errorf("%s is not a key file", path)
 	}
 	text, err := os.ReadFile(path)
-	return control.KeyFile{Name: path, Text: string(bulk.Decode(text))}, err
+	return control.KeyFile{Name: path, Text: string(bulkinput.Decode(text))}, err
 }
 
 func newDNSSECExport() *cobra.Command {

@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"geodns/internal/base/bulk"
+	"geodns/internal/base/bulkinput"
 	"geodns/internal/base/lists"
 	"geodns/internal/base/osfile"
 	"geodns/internal/config"
@@ -136,7 +136,7 @@ func readGitToken(file string) (string, error) {
 	}
 	defer f.Close()
 	data, err := io.ReadAll(io.LimitReader(f, maxKeyInput))
-	words := strings.Fields(bulk.Decode(string(data)))
+	words := strings.Fields(bulkinput.Decode(string(data)))
 	if err != nil || len(words) != 1 {
 		return "", usagef("--token-file is invalid: expected a file with one line, TOKEN or USER:TOKEN")
 	}

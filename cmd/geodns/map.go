@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"geodns/internal/base/bulk"
+	"geodns/internal/base/bulkinput"
 	"geodns/internal/base/humanize"
 	"geodns/internal/config"
 	"geodns/internal/dns/steertxt"
@@ -155,7 +155,7 @@ func (x *mapLearn) run(cmd *cobra.Command, args []string) error {
 // readSamples reads all logs, and reports on each.
 func (x *mapLearn) readSamples(stderr io.Writer, sites []string, logs map[string][]string) (*learn.Samples, error) {
 	samples, shown := &learn.Samples{}, newBar(stderr)
-	progress := bulk.Progress{Report: shown.update}
+	progress := bulkinput.Progress{Report: shown.update}
 	for _, files := range logs {
 		progress.Expect(files...)
 	}

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"geodns/internal/base/bulk"
+	"geodns/internal/base/bulkinput"
 )
 
 // Load reads and validates the configuration at path, and checks that the referenced files and
@@ -208,7 +208,7 @@ func publicFile(r *reader, key, file, remedy string) (data []byte, ok bool) {
 	if err != nil {
 		r.failKey(key, "%s: %v", file, err)
 	}
-	return bulk.Decode(data), err == nil
+	return bulkinput.Decode(data), err == nil
 }
 
 // fileError simplifies a file error. If the file does not exist, it returns the text in missing.

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"geodns/internal/base/bulk"
+	"geodns/internal/base/bulkinput"
 )
 
 const (
@@ -138,7 +138,7 @@ func (f *Fleet) EtcdCertificate() (tls.Certificate, error) {
 	if err != nil {
 		return tls.Certificate{}, fmt.Errorf("%s %w", e.KeyFile, err)
 	}
-	return tls.X509KeyPair(bulk.Decode(chain), bulk.Decode(key))
+	return tls.X509KeyPair(bulkinput.Decode(chain), bulkinput.Decode(key))
 }
 
 // tolerate turns the errors from an index on into warnings that fail only geodns check.

@@ -14,7 +14,7 @@ import (
 	"github.com/goccy/go-yaml/ast"
 	"github.com/miekg/dns"
 
-	"geodns/internal/base/bulk"
+	"geodns/internal/base/bulkinput"
 )
 
 const (
@@ -183,7 +183,7 @@ func ReadFleetKeys(file string) ([]Secret, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", file, fileError(err, "file not found; "+fleetKeyRemedy))
 	}
-	return ParseFleetKeys(file, bulk.Decode(data))
+	return ParseFleetKeys(file, bulkinput.Decode(data))
 }
 
 // ParseFleetKeys parses a key file in UTF-8, which has one key per line. Its errors quote nothing.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"geodns/internal/base/bulk"
+	"geodns/internal/base/bulkinput"
 	"geodns/internal/base/lists"
 	"geodns/internal/base/machine"
 	"geodns/internal/base/storelayout"
@@ -50,7 +50,7 @@ func (c *Config) OwnEntry(name string) (*Member, error) {
 			ErrUnknownEntry, host, len(own), listed) // %v, because the other members cannot tell either
 	}
 	saved, _ := readFile(c.NameFile())
-	if m := f.firstNamed(string(bulk.Decode(saved))); m != nil {
+	if m := f.firstNamed(string(bulkinput.Decode(saved))); m != nil {
 		return m, nil
 	}
 	return nil, fmt.Errorf("%w: none of %s is named %q or has an address of this machine", ErrUnknownEntry, listed, host)

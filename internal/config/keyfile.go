@@ -12,7 +12,7 @@ import (
 	"strings"
 	"syscall"
 
-	"geodns/internal/base/bulk"
+	"geodns/internal/base/bulkinput"
 )
 
 // maxKeyFile is the maximum size of a key file, in bytes.
@@ -50,7 +50,7 @@ func (r *reader) readSecret(key, file, remedy string) ([]byte, error) {
 		return nil, fmt.Errorf("%s %w", file, err)
 	}
 	r.checkSecretFile(key, file)
-	return bulk.Decode(data), nil
+	return bulkinput.Decode(data), nil
 }
 
 // contentLines yields the trimmed lines that are neither empty nor comments, with their numbers.

@@ -5,7 +5,7 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 
-	"geodns/internal/base/bulk"
+	"geodns/internal/base/bulkinput"
 	"geodns/internal/base/humanize"
 )
 
@@ -22,7 +22,7 @@ func (r *reader) warnTypography(key, file, secret string) {
 // silently, as when a file without a final line break has had another appended.
 func (r *reader) warnSkippedCertificates(key, file string) {
 	data, _ := readSmallFile(file) // an error is reported where the file is loaded
-	data = bulk.Decode(data)
+	data = bulkinput.Decode(data)
 	readable := 0
 	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
 		if _, err := x509.ParseCertificate(block.Bytes); err == nil && block.Type == "CERTIFICATE" {

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"geodns/internal/base/bulk"
+	"geodns/internal/base/bulkinput"
 	"geodns/internal/geo/place"
 )
 
@@ -54,7 +54,7 @@ func (r *networksReader) readAll(text string) (networksFile, error) {
 	r.dialect = &serverDialect
 	r.strict = r.feed != nil
 	r.seen = map[string]uint32{}
-	text = bulk.Decode(text)
+	text = bulkinput.Decode(text)
 	var err error
 	if r.sheet, err = NewSheet(text); err != nil {
 		return networksFile{}, Errors{{File: r.name, Line: 1, Column: 1, Message: err.Error()}}

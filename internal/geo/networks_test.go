@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"geodns/internal/base/bulk"
+	"geodns/internal/base/bulkinput"
 	"geodns/internal/geo/place"
 )
 
@@ -224,7 +224,7 @@ func FuzzNetworks(f *testing.F) {
 			if !errors.As(err, &errs) || len(errs) == 0 || len(errs) > maxErrors {
 				t.Fatalf("loading gave %v, want Errors with 1 to maxErrors entries", err)
 			}
-			lines := strings.Split(bulk.Decode(text), "\n")
+			lines := strings.Split(bulkinput.Decode(text), "\n")
 			for _, e := range errs {
 				if e.Line < 1 || e.Line > len(lines) || e.Column < 1 || e.Column > len(lines[e.Line-1])+1 {
 					t.Fatalf("the position of the error %v is outside the file", e)

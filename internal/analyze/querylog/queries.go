@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"geodns/internal/base/bulk"
+	"geodns/internal/base/bulkinput"
 	"geodns/internal/base/due"
 	"geodns/internal/base/humanize"
 	"geodns/internal/dns/wire"
@@ -127,7 +127,7 @@ func (l *logReader) read(in io.Reader, file string) error {
 	l.Why = ""
 	l.LeftOut = 0
 	l.masked = 0
-	in, err := new(bulk.Progress).Plain(in)
+	in, err := new(bulkinput.Progress).Plain(in)
 	if err == nil {
 		if buffered := bufio.NewReader(in); Detect(buffered) {
 			err = l.readDnstap(buffered, file)
@@ -178,7 +178,7 @@ func (l *logReader) noteGaps(file string) {
 }
 
 func (l *logReader) readText(in io.Reader, file string) error {
-	lines := bufio.NewScanner(bulk.Text(in))
+	lines := bufio.NewScanner(bulkinput.Text(in))
 	lines.Buffer(nil, maxLine)
 	for n := 1; lines.Scan(); n++ {
 		text := strings.TrimSpace(strings.TrimPrefix(lines.Text(), "\ufeff"))

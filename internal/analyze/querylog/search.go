@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"geodns/internal/base/bulk"
+	"geodns/internal/base/bulkinput"
 	"geodns/internal/base/due"
 	"geodns/internal/dns/wire"
 	"geodns/internal/server/dnstap"
@@ -49,7 +49,7 @@ type Search struct {
 	Warn  func(string)
 	// Idle, if not nil, makes the search follow the log. It is called before each wait.
 	Idle     func() error
-	Progress bulk.Progress
+	Progress bulkinput.Progress
 
 	// Read counts the entries read, also those that did not match. First and Last span their times.
 	Read        uint64
@@ -128,7 +128,7 @@ func headOf(file string) []byte {
 		return nil
 	}
 	defer f.Close()
-	in, err := new(bulk.Progress).Plain(f)
+	in, err := new(bulkinput.Progress).Plain(f)
 	if err != nil {
 		return nil
 	}

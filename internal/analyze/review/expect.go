@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"geodns/internal/analyze/forecast"
-	"geodns/internal/base/bulk"
+	"geodns/internal/base/bulkinput"
 	"geodns/internal/base/humanize"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
@@ -84,7 +84,7 @@ func (s *selector) matches(c *forecast.Client) bool {
 // parse reads the expectations for the zone with the given apex. It reports up to humanize.MaxListed
 // invalid lines.
 func parse(file string, data []byte, apex wire.Domain) (list []expectation, err error) {
-	if data = bulk.Decode(data); bytes.IndexByte(data, 0) >= 0 {
+	if data = bulkinput.Decode(data); bytes.IndexByte(data, 0) >= 0 {
 		return nil, fmt.Errorf("%s:1: the file is binary; save it as UTF-8 text", file)
 	}
 	var errs []error

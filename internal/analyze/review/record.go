@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"geodns/internal/analyze/forecast"
-	"geodns/internal/base/bulk"
+	"geodns/internal/base/bulkinput"
 	"geodns/internal/dns/wire"
 	"geodns/internal/steer"
 )
@@ -21,7 +21,7 @@ const marker = "# Recorded by geodns test --record, which replaces everything be
 // Record returns an expectation file that today's answers pass, for the zone with the given apex. It
 // keeps the lines of old that were not recorded, as UTF-8. The result is nil if the zone steers nothing.
 func (t *Tester) Record(old []byte, apex wire.Domain) []byte {
-	old, _ = io.ReadAll(bulk.Text(bytes.NewReader(old))) // decoding replaces what is invalid, and never fails
+	old, _ = io.ReadAll(bulkinput.Text(bytes.NewReader(old))) // decoding replaces what is invalid, and never fails
 	kept, _, recorded := bytes.Cut(old, []byte(marker))
 	questions := forecast.Steered(t.m.World.Zones.Named(apex))
 	if questions == nil && !recorded {

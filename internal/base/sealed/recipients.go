@@ -13,7 +13,7 @@ import (
 	"filippo.io/age"
 	"filippo.io/age/agessh"
 
-	"geodns/internal/base/bulk"
+	"geodns/internal/base/bulkinput"
 	"geodns/internal/base/fleetkey"
 )
 
@@ -40,7 +40,7 @@ func ReadRecipients(path string) (Recipients, error) {
 		return Recipients{}, err
 	}
 	var to Recipients
-	for i, line := range strings.Split(bulk.Decode(string(data)), "\n") {
+	for i, line := range strings.Split(bulkinput.Decode(string(data)), "\n") {
 		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
 			continue
 		}

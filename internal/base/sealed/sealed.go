@@ -14,7 +14,7 @@ import (
 	"filippo.io/age/agessh"
 	"filippo.io/age/armor"
 
-	"geodns/internal/base/bulk"
+	"geodns/internal/base/bulkinput"
 	"geodns/internal/base/fleetkey"
 )
 
@@ -34,7 +34,7 @@ var (
 
 // Is reports whether a file is sealed, even if it is damaged, as by a merge conflict.
 func Is(file []byte) bool {
-	text := bulk.Decode(string(file))
+	text := bulkinput.Decode(string(file))
 	return isBinary(file) || strings.Contains(text, armor.Header) || strings.Contains(text, armor.Footer)
 }
 
@@ -81,7 +81,7 @@ func withoutArmor(file []byte) io.Reader {
 		return bytes.NewReader(file)
 	}
 	var text strings.Builder
-	for line := range strings.Lines(bulk.Decode(string(file))) {
+	for line := range strings.Lines(bulkinput.Decode(string(file))) {
 		if line = strings.TrimSpace(line); line != "" {
 			text.WriteString(line + "\n")
 		}

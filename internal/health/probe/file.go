@@ -9,7 +9,7 @@ import (
 	"strings"
 	"syscall"
 
-	"geodns/internal/base/bulk"
+	"geodns/internal/base/bulkinput"
 )
 
 // maxFile limits a file of states, and maxFirstLine what is used of any other status file, in bytes.
@@ -102,7 +102,7 @@ func readFile(name string) (string, error) {
 	if !st.Mode().IsRegular() {
 		return "", local("%s is not a regular file", name)
 	}
-	data, err := io.ReadAll(io.LimitReader(bulk.Text(f), maxFile+1))
+	data, err := io.ReadAll(io.LimitReader(bulkinput.Text(f), maxFile+1))
 	if err != nil {
 		return "", local("%v", err)
 	}

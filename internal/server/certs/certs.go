@@ -14,7 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"geodns/internal/base/bulk"
+	"geodns/internal/base/bulkinput"
 	"geodns/internal/base/problem"
 	"geodns/internal/config"
 )
@@ -91,7 +91,7 @@ func readPEM(fleet *config.Fleet, file, kind, what string) ([]byte, error) {
 	}
 	var out []byte
 	seen := ""
-	for block, rest := pem.Decode(bulk.Decode(rest)); block != nil; block, rest = pem.Decode(rest) {
+	for block, rest := pem.Decode(bulkinput.Decode(rest)); block != nil; block, rest = pem.Decode(rest) {
 		switch {
 		case strings.Contains(block.Type, "ENCRYPTED") || block.Headers["DEK-Info"] != "":
 			seen = "an encrypted key"

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"geodns/internal/base/bulk"
+	"geodns/internal/base/bulkinput"
 	"geodns/internal/base/humanize"
 	"geodns/internal/base/problem"
 	"geodns/internal/change/publish"
@@ -37,7 +37,7 @@ func (ld *Loader) applyAwaitedAccess(list []*zonedir.Result) (accepted []*zonedi
 	returnsPrivate := func(r *zonedir.Result) bool {
 		return !ld.Settings.Zones().Zone(r.Apex).Access.IsPublic() && (r.WasMissing || ld.Publisher.MustStayRemoved(r.Apex))
 	}
-	if !bytes.Contains(bulk.Decode(text), []byte("query-allow")) && !slices.ContainsFunc(list, returnsPrivate) {
+	if !bytes.Contains(bulkinput.Decode(text), []byte("query-allow")) && !slices.ContainsFunc(list, returnsPrivate) {
 		return list
 	}
 	next := parseSettings(ld.config.Path, text)

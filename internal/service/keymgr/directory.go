@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"geodns/internal/base/atomicfile"
-	"geodns/internal/base/bulk"
+	"geodns/internal/base/bulkinput"
 	"geodns/internal/base/osfile"
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
@@ -122,7 +122,7 @@ func (d directory) findPairs(s *state, names []string) (pairs []*pair, err error
 	// A lone .key file, or an unreadable one, gives no pair here.
 	for _, file := range halves {
 		text, _ := os.ReadFile(d.path(file))
-		list, _ := parseLone(s.Zone, bulk.Decode(string(text)))
+		list, _ := parseLone(s.Zone, bulkinput.Decode(string(text)))
 		pairs = append(pairs, slices.DeleteFunc(list, func(p *pair) bool { return p.fileName(s.Zone)+".private" != file })...)
 	}
 	if len(pairs) == 0 && len(halves) > 0 {

@@ -15,7 +15,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"geodns/internal/base/bulk"
+	"geodns/internal/base/bulkinput"
 	"geodns/internal/base/humanize"
 	"geodns/internal/control"
 	"geodns/internal/dns/dnssec"
@@ -166,7 +166,7 @@ func (p *pair) files() []control.KeyFile {
 func parsePairs(files []control.KeyFile) (list []*pair, err error) {
 	texts := map[string]string{}
 	for _, f := range files {
-		texts[f.Name] = bulk.Decode(f.Text)
+		texts[f.Name] = bulkinput.Decode(f.Text)
 	}
 	for _, f := range files {
 		name, ok := control.KeyName(f.Name)

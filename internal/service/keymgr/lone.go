@@ -19,7 +19,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"geodns/internal/base/bulk"
+	"geodns/internal/base/bulkinput"
 	"geodns/internal/base/humanize"
 	"geodns/internal/control"
 )
@@ -131,7 +131,7 @@ func publicOfBIND(text string) ([]byte, []uint8, error) {
 func identify(zone string, files []control.KeyFile, published []public, ds []*dns.DS) (found []*pair, err error) {
 	var unread []error
 	for _, f := range files {
-		list, err := parseLone(zone, bulk.Decode(f.Text))
+		list, err := parseLone(zone, bulkinput.Decode(f.Text))
 		if err != nil {
 			unread = append(unread, fmt.Errorf("%s: %w", humanize.Text(f.Name), err))
 			continue

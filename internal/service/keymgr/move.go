@@ -10,7 +10,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"geodns/internal/base/bulk"
+	"geodns/internal/base/bulkinput"
 	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
 	"geodns/internal/control"
@@ -32,7 +32,7 @@ const maxOthers = 8
 // parseOthers reads the DNSKEY records of one zone, as dig prints them, and ignores other records.
 func parseOthers(files []control.KeyFile) (name string, list []public, ttl time.Duration, err error) {
 	for _, f := range files {
-		parser := dns.NewZoneParser(strings.NewReader(bulk.Decode(f.Text)), ".", "")
+		parser := dns.NewZoneParser(strings.NewReader(bulkinput.Decode(f.Text)), ".", "")
 		parser.SetDefaultTTL(0)
 		for rr, ok := parser.Next(); ok; rr, ok = parser.Next() {
 			k, ok := rr.(*dns.DNSKEY)

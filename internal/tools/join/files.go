@@ -16,7 +16,7 @@ import (
 	"strings"
 
 	"geodns/internal/base/atomicfile"
-	"geodns/internal/base/bulk"
+	"geodns/internal/base/bulkinput"
 	"geodns/internal/base/fleetkey"
 	"geodns/internal/base/humanize"
 	"geodns/internal/base/osfile"
@@ -96,7 +96,7 @@ func (j *Job) checkRecipients(top string) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	words := strings.Fields(string(bulk.Decode(data)))
+	words := strings.Fields(string(bulkinput.Decode(data)))
 	listed := func(key []byte) bool { return slices.Contains(words, strings.Fields(fleetkey.Recipient(key))[1]) }
 	if err == nil && !slices.ContainsFunc(j.keys, listed) {
 		return fmt.Errorf("the key on standard input is not this fleet's: %s in the repository lists another; "+
@@ -124,7 +124,7 @@ func (j *Job) installKey(file string) (bool, error) {
 			return false, nil
 		}
 	}
-	if err := j.write(file, 0, 0o640, bulk.Decode(j.KeyFile)); err != nil {
+	if err := j.write(file, 0, 0o640, bulkinput.Decode(j.KeyFile)); err != nil {
 		return false, err
 	}
 	j.note("Installed " + file + ", with " + humanize.Count(len(j.keys), "key") + ".")

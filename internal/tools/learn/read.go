@@ -13,7 +13,7 @@ import (
 	"strconv"
 	"strings"
 
-	"geodns/internal/base/bulk"
+	"geodns/internal/base/bulkinput"
 	"geodns/internal/base/humanize"
 	"geodns/internal/geo"
 )
@@ -35,7 +35,7 @@ type File struct {
 
 // Read adds the samples in a site's log, which is nginx's or CSV. name is used in messages.
 func (s *Samples) Read(site string, in io.Reader, name string) (f File, err error) {
-	lines := bufio.NewScanner(bulk.Text(in))
+	lines := bufio.NewScanner(bulkinput.Text(in))
 	lines.Buffer(make([]byte, maxLine), maxLine)
 	lines.Split(splitLines)
 	var format format

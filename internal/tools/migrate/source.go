@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"geodns/internal/base/bulk"
+	"geodns/internal/base/bulkinput"
 	"geodns/internal/base/osfile"
 )
 
@@ -93,9 +93,9 @@ func decode(at Pos, data []byte) (string, error) {
 	if bytes.HasPrefix(data, []byte(RawZone)) {
 		return string(data), nil
 	}
-	decoder := bulk.Text
+	decoder := bulkinput.Text
 	if bytes.IndexByte(data, '\n') >= 0 {
-		decoder = bulk.UTF8 // a stray CR may be inside a comment or string
+		decoder = bulkinput.UTF8 // a stray CR may be inside a comment or string
 	}
 	data, _ = io.ReadAll(decoder(bytes.NewReader(data)))
 	if bytes.IndexByte(data, 0) >= 0 {

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"geodns/internal/base/atomicfile"
-	"geodns/internal/base/bulk"
+	"geodns/internal/base/bulkinput"
 	"geodns/internal/base/fleetkey"
 	"geodns/internal/base/lists"
 	"geodns/internal/base/osfile"
@@ -25,7 +25,7 @@ const SSHDir = "geodns-ssh"
 
 // ParseFleetKeys returns the keys in the contents of a key file, whose name is for errors.
 func ParseFleetKeys(name string, data []byte) ([][]byte, error) {
-	keys, err := config.ParseFleetKeys(name, bulk.Decode(data))
+	keys, err := config.ParseFleetKeys(name, bulkinput.Decode(data))
 	return lists.Map(keys, config.Secret.Reveal), err
 }
 

@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"geodns/internal/base/atomicfile"
-	"geodns/internal/base/bulk"
+	"geodns/internal/base/bulkinput"
 	"geodns/internal/base/fleetkey"
 	"geodns/internal/base/lists"
 	"geodns/internal/base/osfile"
@@ -54,7 +54,7 @@ func ReadKeyring() (Keyring, error) {
 
 // ParseKeyring parses a key file, whose name is for errors.
 func ParseKeyring(name string, data []byte) (Keyring, error) {
-	data = bulk.Decode(data)
+	data = bulkinput.Decode(data)
 	secrets, err := config.ParseFleetKeys(name, data)
 	k := Keyring{Keys: lists.Map(secrets, config.Secret.Reveal)}
 	var recipient, without string

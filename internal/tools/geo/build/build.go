@@ -11,7 +11,7 @@ import (
 	"net/netip"
 	"time"
 
-	"geodns/internal/base/bulk"
+	"geodns/internal/base/bulkinput"
 	"geodns/internal/geo"
 )
 
@@ -99,7 +99,7 @@ func (p *Problems) add(one geo.Error) {
 // Problems.
 func Read(o Options) (*Data, error) {
 	data := &Data{Unplaced: map[string]int{}, places: []Place{{}}}
-	r := &reader{data: data, known: map[Place]uint32{{}: 0}, progress: bulk.Progress{Report: o.Progress}}
+	r := &reader{data: data, known: map[Place]uint32{{}: 0}, progress: bulkinput.Progress{Report: o.Progress}}
 	for _, s := range o.Sources {
 		r.progress.Expect(s.Path)
 	}

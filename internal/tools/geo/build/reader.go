@@ -10,7 +10,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"geodns/internal/base/bulk"
+	"geodns/internal/base/bulkinput"
 	"geodns/internal/base/due"
 	"geodns/internal/base/humanize"
 	"geodns/internal/base/osfile"
@@ -24,7 +24,7 @@ type reader struct {
 	data     *Data
 	known    map[Place]uint32 // indexes of Data.places
 	v4, v6   []span           // ranges from all sources
-	progress bulk.Progress
+	progress bulkinput.Progress
 	changed  time.Time // the latest modification time of any file
 
 	// State of the current file.
@@ -55,7 +55,7 @@ func (r *reader) file(s Source) error {
 	r.date = time.Time{}
 	r.rangeCount = 0
 	begun4, begun6 := len(r.v4), len(r.v6)
-	if err := r.parse(bulk.Text(r.progress.Count(f)), s.Kind); err != nil {
+	if err := r.parse(bulkinput.Text(r.progress.Count(f)), s.Kind); err != nil {
 		return err
 	}
 	if s.Kind == Geofeed || s.Kind == CSV {
@@ -77,7 +77,7 @@ func (r *reader) parse(f io.Reader, k Kind) error {
 		return r.lines(buffered, r.tor)
 	}
 	peeked, _ := buffered.Peek(maxLine) // reading the lines reports an error
-	parser, err := geo.NewLineReader(r.name, bulk.Decode(string(peeked)), k == Geofeed)
+	parser, err := geo.NewLineReader(r.name, bulkinput.Decode(string(peeked)), k == Geofeed)
 	if err != nil {
 		return fmt.Errorf("%s: %w", r.name, err)
 	}

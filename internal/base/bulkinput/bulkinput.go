@@ -1,5 +1,5 @@
-// Package bulk owns the opening of large inputs such as logs: compression, text encoding and progress.
-package bulk
+// Package bulkinput owns the opening of large inputs such as logs: compression, text encoding and progress.
+package bulkinput
 
 import (
 	"bufio"
