@@ -157,7 +157,7 @@ test-race: ## the race detector on the packages with goroutines (or RACE=./PACKA
 	GEODNS_TEST_BINARY= GEODNS_TEST_BUILDFLAGS=-race $(GO) test -race -vet=off -count=1 -timeout 30m -p 1 -parallel 1 -run 'TestSwitchoverAndLoss|TestFaults|TestNoTakeover' ./tests/replication/primarybyhand ./tests/replication/primarybyetcd
 
 # These tests mostly run on a fake clock, so the detector's slowness cannot make them time out.
-RACE_QUICK := base/background base/handover service/member service/primary cluster/role service/secondary \
+RACE_QUICK := base/lowpriority base/handover service/member service/primary cluster/role service/secondary \
 	transfer/refresh transfer/failoverreport change/update daemon/process steer/conditions steer/monitor
 test-race-quick: ## the race detector on the fast tests of a dozen packages with goroutines; part of .ci/run
 	scripts/deps .ci/race-packages

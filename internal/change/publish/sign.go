@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"geodns/internal/base/background"
+	"geodns/internal/base/lowpriority"
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -280,7 +280,7 @@ func tablesOf(p *steer.Program, z *zone.Zone, keys *dnssec.Keys, partial bool) f
 func sign(ctx context.Context, r dnssec.Request) (z *zone.Zone, c *zone.Changeset, err error) {
 	run := func() { z, c, err = dnssec.Sign(ctx, r) }
 	if (r.Afresh && r.Zone.Names() > manyChanges) || len(r.Changed)+len(r.Renew) > manyChanges {
-		background.Run(maxIdleTime, run)
+		lowpriority.Run(maxIdleTime, run)
 	} else {
 		run()
 	}

@@ -17,7 +17,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"geodns/internal/base/background"
+	"geodns/internal/base/lowpriority"
 )
 
 // retryEvery is how often a scan checks whether a writer has finished.
@@ -303,7 +303,7 @@ func (s *scan) each(n int, yield bool, f func(l *loader, i int)) {
 	var wg sync.WaitGroup
 	for range min(runtime.NumCPU(), n) {
 		if yield {
-			wg.Go(func() { background.Run(maxIdleTime, work) })
+			wg.Go(func() { lowpriority.Run(maxIdleTime, work) })
 		} else {
 			wg.Go(work)
 		}

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"geodns/internal/base/background"
 	"geodns/internal/base/lists"
+	"geodns/internal/base/lowpriority"
 	"geodns/internal/base/mistake"
 	"geodns/internal/base/problem"
 	"geodns/internal/config"
@@ -152,7 +152,7 @@ func (g *Data) Update(r *steer.Rankings, force bool) {
 	var t *geo.Table
 	var changed bool
 	// This work blocks zone reloads, so limit how long it can be starved of CPU.
-	run := func(f func()) { background.Run(time.Second, f) }
+	run := func(f func()) { lowpriority.Run(time.Second, f) }
 	run(func() { t, changed = g.reload(policy) })
 	if changed {
 		g.logSources(t)

@@ -1,6 +1,6 @@
 //go:build !linux
 
-package background
+package lowpriority
 
 import "time"
 
