@@ -9,7 +9,7 @@ import (
 
 	"geodns/internal/base/bulkinput"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/machine"
+	"geodns/internal/base/localaddr"
 	"geodns/internal/base/storelayout"
 )
 
@@ -40,7 +40,7 @@ func (c *Config) OwnEntry(name string) (*Member, error) {
 	if m := f.firstNamed(c.Identity.IDServer, host, short); m != nil {
 		return m, nil
 	}
-	local := machine.Addresses()
+	local := localaddr.Addresses()
 	own := slices.DeleteFunc(slices.Clone(f.Servers), func(m Member) bool { return !slices.ContainsFunc(local, m.Has) })
 	if len(own) == 1 {
 		return f.Member(own[0].Name), nil

@@ -8,7 +8,7 @@ import (
 
 	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/machine"
+	"geodns/internal/base/localaddr"
 )
 
 // An entry of fleet.servers says where others reach a server. This file derives where it listens and sends from.
@@ -18,7 +18,7 @@ type Placement map[netip.Addr]Place
 
 // Place is where an address was at the start. Arrived is true while the machine has an address that was absent then.
 type Place struct {
-	machine.Location
+	localaddr.Location
 	Arrived bool
 }
 
@@ -32,7 +32,7 @@ type Sockets struct {
 
 // Relocated returns a copy of c that is placed again, if an address in Awaited has come or gone, or may now be delivered
 // to another address. Otherwise it returns nil.
-func (c *Config) Relocated(locate func(netip.Addr) machine.Location) *Config {
+func (c *Config) Relocated(locate func(netip.Addr) localaddr.Location) *Config {
 	known, moved := maps.Clone(c.Fleet.Placement), false
 	for _, at := range c.Fleet.Awaited {
 		was, now := known[at.Addr()], locate(at.Addr())
@@ -43,7 +43,7 @@ func (c *Config) Relocated(locate func(netip.Addr) machine.Location) *Config {
 		}
 		// A new route, such as a tunnel's, does not show that the NAT has stopped delivering to the old addresses.
 		kept := slices.DeleteFunc(slices.Clone(was.Inside), func(a netip.Addr) bool { return locate(a).Absent })
-		known[at.Addr()] = Place{machine.Location{Absent: true, Inside: append(kept, gained...)}, arrived}
+		known[at.Addr()] = Place{localaddr.Location{Absent: true, Inside: append(kept, gained...)}, arrived}
 		moved = true
 	}
 	if !moved {
@@ -61,7 +61,7 @@ func (c *Config) Relocated(locate func(netip.Addr) machine.Location) *Config {
 
 // Place adapts the listen addresses that Join has derived to this machine. A reload passes the running
 // server's placement as known, so that a change of the interfaces does not ask for a restart.
-func (c *Config) Place(known Placement, locate func(netip.Addr) machine.Location) {
+func (c *Config) Place(known Placement, locate func(netip.Addr) localaddr.Location) {
 	f := &c.Fleet
 	self := f.Member(f.Self)
 	if self == nil {

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"geodns/internal/base/lists"
-	"geodns/internal/base/machine"
+	"geodns/internal/base/localaddr"
 )
 
 const (
@@ -19,10 +19,10 @@ const (
 )
 
 // absent returns a machine that lacks the addresses that are keys of inside, and has all others.
-func absent(inside map[string]string) func(netip.Addr) machine.Location {
-	return func(a netip.Addr) machine.Location {
+func absent(inside map[string]string) func(netip.Addr) localaddr.Location {
+	return func(a netip.Addr) localaddr.Location {
 		text, lacks := inside[a.String()]
-		return machine.Location{Absent: lacks, Inside: lists.Map(strings.Fields(text), netip.MustParseAddr)}
+		return localaddr.Location{Absent: lacks, Inside: lists.Map(strings.Fields(text), netip.MustParseAddr)}
 	}
 }
 

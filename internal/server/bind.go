@@ -9,7 +9,7 @@ import (
 	"syscall"
 
 	"geodns/internal/base/humanize"
-	"geodns/internal/base/machine"
+	"geodns/internal/base/localaddr"
 )
 
 // ExplainBind adds a remedy to a bind error.
@@ -47,7 +47,7 @@ func explainMissing(where string, errno syscall.Errno, at netip.AddrPort, six bo
 			where, errno, at.Port())
 	}
 	remedy := `assign it to an interface, or remove the address from "listen"`
-	if inside := machine.Locate(at.Addr()).Inside; len(inside) > 0 {
+	if inside := localaddr.Locate(at.Addr()).Inside; len(inside) > 0 {
 		remedy += fmt.Sprintf("; behind NAT, listen on %s instead", netip.AddrPortFrom(inside[0], at.Port()))
 	}
 	return fmt.Errorf("%s: %w; this machine does not have that address: %s", where, errno, remedy)

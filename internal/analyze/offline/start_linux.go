@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"geodns/internal/base/humanize"
-	"geodns/internal/base/machine"
+	"geodns/internal/base/localaddr"
 	"geodns/internal/cluster/natidentity"
 	"geodns/internal/config"
 	"geodns/internal/dns/zonefile"
@@ -30,7 +30,7 @@ func (c *configCheck) start(loaded *config.Config, isServer bool) {
 		if !ok || cfg.Join(name) != nil {
 			return
 		}
-		cfg.Place(nil, machine.Locate)
+		cfg.Place(nil, localaddr.Locate)
 		c.notes = append(c.notes, f.PlacementNotes()...)
 		isServer = isServer || isMachineOf(loaded, name)
 		if !f.OwnListen {

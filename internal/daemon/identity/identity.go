@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"geodns/internal/base/atomicfile"
-	"geodns/internal/base/machine"
+	"geodns/internal/base/localaddr"
 	"geodns/internal/cluster/natidentity"
 	"geodns/internal/config"
 )
@@ -24,7 +24,7 @@ func Rejoin(cfg, running *config.Config) error {
 	if err := cfg.Rejoin(running); err != nil {
 		return err
 	}
-	cfg.Place(running.Fleet.Placement, machine.Locate)
+	cfg.Place(running.Fleet.Placement, localaddr.Locate)
 	return nil
 }
 
@@ -37,7 +37,7 @@ func Join(ctx context.Context, cfg *config.Config, given string, log *slog.Logge
 	if err := cfg.Join(name); err != nil {
 		return err
 	}
-	cfg.Place(nil, machine.Locate)
+	cfg.Place(nil, localaddr.Locate)
 	for _, note := range cfg.Fleet.PlacementNotes() {
 		log.Info(note, "event", "address-absent")
 	}

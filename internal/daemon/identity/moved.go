@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"geodns/internal/base/due"
-	"geodns/internal/base/machine"
+	"geodns/internal/base/localaddr"
 	"geodns/internal/config"
 	"geodns/internal/server"
 )
@@ -36,7 +36,7 @@ func AwaitMove(ctx context.Context, running func() *config.Config, save func(ver
 // Relocated returns the configuration for the machine's present addresses, or nil if that is the running one. It
 // is also nil while a new address cannot be bound, because the server would not start.
 func Relocated(running *config.Config) *config.Config {
-	next := running.Relocated(machine.Locate)
+	next := running.Relocated(localaddr.Locate)
 	if next == nil {
 		return nil
 	}

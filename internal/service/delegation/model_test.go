@@ -16,7 +16,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"geodns/internal/base/machine"
+	"geodns/internal/base/localaddr"
 	"geodns/internal/cluster/fleet"
 	"geodns/internal/config"
 	"geodns/internal/dns/dnsclient"
@@ -206,11 +206,11 @@ func (m *member) readSettings() *settings.Current {
 	must(0, os.WriteFile(file, []byte(m.n.config), 0o600))
 	cfg := must(config.Load(file))
 	must(0, cfg.Join(m.name))
-	cfg.Place(nil, func(netip.Addr) machine.Location {
+	cfg.Place(nil, func(netip.Addr) localaddr.Location {
 		if m.n.behindNAT {
-			return machine.Location{Absent: true, Inside: []netip.Addr{netip.MustParseAddr("10.0.0.1")}}
+			return localaddr.Location{Absent: true, Inside: []netip.Addr{netip.MustParseAddr("10.0.0.1")}}
 		}
-		return machine.Location{}
+		return localaddr.Location{}
 	})
 	return must(settings.New(cfg))
 }

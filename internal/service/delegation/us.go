@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"geodns/internal/base/egress"
-	"geodns/internal/base/machine"
+	"geodns/internal/base/localaddr"
 	"geodns/internal/config"
 	"geodns/internal/dns/wire"
 	"geodns/internal/transfer/notify"
@@ -28,7 +28,7 @@ func (w *Watcher) describeUs(apex wire.Domain) us {
 	z := w.Settings.Zones().Zone(apex)
 	u := us{isOwn: w.Settings.OwnAddresses(), isInFleet: w.Settings.FleetAddresses(), fleet: &cfg.Fleet, notified: z.Notify}
 
-	known := slices.DeleteFunc(machine.Addresses(), func(a netip.Addr) bool { return !u.isOwn(a) })
+	known := slices.DeleteFunc(localaddr.Addresses(), func(a netip.Addr) bool { return !u.isOwn(a) })
 	for _, at := range cfg.Listen {
 		known = append(known, at.Addr())
 	}

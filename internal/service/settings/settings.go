@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 
 	"geodns/internal/base/egress"
-	"geodns/internal/base/machine"
+	"geodns/internal/base/localaddr"
 	"geodns/internal/base/problem"
 	"geodns/internal/change/gitdir"
 	"geodns/internal/change/publish"
@@ -185,7 +185,7 @@ func (c *Current) OwnAddresses() func(netip.Addr) bool {
 		everywhere = everywhere || at.Addr().IsUnspecified()
 	}
 	if everywhere {
-		own = append(own, machine.Addresses()...)
+		own = append(own, localaddr.Addresses()...)
 	}
 	own = slices.AppendSeq(own, maps.Keys(c.Start.Fleet.Placement)) // these may be behind NAT
 	return func(a netip.Addr) bool { return slices.Contains(own, a) }

@@ -18,7 +18,7 @@ import (
 	"text/template"
 
 	"geodns/internal/base/atomicfile"
-	"geodns/internal/base/machine"
+	"geodns/internal/base/localaddr"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/config"
 )
@@ -222,7 +222,7 @@ func machineAddress(six bool) netip.Addr {
 	if six {
 		best = netip.IPv6Loopback()
 	}
-	for _, a := range machine.Addresses() {
+	for _, a := range localaddr.Addresses() {
 		usable := a.IsGlobalUnicast() && a.Is6() == six
 		better := best.IsLoopback() || (best.IsPrivate() && !a.IsPrivate())
 		if usable && better {

@@ -1,6 +1,6 @@
-// Package machine tells which addresses this machine has, and where traffic arrives for an address that it lacks.
+// Package localaddr tells which addresses this machine has, and where traffic arrives for an address that it lacks.
 // It sends nothing.
-package machine
+package localaddr
 
 import (
 	"net"
