@@ -17,7 +17,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
-	"geodns/internal/base/mistake"
+	"geodns/internal/base/riskychange"
 	"geodns/tests/harness/suite"
 )
 
@@ -187,7 +187,7 @@ cookies: {enabled: false}
 		Zones:        "/srv/zones",
 		Watch:        WatchPoll,
 		ShrinkLimit:  7,
-		RiskyChanges: mistake.Refuse,
+		RiskyChanges: riskychange.Refuse,
 		Store:        "/etc/geodns/state/geodns.db",
 		Journal:      Default().Journal,
 		HTTP:         netip.MustParseAddrPort("[::1]:80"),

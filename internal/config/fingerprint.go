@@ -9,7 +9,7 @@ import (
 	"reflect"
 	"slices"
 
-	"geodns/internal/base/mistake"
+	"geodns/internal/base/riskychange"
 )
 
 // Fingerprint holds keyed hashes of the settings that would govern a member as the primary. It leaves out
@@ -47,7 +47,7 @@ func (c *Config) Fingerprints() map[string]Fingerprint {
 		"zone":       canonical(zones),
 		"zone-files": canonical(c.DetectZones),
 	}
-	if c.RiskyChanges == mistake.Strict { // older members know only the other two levels
+	if c.RiskyChanges == riskychange.Strict { // older members know only the other two levels
 		sections["risky-changes"] += "strict"
 	}
 	if f.Etcd.Enabled() {

@@ -10,7 +10,7 @@ import (
 	"github.com/goccy/go-yaml/ast"
 	"github.com/miekg/dns"
 
-	"geodns/internal/base/mistake"
+	"geodns/internal/base/riskychange"
 )
 
 // Each key has a Config field, a default and an entry in schema, here or in its section's file, and a
@@ -40,7 +40,7 @@ type Config struct {
 	// is forced; 0 disables the limit (shrink-limit: 50%).
 	ShrinkLimit int
 	// RiskyChanges decides which of the changes that look like mistakes are refused (risky-changes: warn).
-	RiskyChanges mistake.Level
+	RiskyChanges riskychange.Level
 	// Store is the database file; "" disables persistence (store: /var/lib/geodns/geodns.db).
 	Store   string
 	Journal Journal
@@ -258,7 +258,7 @@ func schema(c *Config) []field {
 		choice("zone-files", &c.DetectZones, "suffix, detect", false, true),
 		atStart(choice("watch", &c.Watch, "auto, poll, off", WatchAuto, WatchPoll, WatchOff)),
 		percent("shrink-limit", &c.ShrinkLimit),
-		choice("risky-changes", &c.RiskyChanges, "warn, refuse, strict", mistake.Warn, mistake.Refuse, mistake.Strict),
+		choice("risky-changes", &c.RiskyChanges, "warn, refuse, strict", riskychange.Warn, riskychange.Refuse, riskychange.Strict),
 		zones("zone", &c.ZoneList),
 		atStart(path("store", &c.Store, true)),
 		section("journal",

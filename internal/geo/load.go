@@ -9,7 +9,7 @@ import (
 
 	"geodns/internal/base/due"
 	"geodns/internal/base/garbage"
-	"geodns/internal/base/mistake"
+	"geodns/internal/base/riskychange"
 	"geodns/internal/geo/place"
 )
 
@@ -86,12 +86,12 @@ func (k *TableKeeper) Reconfigure(o Options) {
 // still have changed the Table. A file that has never loaded is omitted. Until a database has
 // loaded, the built-in data is used.
 func (k *TableKeeper) Reload() (t *Table, changed bool, err error) {
-	return k.ReloadWithin(mistake.Policy{})
+	return k.ReloadWithin(riskychange.Policy{})
 }
 
 // ReloadWithin is like Reload, but applies the shrink limit to each file. A file that exceeds it is no error, but
 // is listed by Losses. The zero Policy accepts the files that were held back.
-func (k *TableKeeper) ReloadWithin(p mistake.Policy) (t *Table, changed bool, err error) {
+func (k *TableKeeper) ReloadWithin(p riskychange.Policy) (t *Table, changed bool, err error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	defer func() { k.last.Store(&outcome{k.table, k.err, k.guard.losses}) }()

@@ -6,14 +6,14 @@ import (
 	"slices"
 	"time"
 
-	"geodns/internal/base/mistake"
+	"geodns/internal/base/riskychange"
 )
 
 // lossShownFor ends the warning about a loss that is in use. It was probably intended, since it has not been undone.
 const lossShownFor = time.Hour
 
 // Sizes returns what the shrink limit measures in the sources of a Table.
-func Sizes(sources []Info) (list []mistake.Size) {
+func Sizes(sources []Info) (list []riskychange.Size) {
 	for _, s := range sources {
 		if s.File != "" {
 			list = append(list, sizeOf(s.File, s.Networks))
@@ -22,13 +22,13 @@ func Sizes(sources []Info) (list []mistake.Size) {
 	return list
 }
 
-func sizeOf(file string, networks int) mistake.Size {
-	return mistake.Size{Name: file, Unit: "networks", Count: networks, RefusedFrom: mistake.Strict}
+func sizeOf(file string, networks int) riskychange.Size {
+	return riskychange.Size{Name: file, Unit: "networks", Count: networks, RefusedFrom: riskychange.Strict}
 }
 
 // loss is a file that has lost more networks than the shrink limit allows.
 type loss struct {
-	mistake.Loss
+	riskychange.Loss
 	// held is true if the file's previous content stays in use.
 	held bool
 	at   time.Time
@@ -49,7 +49,7 @@ func (l loss) warning() Error {
 
 // guard applies the shrink limit to the files of a TableKeeper, whose lock protects it.
 type guard struct {
-	policy mistake.Policy
+	policy riskychange.Policy
 	// inUse has the number of networks in the accepted content of each file.
 	inUse  map[string]int
 	losses []loss // replaced, never changed, because readers share it
@@ -65,10 +65,10 @@ func (g *guard) accepts(file string, networks int) bool {
 		}
 		had = max(had, g.losses[i].Had) // a partial repair does not end the warning
 	}
-	var c mistake.Change
-	c.Before.Sizes = []mistake.Size{sizeOf(file, had)}
-	c.After.Sizes = []mistake.Size{sizeOf(file, networks)}
-	verdict := mistake.Decide(c, g.policy)
+	var c riskychange.Change
+	c.Before.Sizes = []riskychange.Size{sizeOf(file, had)}
+	c.After.Sizes = []riskychange.Size{sizeOf(file, networks)}
+	verdict := riskychange.Decide(c, g.policy)
 	g.losses = slices.DeleteFunc(slices.Clone(g.losses), same)
 	for _, l := range verdict.Losses {
 		g.losses = append(g.losses, loss{Loss: l, held: verdict.Refused, at: time.Now(), force: g.policy.ForceHere()})
@@ -84,7 +84,7 @@ func (g *guard) accepts(file string, networks int) bool {
 }
 
 // setPolicy ends the losses that a new policy allows, and returns the held files, which must be read again.
-func (g *guard) setPolicy(p mistake.Policy) (held []string) {
+func (g *guard) setPolicy(p riskychange.Policy) (held []string) {
 	if p == g.policy {
 		return nil
 	}
@@ -94,7 +94,7 @@ func (g *guard) setPolicy(p mistake.Policy) (held []string) {
 			held = append(held, l.Name)
 		}
 	}
-	g.losses = slices.DeleteFunc(slices.Clone(g.losses), func(l loss) bool { return !mistake.Shrinks(l.Had, l.Count, p.ShrinkLimit) })
+	g.losses = slices.DeleteFunc(slices.Clone(g.losses), func(l loss) bool { return !riskychange.Shrinks(l.Had, l.Count, p.ShrinkLimit) })
 	return held
 }
 

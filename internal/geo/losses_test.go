@@ -8,14 +8,14 @@ import (
 	"testing"
 	"time"
 
-	"geodns/internal/base/mistake"
+	"geodns/internal/base/riskychange"
 )
 
 func TestLosses(t *testing.T) {
 	var (
-		warn   = mistake.Policy{Level: mistake.Refuse, ShrinkLimit: 50}
-		strict = mistake.Policy{Level: mistake.Strict, ShrinkLimit: 50}
-		force  = mistake.Policy{}
+		warn   = riskychange.Policy{Level: riskychange.Refuse, ShrinkLimit: 50}
+		strict = riskychange.Policy{Level: riskychange.Strict, ShrinkLimit: 50}
+		force  = riskychange.Policy{}
 	)
 	const (
 		unchanged = -1
@@ -30,7 +30,7 @@ func TestLosses(t *testing.T) {
 		file := filepath.Join(t.TempDir(), kind)
 		k := NewTableKeeper(options(file))
 		for i, step := range []struct {
-			policy         mistake.Policy
+			policy         riskychange.Policy
 			written, inUse int
 			warning        string
 		}{
@@ -87,7 +87,7 @@ func TestDeletedWhoisFileIsALoss(t *testing.T) {
 	if err := os.Remove(file); err != nil {
 		t.Fatal(err)
 	}
-	after, _, err := k.ReloadWithin(mistake.Policy{Level: mistake.Strict, ShrinkLimit: 50})
+	after, _, err := k.ReloadWithin(riskychange.Policy{Level: riskychange.Strict, ShrinkLimit: 50})
 	if after != before || err != nil || !k.HasLosses() {
 		t.Errorf("after the deletion: got %v, %v and the losses %v; want the previous data and a loss", after.Describe(), err, k.Losses(time.Now()))
 	}

@@ -6,7 +6,7 @@ import (
 	"os"
 	"testing"
 
-	"geodns/internal/base/mistake"
+	"geodns/internal/base/riskychange"
 )
 
 func expectArea(t *testing.T, table *Table, address, want string) {
@@ -36,7 +36,7 @@ func TestBrokenNewSourceChangesNothing(t *testing.T) {
 }
 
 func TestHeldFeedThatMovesInTheList(t *testing.T) {
-	strict := mistake.Policy{Level: mistake.Strict, ShrinkLimit: 50}
+	strict := riskychange.Policy{Level: riskychange.Strict, ShrinkLimit: 50}
 	var lines []byte
 	for n := range 20 {
 		lines = fmt.Appendf(lines, "5.0.%d.0/24,DE\n", n)

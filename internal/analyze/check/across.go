@@ -13,7 +13,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"geodns/internal/base/mistake"
+	"geodns/internal/base/riskychange"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 )
@@ -203,7 +203,7 @@ func (zs *zoneSet) targets(c *checker) {
 }
 
 // breaksOtherZone is the harm of a finding that would be an error within one zone.
-var breaksOtherZone = harm{refusedFrom: mistake.Strict, acrossZones: true}
+var breaksOtherZone = harm{refusedFrom: riskychange.Strict, acrossZones: true}
 
 func (zs *zoneSet) target(c *checker, r recID) {
 	typ := c.z.rec(r).typ

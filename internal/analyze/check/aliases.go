@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"geodns/internal/base/mistake"
+	"geodns/internal/base/riskychange"
 	aliases "geodns/internal/dns/alias"
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
@@ -87,8 +87,8 @@ func (zs *zoneSet) findMissingTargets(c *checker, z *zone.Zone, owner string) {
 			continue
 		}
 		id := steer.ShownName(p.Owner) + ": the ALIAS target " + target.String() + " has no address"
-		c.missingTargets = append(c.missingTargets, mistake.Flaw{
-			Summary: mistake.CheckWarning, ID: id, Text: id, MissingTarget: string(target), RefusedFrom: mistake.Strict,
+		c.missingTargets = append(c.missingTargets, riskychange.Flaw{
+			Summary: riskychange.CheckWarning, ID: id, Text: id, MissingTarget: string(target), RefusedFrom: riskychange.Strict,
 		})
 	}
 }

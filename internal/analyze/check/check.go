@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"geodns/internal/base/humanize"
-	"geodns/internal/base/mistake"
+	"geodns/internal/base/riskychange"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -61,7 +61,7 @@ type Options struct {
 	// Witnesses is nil if no configuration is checked.
 	Witnesses *Witnesses
 	// Policy turns the warnings that it would refuse into errors.
-	Policy mistake.Policy
+	Policy riskychange.Policy
 	// Keys is nil if the key directory is unknown.
 	Keys Keys
 }
@@ -92,8 +92,8 @@ type Report struct {
 	Undownloaded []string
 	// Gaps lists the zone data that could not be checked.
 	Gaps humanize.Gaps
-	// Version describes the files for mistake.Decide. It omits the warnings that the options suppress.
-	Version mistake.Version
+	// Version describes the files for riskychange.Decide. It omits the warnings that the options suppress.
+	Version riskychange.Version
 	// nonZone counts the findings outside zone files, by severity.
 	nonZone [2]int
 }
@@ -105,7 +105,7 @@ func (r *Report) Add(nonZone []zonefile.Finding) {
 		r.nonZone[f.Severity]++
 		if f.Severity == zonefile.Error {
 			r.Version.Flaws = append(r.Version.Flaws,
-				mistake.Flaw{Summary: mistake.FailsCheck, Text: f.String(), RefusedFrom: mistake.Always})
+				riskychange.Flaw{Summary: riskychange.FailsCheck, Text: f.String(), RefusedFrom: riskychange.Always})
 		}
 	}
 	r.Findings = append(r.Findings, nonZone...)
@@ -247,7 +247,7 @@ type checker struct {
 	cur      node // the name that is being checked
 
 	// missingTargets are flaws whose findings stay warnings, so that an old one does not fail geodns check.
-	missingTargets []mistake.Flaw
+	missingTargets []riskychange.Flaw
 	// sharedTLSA has the names to which CNAMEs lead queries for TLSA records. It is nil until needed.
 	sharedTLSA map[string]bool
 	notes      []string // see Report.Notes
@@ -318,7 +318,7 @@ func (c *checker) checkName(n *node) {
 // at adds a finding at the position of a record.
 func (c *checker) at(rule string, rec recID, message, remedy string) {
 	if ruleOf(rule).Severity == zonefile.Error {
-		c.harmAt(rule, rec, harm{refusedFrom: mistake.Refuse}, message, remedy)
+		c.harmAt(rule, rec, harm{refusedFrom: riskychange.Refuse}, message, remedy)
 		return
 	}
 	c.atPos(rule, c.z.pos(rec), message, remedy)

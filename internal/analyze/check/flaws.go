@@ -3,13 +3,13 @@ package check
 import (
 	"slices"
 
-	"geodns/internal/base/mistake"
+	"geodns/internal/base/riskychange"
 	"geodns/internal/dns/zonefile"
 )
 
 // harm is how a finding counts in a change. Every error counts, and so do the few warnings that have a harm.
 type harm struct {
-	refusedFrom mistake.Level
+	refusedFrom riskychange.Level
 	acrossZones bool
 	// owner is the name that has the flaw. It identifies the flaw when lines move.
 	owner string
@@ -40,24 +40,24 @@ func (c *checker) harmAt(rule string, rec recID, h harm, message, remedy string)
 }
 
 // flawOf returns a finding as a flaw whose Text is its ID. ok is false for a harmless finding.
-func (c *checker) flawOf(f *zonefile.Finding) (flaw mistake.Flaw, ok bool) {
+func (c *checker) flawOf(f *zonefile.Finding) (flaw riskychange.Flaw, ok bool) {
 	h, ok := c.harms[findingKey{f.Pos, f.Message}]
 	if !ok && f.Severity != zonefile.Error {
 		return flaw, false
 	}
 	if !ok {
-		h = harm{refusedFrom: mistake.Refuse, owner: text(c.z.apex)}
+		h = harm{refusedFrom: riskychange.Refuse, owner: text(c.z.apex)}
 	}
 	id := h.owner + ": " + f.Message
-	flaw = mistake.Flaw{Summary: mistake.FailsCheck, ID: id, Text: id, AcrossZones: h.acrossZones, RefusedFrom: h.refusedFrom}
+	flaw = riskychange.Flaw{Summary: riskychange.FailsCheck, ID: id, Text: id, AcrossZones: h.acrossZones, RefusedFrom: h.refusedFrom}
 	if f.Severity != zonefile.Error {
-		flaw.Summary = mistake.CheckWarning
+		flaw.Summary = riskychange.CheckWarning
 	}
 	return flaw, true
 }
 
 // flaws returns the findings that make a change risky.
-func (c *checker) flaws() (list []mistake.Flaw) {
+func (c *checker) flaws() (list []riskychange.Flaw) {
 	for i := range c.found {
 		if flaw, ok := c.flawOf(&c.found[i]); ok {
 			list = append(list, flaw)
@@ -67,7 +67,7 @@ func (c *checker) flaws() (list []mistake.Flaw) {
 }
 
 // fileFlaws is like flaws for a zone that was read from a file.
-func (c *checker) fileFlaws() (list []mistake.Flaw) {
+func (c *checker) fileFlaws() (list []riskychange.Flaw) {
 	slices.SortStableFunc(c.found, byPosition)
 	for i := range c.found {
 		f := &c.found[i]
@@ -77,10 +77,10 @@ func (c *checker) fileFlaws() (list []mistake.Flaw) {
 		}
 		flaw.Text = f.String()
 		if f.Severity == zonefile.Error {
-			flaw.RefusedFrom = min(flaw.RefusedFrom, mistake.Refuse)
+			flaw.RefusedFrom = min(flaw.RefusedFrom, riskychange.Refuse)
 			// Beyond maxPerRule, new errors may be missing from the findings.
 			if c.refused || c.counts[f.Rule] == maxPerRule {
-				flaw.RefusedFrom = mistake.Always
+				flaw.RefusedFrom = riskychange.Always
 			}
 		}
 		list = append(list, flaw)

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"geodns/internal/base/mistake"
+	"geodns/internal/base/riskychange"
 )
 
 // Member is an entry of fleet.servers.
@@ -44,7 +44,7 @@ func (c *checker) fleetAddresses(servers []recID) {
 		if len(addrs) == 0 {
 			continue
 		}
-		c.harmAt("ns-fleet", r, harm{refusedFrom: mistake.Never},
+		c.harmAt("ns-fleet", r, harm{refusedFrom: riskychange.Never},
 			"the name server "+host+" has the address "+listAddresses(addrs)+", which is not in fleet.servers, and no name server has "+
 				member.Addr.String()+", the address of "+member.Name,
 			"correct the address; if another server or NAT answers there, use --ignore ns-fleet")

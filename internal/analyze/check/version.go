@@ -3,7 +3,7 @@ package check
 import (
 	"slices"
 
-	"geodns/internal/base/mistake"
+	"geodns/internal/base/riskychange"
 	aliases "geodns/internal/dns/alias"
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/steertxt"
@@ -19,7 +19,7 @@ type ZoneFinder func(name []byte) *zone.Zone
 
 // Names returns the flaws in the records of some names in a compiled zone, which is served among others. The names
 // are in lower-case wire form. Only Signing, Fleet and Policy of the options are used.
-func Names(z *zone.Zone, names []string, others ZoneFinder, o *Options) []mistake.Flaw {
+func Names(z *zone.Zone, names []string, others ZoneFinder, o *Options) []riskychange.Flaw {
 	c := servedChecker(z, o)
 	zs := &zoneSet{zones: map[wire.Domain]*checker{z.Domain(): c}, served: others}
 	for _, name := range names {
@@ -123,7 +123,7 @@ func RecordsAt(z *zone.Zone, name []byte) (list []wire.RR) {
 }
 
 // Entries returns the flaws of checks whose use= names none of the known entries.
-func Entries(p *steer.Program, known map[string]bool) []mistake.Flaw {
+func Entries(p *steer.Program, known map[string]bool) []riskychange.Flaw {
 	c := &checker{o: &Options{}, z: &zoneData{apex: p.Zone().Apex()}, places: sourcepos.In(""), counts: map[string]int{}}
 	c.entries(p, known)
 	return c.flaws()

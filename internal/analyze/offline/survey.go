@@ -8,7 +8,7 @@ import (
 
 	"geodns/internal/analyze/check"
 	"geodns/internal/analyze/review"
-	"geodns/internal/base/mistake"
+	"geodns/internal/base/riskychange"
 	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/config"
@@ -18,8 +18,8 @@ import (
 
 // Survey is what geodns check and geodns test find in a configuration and its files.
 type Survey struct {
-	mistake.Version
-	Policy mistake.Policy
+	riskychange.Version
+	Policy riskychange.Policy
 	// divided has the zones whose records can move between several files, by name.
 	divided map[string]*zone.Zone
 }
@@ -29,7 +29,7 @@ func TakeSurvey(configuration string, cfg *config.Config, tests bool) (Survey, e
 	c := configCheck{config: configuration}
 	report, err := c.run(cfg, check.Options{})
 	s := Survey{Version: report.Version, Policy: cfg.Mistakes()}
-	unloadable := slices.ContainsFunc(s.Flaws, func(f mistake.Flaw) bool { return f.RefusedFrom == mistake.Always })
+	unloadable := slices.ContainsFunc(s.Flaws, func(f riskychange.Flaw) bool { return f.RefusedFrom == riskychange.Always })
 	if err != nil || unloadable {
 		return s, err
 	}
@@ -42,7 +42,7 @@ func TakeSurvey(configuration string, cfg *config.Config, tests bool) (Survey, e
 }
 
 // readDivided reads the zones that have more than one size, of which the first is that of the zone's own file.
-func readDivided(cfg *config.Config, sizes []mistake.Size) (map[string]*zone.Zone, error) {
+func readDivided(cfg *config.Config, sizes []riskychange.Size) (map[string]*zone.Zone, error) {
 	dir := newDir(cfg)
 	own := map[string]string{}
 	var names []string
@@ -67,11 +67,11 @@ func readDivided(cfg *config.Config, sizes []mistake.Size) (map[string]*zone.Zon
 }
 
 // recount drops the losses whose records have only moved to another file of their zone.
-func (s Survey) recount(before Survey, suspected []mistake.Loss) (losses []mistake.Loss) {
+func (s Survey) recount(before Survey, suspected []riskychange.Loss) (losses []riskychange.Loss) {
 	for _, l := range suspected {
 		if was, is := before.divided[l.Zone], s.divided[l.Zone]; was != nil && is != nil {
-			change := zonedir.Recount([]mistake.Loss{l}, publish.CompareFiles(was, is))
-			losses = append(losses, mistake.Decide(change, s.Policy).Losses...)
+			change := zonedir.Recount([]riskychange.Loss{l}, publish.CompareFiles(was, is))
+			losses = append(losses, riskychange.Decide(change, s.Policy).Losses...)
 		} else {
 			losses = append(losses, l)
 		}
@@ -79,7 +79,7 @@ func (s Survey) recount(before Survey, suspected []mistake.Loss) (losses []mista
 	return losses
 }
 
-func failuresOf(cfg *config.Config, table *geo.Table) ([]mistake.Flaw, error) {
+func failuresOf(cfg *config.Config, table *geo.Table) ([]riskychange.Flaw, error) {
 	if names, err := zonedir.NewFinder(cfg.Zones, layoutOf(cfg)).Expectations(); len(names) == 0 {
 		return nil, err
 	}
@@ -93,7 +93,7 @@ func failuresOf(cfg *config.Config, table *geo.Table) ([]mistake.Flaw, error) {
 
 // FailsTest reports whether an expectation fails.
 func (s Survey) FailsTest() bool {
-	return slices.ContainsFunc(s.Flaws, func(f mistake.Flaw) bool { return f.Summary == mistake.FailsTest })
+	return slices.ContainsFunc(s.Flaws, func(f riskychange.Flaw) bool { return f.Summary == riskychange.FailsTest })
 }
 
 // Judge decides about a commit, and returns an error if it is rejected. before may be the zero value.
@@ -101,13 +101,13 @@ func (s Survey) FailsTest() bool {
 // Rejecting a commit costs nothing, so its flaws are judged at least as by risky-changes: refuse. A loss only gets a
 // warning, because it may be intended, and only the server can be forced to accept it.
 func (s Survey) Judge(before Survey) (warnings []string, err error) {
-	gate := mistake.Policy{Level: max(s.Policy.Level, mistake.Refuse)} // without a shrink limit
-	change := mistake.Change{Before: before.Version, After: s.Version}
+	gate := riskychange.Policy{Level: max(s.Policy.Level, riskychange.Refuse)} // without a shrink limit
+	change := riskychange.Change{Before: before.Version, After: s.Version}
 	change.Before.Sizes = zonedir.Guarded(before.Sizes)
-	if verdict := mistake.Decide(change, gate); verdict.Refused {
+	if verdict := riskychange.Decide(change, gate); verdict.Refused {
 		return nil, errors.New(verdict.Flaws[0].Text)
 	}
-	verdict := mistake.Decide(change, s.Policy)
+	verdict := riskychange.Decide(change, s.Policy)
 	for _, loss := range s.recount(before, verdict.Losses) {
 		command := s.Policy.ForceHere()
 		if loss.Zone != "" {

@@ -9,8 +9,8 @@ import (
 	"geodns/internal/analyze/offline"
 	"geodns/internal/analyze/review"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/mistake"
 	"geodns/internal/base/problem"
+	"geodns/internal/base/riskychange"
 	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/dns/zonefile"
@@ -108,15 +108,15 @@ func (r *rehearsal) reloadGeography() (holds []review.Hold) {
 	if r.before.Rankings() == r.after.Rankings() {
 		return nil // the files are the same
 	}
-	measure := func(v *offline.Version) mistake.Version {
+	measure := func(v *offline.Version) riskychange.Version {
 		sizes := geo.Sizes(v.Rankings().Table().Describe())
 		for i := range sizes {
 			sizes[i].Name = v.Relative(sizes[i].Name)
 		}
-		return mistake.Version{Sizes: sizes}
+		return riskychange.Version{Sizes: sizes}
 	}
 	policy := r.after.Config().Mistakes()
-	for _, l := range mistake.Decide(mistake.Change{Before: measure(r.before), After: measure(r.after)}, policy).Losses {
+	for _, l := range riskychange.Decide(riskychange.Change{Before: measure(r.before), After: measure(r.after)}, policy).Losses {
 		if policy.Refuses(l.RefusedFrom) {
 			holds = append(holds, review.Hold{Reason: fmt.Sprintf("%s loses %s", l.Name, l), Command: policy.ForceHere(), EachServer: true})
 		}
@@ -158,7 +158,7 @@ func describeHold(file *zonedir.Result) review.Hold {
 	if i := slices.IndexFunc(file.Findings, func(f zonefile.Finding) bool { return f.Severity == zonefile.Error }); !file.Missing {
 		h.Reason = file.Findings[i].Message
 	}
-	flaws := []string{mistake.FailsCheck, mistake.FailsTest, mistake.CheckWarning}
+	flaws := []string{riskychange.FailsCheck, riskychange.FailsTest, riskychange.CheckWarning}
 	if file.Risk != nil && slices.Contains(flaws, file.Risk.Summary) {
 		h.Reason = "this change " + file.Risk.Harm
 		h.Flawed = true

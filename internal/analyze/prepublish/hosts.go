@@ -3,7 +3,7 @@ package prepublish
 import (
 	"slices"
 
-	"geodns/internal/base/mistake"
+	"geodns/internal/base/riskychange"
 	"geodns/internal/dns/alias"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -15,7 +15,7 @@ import (
 const breaksOtherName = "breaks another name"
 
 // checkHosts returns the aliases and pools whose hosts have no address, if an update has emptied a name.
-func (v *view) checkHosts() []mistake.Flaw {
+func (v *view) checkHosts() []riskychange.Flaw {
 	if !v.scope.Empties || v.hostFlaws(v.version) == nil {
 		return nil
 	}
@@ -23,7 +23,7 @@ func (v *view) checkHosts() []mistake.Flaw {
 }
 
 // hostFlaws takes the candidate from version.
-func (v *view) hostFlaws(version func(apex wire.Domain) *zone.Zone) []mistake.Flaw {
+func (v *view) hostFlaws(version func(apex wire.Domain) *zone.Zone) []riskychange.Flaw {
 	c := v.candidate
 	w := &world.World{Zones: v.others.With(world.Change{Put: []*world.Served{world.Serve(version(c.Zone.Domain()))}})}
 	if c.Program == nil || c.Program.Zone() != c.Zone {
@@ -41,7 +41,7 @@ func (v *view) hostFlaws(version func(apex wire.Domain) *zone.Zone) []mistake.Fl
 }
 
 // aliasFlaws returns the aliases of which no target has an address. One target suffices, because an ALIAS merges them.
-func aliasFlaws(w *world.World, z *zone.Zone) (list []mistake.Flaw) {
+func aliasFlaws(w *world.World, z *zone.Zone) (list []riskychange.Flaw) {
 	mayHaveAddress := func(target wire.Domain) bool { return !w.LacksAddress([]byte(target)) }
 	for _, owner := range alias.Owners(z) {
 		if targets, _ := alias.Targets(z, []byte(owner)); targets != nil && !slices.ContainsFunc(targets, mayHaveAddress) {
@@ -52,7 +52,7 @@ func aliasFlaws(w *world.World, z *zone.Zone) (list []mistake.Flaw) {
 }
 
 // poolFlaws returns the hosts in pool= and cname= that have no address, and get clients all the same. p may be nil.
-func poolFlaws(w *world.World, p *steer.Program) (list []mistake.Flaw) {
+func poolFlaws(w *world.World, p *steer.Program) (list []riskychange.Flaw) {
 	if p == nil {
 		return nil
 	}
@@ -71,8 +71,8 @@ func poolFlaws(w *world.World, p *steer.Program) (list []mistake.Flaw) {
 	return list
 }
 
-func hostFlaw(z *zone.Zone, owner []byte, host string) mistake.Flaw {
+func hostFlaw(z *zone.Zone, owner []byte, host string) riskychange.Flaw {
 	name := wire.NameString(slices.Concat(owner, z.Apex()))
 	text := name + ": " + host + " has no address"
-	return mistake.Flaw{Summary: breaksOtherName, ID: text, Text: text, Broken: name, RefusedFrom: mistake.Strict}
+	return riskychange.Flaw{Summary: breaksOtherName, ID: text, Text: text, Broken: name, RefusedFrom: riskychange.Strict}
 }

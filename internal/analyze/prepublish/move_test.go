@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"geodns/internal/base/mistake"
+	"geodns/internal/base/riskychange"
 	"geodns/internal/change/publish"
 	"geodns/internal/config"
 	"geodns/internal/dns/wire"
@@ -21,7 +21,7 @@ func TestSecondaryMovesToFile(t *testing.T) {
 	for file, detect := range map[string]bool{"example.zone": false, "db.main": true} {
 		cfg := config.Default()
 		cfg.Zones = t.TempDir()
-		cfg.RiskyChanges = mistake.Refuse
+		cfg.RiskyChanges = riskychange.Refuse
 		cfg.DetectZones = detect
 		next := *cfg
 		cfg.Secondary = []config.Secondary{{Zone: "example.", Primaries: []config.Primary{{Addr: netip.MustParseAddrPort("127.0.0.1:1")}}}}

@@ -13,7 +13,7 @@ import (
 	"geodns/internal/analyze/offline"
 	"geodns/internal/analyze/review"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/mistake"
+	"geodns/internal/base/riskychange"
 	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/dns/wire"
@@ -35,7 +35,7 @@ type expectFile struct {
 }
 
 // Flaws implements changeguard.Inspector.
-func (in *Inspector) Flaws(c publish.Candidate, file string, scope changeguard.Scope) []mistake.Flaw {
+func (in *Inspector) Flaws(c publish.Candidate, file string, scope changeguard.Scope) []riskychange.Flaw {
 	v := &view{Inspector: in, candidate: c, scope: scope, others: c.Others()}
 	list := v.checkRecords(v.version)
 	if list != nil { // rare, so most updates need no prepared version
@@ -45,7 +45,7 @@ func (in *Inspector) Flaws(c publish.Candidate, file string, scope changeguard.S
 }
 
 // checkRecords applies the rules of geodns check to the names in scope. It takes the zones from version.
-func (v *view) checkRecords(version func(apex wire.Domain) *zone.Zone) []mistake.Flaw {
+func (v *view) checkRecords(version func(apex wire.Domain) *zone.Zone) []riskychange.Flaw {
 	var o check.Options
 	offline.JudgeBy(v.Settings.Config(), &o)
 	find := v.finder(version)
@@ -66,7 +66,7 @@ func (v *view) checkRecords(version func(apex wire.Domain) *zone.Zone) []mistake
 }
 
 // checkSteering returns the errors in steering records that publishing does not find.
-func (v *view) checkSteering() (list []mistake.Flaw) {
+func (v *view) checkSteering() (list []riskychange.Flaw) {
 	c := v.candidate
 	if v.scope.AllAnswers {
 		if c.Program == nil {
@@ -83,7 +83,7 @@ func (v *view) checkSteering() (list []mistake.Flaw) {
 		for _, p := range v.steered(n.Apex).problems {
 			if !p.Warning {
 				text := p.Error()
-				list = append(list, inOtherZone(mistake.Flaw{Summary: mistake.FailsCheck, ID: text, Text: text}))
+				list = append(list, inOtherZone(riskychange.Flaw{Summary: riskychange.FailsCheck, ID: text, Text: text}))
 			}
 		}
 	}
@@ -91,15 +91,15 @@ func (v *view) checkSteering() (list []mistake.Flaw) {
 }
 
 // inOtherZone marks a flaw that a change to one zone causes in another.
-func inOtherZone(f mistake.Flaw) mistake.Flaw {
+func inOtherZone(f riskychange.Flaw) riskychange.Flaw {
 	f.AcrossZones = true
-	f.RefusedFrom = mistake.Strict
+	f.RefusedFrom = riskychange.Strict
 	return f
 }
 
 // test returns the failures among the expectations in scope.
-func (v *view) test(file string) (list []mistake.Flaw) {
-	run := func(suite review.Suite) []mistake.Flaw {
+func (v *view) test(file string) (list []riskychange.Flaw) {
+	run := func(suite review.Suite) []riskychange.Flaw {
 		m := v.model()
 		defer m.Release()
 		return suite.Flaws(m, &v.cells)

@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"geodns/internal/base/mistake"
+	"geodns/internal/base/riskychange"
 	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/config"
@@ -78,7 +78,7 @@ func serveZone(t *testing.T, records, expect string, refuse bool) *rig {
 	cfg.Zones = t.TempDir()
 	cfg.Geo.Databases = []string{smallDatabase(t)}
 	if refuse {
-		cfg.RiskyChanges = mistake.Refuse
+		cfg.RiskyChanges = riskychange.Refuse
 	}
 	text := "$TTL 60\n@ SOA ns h 1 3600 600 604800 60\n@ NS ns\nns A 192.0.2.53\n" + records + "\n"
 	must(t, os.WriteFile(filepath.Join(cfg.Zones, "example.zone"), []byte(text), 0o600),

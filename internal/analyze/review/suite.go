@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"geodns/internal/analyze/forecast"
-	"geodns/internal/base/mistake"
+	"geodns/internal/base/riskychange"
 	"geodns/internal/dns/wire"
 )
 
@@ -33,7 +33,7 @@ func (s Suite) Select(wanted func(name string) bool) (Suite, bool) {
 }
 
 // Flaws returns the lines that m fails. m must apply query-allow.
-func (s Suite) Flaws(m *forecast.Model, cells *Cells) []mistake.Flaw {
+func (s Suite) Flaws(m *forecast.Model, cells *Cells) []riskychange.Flaw {
 	var results []Result
 	cells.current.Use(m, func(crowds *forecast.Crowds) {
 		results, _ = (&Tester{m: m, crowds: crowds, cells: cells}).run(s) // only a server can cause an error
@@ -41,20 +41,20 @@ func (s Suite) Flaws(m *forecast.Model, cells *Cells) []mistake.Flaw {
 	return Flaws(results)
 }
 
-// Flaws returns the failed results, for mistake.Decide.
-func Flaws(results []Result) (list []mistake.Flaw) {
+// Flaws returns the failed results, for riskychange.Decide.
+func Flaws(results []Result) (list []riskychange.Flaw) {
 	for i := range results {
 		r := &results[i]
 		if r.Status != Failed {
 			continue
 		}
-		flaw := mistake.Flaw{
-			Summary: mistake.FailsTest, ID: r.File + ": " + r.Text, RefusedFrom: mistake.Refuse,
+		flaw := riskychange.Flaw{
+			Summary: riskychange.FailsTest, ID: r.File + ": " + r.Text, RefusedFrom: riskychange.Refuse,
 			Text: fmt.Sprintf("%s:%d: failed: %s: %s", r.File, r.Line, r.Text, r.Why),
 		}
 		if r.Outdated {
-			flaw.RefusedFrom = mistake.Never // release 1.3.0 accepted it
-			flaw.ID += " (outdated)"         // so that a change that really breaks the line adds a flaw
+			flaw.RefusedFrom = riskychange.Never // release 1.3.0 accepted it
+			flaw.ID += " (outdated)"             // so that a change that really breaks the line adds a flaw
 		}
 		list = append(list, flaw)
 	}

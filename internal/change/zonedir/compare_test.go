@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"geodns/internal/base/mistake"
+	"geodns/internal/base/riskychange"
 	"geodns/internal/dns/wire"
 )
 
@@ -14,7 +14,7 @@ func TestShrinkLimit(t *testing.T) {
 	f := newFolder(t)
 	const more = 3 // records that text adds besides the addresses
 	f.write("a.test.zone", text(1, 20-more))
-	f.write("small.test.zone", text(1, mistake.ShrinkFrom-1-more))
+	f.write("small.test.zone", text(1, riskychange.ShrinkFrom-1-more))
 	f.changed("a.test.zone a.test. 1", "small.test.zone small.test. 1")
 	f.write("a.test.zone", text(2, 10-more)) // half of the records
 	f.write("small.test.zone", text(2, 0))
@@ -160,7 +160,7 @@ func TestZonesMissing(t *testing.T) {
 func TestEmptiedInclude(t *testing.T) {
 	f := newFolder(t)
 	f.write("a.test.zone", text(1, 20)+"$INCLUDE map.inc\n")
-	for level, want := range map[mistake.Level]string{mistake.Refuse: "removes 10 of 10", mistake.Strict: "would remove 10 of 10"} {
+	for level, want := range map[riskychange.Level]string{riskychange.Refuse: "removes 10 of 10", riskychange.Strict: "would remove 10 of 10"} {
 		f.dir.RiskyChanges = level
 		var results []Result
 		for _, included := range []string{"$GENERATE 1-10 office$ 60 A 192.0.2.$\n", ""} {
@@ -171,7 +171,7 @@ func TestEmptiedInclude(t *testing.T) {
 			}
 		}
 		r := &results[0]
-		if len(r.Findings) != 1 || !strings.Contains(r.Findings[0].Message, want) || r.Kept != (level == mistake.Strict) {
+		if len(r.Findings) != 1 || !strings.Contains(r.Findings[0].Message, want) || r.Kept != (level == riskychange.Strict) {
 			t.Errorf("at level %d: got %v (kept: %t), want a finding with %q", level, r.Findings, r.Kept, want)
 		}
 	}
@@ -179,7 +179,7 @@ func TestEmptiedInclude(t *testing.T) {
 
 func TestSmallIncludeMayBeEmptied(t *testing.T) {
 	f := newFolder(t)
-	f.dir.RiskyChanges = mistake.Strict
+	f.dir.RiskyChanges = riskychange.Strict
 	f.write("a.test.zone", text(1, 20)+"$INCLUDE acme.inc\n")
 	for _, included := range []string{"_acme-challenge 60 TXT token\n", ""} {
 		f.write("acme.inc", included)

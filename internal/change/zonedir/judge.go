@@ -4,8 +4,8 @@ import (
 	"errors"
 	"slices"
 
-	"geodns/internal/base/mistake"
 	"geodns/internal/base/problem"
+	"geodns/internal/base/riskychange"
 	"geodns/internal/change/publish"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/steer"
@@ -107,7 +107,7 @@ func (r *Result) Warn(rule, message, remedy string) {
 func (r *Result) RiskIneffective(w problem.Workflow) {
 	if r.Served != nil && len(r.Ineffective) > 0 {
 		r.Risk = &publish.RiskError{
-			Harm: mistake.FailsCheck + ": " + r.Ineffective[0].Message, Summary: mistake.FailsCheck, Remedy: publish.FileRemedy(w, r.Apex),
+			Harm: riskychange.FailsCheck + ": " + r.Ineffective[0].Message, Summary: riskychange.FailsCheck, Remedy: publish.FileRemedy(w, r.Apex),
 		}
 	}
 }

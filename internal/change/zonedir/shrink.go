@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"geodns/internal/base/humanize"
-	"geodns/internal/base/mistake"
+	"geodns/internal/base/riskychange"
 	"geodns/internal/change/publish"
 )
 
@@ -53,12 +53,12 @@ func (s *scan) compare(f *file, r *reading) {
 
 // JudgeSize compares a file with the accepted one, which had at most the given sizes (see zonefile.Stats). It also
 // returns the names that lose records, if it knows them.
-func (d *Dir) JudgeSize(r *Result, records int, included map[string]int) (verdict mistake.Verdict, names []string) {
+func (d *Dir) JudgeSize(r *Result, records int, included map[string]int) (verdict riskychange.Verdict, names []string) {
 	zone := r.Apex.String()
-	var c mistake.Change
+	var c riskychange.Change
 	c.Before.Sizes = Guarded(Sizes(zone, r.File, max(records, r.Replaces), included))
 	c.After.Sizes = Sizes(zone, r.File, r.Stats.Records, r.Stats.Included)
-	verdict = mistake.Decide(c, d.policy())
+	verdict = riskychange.Decide(c, d.policy())
 	if len(verdict.Losses) == 0 || d.CompareWithAccepted == nil {
 		return verdict, nil
 	}
@@ -67,11 +67,11 @@ func (d *Dir) JudgeSize(r *Result, records int, included map[string]int) (verdic
 		loss.Had = records // without the records, an include's size proves no loss
 	}
 	loss.Had = max(loss.Had, r.Replaces)
-	return mistake.Decide(Recount(verdict.Losses, loss), d.policy()), loss.Names
+	return riskychange.Decide(Recount(verdict.Losses, loss), d.policy()), loss.Names
 }
 
 // Recount returns the change that remains of a zone's suspected losses, once its records have been compared.
-func Recount(suspected []mistake.Loss, actual publish.FileLoss) (c mistake.Change) {
+func Recount(suspected []riskychange.Loss, actual publish.FileLoss) (c riskychange.Change) {
 	for _, l := range suspected {
 		before, after := l.Size, l.Size
 		if isIncluded(l.Size) {
@@ -87,25 +87,27 @@ func Recount(suspected []mistake.Loss, actual publish.FileLoss) (c mistake.Chang
 	return c
 }
 
-func (d *Dir) policy() mistake.Policy {
-	return mistake.Policy{Level: d.RiskyChanges, ShrinkLimit: d.ShrinkLimit}
+func (d *Dir) policy() riskychange.Policy {
+	return riskychange.Policy{Level: d.RiskyChanges, ShrinkLimit: d.ShrinkLimit}
 }
 
 const recordsUnit = "records"
 
 // Sizes returns what the shrink limit measures in a zone file. records and included come from zonefile.Stats.
-func Sizes(zone, file string, records int, included map[string]int) []mistake.Size {
-	list := []mistake.Size{{Zone: zone, Name: file, Unit: recordsUnit, Count: records, RefusedFrom: mistake.Always}}
+func Sizes(zone, file string, records int, included map[string]int) []riskychange.Size {
+	list := []riskychange.Size{{Zone: zone, Name: file, Unit: recordsUnit, Count: records, RefusedFrom: riskychange.Always}}
 	for _, name := range slices.Sorted(maps.Keys(included)) {
-		list = append(list, mistake.Size{Zone: zone, Name: name, Unit: recordsUnit, Count: included[name], RefusedFrom: mistake.Strict})
+		list = append(list, riskychange.Size{Zone: zone, Name: name, Unit: recordsUnit, Count: included[name], RefusedFrom: riskychange.Strict})
 	}
 	return list
 }
 
-func isIncluded(s mistake.Size) bool { return s.Unit == recordsUnit && s.RefusedFrom == mistake.Strict }
+func isIncluded(s riskychange.Size) bool {
+	return s.Unit == recordsUnit && s.RefusedFrom == riskychange.Strict
+}
 
 // Guarded returns the sizes of an old version without those of small included files. Programs routinely empty
 // such a file, as after an ACME challenge.
-func Guarded(sizes []mistake.Size) []mistake.Size {
-	return slices.DeleteFunc(slices.Clone(sizes), func(s mistake.Size) bool { return isIncluded(s) && s.Count < mistake.ShrinkFrom })
+func Guarded(sizes []riskychange.Size) []riskychange.Size {
+	return slices.DeleteFunc(slices.Clone(sizes), func(s riskychange.Size) bool { return isIncluded(s) && s.Count < riskychange.ShrinkFrom })
 }

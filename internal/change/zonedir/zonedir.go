@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"geodns/internal/base/due"
-	"geodns/internal/base/mistake"
 	"geodns/internal/base/osfile"
+	"geodns/internal/base/riskychange"
 	"geodns/internal/change/publish"
 	"geodns/internal/config"
 	"geodns/internal/dns/wire"
@@ -44,11 +44,11 @@ const (
 // Reads and Stale.
 type Dir struct {
 	// ShrinkLimit is the maximum percentage of records that a new version may remove from a zone
-	// with at least mistake.ShrinkFrom records. It also limits the percentage of zones removed at once.
+	// with at least riskychange.ShrinkFrom records. It also limits the percentage of zones removed at once.
 	// Zero disables the limit. It may be changed between scans.
 	ShrinkLimit int
 	// RiskyChanges decides whether an included file beyond ShrinkLimit is refused. It may be changed between scans.
-	RiskyChanges mistake.Level
+	RiskyChanges riskychange.Level
 	// KeepZones means that removing any zone requires Force. It may be changed between scans.
 	KeepZones bool
 	// KeepMissing means that the previous run kept zones because too many files were missing. If it is
@@ -108,16 +108,16 @@ type Dir struct {
 
 // file is the tracked state of one zone file.
 type file struct {
-	stamps      []stamp        // metadata of the file and its includes; nil forces a read
-	apex        wire.Domain    // the zone assigned to this file, or ""
-	records     int            // records in the accepted version
-	included    map[string]int // zonefile.Stats.Included of the accepted version
-	measured    bool           // included is known
-	policy      mistake.Policy // the settings with which its size was last judged
-	names       int            // names in the accepted version, or 0 if unknown
-	reported    verdict        // the last outcome reported
-	loaded      bool           // a valid version has been loaded
-	nameDiffers bool           // the file is not named after its zone
+	stamps      []stamp            // metadata of the file and its includes; nil forces a read
+	apex        wire.Domain        // the zone assigned to this file, or ""
+	records     int                // records in the accepted version
+	included    map[string]int     // zonefile.Stats.Included of the accepted version
+	measured    bool               // included is known
+	policy      riskychange.Policy // the settings with which its size was last judged
+	names       int                // names in the accepted version, or 0 if unknown
+	reported    verdict            // the last outcome reported
+	loaded      bool               // a valid version has been loaded
+	nameDiffers bool               // the file is not named after its zone
 }
 
 // verdict identifies the outcome of a read, so that it is reported only once.

@@ -1,4 +1,4 @@
-// Package changeguard submits the changes of a running server to mistake.Decide, and owns the warnings about them.
+// Package changeguard submits the changes of a running server to riskychange.Decide, and owns the warnings about them.
 //
 // A change is compared with the version that it replaces, so an old flaw blocks nothing. Nothing is stored:
 // a file's verdict depends only on the files, the configuration, the zone's last version and the active choices.
@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"geodns/internal/base/humanize"
-	"geodns/internal/base/mistake"
+	"geodns/internal/base/riskychange"
 	"geodns/internal/change/publish"
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
@@ -23,7 +23,7 @@ import (
 // Inspector finds flaws. prepublish.Inspector implements it.
 type Inspector interface {
 	// Flaws is given the name of the zone's file, if it is being read.
-	Flaws(c publish.Candidate, file string, s Scope) []mistake.Flaw
+	Flaws(c publish.Candidate, file string, s Scope) []riskychange.Flaw
 }
 
 // Judge reviews changes. It is safe for concurrent use.
@@ -88,19 +88,19 @@ func (j *Judge) Review(p *publish.Proposal) (served func(), err error) {
 		c.After.Sizes = records(size)
 	}
 	policy := j.Settings.Config().Mistakes()
-	verdict := mistake.Decide(c, policy)
+	verdict := riskychange.Decide(c, policy)
 	// Below the strict level, only a flaw in the direct scope refuses a change. That takes a second inspection, so it
 	// is looked for only after a refusal.
 	refusedForFlaws := verdict.Refused && len(verdict.Flaws) > 0
-	if refusedForFlaws && !policy.Refuses(mistake.Strict) {
+	if refusedForFlaws && !policy.Refuses(riskychange.Strict) {
 		j.spareIndirect(p, t.directScope(p, names), c.After.Flaws)
-		verdict = mistake.Decide(c, policy)
+		verdict = riskychange.Decide(c, policy)
 	}
 	var harms []*harm
 	switch closing := j.rollbackHarm(p); {
 	case closing != nil:
 		harms = append(harms, closing)
-		verdict.Refused = verdict.Refused || policy.Refuses(mistake.Refuse)
+		verdict.Refused = verdict.Refused || policy.Refuses(riskychange.Refuse)
 	case len(verdict.Losses) > 0:
 		harms = append(harms, j.lossHarm(p, t, verdict.Losses[0]))
 	case len(verdict.Flaws) > 0:
@@ -127,12 +127,12 @@ func (j *Judge) Review(p *publish.Proposal) (served func(), err error) {
 }
 
 // records returns the size of a served zone. zonedir also judges the size of a file, which updates don't change.
-func records(count int) []mistake.Size {
-	return []mistake.Size{{Unit: "records", Count: count, RefusedFrom: mistake.Refuse}}
+func records(count int) []riskychange.Size {
+	return []riskychange.Size{{Unit: "records", Count: count, RefusedFrom: riskychange.Refuse}}
 }
 
 // lossHarm describes a loss, together with that of the other updates in the window.
-func (j *Judge) lossHarm(p *publish.Proposal, t *tally, loss mistake.Loss) *harm {
+func (j *Judge) lossHarm(p *publish.Proposal, t *tally, loss riskychange.Loss) *harm {
 	before := p.Before.Zone.Serial()
 	current := int(t.size.Load())
 	top := t.highest(before)
@@ -157,11 +157,11 @@ func (j *Judge) smallerThan(records int) func(*world.Served) bool {
 }
 
 // inspect returns a change with the flaws of both versions.
-func (j *Judge) inspect(p *publish.Proposal, scope Scope) (c mistake.Change) {
+func (j *Judge) inspect(p *publish.Proposal, scope Scope) (c riskychange.Change) {
 	file := fileOf(p)
 	c.NewExpectations = p.Kind == publish.KindFile // they often come with a file, and the old ones are not stored
 	c.After.Flaws = j.inspector.Flaws(p.After, file, scope)
-	c.After.Flaws = slices.DeleteFunc(c.After.Flaws, func(f mistake.Flaw) bool { return j.awaitsTarget(p, f) })
+	c.After.Flaws = slices.DeleteFunc(c.After.Flaws, func(f riskychange.Flaw) bool { return j.awaitsTarget(p, f) })
 	if len(c.After.Flaws) > 0 { // otherwise the old flaws decide nothing
 		c.Before.Flaws = j.inspector.Flaws(p.Before, file, scope)
 	}
@@ -177,20 +177,20 @@ func fileOf(p *publish.Proposal) string {
 }
 
 // spareIndirect marks the flaws outside the direct scope as refused only from Strict, because release 1.1.0 accepted them.
-func (j *Judge) spareIndirect(p *publish.Proposal, direct Scope, flaws []mistake.Flaw) {
+func (j *Judge) spareIndirect(p *publish.Proposal, direct Scope, flaws []riskychange.Flaw) {
 	isDirect := map[string]bool{}
 	for _, f := range j.inspector.Flaws(p.After, fileOf(p), direct) {
 		isDirect[f.ID] = true
 	}
 	for i := range flaws {
 		if f := &flaws[i]; !isDirect[f.ID] {
-			f.RefusedFrom = max(f.RefusedFrom, mistake.Strict)
+			f.RefusedFrom = max(f.RefusedFrom, riskychange.Strict)
 		}
 	}
 }
 
 // flawHarm describes the flaws that a change adds.
-func (j *Judge) flawHarm(p *publish.Proposal, scope Scope, flaws []mistake.Flaw) *harm {
+func (j *Judge) flawHarm(p *publish.Proposal, scope Scope, flaws []riskychange.Flaw) *harm {
 	first := flaws[0]
 	h := &harm{id: first.ID, summary: first.Summary, good: p.Before.Zone.Serial()}
 	h.text = first.Summary + ": " + humanize.Clip(first.Text, maxQuoted, "...")
@@ -208,7 +208,7 @@ func (j *Judge) flawHarm(p *publish.Proposal, scope Scope, flaws []mistake.Flaw)
 			return false
 		}
 		now := j.inspector.Flaws(j.Publisher.Candidate(s.Zone), "", scope)
-		return slices.ContainsFunc(now, func(f mistake.Flaw) bool { return added[f.ID] })
+		return slices.ContainsFunc(now, func(f riskychange.Flaw) bool { return added[f.ID] })
 	}
 	return h
 }

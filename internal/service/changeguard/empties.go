@@ -3,7 +3,7 @@ package changeguard
 import (
 	"slices"
 
-	"geodns/internal/base/mistake"
+	"geodns/internal/base/riskychange"
 	"geodns/internal/change/publish"
 	"geodns/internal/steer/world"
 )
@@ -24,7 +24,7 @@ func empties(p *publish.Proposal, s Scope) bool {
 
 // awaitsTarget reports whether a flaw is the missing target of an ALIAS that an update may yet add. Programs send
 // their records in any order, and machines register after the file is written.
-func (j *Judge) awaitsTarget(p *publish.Proposal, f mistake.Flaw) bool {
+func (j *Judge) awaitsTarget(p *publish.Proposal, f riskychange.Flaw) bool {
 	if f.MissingTarget == "" {
 		return false
 	}

@@ -5,7 +5,7 @@ import (
 
 	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/base/mistake"
+	"geodns/internal/base/riskychange"
 	"geodns/internal/change/publish"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -126,8 +126,8 @@ func listNeededZones(list []moves.Move) (apexes []wire.Domain) {
 }
 
 // refusesMove reports whether a policy refuses the worst of some moves.
-func refusesMove(policy mistake.Policy, list []moves.Move) bool {
-	return len(list) > 0 && list[0].Kind != moves.OnlyStandbyKept && policy.Refuses(mistake.Strict)
+func refusesMove(policy riskychange.Policy, list []moves.Move) bool {
+	return len(list) > 0 && list[0].Kind != moves.OnlyStandbyKept && policy.Refuses(riskychange.Strict)
 }
 
 // moveHarm describes some moves. good is as in harm.

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"geodns/internal/base/mistake"
+	"geodns/internal/base/riskychange"
 	"geodns/internal/change/publish"
 	"geodns/internal/dns/acme"
 	"geodns/internal/dns/alias"
@@ -181,7 +181,7 @@ func (t *tally) highest(serial uint32) peak {
 func (t *tally) baseline(size int) int {
 	// Records that were added within the window may be temporary, so removing them again is no loss.
 	had := t.oldestSize()
-	if had < mistake.ShrinkFrom { // the zone was too small to be protected, and has been filled since
+	if had < riskychange.ShrinkFrom { // the zone was too small to be protected, and has been filled since
 		had = t.highest(0).size
 	}
 	if size < had { // older records are removed too, so the added ones count after all

@@ -11,8 +11,8 @@ import (
 
 	"geodns/internal/base/lists"
 	"geodns/internal/base/lowpriority"
-	"geodns/internal/base/mistake"
 	"geodns/internal/base/problem"
+	"geodns/internal/base/riskychange"
 	"geodns/internal/config"
 	"geodns/internal/geo"
 	"geodns/internal/geo/builtin"
@@ -73,7 +73,7 @@ func (g *Data) Rankings() *steer.Rankings {
 }
 
 // reload reads changed files. On error, the previous table stays in use.
-func (g *Data) reload(p mistake.Policy) (t *geo.Table, changed bool) {
+func (g *Data) reload(p riskychange.Policy) (t *geo.Table, changed bool) {
 	t, changed, err := g.ReloadWithin(p)
 	if !changed { // otherwise logSources reports them
 		g.logWarnings(g.Losses(time.Now()))
@@ -147,7 +147,7 @@ func (g *Data) Follow(ctx context.Context, changed func()) {
 func (g *Data) Update(r *steer.Rankings, force bool) {
 	policy := g.Config().Mistakes()
 	if force {
-		policy = mistake.Policy{}
+		policy = riskychange.Policy{}
 	}
 	var t *geo.Table
 	var changed bool

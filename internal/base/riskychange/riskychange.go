@@ -1,9 +1,9 @@
-// Package mistake decides whether a change looks like a mistake, and whether it is refused.
+// Package riskychange decides whether a change looks like a mistake, and whether it is refused.
 //
 // The running server, geodns check and geodns pull measure the versions that they have, and all ask Decide.
 //
 // Invariant: Decide is pure. It reads no file, zone or clock, so every server reaches the same verdict.
-package mistake
+package riskychange
 
 import (
 	"cmp"
