@@ -16,7 +16,7 @@ import (
 	"geodns/internal/base/humanize"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
-	"geodns/internal/tools/clone"
+	"geodns/internal/tools/gitsecrets"
 )
 
 type checkFlags struct {
@@ -154,7 +154,7 @@ func (f *checkFlags) checkPaths(cmd *cobra.Command, paths []string, o check.Opti
 // not findings, so --strict still passes.
 func (f *checkFlags) checkConfig(cmd *cobra.Command, source offline.Source, o check.Options) (check.Report, error) {
 	report, err := source.Check(o)
-	warnings, keyErr := clone.CheckIndex(filepath.Dir(source.Path))
+	warnings, keyErr := gitsecrets.CheckIndex(filepath.Dir(source.Path))
 	if f.warnings {
 		warnOfEach(cmd, warnings)
 	}

@@ -11,7 +11,7 @@ import (
 	"geodns/internal/base/fleetkey"
 	"geodns/internal/base/sealed"
 	"geodns/internal/config"
-	"geodns/internal/tools/clone"
+	"geodns/internal/tools/gitsecrets"
 	"geodns/internal/tools/seal"
 )
 
@@ -115,8 +115,8 @@ func (j Job) listServers(without []string) (servers []*server, err error) {
 
 // checkPushed returns an error unless the git server has the clone's list of servers, recipients and sealed files.
 func checkPushed() error {
-	changed, err := clone.Git(".", "status", "--porcelain", "--untracked-files=all", "--", configFile, fleetkey.RecipientsFile, "*"+sealed.Suffix)
-	unpushed, unlisted := clone.Git(".", "rev-list", "-1", "HEAD", "--not", "--remotes")
+	changed, err := gitsecrets.Git(".", "status", "--porcelain", "--untracked-files=all", "--", configFile, fleetkey.RecipientsFile, "*"+sealed.Suffix)
+	unpushed, unlisted := gitsecrets.Git(".", "rev-list", "-1", "HEAD", "--not", "--remotes")
 	if err = cmp.Or(err, unlisted); err != nil {
 		return fmt.Errorf("cannot read the clone (%w); %s", err, stepRemedy)
 	}
@@ -147,7 +147,7 @@ func inspectServers(ctx context.Context, k seal.Keyring, servers []*server) erro
 
 // pullOnServers gives each server the files that are sealed for the new key.
 func pullOnServers(ctx context.Context, servers []*server) error {
-	own, err := clone.Git(".", "rev-parse", "HEAD")
+	own, err := gitsecrets.Git(".", "rev-parse", "HEAD")
 	if err != nil {
 		return err
 	}

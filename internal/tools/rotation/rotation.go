@@ -17,7 +17,7 @@ import (
 	"geodns/internal/base/fleetkey"
 	"geodns/internal/base/sealed"
 	"geodns/internal/config"
-	"geodns/internal/tools/clone"
+	"geodns/internal/tools/gitsecrets"
 	"geodns/internal/tools/seal"
 )
 
@@ -133,13 +133,13 @@ func addKey(k seal.Keyring) (seal.Keyring, error) {
 	if len(k.Keys) == config.MaxFleetKeys {
 		return k, fmt.Errorf("fleet.key has %d keys, which is the limit; remove the last one, here and on all servers", len(k.Keys))
 	}
-	if clone.Contains(".") {
-		// Unlike the patterns of clone.Protect, these reach the clones of colleagues.
-		restore, err := clone.AddPatterns(".gitignore", append(clone.CopyPatterns(), fleetkey.KeyFile))
+	if gitsecrets.Contains(".") {
+		// Unlike the patterns of gitsecrets.Protect, these reach the clones of colleagues.
+		restore, err := gitsecrets.AddPatterns(".gitignore", append(gitsecrets.CopyPatterns(), fleetkey.KeyFile))
 		if err != nil {
 			return k, fmt.Errorf("cannot update .gitignore: %w", err)
 		}
-		if ignored, _ := clone.Git(".", "check-ignore", fleetkey.KeyFile); ignored == "" {
+		if ignored, _ := gitsecrets.Git(".", "check-ignore", fleetkey.KeyFile); ignored == "" {
 			return k, errors.Join(errors.New("git does not ignore fleet.key, and would publish the new key; "+
 				"run git rm --cached fleet.key, or remove the exception for it from .gitignore"), restore())
 		}

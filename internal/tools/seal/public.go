@@ -11,7 +11,7 @@ import (
 	"geodns/internal/base/fleetkey"
 	"geodns/internal/base/lists"
 	"geodns/internal/base/sealed"
-	"geodns/internal/tools/clone"
+	"geodns/internal/tools/gitsecrets"
 )
 
 // Publication is the result of Publish.
@@ -49,7 +49,7 @@ func Publish() (Publication, error) {
 // PublishFor is like Publish for any keys. It opens the sealed files with openers.
 func PublishFor(keys, openers [][]byte) (Publication, error) {
 	p := Publication{DeployKeys: lists.Map(keys, fleetkey.DeployLine)}
-	clone.Protect(".") // the copies of a key can only be found while it is among the recipients
+	gitsecrets.Protect(".") // the copies of a key can only be found while it is among the recipients
 	err := filepath.WalkDir(".", func(path string, entry fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
@@ -66,7 +66,7 @@ func PublishFor(keys, openers [][]byte) (Publication, error) {
 	}
 	// This comes last, so that a run after a failure still sees which key has left.
 	err = replace(fleetkey.RecipientsFile, []byte(fleetkey.Recipients(keys...)))
-	p.Warnings = clone.Protect(".")
+	p.Warnings = gitsecrets.Protect(".")
 	return p, err
 }
 

@@ -16,7 +16,7 @@ import (
 	"geodns/internal/base/fleetkey"
 	"geodns/internal/base/osfile"
 	"geodns/internal/base/sealed"
-	"geodns/internal/tools/clone"
+	"geodns/internal/tools/gitsecrets"
 )
 
 // maxSecret keeps a sealed file below the size that a server reads.
@@ -46,7 +46,7 @@ func File(path string) (written string, warnings []string, err error) {
 	if err := write(written, secret, to); err != nil {
 		return "", nil, err
 	}
-	warnings = clone.Protect(top)
+	warnings = gitsecrets.Protect(top)
 	if ignored, known := gitIgnores(path); known && !ignored {
 		warnings = append(warnings, "git does not ignore the plain file "+path+"; delete it, or add it to .gitignore")
 	}

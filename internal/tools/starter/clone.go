@@ -14,7 +14,7 @@ import (
 	"geodns/internal/base/atomicfile"
 	"geodns/internal/base/fleetkey"
 	"geodns/internal/config"
-	"geodns/internal/tools/clone"
+	"geodns/internal/tools/gitsecrets"
 )
 
 // TakesOver reports whether the servers are at enough sites for automatic takeover.
@@ -67,7 +67,7 @@ func (s *Setup) WriteClone() (deployKey string, err error) {
 // checkClone requires Dir to be the top of a work tree, because the servers clone the repository as /etc/geodns.
 func (s *Setup) checkClone() error {
 	const remedy = "clone your repository, and run the command at the top of that clone"
-	out, err := clone.Git(s.Dir, "rev-parse", "--is-inside-work-tree", "--show-prefix")
+	out, err := gitsecrets.Git(s.Dir, "rev-parse", "--is-inside-work-tree", "--show-prefix")
 	switch {
 	case errors.Is(err, exec.ErrNotFound):
 		return errors.New("git is not installed; install it, and " + remedy)
@@ -82,12 +82,12 @@ func (s *Setup) checkClone() error {
 // checkIgnored asks git, because the operator's own patterns override those that ignore has added.
 func (s *Setup) checkIgnored() error {
 	// check-ignore also fails if it ignores none of the files.
-	if out, _ := clone.Git(s.Dir, "check-ignore", "fleet.key"); out == "" {
+	if out, _ := gitsecrets.Git(s.Dir, "check-ignore", "fleet.key"); out == "" {
 		return errors.New("git would not ignore fleet.key, so nothing was written; " +
 			"remove the exception for it from .gitignore, or run git rm --cached fleet.key if git tracks it")
 	}
 	zone := "zones/" + s.Zone
-	hidden, _ := clone.Git(s.Dir, "check-ignore", "geodns.yaml", fleetkey.RecipientsFile, zone+".zone", zone+".expect", "chat.secret.age", "deploy.key.age")
+	hidden, _ := gitsecrets.Git(s.Dir, "check-ignore", "geodns.yaml", fleetkey.RecipientsFile, zone+".zone", zone+".expect", "chat.secret.age", "deploy.key.age")
 	if hidden != "" {
 		name := strings.Fields(hidden)[0]
 		return fmt.Errorf("git would ignore %s, which the servers need, so nothing was written; "+
@@ -102,7 +102,7 @@ var needsNoQuotes = regexp.MustCompile(`^[\w/][\w/.:@~%+-]*$`)
 // Remote returns the address of the clone's origin without credentials, or "" if none can be shown.
 // ssh reports whether git reaches the address through SSH, which a deploy key requires.
 func (s *Setup) Remote() (address string, ssh bool) {
-	address, _ = clone.Git(s.Dir, "remote", "get-url", "origin") // a clone may lack it
+	address, _ = gitsecrets.Git(s.Dir, "remote", "get-url", "origin") // a clone may lack it
 	if strings.Contains(address, "://") {
 		u, err := url.Parse(address)
 		if err != nil || strings.Contains(u.Path+u.RawQuery+u.Fragment, "@") { // a password may have such characters
@@ -128,4 +128,4 @@ func (s *Setup) Remote() (address string, ssh bool) {
 }
 
 // InClone reports whether Dir is in a git work tree.
-func (s *Setup) InClone() bool { return clone.Contains(s.Dir) }
+func (s *Setup) InClone() bool { return gitsecrets.Contains(s.Dir) }

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"geodns/internal/tools/clone"
+	"geodns/internal/tools/gitsecrets"
 )
 
 // Ignore adds the patterns of keys and state that .gitignore lacks. Only a fleet gets a new file.
@@ -23,7 +23,7 @@ func (s *Setup) ignore() (restore func() error, err error) {
 	path := filepath.Join(s.Dir, ".gitignore")
 	patterns := []string{"*.key", "*.private", "*.secret", "key.pem", "etcd.pem"} // each server has its own etcd.pem
 	if s.Git {
-		patterns = append(patterns, clone.CopyPatterns()...)
+		patterns = append(patterns, gitsecrets.CopyPatterns()...)
 		patterns = append(patterns, "!*.age") // a global pattern such as *.secret* would hide sealed files
 	} else if !s.System {
 		patterns = append(patterns, "/state/", "/control.sock")
@@ -31,7 +31,7 @@ func (s *Setup) ignore() (restore func() error, err error) {
 	if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) && len(s.Servers) == 0 {
 		return restore, nil
 	}
-	restore, err = clone.AddPatterns(path, patterns)
+	restore, err = gitsecrets.AddPatterns(path, patterns)
 	if err != nil && s.Git {
 		return nil, fmt.Errorf("cannot update %s: %w; nothing was written, because git would not ignore fleet.key", path, err)
 	}

@@ -1,8 +1,8 @@
-// Package clone owns what keeps secrets out of git in an operator's clone: the ignored patterns, and the search for
+// Package gitsecrets owns what keeps secrets out of git in an operator's clone: the ignored patterns, and the search for
 // copies of the fleet's key.
 //
 // Invariant: it never changes git's index or history.
-package clone
+package gitsecrets
 
 import (
 	"cmp"
