@@ -19,7 +19,7 @@ import (
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/geo"
 	"geodns/internal/service/geography"
-	"geodns/internal/tools/learn"
+	"geodns/internal/tools/latencymap"
 )
 
 type mapLearn struct {
@@ -94,13 +94,13 @@ func siteLogs(args []string) (map[string][]string, error) {
 	return logs, nil
 }
 
-func (x *mapLearn) today(stderr io.Writer, sites []string) (*learn.Today, error) {
+func (x *mapLearn) today(stderr io.Writer, sites []string) (*latencymap.Today, error) {
 	if x.config == "" && (x.within != "" || x.name != "" || x.noSecrets) {
 		return nil, usagef("--within, --name and --no-secrets require --config")
 	}
 	if x.config == "" {
 		table, err := geo.Load(geography.Options(config.Default()))
-		return &learn.Today{Table: table}, err
+		return &latencymap.Today{Table: table}, err
 	}
 	var name []byte
 	if x.name != "" {
@@ -115,7 +115,7 @@ func (x *mapLearn) today(stderr io.Writer, sites []string) (*learn.Today, error)
 	}
 	x.gaps = files.Gaps()
 	x.unfit = len(x.gaps) > 0
-	return learn.Find(files.World(), name, strings.ToLower(x.within), sites)
+	return latencymap.Find(files.World(), name, strings.ToLower(x.within), sites)
 }
 
 func (x *mapLearn) run(cmd *cobra.Command, args []string) error {
@@ -136,7 +136,7 @@ func (x *mapLearn) run(cmd *cobra.Command, args []string) error {
 		return err
 	}
 	newBar(stderr).stage("comparing sites")
-	r, err := learn.Learn(samples, today, x.minSamples)
+	r, err := latencymap.Learn(samples, today, x.minSamples)
 	if err != nil {
 		return err
 	}
@@ -153,22 +153,22 @@ func (x *mapLearn) run(cmd *cobra.Command, args []string) error {
 }
 
 // readSamples reads all logs, and reports on each.
-func (x *mapLearn) readSamples(stderr io.Writer, sites []string, logs map[string][]string) (*learn.Samples, error) {
-	samples, shown := &learn.Samples{}, newBar(stderr)
+func (x *mapLearn) readSamples(stderr io.Writer, sites []string, logs map[string][]string) (*latencymap.Samples, error) {
+	samples, shown := &latencymap.Samples{}, newBar(stderr)
 	progress := bulkinput.Progress{Report: shown.update}
 	for _, files := range logs {
 		progress.Expect(files...)
 	}
-	read := func(site, name string) (learn.File, error) {
+	read := func(site, name string) (latencymap.File, error) {
 		defer shown.hide()
 		f, err := os.Open(name)
 		if err != nil {
-			return learn.File{}, fmt.Errorf("cannot read the log of %s: %w", site, err)
+			return latencymap.File{}, fmt.Errorf("cannot read the log of %s: %w", site, err)
 		}
 		defer f.Close()
 		in, err := progress.Plain(f)
 		if err != nil {
-			return learn.File{}, fmt.Errorf("cannot read %s: %w", name, err)
+			return latencymap.File{}, fmt.Errorf("cannot read %s: %w", name, err)
 		}
 		return samples.Read(site, in, name)
 	}

@@ -45,7 +45,7 @@ func readJSONTag(field *ast.Field) string {
 func TestJSONKeysAreExplicit(t *testing.T) {
 	for _, p := range list(t) {
 		// These only read the JSON of other programs.
-		if !p.ours() || isWithin(shortName(p.ImportPath), "tests", "tools/migrate", "tools/learn") {
+		if !p.ours() || isWithin(shortName(p.ImportPath), "tests", "tools/migrate", "tools/latencymap") {
 			continue
 		}
 		for _, file := range p.files() {

@@ -1,8 +1,8 @@
-// Package learn owns geodns map learn: it turns measured round-trip times into map records.
+// Package latencymap owns geodns map learn: it turns measured round-trip times into map records.
 //
 // Invariant: learned records never send a client to a site that only=yes keeps it from. Today's
 // steering comes from the code that serves.
-package learn
+package latencymap
 
 import (
 	"cmp"
