@@ -5,13 +5,13 @@ import (
 
 	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/tools/rotation"
+	"geodns/internal/tools/rekey"
 	"geodns/internal/tools/starter"
 )
 
 func newFleetRotate() *cobra.Command {
-	var job rotation.Job
-	var step rotation.Step
+	var job rekey.Job
+	var step rekey.Step
 	cmd := &cobra.Command{
 		Use:   "rotate",
 		Short: "Replace the fleet's key, in your clone and on the servers",
@@ -26,18 +26,18 @@ After a failure or an interruption, run it again. See docs/secrets.md#replace-th
 				return err
 			}
 			w := newPrinter(cmd.OutOrStdout())
-			job.Installed = func(server string, step rotation.Step) { w.printf("%s %s.\n", server, describeRotationStep(step)) }
-			var result rotation.Result
+			job.Installed = func(server string, step rekey.Step) { w.printf("%s %s.\n", server, describeRotationStep(step)) }
+			var result rekey.Result
 			byHand := cmd.Flags().Changed("step")
 			switch {
 			case !byHand:
 				result, err = job.Run(cmd.Context())
-			case step < rotation.Accept || step > rotation.Retire:
+			case step < rekey.Accept || step > rekey.Retire:
 				return usagef("--step must be 1, 2 or 3")
 			case cmd.Flags().Changed("login") || cmd.Flags().Changed("without"):
 				return usagef("--step contacts no server, so it cannot be combined with --login or --without")
 			default:
-				result, err = rotation.TakeStep(step)
+				result, err = rekey.TakeStep(step)
 			}
 			if err != nil {
 				return err
@@ -57,30 +57,30 @@ After a failure or an interruption, run it again. See docs/secrets.md#replace-th
 	return cmd
 }
 
-func describeRotationStep(step rotation.Step) string {
-	return map[rotation.Step]string{
-		rotation.Accept: "accepts the new key", rotation.Use: "uses the new key", rotation.Retire: "refuses the old key",
+func describeRotationStep(step rekey.Step) string {
+	return map[rekey.Step]string{
+		rekey.Accept: "accepts the new key", rekey.Use: "uses the new key", rekey.Retire: "refuses the old key",
 	}[step]
 }
 
 // printRotation says what is left for a person to do.
-func printRotation(w *printer, r *rotation.Result, byHand bool) {
-	if r.Step == rotation.Retire {
+func printRotation(w *printer, r *rekey.Result, byHand bool) {
+	if r.Step == rekey.Retire {
 		w.printf("fleet.key now has only the new key. To finish:\n")
 	} else {
 		w.printf("fleet.key has a new key, and the old key is still valid. To continue:\n")
 	}
-	if r.Step == rotation.Accept {
+	if r.Step == rekey.Accept {
 		w.printf("- Unless the servers pull with a token, give this deploy key read-only access to the repository:\n  %s\n", r.DeployKey)
 	}
-	if r.Step != rotation.Use || len(r.Resealed) > 0 {
+	if r.Step != rekey.Use || len(r.Resealed) > 0 {
 		w.printf("- Commit and push the changes.\n")
 	}
 	if byHand {
 		w.printf("- On every server, pull, install fleet.key, and reload.\n")
 	}
 	switch {
-	case r.Step == rotation.Retire:
+	case r.Step == rekey.Retire:
 		printRetirement(w, r)
 	case byHand:
 		w.printf("- Run geodns fleet rotate --step %d.\n", int(r.Step+1))
@@ -89,7 +89,7 @@ func printRotation(w *printer, r *rotation.Result, byHand bool) {
 	}
 }
 
-func printRetirement(w *printer, r *rotation.Result) {
+func printRetirement(w *printer, r *rekey.Result) {
 	w.printf("- Revoke every geodns-deploy key of the repository except this one:\n  %s\n", r.DeployKey)
 	w.printf("- Save fleet.key in your password manager. Colleagues who have the old key need the new one.\n")
 	w.printf("- Make a new backup, because restoring an older one would bring back the old key.\n")

@@ -1,10 +1,10 @@
-// Package rotation owns geodns fleet rotate, which replaces the fleet's key from the clone in the current directory.
+// Package rekey owns geodns fleet rotate, which replaces the fleet's key from the clone in the current directory.
 //
 // Servers send with their first key, and accept all of their keys. So two servers understand each other as long as
 // they are at most one Step apart.
 //
 // Invariant: all state is in the key files of the clone and of the servers, so a run can be repeated after any failure.
-package rotation
+package rekey
 
 import (
 	"bytes"
