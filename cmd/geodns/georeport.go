@@ -95,7 +95,7 @@ func geoReport(stderr io.Writer, args []string, name, configFile string) (*cover
 
 // policyCoverage reports which site serves each country for a name with policy=nearest.
 func policyCoverage(f *offline.Files, name []byte) (*coverage.Report, error) {
-	p, rules := f.World().Rules(name)
+	p, rules := f.Snapshot().Rules(name)
 	for _, r := range rules {
 		if !r.Ranks() {
 			continue
@@ -106,7 +106,7 @@ func policyCoverage(f *offline.Files, name []byte) (*coverage.Report, error) {
 			sites = append(sites, coverage.Site{Name: s.Name, Lat: s.Lat, Lon: s.Lon, Unplaced: !s.Placed})
 		}
 		q := forecast.Question{Name: string(wire.AppendLower(nil, name)), Type: r.TypeList()[0]}
-		shares := forecast.New(f.World(), p.Rankings().Table).Shares(q, forecast.ByUsers)
+		shares := forecast.New(f.Snapshot(), p.Rankings().Table).Shares(q, forecast.ByUsers)
 		family, _ := steer.FamilyOf(q.Type)
 		// As in the shares, a site that is drained, below its floor or without records of the type is passed over.
 		passedOver := func(k ranking.Ranked) bool {

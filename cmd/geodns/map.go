@@ -115,7 +115,7 @@ func (x *mapLearn) today(stderr io.Writer, sites []string) (*latencymap.Today, e
 	}
 	x.gaps = files.Gaps()
 	x.unfit = len(x.gaps) > 0
-	return latencymap.Find(files.World(), name, strings.ToLower(x.within), sites)
+	return latencymap.Find(files.Snapshot(), name, strings.ToLower(x.within), sites)
 }
 
 func (x *mapLearn) run(cmd *cobra.Command, args []string) error {

@@ -30,14 +30,14 @@ func (d *instance) connect() {
 	d.files.Removed = d.judge.Removed
 	d.files.Added = d.judge.Added
 	d.files.SaveRemoved = func(z *zone.Zone) (string, error) { return member.SaveRemoved(d.Log, d.Settings, z) }
-	d.Conditions = conditions.New(d.World, conditions.Options{
+	d.Conditions = conditions.New(d.Snapshot, conditions.Options{
 		Health: d.probes, Links: d.secondary.Refresher(), Store: d.store.State(d.probes.Monitor),
 		Probes: d.probes.Results(cfg.StartWait),
 		Name:   cfg.ServerName(), Gathering: len(cfg.Transfer.Decisions) > 0, Log: d.Log,
 	})
 	d.Conditions.ShareLoads(d.probes.Fleet)
 	d.keys = keymgr.New(keymgr.Uses{
-		Log: d.Log, Settings: d.Settings, World: d.World, Paused: &d.Paused, StoreLocked: d.store.Locked(),
+		Log: d.Log, Settings: d.Settings, Snapshot: d.Snapshot, Paused: &d.Paused, StoreLocked: d.store.Locked(),
 	}, d.store.DB != nil)
 	d.keys.Reread = d.files.RereadAll
 	d.keys.LacksFile = d.files.LacksFile
@@ -55,7 +55,7 @@ func (d *instance) connect() {
 		Secondary: d.secondary, Files: d.files, Keys: d.keys, Judge: d.judge, Server: d,
 	})
 	d.Aliases = aliases.New(aliases.Options{
-		Zones: d.Publisher.Aliases, World: d.World, Guard: d.Settings.Guard, Ask: aliases.Asker(d.Settings), Log: d.Log,
+		Zones: d.Publisher.Aliases, Snapshot: d.Snapshot, Guard: d.Settings.Guard, Ask: aliases.Asker(d.Settings), Log: d.Log,
 	})
 	var changes send.Journal
 	if d.store.DB != nil {

@@ -12,7 +12,7 @@
 //   - startSuccessor starts the new process and sends it the sockets.
 //   - There, takeStore parses the zone files and asks for the store.
 //   - hold holds back commands and updates. Once they are stored, pause permanently stops all
-//     changes. Queries are answered from the last World.
+//     changes. Queries are answered from the last Snapshot.
 //   - In the new process, startServing answers queries, but accepts no changes yet.
 //   - release stops reading, and relays the requests that waited at the gate.
 //   - If the new process fails, resume hands over in the same way to a new instance in the old

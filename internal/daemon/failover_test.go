@@ -22,14 +22,14 @@ import (
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/monitor"
 	"geodns/internal/steer/monitor/monitortest"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // Regression: a server without IPv6 can't probe its nodes' IPv6 addresses. They counted as live, so
 // a sticky failover waited for them forever.
 func TestFailoverWithoutIPv6(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var keeper *conditions.WorldKeeper
+		var keeper *conditions.SnapshotKeeper
 		var dead atomic.Pointer[netip.Addr]
 		m := monitor.New(monitor.Options{
 			Prober: monitortest.Prober(func(_ context.Context, k monitor.Key, _ *steertxt.Check) probe.Result {
@@ -42,7 +42,7 @@ func TestFailoverWithoutIPv6(t *testing.T) {
 			Changed:     func() { keeper.ApplyVerdicts() },
 			MaxInFlight: 10, Log: slog.New(slog.DiscardHandler),
 		})
-		keeper = conditions.New(world.NewCurrent(), conditions.Options{
+		keeper = conditions.New(snapshot.NewCurrent(), conditions.Options{
 			Health: &probing.Probes{Monitor: m}, Probes: m.Results(3 * time.Second),
 		})
 		p := publish.New(keeper, publish.Options{Health: m})

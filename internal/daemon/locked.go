@@ -37,7 +37,7 @@ func (i *interim) ownSerials() map[wire.Domain]uint32 {
 // interimOf returns the serials in service. The instance must be paused.
 func interimOf(d *service.Parts) *interim {
 	i := &interim{own: map[wire.Domain]uint32{}, copies: map[wire.Domain]uint32{}}
-	for s := range d.World.Load().Zones.Each {
+	for s := range d.Snapshot.Load().Zones.Each {
 		if s.Zone == nil {
 			continue
 		}

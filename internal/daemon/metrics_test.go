@@ -59,7 +59,7 @@ func (x *stage) scrape() {
 	}
 	x.await("the cached totals are current, and agree with the status", func() bool {
 		fresh, records := totals(metrics.NewRegistry(p.d.admin)), 0
-		for s := range p.d.World.Load().Zones.Each {
+		for s := range p.d.Snapshot.Load().Zones.Each {
 			if s.Zone != nil && wire.NameString(s.Apex()) != p.d.Settings.Config().Catalog.Produce {
 				records += s.Zone.Records()
 			}

@@ -71,7 +71,7 @@ func (d *instance) Reload(o control.ReloadRequest) control.Reload {
 // reload reads the configuration and changed zone files, for SIGHUP and geodns reload.
 func (d *instance) reload(o control.ReloadRequest) control.Reload {
 	d.manager().Reloading()
-	defer func() { d.manager().Ready("serving " + humanize.Count(d.World.Load().Zones.Len(), "zone")) }()
+	defer func() { d.manager().Ready("serving " + humanize.Count(d.Snapshot.Load().Zones.Len(), "zone")) }()
 	// The CAs come first, because the reload retries failed transfers.
 	caWarnings := d.reloadCAs()
 	d.geography.Downloads.Retry()

@@ -41,7 +41,7 @@ import (
 	"geodns/internal/status/api"
 	"geodns/internal/status/overview"
 	"geodns/internal/status/web"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 	"geodns/internal/transfer"
 )
 
@@ -152,7 +152,7 @@ func (d *instance) prepare() (err error) {
 	}
 	d.Started = d.shared.started
 	d.Reached = new(limit.Counts)
-	d.World = world.NewCurrent()
+	d.Snapshot = snapshot.NewCurrent()
 	d.Dir = zonedir.New(cfg.Zones)
 	d.Dir.Configure(cfg)
 	d.gate = newGate()
@@ -185,7 +185,7 @@ func (d *instance) serve(ctx context.Context) error {
 
 	// Zones can't be compiled until the geolocation data, monitor and stored state are ready.
 	d.probes = probing.New(probing.Uses{
-		Log: d.Log, Reached: d.Reached, Settings: d.Settings, World: d.World,
+		Log: d.Log, Reached: d.Reached, Settings: d.Settings, Snapshot: d.Snapshot,
 		Answering: func() bool { return d.Serving.Load() && !d.Stopping.Load() },
 		Changed: func() {
 			d.Conditions.ApplyVerdicts()
@@ -207,7 +207,7 @@ func (d *instance) serve(ctx context.Context) error {
 		return err
 	}
 	uses := member.Uses{
-		Log: d.Log, Settings: d.Settings, World: d.World, Store: d.store, Fleet: d.probes.Fleet,
+		Log: d.Log, Settings: d.Settings, Snapshot: d.Snapshot, Store: d.store, Fleet: d.probes.Fleet,
 		Config: standby.File{Path: d.o.Config, Load: d.configure},
 	}
 	var err error
@@ -221,7 +221,7 @@ func (d *instance) serve(ctx context.Context) error {
 		d.Log.Error("cannot restore some of the saved state", "event", "state-restore-failed", "error", err)
 	}
 
-	// Publish the first World. Watch the files before reading them, so that no change is missed.
+	// Publish the first Snapshot. Watch the files before reading them, so that no change is missed.
 	d.ending.register(d.files.Watch().Close)
 	if err := d.files.LoadAll(); err != nil {
 		return err
@@ -370,7 +370,7 @@ func (d *instance) bind() error {
 		ListenTLS: cfg.TLS.Listen, Certificate: d.shared.certificates.Get(),
 		Limits:   cfg.Limits,
 		Identity: server.Identity{NSID: []byte(cfg.Identity.NSID), Version: cfg.Identity.Version, ID: cfg.Identity.IDServer},
-		Live:     d.World,
+		Live:     d.Snapshot,
 		Reached:  d.Reached,
 		Log:      d.Log,
 
@@ -390,7 +390,7 @@ func (d *instance) announceServing() {
 	for _, text := range d.files.UnservedWarnings() {
 		d.Log.Warn(text, "event", "zone-not-served")
 	}
-	zones := d.World.Load().Zones.Len()
+	zones := d.Snapshot.Load().Zones.Len()
 	d.Log.Info("serving", "event", "server-started", "version", d.o.Version, "zones", zones,
 		"listen", addresses(d.server.Addrs()), "tls", addresses(d.server.TLSAddrs()))
 	d.manager().Ready("serving " + humanize.Count(zones, "zone"))

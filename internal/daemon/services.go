@@ -18,7 +18,7 @@ import (
 // with a remedy. It cancels an upgrade, but not a normal start.
 func (d *instance) startServices(ctx context.Context) error {
 	defer d.inherited.Close()
-	uses := delegation.Uses{Asker: outboundquery.NewAsker(d.Settings), Log: d.Log, World: d.World, Fleet: d.probes.Fleet}
+	uses := delegation.Uses{Asker: outboundquery.NewAsker(d.Settings), Log: d.Log, Snapshot: d.Snapshot, Fleet: d.probes.Fleet}
 	if d.store.DB != nil { // otherwise the file may be another process's
 		uses.File = d.Settings.Start.DelegationsFile()
 	}

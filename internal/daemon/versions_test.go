@@ -21,7 +21,7 @@ import (
 	"geodns/internal/service/primary"
 	"geodns/internal/service/settings"
 	"geodns/internal/steer/conditions"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 	"geodns/internal/transfer/send"
 	"geodns/internal/zonestore"
 )
@@ -32,8 +32,8 @@ type library struct {
 	t       *testing.T
 	path    string
 	store   *zonestore.Store
-	holder  *world.Current
-	keeper  *conditions.WorldKeeper
+	holder  *snapshot.Current
+	keeper  *conditions.SnapshotKeeper
 	strict  bool
 	updates bool
 	sealed  bool
@@ -56,7 +56,7 @@ func (l *library) start() {
 	if l.store, err = zonestore.Open(l.path, slog.New(slog.DiscardHandler)); err != nil {
 		l.t.Fatal(err)
 	}
-	l.holder = world.NewCurrent()
+	l.holder = snapshot.NewCurrent()
 	l.keeper = conditions.New(l.holder, conditions.Options{})
 	l.keeper.RecoverDrains(nil, l.drains)
 	l.Publisher = publish.New(l.keeper, publish.Options{

@@ -2,9 +2,9 @@
 // used to choose answers.
 //
 // Invariant: a Verdicts value is immutable. Every change creates a new one, which is published as
-// part of a new World. This package does no I/O and never reads the clock.
+// part of a new Snapshot. This package does no I/O and never reads the clock.
 //
-// Verdicts use five bits per slot, and are replaced in the World as a whole. Zones never call
+// Verdicts use five bits per slot, and are replaced in the Snapshot as a whole. Zones never call
 // health, and the resolver only reads bits. Judge holds the rules that turn results into a verdict.
 // While the server is isolated, Isolation keeps targets from going down; it detects that from
 // anchors and nodes at other sites. The subpackage probe does the I/O.

@@ -16,7 +16,7 @@ import (
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/resolver"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 	"geodns/tests/harness/zonegen"
 )
 
@@ -144,7 +144,7 @@ func TestAliasesEqualOracle(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			p.world.Zones = p.world.Zones.With(world.Change{Put: []*world.Served{world.Serve(expanded)}})
+			p.snapshot.Zones = p.snapshot.Zones.With(snapshot.Change{Put: []*snapshot.Served{snapshot.Serve(expanded)}})
 		}
 		for _, owner := range owners {
 			o.looping = nil

@@ -10,7 +10,7 @@ import (
 
 	"geodns/internal/dns/wire"
 	"geodns/internal/resolver"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 	"geodns/tests/harness/zonegen"
 )
 
@@ -38,7 +38,7 @@ func TestOutcomes(t *testing.T) {
 	}
 	p := newPath(t, zones...)
 	vacant := wire.AppendLower(nil, []byte("\x04gone\x00"))
-	p.world = &world.World{Zones: p.world.Zones.With(world.Change{Put: []*world.Served{world.Unavailable(wire.Domain(vacant))}})}
+	p.snapshot = &snapshot.Snapshot{Zones: p.snapshot.Zones.With(snapshot.Change{Put: []*snapshot.Served{snapshot.Unavailable(wire.Domain(vacant))}})}
 	identity := &resolver.Identity{Version: wire.AppendRecord(nil, []byte("\x011")), ID: wire.AppendRecord(nil, []byte("\x01i"))}
 	tests := []struct {
 		name    string

@@ -8,7 +8,7 @@ import (
 	"geodns/internal/base/paged"
 	"geodns/internal/resolver"
 	"geodns/internal/steer"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // The TTLs of steered answers, aliases, additional data and hints must expire by the next scheduled
@@ -25,22 +25,22 @@ www._steer TXT "v=steer1; ttl=30-90"
 _steer TXT "v=steer1; type=MX"
 cdn._steer TXT "v=steer1; policy=nearest; default=l; cname=l:other.example.net."
 `)
-	p := newSteeredPath(t, z, steeredWorld(t, steeredPlaces))
+	p := newSteeredPath(t, z, steeredSnapshot(t, steeredPlaces))
 	const clock = int64(1_800_000_000_000)
-	// until schedules a change to all rules, the given number of milliseconds after the World's
+	// until schedules a change to all rules, the given number of milliseconds after the Snapshot's
 	// clock.
 	until := func(after int64) {
-		w := *p.world
-		w.Clock = clock
-		w.Zones.Each(func(s *world.Served) bool {
+		snap := *p.snapshot
+		snap.Clock = clock
+		snap.Zones.Each(func(s *snapshot.Served) bool {
 			list := make([]int64, len(s.Steering.Rules()))
 			for i := range list {
 				list[i] = clock + after
 			}
-			w.Zones = w.Zones.With(world.Change{Put: []*world.Served{s.With(func(b *steer.LiveProgram) { b.Until = paged.Of(list) })}})
+			snap.Zones = snap.Zones.With(snapshot.Change{Put: []*snapshot.Served{s.With(func(b *steer.LiveProgram) { b.Until = paged.Of(list) })}})
 			return false
 		})
-		p.world = &w
+		p.snapshot = &snap
 	}
 	questions := []struct {
 		name string

@@ -10,7 +10,7 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/resolver"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // fataler is implemented by *testing.T, *testing.B and *rapid.T.
@@ -52,7 +52,7 @@ func compiled(t fataler, z *plainZone) *zone.Zone {
 
 // path is the server's query path without the sockets.
 type path struct {
-	world    *world.World
+	snapshot *snapshot.Snapshot
 	query    wire.Query
 	resolver resolver.Resolver
 	reply    *wire.Reply
@@ -66,13 +66,13 @@ const udpPayload = 1232
 
 func newPath(t fataler, zones ...*plainZone) *path {
 	t.Helper()
-	w := world.New()
-	var c world.Change
+	snap := snapshot.New()
+	var c snapshot.Change
 	for _, z := range zones {
-		c.Put = append(c.Put, world.Serve(compiled(t, z)))
+		c.Put = append(c.Put, snapshot.Serve(compiled(t, z)))
 	}
-	w.Zones = w.Zones.With(c)
-	return &path{world: w, reply: wire.NewReply(), response: wire.Response{UDPSize: udpPayload}, out: make([]byte, 0, 65535)}
+	snap.Zones = snap.Zones.With(c)
+	return &path{snapshot: snap, reply: wire.NewReply(), response: wire.Response{UDPSize: udpPayload}, out: make([]byte, 0, 65535)}
 }
 
 // answer takes a packed request, and returns the packed reply.
@@ -84,7 +84,7 @@ func (p *path) answer(req []byte, in resolver.Request) []byte {
 		p.reply.Reset()
 		p.reply.Rcode = p.query.Rcode
 	default:
-		p.outcome = p.resolver.Resolve(p.world, &p.query, in, p.reply)
+		p.outcome = p.resolver.Resolve(p.snapshot, &p.query, in, p.reply)
 	}
 	p.response.Limit = 65535
 	if !in.TCP {

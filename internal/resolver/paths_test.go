@@ -87,7 +87,7 @@ moved DNAME z
 func TestEveryPathEqualsTheHost(t *testing.T) {
 	suite.Slow(t)
 	const hosts = 5
-	k := steeredWorld(t, steeredPlaces)
+	k := steeredSnapshot(t, steeredPlaces)
 	additional := 0
 	for seed := range suite.Seeds(t, suite.Count(t, 20, 60)) {
 		random := rand.New(rand.NewPCG(seed, 1))
@@ -129,7 +129,7 @@ func TestEveryPathEqualsTheHost(t *testing.T) {
 
 // A private subnet follows the resolver even beyond the precomputed sites, with the same scope.
 func TestPrivateSubnetWithManySites(t *testing.T) {
-	p := newSteeredPath(t, steeredHosts(t, 40), steeredWorld(t, steeredPlaces))
+	p := newSteeredPath(t, steeredHosts(t, 40), steeredSnapshot(t, steeredPlaces))
 	p.judge(func(addr string) health.State {
 		if strings.HasPrefix(addr, "10.38.") || strings.HasPrefix(addr, "10.39.") || strings.Contains(addr, ":") {
 			return health.Up

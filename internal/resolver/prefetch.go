@@ -5,7 +5,7 @@ import (
 	"geodns/internal/dns/zone"
 	"geodns/internal/geo/place"
 	"geodns/internal/steer"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // MaxPrefetch is the number of queries that a Prefetcher holds.
@@ -27,8 +27,8 @@ type Prefetcher struct {
 }
 
 // Add adds a well-formed query. It returns the value for Request.Zone.
-func (p *Prefetcher) Add(w *world.World, q *wire.Query, source steer.Client) *world.Served {
-	s, _ := w.Zones.Find(&q.Name, false)
+func (p *Prefetcher) Add(snap *snapshot.Snapshot, q *wire.Query, source steer.Client) *snapshot.Served {
+	s, _ := snap.Zones.Find(&q.Name, false)
 	if s == nil || s.Zone == nil {
 		return s
 	}

@@ -6,15 +6,15 @@ import (
 
 	"geodns/internal/dns/catalog"
 	"geodns/internal/dns/wire"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
-// Permissions decides what a World's entries can't. It is asked only about private zones and catalogs,
+// Permissions decides what a Snapshot's entries can't. It is asked only about private zones and catalogs,
 // and must not block or allocate.
 type Permissions interface {
 	// Knows reports whether a client may know that a zone exists: it may query it, transfer it or update it.
 	// served is the restriction of the version in service.
-	Knows(apex []byte, served *world.Access, from netip.Addr, key string) bool
+	Knows(apex []byte, served *snapshot.Access, from netip.Addr, key string) bool
 	// MayUpdate reports whether a key may update a zone.
 	MayUpdate(apex []byte, key string) bool
 }
@@ -32,14 +32,14 @@ func (r *Resolver) source() netip.Addr {
 
 // visible returns s or, if s is private and the client is an outsider, the closest zone above it that
 // the client may query. s may be nil.
-func (r *Resolver) visible(s *world.Served) *world.Served {
+func (r *Resolver) visible(s *snapshot.Served) *snapshot.Served {
 	if s == nil || s.Access == nil {
 		return s
 	}
 	return r.closestVisible(s)
 }
 
-func (r *Resolver) closestVisible(s *world.Served) *world.Served {
+func (r *Resolver) closestVisible(s *snapshot.Served) *snapshot.Served {
 	for s != nil && r.Permissions != nil && !s.Access.Admits(r.source()) {
 		if r.q.Type == wire.TypeSOA && r.q.Name.Len == len(s.Apex()) && r.Permissions.Knows(s.Apex(), s.Access, r.source(), r.in.Key) {
 			break // secondaries poll the serial
@@ -55,7 +55,7 @@ func (r *Resolver) closestVisible(s *world.Served) *world.Served {
 
 // seeksZone reports whether an outsider that may update s asks which zone has a name, as nsupdate does
 // (RFC 2136 4.3). If a zone above s answered, the update would go there.
-func (r *Resolver) seeksZone(s *world.Served) bool {
+func (r *Resolver) seeksZone(s *snapshot.Served) bool {
 	asksForZone := r.q.Type == wire.TypeSOA && r.in.Key != "" && r.q.Name.Len > len(s.Apex())
 	return asksForZone && r.Permissions != nil && !s.Access.Admits(r.source()) && r.Permissions.MayUpdate(s.Apex(), r.in.Key)
 }

@@ -41,7 +41,7 @@ plain A 192.0.2.1
 			text += name + " A 10." + address[:1] + ".0" + address[1:] + "\n"
 		}
 	}
-	rankings := steeredWorld(t, 4)
+	rankings := steeredSnapshot(t, 4)
 	const subnet, source, unknown = "subnet", "11.0.0.9", "198.51.100.1"
 	for _, c := range []struct{ name, client, down, want string }{
 		{"plain", source, "", ""},

@@ -1,7 +1,7 @@
 // Package resolver owns query resolution. It runs the algorithm of RFC 1034 4.3.2, as updated by
-// later RFCs, over the zones of a World and fills a Reply. It uses no clock, I/O or sockets.
+// later RFCs, over the zones of a Snapshot and fills a Reply. It uses no clock, I/O or sockets.
 //
-// Invariant: the Reply depends only on the World, the question, the client's details and the random
+// Invariant: the Reply depends only on the Snapshot, the question, the client's details and the random
 // number in Request.Draw. Resolving does not allocate and takes a bounded number of steps for any
 // zone data.
 //
@@ -21,7 +21,7 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/steer"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // Identity holds the server's CHAOS answers as packed TXT records. Queries for an empty field are
@@ -50,8 +50,8 @@ type Request struct {
 	Identity *Identity
 	// Now is the time in Unix seconds, at which signature tables must be valid, or 0 if unknown.
 	Now uint32
-	// Zone, if not nil, is the zone of the World that encloses the query name; see Prefetcher.Add.
-	Zone *world.Served
+	// Zone, if not nil, is the zone of the Snapshot that encloses the query name; see Prefetcher.Add.
+	Zone *snapshot.Served
 	// Trace, if not nil, records how the answer was chosen.
 	Trace *Trace
 }
@@ -73,7 +73,7 @@ type Resolver struct {
 	GivesReason bool
 	Reason      []byte
 
-	w     *world.World
+	w     *snapshot.Snapshot
 	q     *wire.Query
 	in    Request
 	reply *wire.Reply
@@ -108,8 +108,8 @@ type Resolver struct {
 }
 
 // Resolve fills reply with the answer to a well-formed request.
-func (r *Resolver) Resolve(w *world.World, q *wire.Query, in Request, reply *wire.Reply) Outcome {
-	r.w, r.q, r.in, r.reply = w, q, in, reply
+func (r *Resolver) Resolve(snap *snapshot.Snapshot, q *wire.Query, in Request, reply *wire.Reply) Outcome {
+	r.w, r.q, r.in, r.reply = snap, q, in, reply
 	r.extra, r.effort, r.hash.blocks = 0, 0, 0 // the limits on work apply to each query
 	r.rule = nil
 	r.TableMissing = false
@@ -205,7 +205,7 @@ func (r *Resolver) query() Outcome {
 
 // zoneOf returns the zone that answers the query. DS belongs to the parent side of a cut (RFC 4035
 // 3.1.4.1), so the parent answers it if both zones are served.
-func (r *Resolver) zoneOf() *world.Served {
+func (r *Resolver) zoneOf() *snapshot.Served {
 	if r.q.Type == wire.TypeDS {
 		above, _ := r.w.Zones.Find(&r.q.Name, true)
 		if s := r.visible(above); s != nil && s.Zone != nil {

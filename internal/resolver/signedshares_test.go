@@ -45,7 +45,7 @@ func TestSignedShares(t *testing.T) {
 		"weight=9@10.0.0.1; weight=0@10.0.0.2": false,
 	} {
 		s := newSigning(t, parsed(t, "example.",
-			"$GENERATE 1-9 www A 10.0.0.$\n"+`www._steer TXT "v=steer1; pick=weighted; `+tags+"\"\n"), steeredWorld(t, 1))
+			"$GENERATE 1-9 www A 10.0.0.$\n"+`www._steer TXT "v=steer1; pick=weighted; `+tags+"\"\n"), steeredSnapshot(t, 1))
 		before, after := clientShares(t, s.plain), clientShares(t, s.signed)
 		note := sigtables.Notes(s.plain, dnssec.MaxGroup)[0].Text
 		printed := regexp.MustCompile(`([\d.]+) gets (\d+)% instead of (\d+)%`).FindAllStringSubmatch(note, -1)
@@ -71,7 +71,7 @@ func TestSignedShares(t *testing.T) {
 func TestTwoAlgorithms(t *testing.T) {
 	t.Parallel()
 	text := "$GENERATE 1-9 www A 10.0.0.$\nwww._steer TXT \"v=steer1; answers=2\"\nplain A 10.0.1.1\n"
-	s := newSigning(t, parsed(t, "example.", text), steeredWorld(t, 1))
+	s := newSigning(t, parsed(t, "example.", text), steeredSnapshot(t, 1))
 	private := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
 	old, fresh := s.keys.Data, dnssec.Key{DNSKEY: append([]byte{1, 1, 3, dns.ED25519}, private[ed25519.SeedSize:]...), Signer: private}
 	public := map[uint8]*dns.DNSKEY{}

@@ -23,7 +23,7 @@ import (
 	"geodns/internal/resolver"
 	"geodns/internal/steer"
 	"geodns/internal/steer/sigtables"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 	"geodns/tests/harness/suite"
 	"geodns/tests/harness/zonegen"
 )
@@ -112,14 +112,14 @@ func (s *signing) edit(z *plainZone) (records, signatures *zone.Changeset) {
 // pathOf serves a program, with the targets down for which down returns true.
 func pathOf(t testing.TB, program *steer.Program, down func(name string) bool) *path {
 	p := newPath(t)
-	served, w := world.Steered(program), *p.world
+	served, snap := snapshot.Steered(program), *p.snapshot
 	var states []health.State
 	for i, target := range program.Targets {
 		served.Steering.Slots = append(served.Steering.Slots, uint32(i))
 		states = append(states, map[bool]health.State{false: health.Up, true: health.Down}[down(target.Name())])
 	}
-	w.Zones, w.Verdicts = w.Zones.With(world.Change{Put: []*world.Served{served}}), healthtest.Verdicts(states, nil)
-	p.world = &w
+	snap.Zones, snap.Verdicts = snap.Zones.With(snapshot.Change{Put: []*snapshot.Served{served}}), healthtest.Verdicts(states, nil)
+	p.snapshot = &snap
 	return p
 }
 
@@ -217,7 +217,7 @@ func sketchQuestion(do bool, draw *rand.Rand) *dns.Msg {
 // on the primary, on a secondary that follows its changes, and after a restart.
 func TestSteeredAnswersValidate(t *testing.T) {
 	suite.Slow(t)
-	k, proofs := steeredWorld(t, 10), map[string]int{}
+	k, proofs := steeredSnapshot(t, 10), map[string]int{}
 	for seed := range suite.Seeds(t, suite.Count(t, 6, 30)) {
 		x := &steeredSketch{Rand: rand.New(rand.NewPCG(seed, 33))}
 		for i, owner := range sketchOwners {
@@ -343,7 +343,7 @@ func TestGroupsAreStable(t *testing.T) {
 		}
 		return parsed(t, "example.", strings.Replace(b.String(), "10.0.0.5\n", changed+"\n", 1)+`www._steer TXT "v=steer1"`+"\n")
 	}
-	s := newSigning(t, text(64, "10.0.0.5"), steeredWorld(t, 1))
+	s := newSigning(t, text(64, "10.0.0.5"), steeredSnapshot(t, 1))
 	_, signatures := s.edit(text(64, "10.9.9.9"))
 	if tables := slices.DeleteFunc(signatures.Add, func(rr wire.RR) bool { return rr.Type != dnssec.TypeTable || rr.Owner[1] != 'g' }); len(tables) != 1 {
 		t.Errorf("%d tables were renewed, want 1", len(tables))
@@ -373,7 +373,7 @@ db._steer TXT "v=steer1; policy=failover; order=s0,s1"
 p CNAME plain.test.
 p._steer TXT "v=steer1; pool=n1"
 `
-	s := newSigning(t, parsed(t, "example.", text), steeredWorld(t, 10))
+	s := newSigning(t, parsed(t, "example.", text), steeredSnapshot(t, 10))
 	z := s.signed.Zone()
 	// tables replaces the RDATA of each table, or removes it.
 	tables := func(change func(data []byte) []byte) *steer.Program {
@@ -417,11 +417,11 @@ p._steer TXT "v=steer1; pool=n1"
 
 // The marker of a signed zone without steering is denied like any name that does not exist.
 func TestMarkerIsHidden(t *testing.T) {
-	s := newSigning(t, parsed(t, "example.", `s._site TXT "v=site1"`+"\n"), steeredWorld(t, 1))
+	s := newSigning(t, parsed(t, "example.", `s._site TXT "v=site1"`+"\n"), steeredSnapshot(t, 1))
 	p := newPath(t)
-	w := *p.world
-	w.Zones = w.Zones.With(world.Change{Put: []*world.Served{world.Serve(s.signed.Zone())}})
-	p.world = &w
+	snap := *p.snapshot
+	snap.Zones = snap.Zones.With(snapshot.Change{Put: []*snapshot.Served{snapshot.Serve(s.signed.Zone())}})
+	p.snapshot = &snap
 	r, _ := p.ask(t, question("_sigs.example.", dnssec.TypeTable, dns.ClassINET, 1232, true), resolver.Request{})
 	if err := s.validator.Validate(r, map[string]int{}); err != nil || r.Rcode != dns.RcodeNameError {
 		t.Errorf("a query for _sigs got validation error %v, want a valid NXDOMAIN:\n%v", err, r)
@@ -429,7 +429,7 @@ func TestMarkerIsHidden(t *testing.T) {
 }
 
 func TestNoAllocationsSignedSteered(t *testing.T) {
-	s := newSigning(t, steeredHosts(t, 10), steeredWorld(t, steeredPlaces))
+	s := newSigning(t, steeredHosts(t, 10), steeredSnapshot(t, steeredPlaces))
 	for _, dead := range []bool{false, true} {
 		p := pathOf(t, s.signed, func(string) bool { return dead })
 		for _, l := range steeredLoads() {
@@ -447,7 +447,7 @@ func TestNoAllocationsSignedSteered(t *testing.T) {
 // BenchmarkSignedOverUnsigned compares steered answers of a signed zone ("other") with those of the
 // unsigned zone ("one"). Both queries have DO set. The ratio should not exceed 1.3.
 func BenchmarkSignedOverUnsigned(b *testing.B) {
-	k := benchWorld(b)
+	k := benchSnapshot(b)
 	for _, sites := range []int{2, 4, 40} {
 		s := newSigning(b, benchZone(b, sites), k)
 		for _, name := range []string{"near", "all", "weighted", "sticky", "first"} {

@@ -20,9 +20,9 @@ import (
 	"geodns/internal/steer"
 )
 
-// benchWorld returns rankings from the database in GEODNS_BENCH_MMDB, or from the built-in
+// benchSnapshot returns rankings from the database in GEODNS_BENCH_MMDB, or from the built-in
 // geolocation data.
-func benchWorld(b *testing.B) *steer.Rankings {
+func benchSnapshot(b *testing.B) *steer.Rankings {
 	b.Helper()
 	table, err := geo.Load(geo.Options{
 		Databases: filepath.SplitList(os.Getenv("GEODNS_BENCH_MMDB")), BuiltIn: builtin.World, Centre: country.Centre, Towns: true, Continent: country.Continent,
@@ -94,7 +94,7 @@ func compareRuns(b *testing.B, one, other *steeredRun) {
 // including parsing and encoding. Both have ECS and the same number of records. The ratio should
 // not exceed 1.3.
 func BenchmarkSteeredOverPlain(b *testing.B) {
-	k := benchWorld(b)
+	k := benchSnapshot(b)
 	for _, sites := range []int{2, 4, 40, 200} {
 		p := newSteeredPath(b, benchZone(b, sites), k)
 		for _, name := range []string{"near", "all", "weighted", "sticky", "first"} {
@@ -108,7 +108,7 @@ func BenchmarkSteeredOverPlain(b *testing.B) {
 // BenchmarkManySites compares 200 sites ("other") with two ("one"). The ratio should not exceed
 // 1.1.
 func BenchmarkManySites(b *testing.B) {
-	k := benchWorld(b)
+	k := benchSnapshot(b)
 	few, many := newSteeredPath(b, benchZone(b, 2), k), newSteeredPath(b, benchZone(b, 200), k)
 	for _, name := range []string{"near", "first"} {
 		b.Run(name, func(b *testing.B) { compareRuns(b, newSteeredRun(b, few, name), newSteeredRun(b, many, name)) })
@@ -118,7 +118,7 @@ func BenchmarkManySites(b *testing.B) {
 // BenchmarkMappedOverNearest compares a map with 800 networks ("other") with policy=nearest alone
 // ("one"). The ratio should not exceed 1.1.
 func BenchmarkMappedOverNearest(b *testing.B) {
-	p := newSteeredPath(b, benchZone(b, 7), benchWorld(b))
+	p := newSteeredPath(b, benchZone(b, 7), benchSnapshot(b))
 	compareRuns(b, newSteeredRun(b, p, "near"), newSteeredRun(b, p, "mapped"))
 }
 

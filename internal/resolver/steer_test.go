@@ -19,15 +19,15 @@ import (
 	"geodns/internal/health/healthtest"
 	"geodns/internal/resolver"
 	"geodns/internal/steer"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 	"geodns/tests/harness/suite"
 )
 
 // steeredPlaces is the number of networks in the test geolocation data.
 const steeredPlaces = 2000
 
-// steeredWorld returns rankings from random geolocation data for 11.0.0.0/8 and 2a00::/16.
-func steeredWorld(t testing.TB, places int) *steer.Rankings {
+// steeredSnapshot returns rankings from random geolocation data for 11.0.0.0/8 and 2a00::/16.
+func steeredSnapshot(t testing.TB, places int) *steer.Rankings {
 	t.Helper()
 	table, ok := steeredTables.Load(places)
 	if !ok {
@@ -69,25 +69,25 @@ func newSteeredPath(t fataler, z *plainZone, k *steer.Rankings) *path {
 	if program == nil {
 		t.Fatalf("the steering does not compile: %v", problems)
 	}
-	w := *p.world
-	w.Zones = w.Zones.With(world.Change{Put: []*world.Served{world.Steered(program)}})
-	p.world = &w
+	snap := *p.snapshot
+	snap.Zones = snap.Zones.With(snapshot.Change{Put: []*snapshot.Served{snapshot.Steered(program)}})
+	p.snapshot = &snap
 	return p
 }
 
 // judge sets the health of the nodes in the path's zone.
 func (p *path) judge(verdict func(addr string) health.State) {
-	w := *p.world
-	w.Zones.Each(func(s *world.Served) bool {
+	snap := *p.snapshot
+	snap.Zones.Each(func(s *snapshot.Served) bool {
 		var states []health.State
 		for i, target := range s.Steering.Targets {
 			s.Steering.Slots = append(s.Steering.Slots[:i], uint32(i))
 			states = append(states, verdict(target.Addr.String()))
 		}
-		w.Verdicts = healthtest.Verdicts(states, nil)
+		snap.Verdicts = healthtest.Verdicts(states, nil)
 		return true
 	})
-	p.world = &w
+	p.snapshot = &snap
 }
 
 // steeredHosts returns a zone that uses every kind of steering. Each site has one node per address
@@ -200,7 +200,7 @@ func steeredLoads() []load {
 // Steered answers must not allocate, regardless of ECS and node health.
 func TestNoAllocationsSteered(t *testing.T) {
 	suite.Slow(t)
-	k := steeredWorld(t, steeredPlaces)
+	k := steeredSnapshot(t, steeredPlaces)
 	for _, sites := range []int{4, 40} {
 		p := newSteeredPath(t, steeredHosts(t, sites), k)
 		for _, moment := range []string{"quiet", "half", "dead"} {
@@ -246,7 +246,7 @@ func scopeOf(r *dns.Msg) int {
 // ECS takes precedence over the source address unless its prefix length is 0. A query without ECS
 // gets no scope (RFC 7871 7.1.2, 7.2.1).
 func TestClientOfAnswer(t *testing.T) {
-	p := newSteeredPath(t, steeredHosts(t, 4), steeredWorld(t, steeredPlaces))
+	p := newSteeredPath(t, steeredHosts(t, 4), steeredSnapshot(t, steeredPlaces))
 	asked := func(m *dns.Msg, from int) (string, int) {
 		r, _ := p.ask(t, m, resolver.Request{Source: source(from)})
 		if len(r.Answer) != 1 {
@@ -286,7 +286,7 @@ func TestClientOfAnswer(t *testing.T) {
 // With ECS, a CNAME that points to a client-specific name is returned alone, with scope 0 (RFC 7871
 // 7.2.1). Without ECS, it is followed.
 func TestAliasOfSteered(t *testing.T) {
-	p := newSteeredPath(t, steeredHosts(t, 4), steeredWorld(t, steeredPlaces))
+	p := newSteeredPath(t, steeredHosts(t, 4), steeredSnapshot(t, steeredPlaces))
 	r, _ := p.ask(t, ecs("alias.example.", dns.TypeA, 3, false), resolver.Request{})
 	if len(r.Answer) != 1 || r.Answer[0].Header().Rrtype != dns.TypeCNAME || scopeOf(r) != 0 {
 		t.Errorf("with ECS: %v, scope %d", r.Answer, scopeOf(r))
@@ -299,7 +299,7 @@ func TestAliasOfSteered(t *testing.T) {
 
 // A CNAME query returns the same target that other query types follow.
 func TestSteeredCNAME(t *testing.T) {
-	p := newSteeredPath(t, steeredHosts(t, 4), steeredWorld(t, steeredPlaces))
+	p := newSteeredPath(t, steeredHosts(t, 4), steeredSnapshot(t, steeredPlaces))
 	targets := map[string]int{}
 	for i := range 200 {
 		a, _ := p.ask(t, ecs("cdn.example.", dns.TypeA, i, false), resolver.Request{})
@@ -335,7 +335,7 @@ cart._steer TXT "v=steer1; pick=sticky; answers=1"
 @ MX 20 deep._site
 deep._site A 192.0.2.7
 `)
-	p := newSteeredPath(t, z, steeredWorld(t, steeredPlaces))
+	p := newSteeredPath(t, z, steeredSnapshot(t, steeredPlaces))
 	p.judge(func(addr string) health.State {
 		if addr == "10.1.0.2" {
 			return health.Down

@@ -6,13 +6,13 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/steer"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // Trace records how an answer was produced, for geodns explain. It is nil for ordinary queries.
 type Trace struct {
 	// Zone is the zone that answered, or nil if no served zone contains the name.
-	Zone *world.Served
+	Zone *snapshot.Served
 	// Path lists the names looked up: the query name, then any alias targets.
 	Path []Step
 	// Choices has an entry for each steered RRset in the answer section, in order, and for the

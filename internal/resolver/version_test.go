@@ -8,7 +8,7 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/internal/resolver"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // versioned adds the ZONEVERSION option to a query (RFC 9660).
@@ -57,7 +57,7 @@ func TestZoneVersion(t *testing.T) {
 		atSerial(7, parsed(t, "a.b.example.", "www A 192.0.2.4\n")),
 	)
 	// Add a zone that is configured but unavailable.
-	p.world.Zones = p.world.Zones.With(world.Change{Put: []*world.Served{world.Unavailable("\x07waiting\x00")}})
+	p.snapshot.Zones = p.snapshot.Zones.With(snapshot.Change{Put: []*snapshot.Served{snapshot.Unavailable("\x07waiting\x00")}})
 	tests := []struct {
 		name string
 		typ  uint16

@@ -20,7 +20,7 @@ alias CNAME db
 _x._tcp SRV 1 1 3306 db
 db._steer TXT "v=steer1; policy=failover; order=10.0.0.1,10.0.0.2; check=w"
 `)
-	p := newSteeredPath(t, z, steeredWorld(t, 10))
+	p := newSteeredPath(t, z, steeredSnapshot(t, 10))
 	says := func(one, two health.State) {
 		p.judge(func(addr string) health.State {
 			return map[string]health.State{"10.0.0.1": one, "10.0.0.2": two}[addr]

@@ -4,7 +4,7 @@ import (
 	"geodns/internal/config"
 	"geodns/internal/dns/wire"
 	"geodns/internal/resolver"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 const (
@@ -21,8 +21,8 @@ const (
 // group at once takes little longer than for one query.
 type lookahead struct {
 	prefetcher  resolver.Prefetcher
-	world       *world.World // the whole group is answered from it
-	minRecords  int          // cachedRecords, except in tests
+	snapshot    *snapshot.Snapshot // the whole group is answered from it
+	minRecords  int                // cachedRecords, except in tests
 	next, count int
 	queries     [groupSize]prepared
 }
@@ -32,7 +32,7 @@ func (l *lookahead) reset() {
 	for i := range l.count {
 		l.queries[i].zone = nil
 	}
-	l.world = nil
+	l.snapshot = nil
 	l.next = 0
 	l.count = 0
 }
@@ -40,7 +40,7 @@ func (l *lookahead) reset() {
 // prepared is a parsed query, with what was looked up for it in advance.
 type prepared struct {
 	req  []byte
-	zone *world.Served // see resolver.Request.Zone
+	zone *snapshot.Served // see resolver.Request.Zone
 	// account is the rate limiting key if the name itself has the records, or 0.
 	account uint64
 	wire.Query
@@ -71,7 +71,7 @@ func (w *worker) lookAhead(req []byte, from *addr) {
 		l.reset()
 	}
 	if l.count == 0 {
-		l.world = w.answers.live.Load()
+		l.snapshot = w.answers.live.Load()
 	}
 	p := &l.queries[l.count]
 	if w.balancers.has(from) || p.Parse(req, false) != wire.Accept {
@@ -79,7 +79,7 @@ func (w *worker) lookAhead(req []byte, from *addr) {
 	}
 	l.count++
 	p.req = req
-	p.zone = l.prefetcher.Add(l.world, &p.Query, from.steered())
+	p.zone = l.prefetcher.Add(l.snapshot, &p.Query, from.steered())
 	p.account = 0
 	if w.policy.mode != config.RRLOff {
 		p.account = w.loadAccount(from, answerKind|uint64(p.Type), p.Name.Bytes())
@@ -88,13 +88,13 @@ func (w *worker) lookAhead(req []byte, from *addr) {
 
 func (w *worker) prefetch() { w.answers.ahead.prefetcher.Run() }
 
-// parse sets a.query to the parsed request, and returns the World to answer it from.
-func (a *answerer) parse(req []byte, udp bool) (*world.World, wire.Verdict) {
+// parse sets a.query to the parsed request, and returns the Snapshot to answer it from.
+func (a *answerer) parse(req []byte, udp bool) (*snapshot.Snapshot, wire.Verdict) {
 	if l := a.ahead; l != nil && l.next < l.count {
 		if p := &l.queries[l.next]; len(req) == len(p.req) && &req[0] == &p.req[0] {
 			l.next++
 			a.query = p
-			return l.world, wire.Accept
+			return l.snapshot, wire.Accept
 		}
 	}
 	a.query = &a.alone

@@ -48,7 +48,7 @@ func (b Batch) Answer(requests [][]byte, first int, now time.Time, each func([]b
 }
 
 func floodServer(t testing.TB, cfg Config) *Server {
-	cfg.Listen, cfg.Live, cfg.Cookies = listen("127.0.0.1:0"), signedWorld(t, "alias.example. CNAME www.example.", "*.wild.example. A 192.0.2.9"), config.Default().Cookies
+	cfg.Listen, cfg.Live, cfg.Cookies = listen("127.0.0.1:0"), signedSnapshot(t, "alias.example. CNAME www.example.", "*.wild.example. A 192.0.2.9"), config.Default().Cookies
 	s, err := Listen(cfg)
 	if err != nil {
 		t.Fatal(err)

@@ -9,12 +9,12 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/resolver"
 	"geodns/internal/server/cookie"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // answerer holds a worker's parsing and encoding state, which is reused across queries.
 type answerer struct {
-	live       *world.Current
+	live       *snapshot.Current
 	query      *prepared // alone, or one of ahead
 	alone      prepared
 	ahead      *lookahead // nil unless the worker reads datagrams

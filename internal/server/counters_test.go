@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"geodns/internal/dns/wire"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // Published counts are read back exactly, without double counting.
@@ -190,7 +190,7 @@ func TestCountsTruncated(t *testing.T) {
 }
 
 func newTestWorker() *worker {
-	s := &Server{cfg: Config{Live: world.NewCurrent()}}
+	s := &Server{cfg: Config{Live: snapshot.NewCurrent()}}
 	s.cfg.Limits.UDPPayload = defaultUDPPayload
 	return newWorker(s)
 }

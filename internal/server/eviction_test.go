@@ -37,7 +37,7 @@ func dialFrom(t *testing.T, last byte, to netip.AddrPort) *tcpClient {
 func TestTCPLongBusyGivesWay(t *testing.T) {
 	transfers := endless{make(chan bool, 2), make(chan bool, 2)}
 	s, err := Listen(Config{
-		Listen: listen("127.0.0.1:0"), Workers: 1, Live: signedWorld(t), Exchanges: transfers,
+		Listen: listen("127.0.0.1:0"), Workers: 1, Live: signedSnapshot(t), Exchanges: transfers,
 		Limits: config.Limits{TCPClients: 3, TCPIdle: 5 * time.Minute},
 	})
 	if err != nil {

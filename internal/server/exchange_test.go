@@ -42,7 +42,7 @@ func (e exchanger) Answer(x *Exchange) {
 
 func startExchanging(t *testing.T, at string) *Server {
 	t.Helper()
-	s, err := Listen(Config{Listen: listen(at), Workers: 1, Live: signedWorld(t), Keys: allKeys(t), Exchanges: exchanger{t}})
+	s, err := Listen(Config{Listen: listen(at), Workers: 1, Live: signedSnapshot(t), Keys: allKeys(t), Exchanges: exchanger{t}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -30,7 +30,7 @@ func floodWorker(t *testing.T, limits config.RRL) *worker {
 		records = append(records, fmt.Sprintf("big.example. TXT %s%d", long, i), fmt.Sprintf("*.wild.example. TXT %s%d", long, i),
 			fmt.Sprintf("sub.example. NS %d%s.test.", i, long))
 	}
-	s := &Server{cfg: Config{Live: signedWorld(t, records...), Limits: config.Default().Limits}}
+	s := &Server{cfg: Config{Live: signedSnapshot(t, records...), Limits: config.Default().Limits}}
 	s.defences.accounts, s.defences.verified = rrl.New(), verified.New()
 	s.SetKeys(allKeys(t))
 	s.SetFloodPolicy(limits, config.Default().Cookies)

@@ -18,7 +18,7 @@ func TestLoggingAllocatesNothing(t *testing.T) {
 	suite.Slow(t)
 	log := config.Default().Dnstap
 	log.File, log.MaskIPv4 = filepath.Join(t.TempDir(), "dnstap"), 16
-	s, err := Listen(Config{Listen: listen("127.0.0.1:0"), Workers: 1, Live: signedWorld(t), Dnstap: log, Reached: new(limit.Counts)})
+	s, err := Listen(Config{Listen: listen("127.0.0.1:0"), Workers: 1, Live: signedSnapshot(t), Dnstap: log, Reached: new(limit.Counts)})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -22,7 +22,7 @@ import (
 	"geodns/internal/server"
 	"geodns/internal/steer"
 	"geodns/internal/steer/conditions"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 	"geodns/internal/transfer"
 	"geodns/internal/transfer/send"
 )
@@ -40,7 +40,7 @@ type samples struct {
 	respond   server.Responder
 	exchanger *transfer.Exchanger
 	keys      *tsig.Keyring
-	live      *world.Current
+	live      *snapshot.Current
 	zones     [][]dns.RR // each starts with its SOA
 }
 
@@ -49,7 +49,7 @@ func serveSamples(t testing.TB, limits config.RRL, moreFiles ...string) *samples
 }
 
 func serveSamplesWithPlaces(t testing.TB, limits config.RRL, places geo.Options, moreFiles ...string) *samples {
-	live := world.NewCurrent()
+	live := snapshot.NewCurrent()
 	s := &samples{live: live}
 	table := sync.OnceValue(func() *geo.Table { return must(geo.Load(places)) })
 	k := conditions.New(live, conditions.Options{})
@@ -83,7 +83,7 @@ func serveSamplesWithPlaces(t testing.TB, limits config.RRL, places geo.Options,
 
 // newExchanger applies and compiles updates, but does not publish them. It accepts NOTIFY for
 // vip.example.
-func newExchanger(k *conditions.WorldKeeper, p *publish.Publisher) *transfer.Exchanger {
+func newExchanger(k *conditions.SnapshotKeeper, p *publish.Publisher) *transfer.Exchanger {
 	return transfer.New(transfer.Options{
 		Conditions: k, Rules: trial{p}, Zones: trial{p}, Sender: send.New(nil, steer.Hidden), Log: slog.New(slog.DiscardHandler),
 		Replays: update.NewReplays(), MaxTransfers: 1, Notified: func(wire.Domain, netip.Addr, *uint32) bool { return true },

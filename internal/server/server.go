@@ -23,7 +23,7 @@ import (
 	"geodns/internal/resolver"
 	"geodns/internal/server/dnstap"
 	"geodns/internal/server/rrl"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // Config holds a Server's addresses, limits and dependencies.
@@ -60,7 +60,7 @@ type Config struct {
 	// PreferVerified serves verified clients from dedicated UDP sockets, if the kernel supports it.
 	PreferVerified bool
 	// Live holds the data being served.
-	Live *world.Current
+	Live *snapshot.Current
 	// Keys holds the accepted TSIG keys (RFC 8945) and may be nil. SetKeys replaces them.
 	Keys *tsig.Keyring
 	// Exchanges handles transfers, NOTIFY and UPDATE. If it is nil, they are refused.
@@ -176,7 +176,7 @@ func (c *Config) complete() error {
 		return errors.New("no certificate for the TLS listener: configure a certificate and key")
 	}
 	if c.Live == nil {
-		c.Live = world.NewCurrent()
+		c.Live = snapshot.NewCurrent()
 	}
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)

@@ -22,7 +22,7 @@ import (
 	"geodns/internal/dns/zone"
 	"geodns/internal/resolver"
 	"geodns/internal/steer/conditions"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 	"geodns/tests/harness/needs"
 	"geodns/tests/harness/suite"
 )
@@ -37,8 +37,8 @@ func secretOf(alg string) string {
 // manyTexts is the number of 100-octet TXT records at many.example.
 const manyTexts = 40
 
-// signedWorld returns a Current that serves the example. zone.
-func signedWorld(tb testing.TB, more ...string) *world.Current {
+// signedSnapshot returns a Current that serves the example. zone.
+func signedSnapshot(tb testing.TB, more ...string) *snapshot.Current {
 	tb.Helper()
 	texts := []string{
 		"example. 300 SOA ns.example. hostmaster.example. 1 3600 600 604800 60",
@@ -71,7 +71,7 @@ func signedWorld(tb testing.TB, more ...string) *world.Current {
 	if len(problems) > 0 {
 		tb.Fatal(problems)
 	}
-	h := world.NewCurrent()
+	h := snapshot.NewCurrent()
 	p := publish.New(conditions.New(h, conditions.Options{}), publish.Options{})
 	program, found := p.Programs.Compile(z, nil)
 	if program == nil {
@@ -106,7 +106,7 @@ func longKey() string {
 
 func startSigned(tb testing.TB) *Server {
 	tb.Helper()
-	s, err := Listen(Config{Listen: listen("127.0.0.1:0"), Workers: 1, Live: signedWorld(tb), Keys: allKeys(tb)})
+	s, err := Listen(Config{Listen: listen("127.0.0.1:0"), Workers: 1, Live: signedSnapshot(tb), Keys: allKeys(tb)})
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -244,10 +244,10 @@ func TestSignatureErrors(t *testing.T) {
 	}
 }
 
-// signedWorker returns a worker that serves signedWorld with a fixed clock.
+// signedWorker returns a worker that serves signedSnapshot with a fixed clock.
 func signedWorker(tb testing.TB, at time.Time) *worker {
 	tb.Helper()
-	s := &Server{cfg: Config{Live: signedWorld(tb)}}
+	s := &Server{cfg: Config{Live: signedSnapshot(tb)}}
 	s.cfg.Limits.UDPPayload = defaultUDPPayload
 	s.SetKeys(allKeys(tb))
 	w := newWorker(s)

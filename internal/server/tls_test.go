@@ -428,7 +428,7 @@ func TestTLSShutdown(t *testing.T) {
 func TestTLSExchange(t *testing.T) {
 	s, err := Listen(Config{
 		Listen: listen(loopback4), ListenTLS: listen(loopback4), Certificate: certificate(t, 1), Workers: 1,
-		Live: signedWorld(t), Keys: allKeys(t), Exchanges: exchanger{t},
+		Live: signedSnapshot(t), Keys: allKeys(t), Exchanges: exchanger{t},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -466,7 +466,7 @@ func TestTLSExchange(t *testing.T) {
 // Responses to padded queries are padded to 468-octet blocks, but only on encrypted transports (RFC
 // 7830 4, RFC 8467 4.1).
 func TestTLSPadding(t *testing.T) {
-	s, err := Listen(Config{Listen: listen(loopback4), ListenTLS: listen(loopback4), Certificate: certificate(t, 1), Workers: 1, Live: signedWorld(t)})
+	s, err := Listen(Config{Listen: listen(loopback4), ListenTLS: listen(loopback4), Certificate: certificate(t, 1), Workers: 1, Live: signedSnapshot(t)})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,7 +12,7 @@ type zoneTally struct {
 	}
 }
 
-// count counts a query for the zone with the given world.Served.Queries, unless that is nil.
+// count counts a query for the zone with the given snapshot.Served.Queries, unless that is nil.
 func (t *zoneTally) count(zone *atomic.Uint64) {
 	for i := range t.pending[:t.used] {
 		if p := &t.pending[i]; p.zone == zone {

@@ -17,7 +17,7 @@ import (
 	"geodns/internal/service/aliases"
 	"geodns/internal/service/settings"
 	"geodns/internal/steer/conditions"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // Parts holds the shared components of a running server, for the services that need nearly all of them. Other services
@@ -28,8 +28,8 @@ type Parts struct {
 	Reached    *limit.Counts
 	Settings   *settings.Current
 	Dir        *zonedir.Dir
-	World      *world.Current
-	Conditions *conditions.WorldKeeper
+	Snapshot   *snapshot.Current
+	Conditions *conditions.SnapshotKeeper
 	Publisher  *publish.Publisher
 	Aliases    *aliases.Follower
 
@@ -41,7 +41,7 @@ type Parts struct {
 
 // HasZone reports whether this server has a zone, even one that gets SERVFAIL. What a service still knows about
 // any other zone raises no problem, and counts again if the zone returns.
-func (p *Parts) HasZone(apex wire.Domain) bool { return p.World.Load().Zones.Named(apex) != nil }
+func (p *Parts) HasZone(apex wire.Domain) bool { return p.Snapshot.Load().Zones.Named(apex) != nil }
 
 // Notes holds one entry of a service's state for each zone, by apex. Zero entries take no space. It
 // is safe for concurrent use.

@@ -7,7 +7,7 @@ import (
 	"geodns/internal/change/update"
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/zone"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // Peer identifies clients that may transfer a zone. A client matches if its address is in Prefix
@@ -33,7 +33,7 @@ type Zone struct {
 	// Own is the number of entries at the end of Allow that not every zone has.
 	Own int
 	// Access restricts who may query the zone.
-	Access *world.Access
+	Access *snapshot.Access
 	// Catalog is true if the zone is a produced or consumed catalog.
 	Catalog bool
 	// Primaries lists the addresses that the zone is transferred from, which may also send NOTIFY.
@@ -80,7 +80,7 @@ func (z *Zone) SendsAll(from netip.Addr, key string) bool {
 }
 
 // Knows reports whether a client may know that the zone exists. served is the restriction of the version in service.
-func (z *Zone) Knows(served *world.Access, from netip.Addr, key string) bool {
+func (z *Zone) Knows(served *snapshot.Access, from netip.Addr, key string) bool {
 	if allowed, _ := z.Allows(from, key); allowed || (z.Access.Admits(from) && served.Admits(from)) || z.mayNotify(from) {
 		return true
 	}

@@ -12,7 +12,7 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/server"
 	"geodns/internal/steer"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 	"geodns/internal/transfer/failoverreport"
 	"geodns/internal/transfer/send"
 )
@@ -84,7 +84,7 @@ func (e *Exchanger) handleReport(x *server.Exchange, apex wire.Domain, rules *Zo
 }
 
 // briefing returns what this server tells others about a zone.
-func briefing(s *world.Served) *failoverreport.Briefing {
+func briefing(s *snapshot.Served) *failoverreport.Briefing {
 	if s == nil || s.Zone == nil || s.Steering == nil {
 		return &failoverreport.Briefing{}
 	}

@@ -20,7 +20,7 @@ import (
 	"geodns/internal/dns/zone"
 	"geodns/internal/server"
 	"geodns/internal/steer/conditions"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 	"geodns/internal/transfer/send"
 )
 
@@ -59,7 +59,7 @@ type Keys interface {
 // Options configures an Exchanger.
 type Options struct {
 	// Conditions has the served zones and the failover decisions.
-	Conditions *conditions.WorldKeeper
+	Conditions *conditions.SnapshotKeeper
 	Rules      Rules
 	Zones      Zones
 	Keys       Keys // may be nil
@@ -165,8 +165,8 @@ func (e *Exchanger) reply(x *server.Exchange, rcode wire.Rcode) {
 }
 
 // served returns the zone with exactly this apex, or nil.
-func (e *Exchanger) served(apex wire.Domain) *world.Served {
-	return e.o.Conditions.World().Zones.Named(apex)
+func (e *Exchanger) served(apex wire.Domain) *snapshot.Served {
+	return e.o.Conditions.Snapshot().Zones.Named(apex)
 }
 
 // transfer answers AXFR and IXFR.

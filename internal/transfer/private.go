@@ -11,12 +11,12 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/server"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // servedTo returns the zone with exactly this apex, or nil if there is none or it is private and x comes
 // from an outsider.
-func (e *Exchanger) servedTo(x *server.Exchange, apex wire.Domain) *world.Served {
+func (e *Exchanger) servedTo(x *server.Exchange, apex wire.Domain) *snapshot.Served {
 	s := e.served(apex)
 	if !e.o.Rules.Access(apex).Knows(s.Restriction(), x.From.Addr(), signer(x)) {
 		return nil

@@ -44,7 +44,7 @@ func TestGroups(t *testing.T) {
 func TestGroupChecker(t *testing.T) {
 	got := againstOrder(map[string]*pkg{
 		"a": {ImportPath: "geodns/internal/attic"},
-		"b": {ImportPath: "geodns/internal/dns/zone", Imports: []string{"fmt", "geodns/internal/base/humanize", "geodns/internal/steer/world"}},
+		"b": {ImportPath: "geodns/internal/dns/zone", Imports: []string{"fmt", "geodns/internal/base/humanize", "geodns/internal/steer/snapshot"}},
 		"c": {ImportPath: "geodns/cmd/geodns", Imports: []string{"geodns/internal/daemon"}},
 	})
 	if want := []string{"internal/attic is in none of the groups", "internal/dns/zone imports the later group steer"}; !slices.Equal(got, want) {

@@ -19,7 +19,7 @@ var boundaries = []boundary{
 	{
 		"change/publish",
 		[]string{"change", "transfer", "service", "status/admin", "analyze/offline", "analyze/prepublish", "daemon"},
-		"a package that changes no zone reads the World",
+		"a package that changes no zone reads the Snapshot",
 	},
 	{
 		"service",
@@ -101,7 +101,7 @@ func TestBoundariesExist(t *testing.T) {
 func TestImportChecker(t *testing.T) {
 	for _, c := range []struct{ from, to, want string }{
 		{"server", "zonestore", "stores it"},
-		{"cluster/fleet", "change/publish", "reads the World"},
+		{"cluster/fleet", "change/publish", "reads the Snapshot"},
 		{"status/overview", "service/keymgr", "from status/admin"},
 		{"steer/monitor", "config", "as arguments"},
 		{"daemon", "cluster/builtinetcd/embedded", "etcd's server"},

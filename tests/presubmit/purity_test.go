@@ -8,7 +8,7 @@ import (
 
 // pure packages compute: they reach no sockets, no files, no store, no log, on
 // whatever way.
-var pure = []string{"internal/dns/alias", "internal/dns/wire", "internal/dns/zone", "internal/dns/catalog", "internal/dns/zonemd", "internal/geo/place", "internal/health", "internal/steer", "internal/steer/world", "internal/resolver", "internal/transfer/divergence"}
+var pure = []string{"internal/dns/alias", "internal/dns/wire", "internal/dns/zone", "internal/dns/catalog", "internal/dns/zonemd", "internal/geo/place", "internal/health", "internal/steer", "internal/steer/snapshot", "internal/resolver", "internal/transfer/divergence"}
 
 // unreachable is what pure packages must not reach, by import path or by the
 // beginning of one.
@@ -80,7 +80,7 @@ func TestPurityChecker(t *testing.T) {
 	add("geodns/internal/dns/zone", "fmt", "geodns/internal/dns/wire")
 	add("geodns/internal/resolver", "geodns/internal/dns/zone", "geodns/internal/steer")
 	add("geodns/internal/steer", "example.com/x")
-	add("geodns/internal/steer/world", "geodns/internal/health")
+	add("geodns/internal/steer/snapshot", "geodns/internal/health")
 	add("geodns/internal/health", "os")
 	add("example.com/x", "github.com/prometheus/client_golang")
 	add("fmt", "os")
@@ -88,7 +88,7 @@ func TestPurityChecker(t *testing.T) {
 	tests := []struct{ from, want string }{
 		{"dns/zone", ""}, // that fmt imports os is no matter
 		{"resolver", "geodns/internal/resolver geodns/internal/steer example.com/x github.com/prometheus/client_golang"},
-		{"steer/world", "geodns/internal/steer/world geodns/internal/health os"},
+		{"steer/snapshot", "geodns/internal/steer/snapshot geodns/internal/health os"},
 	}
 	for _, tt := range tests {
 		if got := strings.Join(reaches(all, module+"internal/"+tt.from, unreachable, notDirect), " "); got != tt.want {

@@ -17,7 +17,7 @@ import (
 // constant packages have no package-level variables but those that nobody can
 // change: errors, and values and tables of plain data that are written where
 // they are declared and never assigned to.
-var constant = []string{"internal/dns/wire", "internal/dns/zone", "internal/steer/world", "internal/resolver", "internal/server"}
+var constant = []string{"internal/dns/wire", "internal/dns/zone", "internal/steer/snapshot", "internal/resolver", "internal/server"}
 
 // immutable types hold pointers but have no method that changes them.
 var immutable = map[string]bool{

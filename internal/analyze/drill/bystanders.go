@@ -8,20 +8,20 @@ import (
 	"geodns/internal/health"
 	"geodns/internal/steer"
 	"geodns/internal/steer/report"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // A drill fails an address for all names, but its plan does not have them all. A zone can use the address without
 // declaring the site, and an edit or the end of a drain can bring a name to the site later. This file watches those bystanders.
 
 // listNeedy yields the bystanders whose clients need the site, as formatName writes them.
-func (l *lookout) listNeedy(w *world.World) iter.Seq[string] {
+func (l *lookout) listNeedy(snap *snapshot.Snapshot) iter.Seq[string] {
 	return func(yield func(string) bool) {
-		for z := range w.Zones.Each {
+		for z := range snap.Zones.Each {
 			if z.Steering == nil || z.Zone == nil || z.Steering.Slots == nil {
 				continue
 			}
-			in := steer.Inputs{LiveProgram: z.Steering, Verdicts: w.Verdicts}
+			in := steer.Inputs{LiveProgram: z.Steering, Verdicts: snap.Verdicts}
 			drilled := l.findDrilledTargets(in)
 			if len(drilled) == 0 {
 				continue

@@ -9,7 +9,7 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/steer"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // This file finds the names that go dark with the site, because no policy can lead their clients elsewhere.
@@ -32,7 +32,7 @@ func (b *blackout) addFindings(p *Plan, subjects []*subject) {
 	for _, x := range subjects {
 		covered[forecast.Question{Name: string(x.owner), Type: x.typ}] = x.touched()
 	}
-	for z := range b.world.Zones.Each {
+	for z := range b.snapshot.Zones.Each {
 		if z.Zone != nil && !isCatalog(z) {
 			p.Dark = append(p.Dark, b.listDark(z, covered)...)
 		}
@@ -52,11 +52,11 @@ func (b *blackout) addFindings(p *Plan, subjects []*subject) {
 }
 
 // isCatalog recognizes a zone that no client asks for by its name server (RFC 9432 4).
-func isCatalog(z *world.Served) bool {
+func isCatalog(z *snapshot.Served) bool {
 	return string(z.Zone.Set(z.Apex(), wire.TypeNS).First()) == "\x07invalid\x00"
 }
 
-func (b *blackout) listDark(z *world.Served, covered map[forecast.Question]bool) (list []DarkName) {
+func (b *blackout) listDark(z *snapshot.Served, covered map[forecast.Question]bool) (list []DarkName) {
 	apex := wire.NameString(z.Apex())
 	if b.addZone(z) == Fails {
 		list = append(list, DarkName{Zone: apex, Name: apex, Type: "NS", Vital: true})
@@ -73,7 +73,7 @@ func (b *blackout) listDark(z *world.Served, covered map[forecast.Question]bool)
 }
 
 // standsForWWW reports whether an owner is the wildcard that answers for www.
-func standsForWWW(z *world.Served, owner []byte) bool {
+func standsForWWW(z *snapshot.Served, owner []byte) bool {
 	if string(z.Zone.Relative(owner)) != "\x01*" {
 		return false
 	}
@@ -102,7 +102,7 @@ func (b *blackout) losesSet(owner []byte, set *zone.RRset) bool {
 
 // losesHost reports whether the served zones prove that a host is only at the site.
 func (b *blackout) losesHost(host []byte) bool {
-	found, _, _ := b.world.HostAddresses(host)
+	found, _, _ := b.snapshot.HostAddresses(host)
 	addrs := preferIPv4(slices.Concat(found[:]...))
 	isElsewhere := func(a netip.Addr) bool { return !b.contains(a) }
 	allAtSite := len(addrs) > 0 && !slices.ContainsFunc(addrs, isElsewhere)
@@ -116,10 +116,10 @@ func (b *blackout) mayLeadElsewhere(host []byte) bool {
 	}
 	for range steer.ResolverAliases {
 		host = wire.AppendLower(nil, host)
-		if _, rules := b.world.Rules(host); slices.ContainsFunc(rules, replaces) {
+		if _, rules := b.snapshot.Rules(host); slices.ContainsFunc(rules, replaces) {
 			return true
 		}
-		_, z := b.world.Addresses(host)
+		_, z := b.snapshot.Addresses(host)
 		if z == nil {
 			break
 		}

@@ -18,7 +18,7 @@ import (
 	"geodns/internal/config"
 	"geodns/internal/geo/place"
 	"geodns/internal/steer"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // Site identifies the site whose outage is simulated.
@@ -40,8 +40,8 @@ func NewSite(name, zone string) (Site, error) {
 }
 
 // SiteIn is like NewSite, but also accepts the display name of a site in w.
-func SiteIn(w *world.World, name, zone string) (Site, error) {
-	label, err := w.SiteLabel(zone, name)
+func SiteIn(snap *snapshot.Snapshot, name, zone string) (Site, error) {
+	label, err := snap.SiteLabel(zone, name)
 	if err != nil {
 		return Site{}, err
 	}
@@ -54,8 +54,8 @@ func (s *Site) covers(x steer.Site) bool {
 
 // Input is the server state that forecasts and drills start from.
 type Input struct {
-	World *world.World
-	Table *place.Table // the geolocation data
+	Snapshot *snapshot.Snapshot
+	Table    *place.Table // the geolocation data
 	// Refused reports whether probing an address is forbidden. own is true if the zone has a record
 	// with that address.
 	Refused func(a netip.Addr, own bool) bool
@@ -71,9 +71,9 @@ func (in *Input) refused(t *steer.Target) bool { return t.Host == "" && in.Refus
 const maxNamed = 8
 
 // unknown returns the error for a site that no policy uses.
-func (s *Site) unknown(w *world.World) error {
+func (s *Site) unknown(snap *snapshot.Snapshot) error {
 	var elsewhere, all []string
-	for z := range w.Zones.Each {
+	for z := range snap.Zones.Each {
 		if z.Steering == nil {
 			continue
 		}

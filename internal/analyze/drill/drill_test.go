@@ -20,7 +20,7 @@ import (
 	"geodns/internal/health"
 	"geodns/internal/health/healthtest"
 	"geodns/internal/steer"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // cluster is the test zone, with records in London, in New York and at no site.
@@ -99,9 +99,9 @@ func geography(t *testing.T) *place.Table {
 }
 
 // serve compiles zones. All targets are up except those listed in down.
-func serve(t *testing.T, table *place.Table, zones []string, down ...string) *world.World {
+func serve(t *testing.T, table *place.Table, zones []string, down ...string) *snapshot.Snapshot {
 	t.Helper()
-	w := world.New()
+	snap := snapshot.New()
 	var states []health.State
 	for _, text := range zones {
 		b := zone.NewBuilder()
@@ -121,9 +121,9 @@ func serve(t *testing.T, table *place.Table, zones []string, down ...string) *wo
 				t.Fatalf("compiling the test zone failed: %v", &problems[i])
 			}
 		}
-		s := world.Serve(z)
+		s := snapshot.Serve(z)
 		if p != nil {
-			s = world.Steered(p)
+			s = snapshot.Steered(p)
 			for _, x := range p.Targets {
 				s.Steering.Slots = append(s.Steering.Slots, uint32(len(states)))
 				state := health.Up
@@ -133,22 +133,22 @@ func serve(t *testing.T, table *place.Table, zones []string, down ...string) *wo
 				states = append(states, state)
 			}
 		}
-		w.Zones = w.Zones.With(world.Change{Put: []*world.Served{s}})
+		snap.Zones = snap.Zones.With(snapshot.Change{Put: []*snapshot.Served{s}})
 	}
-	w.Verdicts = healthtest.Verdicts(states, nil)
-	return w
+	snap.Verdicts = healthtest.Verdicts(states, nil)
+	return snap
 }
 
 // always allows probing every address but one.
 func always(a netip.Addr, _ bool) bool { return a == netip.MustParseAddr("192.0.2.254") }
 
-func options(t *testing.T, w *world.World, table *place.Table) *Options {
+func options(t *testing.T, snap *snapshot.Snapshot, table *place.Table) *Options {
 	t.Helper()
 	site, err := NewSite("LON", "")
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &Options{Input: Input{World: w, Table: table, Refused: always, Now: time.Unix(1_800_000_000, 0)}, Site: site}
+	return &Options{Input: Input{Snapshot: snap, Table: table, Refused: always, Now: time.Unix(1_800_000_000, 0)}, Site: site}
 }
 
 // line summarises the forecast for one name.
@@ -180,8 +180,8 @@ func line(n *Name) string {
 
 func TestPlan(t *testing.T) {
 	table := geography(t)
-	w := serve(t, table, []string{cluster})
-	p, err := Make(options(t, w, table))
+	snap := serve(t, table, []string{cluster})
+	p, err := Make(options(t, snap, table))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -279,8 +279,8 @@ func TestPlanSituations(t *testing.T) {
 				text = strings.ReplaceAll(text, "192.0.2.10", "192.0.2.254")
 				want = "www A 2/2>2/2 unnoticed 1 of 1"
 			}
-			w := serve(t, table, []string{text}, tt.down...)
-			s := w.Zones.Get([]byte("\x01c\x07example\x00"))
+			snap := serve(t, table, []string{text}, tt.down...)
+			s := snap.Zones.Get([]byte("\x01c\x07example\x00"))
 			if tt.active > 0 {
 				s = s.With(func(b *steer.LiveProgram) { b.Now = paged.Of([]*steer.QueryState{{Active: tt.active}}) })
 			}
@@ -292,8 +292,8 @@ func TestPlanSituations(t *testing.T) {
 			if tt.files {
 				s.Steering.Slots = nil
 			}
-			w.Zones = w.Zones.With(world.Change{Put: []*world.Served{s}})
-			p, err := Make(options(t, w, table))
+			snap.Zones = snap.Zones.With(snapshot.Change{Put: []*snapshot.Served{s}})
+			p, err := Make(options(t, snap, table))
 			if err != nil || len(p.Names) != 1 {
 				t.Fatalf("Make gave the error %v and %+v, want a plan with one name", err, p)
 			}
@@ -307,8 +307,8 @@ func TestPlanSituations(t *testing.T) {
 // A site name may be declared in several zones, or in none.
 func TestPlanSites(t *testing.T) {
 	other := strings.NewReplacer("c.example.", "d.example.", "192.0.2.", "203.0.113.").Replace(cluster)
-	w := serve(t, geography(t), []string{cluster, other})
-	o := options(t, w, geography(t))
+	snap := serve(t, geography(t), []string{cluster, other})
+	o := options(t, snap, geography(t))
 	p, err := Make(o)
 	if err != nil || !slices.Equal(p.Zones, []string{"c.example.", "d.example."}) || p.NamesAll != 26 {
 		t.Fatalf("Make for all zones: error %v, zones %v, %d names; want both zones and 26 names", err, p.Zones, p.NamesAll)
@@ -323,7 +323,7 @@ func TestPlanSites(t *testing.T) {
 		{"lon", "e.example", "", `site "lon" not found in the steering policies for zone e.example.; it is declared in c.example., d.example.`},
 		{"lon", "", "a..b", `"a..b" is not a valid domain name`},
 	} {
-		o := options(t, w, geography(t))
+		o := options(t, snap, geography(t))
 		if o.Site, err = NewSite(tt.site, tt.zone); err != nil {
 			t.Fatal(err)
 		}
@@ -337,7 +337,7 @@ func TestPlanSites(t *testing.T) {
 	if _, err := NewSite("", ""); err == nil {
 		t.Error("NewSite accepted an empty name, want an error")
 	}
-	if _, err := Make(&Options{Input: Input{World: world.New(), Refused: always}, Site: Site{Name: "lon"}}); err == nil || !strings.Contains(err.Error(), "no steering policy on this server uses sites") {
+	if _, err := Make(&Options{Input: Input{Snapshot: snapshot.New(), Refused: always}, Site: Site{Name: "lon"}}); err == nil || !strings.Contains(err.Error(), "no steering policy on this server uses sites") {
 		t.Errorf("Make without zones gave %v, want an error that no policy uses sites", err)
 	}
 }
@@ -346,7 +346,7 @@ func TestPlanSites(t *testing.T) {
 // capacities.
 func TestPlanLog(t *testing.T) {
 	table := geography(t)
-	w := serve(t, table, []string{cluster})
+	snap := serve(t, table, []string{cluster})
 	var text strings.Builder
 	at := time.Date(2026, 11, 20, 12, 0, 0, 0, time.UTC)
 	for i := range 101 {
@@ -361,7 +361,7 @@ func TestPlanLog(t *testing.T) {
 		}
 		fmt.Fprintf(&text, "%s %s %s A\n", at.Add(time.Duration(i)*10*time.Millisecond).Format(time.RFC3339Nano), client, name)
 	}
-	o := options(t, w, table)
+	o := options(t, snap, table)
 	var err error
 	if o.Log, err = querylog.Keep(nil).ReadLog(strings.NewReader(text.String()), "log"); err != nil {
 		t.Fatal(err)

@@ -8,7 +8,7 @@ import (
 	"geodns/internal/health"
 	"geodns/internal/steer"
 	"geodns/internal/steer/report"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // This file finds out when a drill keeps clients from nodes that they need.
@@ -22,7 +22,7 @@ type lookout struct {
 	outage  *lost
 	known   map[string]bool // those names, and the bystanders that had failed before the drill
 	chooser *steer.Chooser
-	last    *world.World
+	last    *snapshot.Snapshot
 	lastAt  time.Time
 }
 
@@ -50,7 +50,7 @@ func newLookout(s *scene, outage *lost) *lookout {
 			}
 		}
 	}
-	for name := range l.listNeedy(s.before.World) {
+	for name := range l.listNeedy(s.before.Snapshot) {
 		l.known[name] = true
 	}
 	return l
@@ -81,15 +81,15 @@ func (l *lookout) countSupply(in steer.Inputs, r *steer.Rule, t wire.Type) suppl
 }
 
 // findHarm returns why the drill must end now, or "".
-func (l *lookout) findHarm(w *world.World, now time.Time) string {
-	if w == l.last || now.Sub(l.lastAt) < lookoutEvery {
+func (l *lookout) findHarm(snap *snapshot.Snapshot, now time.Time) string {
+	if snap == l.last || now.Sub(l.lastAt) < lookoutEvery {
 		return ""
 	}
-	l.last = w
+	l.last = snap
 	l.lastAt = now
 	for i := range l.names {
 		x := &l.names[i]
-		in, r := x.findIn(w)
+		in, r := x.findIn(snap)
 		if r == nil {
 			continue
 		}
@@ -98,7 +98,7 @@ func (l *lookout) findHarm(w *world.World, now time.Time) string {
 			return formatName(x.owner, x.typ) + " " + harm
 		}
 	}
-	for name := range l.listNeedy(w) {
+	for name := range l.listNeedy(snap) {
 		return name + " has no live node elsewhere"
 	}
 	return ""

@@ -10,7 +10,7 @@ import (
 	"geodns/internal/health"
 	"geodns/internal/steer"
 	"geodns/internal/steer/report"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 const harmZone = `wide A 192.0.2.10
@@ -19,10 +19,10 @@ wide A 198.51.100.22
 wide._steer TXT "v=steer1; check=web"
 `
 
-// withFaults returns a World in which London and some other addresses are down, or busy.
-func withFaults(w world.World, down []string, busy bool) *world.World {
+// withFaults returns a Snapshot in which London and some other addresses are down, or busy.
+func withFaults(snap snapshot.Snapshot, down []string, busy bool) *snapshot.Snapshot {
 	var table health.Table
-	for z := range w.Zones.Each {
+	for z := range snap.Zones.Each {
 		for i, x := range z.Steering.Targets {
 			fails := slices.Contains(down, x.Name())
 			isUp := !fails && !strings.HasPrefix(x.Name(), "192.0.2.")
@@ -30,8 +30,8 @@ func withFaults(w world.World, down []string, busy bool) *world.World {
 			table.SetMark(health.Busy, uint32(i), fails && busy)
 		}
 	}
-	w.Verdicts = table.Verdicts()
-	return &w
+	snap.Verdicts = table.Verdicts()
+	return &snap
 }
 
 func TestOnlyUnplannedHarmEndsADrill(t *testing.T) {
@@ -51,8 +51,8 @@ func TestOnlyUnplannedHarmEndsADrill(t *testing.T) {
 		{"both survivors", "198.51.100.21 198.51.100.22", false, "wide.c.example. A has lost its remaining nodes"},
 		{"an overload", "198.51.100.21", true, "wide.c.example. A has an overloaded node"},
 	} {
-		w := withFaults(*th.up, strings.Fields(tt.down), tt.busy)
-		if got := newLookout(plan.scene, plan.scene.lose(HowTimeout)).findHarm(w, time.Now()); got != tt.want {
+		snap := withFaults(*th.up, strings.Fields(tt.down), tt.busy)
+		if got := newLookout(plan.scene, plan.scene.lose(HowTimeout)).findHarm(snap, time.Now()); got != tt.want {
 			t.Errorf("%s: the harm is %q, want %q", tt.what, got, tt.want)
 		}
 	}

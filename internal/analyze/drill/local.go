@@ -15,17 +15,17 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/steer"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // Undrained lists addresses that stay in answers when a site is drained, because their zones probe
 // them without using the site. from lists the zones that declare the site.
-func Undrained(w *world.World, site string, from []string) (notes []string) {
-	zones, declares := w.Zones, map[string]bool{}
+func Undrained(snap *snapshot.Snapshot, site string, from []string) (notes []string) {
+	zones, declares := snap.Zones, map[string]bool{}
 	for _, zone := range from {
 		declares[zone] = true
 	}
-	var others []*world.Served // the zones that the drain does not cover, directly or through with=
+	var others []*snapshot.Served // the zones that the drain does not cover, directly or through with=
 	for s := range zones.Each {
 		if s.Steering != nil &&
 			!slices.ContainsFunc(s.Steering.Sites, func(x steer.Site) bool { return x.Name == site && declares[x.Zone] }) {
@@ -67,9 +67,9 @@ func Undrained(w *world.World, site string, from []string) (notes []string) {
 }
 
 // Local returns a Runner for the zones in w. perSecond reports the server's query rate.
-func Local(l *Loss, w *world.Current, g *egress.Guard, r *steer.Rankings, log *slog.Logger, perSecond func() float64) *Runner {
+func Local(l *Loss, w *snapshot.Current, g *egress.Guard, r *steer.Rankings, log *slog.Logger, perSecond func() float64) *Runner {
 	refused := func(a netip.Addr, own bool) bool { return g.MayProbe(a, own) != "" || g.Check(a) != nil }
-	return NewRunner(l, Server{World: w.Load, Refused: refused, Table: r.Table, PerSecond: perSecond, Log: log})
+	return NewRunner(l, Server{Snapshot: w.Load, Refused: refused, Table: r.Table, PerSecond: perSecond, Log: log})
 }
 
 // ParseWeighting is like forecast.ParseWeighting, but accepts "" for the default of Options.
@@ -90,7 +90,7 @@ func (r *Runner) Plan(site Site, names []string, by forecast.Weighting, log *que
 
 // makePlan completes the options with the server's state.
 func (r *Runner) makePlan(o *Options) (*Plan, error) {
-	o.Input = Input{World: r.server.World(), Table: r.server.Table(), Refused: r.server.Refused, Now: time.Now()}
+	o.Input = Input{Snapshot: r.server.Snapshot(), Table: r.server.Table(), Refused: r.server.Refused, Now: time.Now()}
 	o.PerSecond = r.server.PerSecond()
 	if r.Deployment != nil {
 		fleet := &r.Deployment().Config.Fleet
@@ -110,13 +110,13 @@ func (r *Runner) PlanSite(name, zone, weight string, names []string, log *queryl
 	if err != nil {
 		return nil, err
 	}
-	site, err := SiteIn(r.server.World(), name, zone)
+	site, err := SiteIn(r.server.Snapshot(), name, zone)
 	if err != nil {
 		return nil, err
 	}
 	p, err := r.makePlan(&Options{Site: site, Names: names, Weighting: by, Log: log, Deployment: r.Deployment()})
 	if err == nil {
-		p.Undrained = Undrained(r.server.World(), p.Site, p.Zones)
+		p.Undrained = Undrained(r.server.Snapshot(), p.Site, p.Zones)
 	}
 	return p, err
 }

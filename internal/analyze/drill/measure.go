@@ -12,7 +12,7 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/resolver"
 	"geodns/internal/steer"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // Sampling limits for a running drill.
@@ -22,7 +22,7 @@ const (
 	maxClients = 8 // sample clients per name
 	fewDraws   = 4
 	manyDraws  = 16
-	// lookEvery is how often to poll for a new World. sampleEvery is how often to sample an
+	// lookEvery is how often to poll for a new Snapshot. sampleEvery is how often to sample an
 	// unchanged one.
 	lookEvery   = 10 * time.Millisecond
 	sampleEvery = 100 * time.Millisecond
@@ -166,7 +166,7 @@ type sampler struct {
 	query    wire.Query
 	reply    *wire.Reply
 	chooser  *steer.Chooser
-	last     *world.World
+	last     *snapshot.Snapshot
 	lastAt   time.Time
 }
 
@@ -182,23 +182,23 @@ func newSampler(p *Plan, ofFleet bool) *sampler {
 	return s
 }
 
-// sample queries the watched names if the World has changed or a sample is due. since is the time
+// sample queries the watched names if the Snapshot has changed or a sample is due. since is the time
 // elapsed in this phase.
-func (s *sampler) sample(w *world.World, now time.Time, since time.Duration, ph phase) {
-	fresh := w != s.last
+func (s *sampler) sample(snap *snapshot.Snapshot, now time.Time, since time.Duration, ph phase) {
+	fresh := snap != s.last
 	if !fresh && now.Sub(s.lastAt) < sampleEvery {
 		return
 	}
-	s.last = w
+	s.last = snap
 	s.lastAt = now
 	for _, x := range s.watches {
 		atLostSite := false
 		for i := range x.draws * len(x.clients) {
-			atLostSite = s.ask(w, x, &x.clients[i/x.draws], ph) || atLostSite
+			atLostSite = s.ask(snap, x, &x.clients[i/x.draws], ph) || atLostSite
 		}
 		x.note(atLostSite, since, ph)
 		if fresh || since == 0 {
-			x.noteOut(x.subject.countOut(w), since, ph)
+			x.noteOut(x.subject.countOut(snap), since, ph)
 		}
 	}
 }
@@ -233,8 +233,8 @@ func (w *watch) noteOut(out int, since time.Duration, ph phase) {
 
 // countOut returns how many of the records that the outage takes down are out now. The report must not wait for the
 // end of a real fault elsewhere, or for a record that an edit has removed.
-func (x *subject) countOut(w *world.World) (out int) {
-	in, r := x.findIn(w)
+func (x *subject) countOut(snap *snapshot.Snapshot) (out int) {
+	in, r := x.findIn(snap)
 	if r == nil {
 		return 0
 	}
@@ -250,23 +250,23 @@ func (x *subject) countOut(w *world.World) (out int) {
 	return out
 }
 
-// findIn returns the name's rule in a later World, or nil if it is no longer steered.
-func (x *subject) findIn(w *world.World) (steer.Inputs, *steer.Rule) {
-	z := w.Zones.Get(x.Zone.Apex())
+// findIn returns the name's rule in a later Snapshot, or nil if it is no longer steered.
+func (x *subject) findIn(snap *snapshot.Snapshot) (steer.Inputs, *steer.Rule) {
+	z := snap.Zones.Get(x.Zone.Apex())
 	if z == nil || z.Steering == nil || z.Zone == nil {
 		return steer.Inputs{}, nil
 	}
 	rel := x.rule.Owner
-	return steer.Inputs{LiveProgram: z.Steering, Verdicts: w.Verdicts}, z.Steering.Find(z.Zone.Hash(rel), rel, x.typ)
+	return steer.Inputs{LiveProgram: z.Steering, Verdicts: snap.Verdicts}, z.Steering.Find(z.Zone.Hash(rel), rel, x.typ)
 }
 
 // ask resolves one client's query, counts the record that the client tries first, and reports whether any record
 // points to the lost site.
-func (s *sampler) ask(w *world.World, x *watch, c *steer.Client, ph phase) (atLostSite bool) {
+func (s *sampler) ask(snap *snapshot.Snapshot, x *watch, c *steer.Client, ph phase) (atLostSite bool) {
 	if !s.query.SetQuestion(x.subject.owner, x.subject.typ, wire.ClassIN) {
 		return false
 	}
-	s.resolver.Resolve(w, &s.query, resolver.Request{Source: *c, Draw: rand.Uint64()}, s.reply)
+	s.resolver.Resolve(snap, &s.query, resolver.Request{Source: *c, Draw: rand.Uint64()}, s.reply)
 	first := noData
 	best := math.Inf(1)
 	for i := range s.reply.Answer {

@@ -6,18 +6,18 @@ import (
 	"testing/synctest"
 	"time"
 
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // loseSurvivors takes the other nodes of www and wide down after some time. It needs harmZone.
 func (th *theatre) loseSurvivors(after time.Duration) {
 	harmed := withFaults(*th.up, []string{"198.51.100.10", "198.51.100.21", "198.51.100.22"}, false)
 	begin := time.Now()
-	th.runner.server.World = func() *world.World {
+	th.runner.server.Snapshot = func() *snapshot.Snapshot {
 		if time.Since(begin) >= after && th.loss.Lost("192.0.2.10") {
 			return harmed
 		}
-		return th.world()
+		return th.snapshot()
 	}
 }
 

@@ -164,7 +164,7 @@ func Make(o *Options) (*Plan, error) {
 	}
 	var dark *blackout
 	if o.Deployment != nil {
-		dark = newBlackout(o.Deployment, o.World, o.Site)
+		dark = newBlackout(o.Deployment, o.Snapshot, o.Site)
 	}
 	s, err := newScene(&o.Input, o.Site, dark, o.Log != nil || len(o.Names) > 0)
 	if err != nil {

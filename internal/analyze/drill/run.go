@@ -15,7 +15,7 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/geo/place"
 	"geodns/internal/steer"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // The default duration of a drill, and its limits.
@@ -57,9 +57,9 @@ func (o *Order) check() error {
 
 // Server holds a Runner's dependencies.
 type Server struct {
-	World   func() *world.World
-	Refused func(a netip.Addr, own bool) bool // reports whether probing an address is forbidden
-	Table   func() *place.Table               // returns nil without geolocation data
+	Snapshot func() *snapshot.Snapshot
+	Refused  func(a netip.Addr, own bool) bool // reports whether probing an address is forbidden
+	Table    func() *place.Table               // returns nil without geolocation data
 	// PerSecond returns the measured query rate, or 0 if unknown.
 	PerSecond func() float64
 	Log       *slog.Logger
@@ -198,7 +198,7 @@ func (r *Runner) begin(d *drill, x *lost, o *Order) error {
 	}
 	for range sampleEvery / lookEvery {
 		d.last = nil // force a fresh sample
-		d.sample(r.server.World(), time.Now(), 0, before)
+		d.sample(r.server.Snapshot(), time.Now(), 0, before)
 	}
 	d.state.Since = time.Now()
 	d.state.Until = d.state.Since.Add(o.For)
@@ -285,9 +285,9 @@ func (r *Runner) phase(ctx context.Context, d *drill, ph phase, until time.Time)
 	next := begin.Add(time.Second)
 	for {
 		now := time.Now()
-		d.sample(r.server.World(), now, now.Sub(begin), ph)
+		d.sample(r.server.Snapshot(), now, now.Sub(begin), ph)
 		if ph == during {
-			if harm := d.lookout.findHarm(r.server.World(), now); harm != "" {
+			if harm := d.lookout.findHarm(r.server.Snapshot(), now); harm != "" {
 				return ending{why: harm, harm: harm, early: true}
 			}
 		}
@@ -304,7 +304,7 @@ func (r *Runner) phase(ctx context.Context, d *drill, ph phase, until time.Time)
 		case <-tick.C:
 		case why := <-d.stop:
 			// Capture changes made just before the stop.
-			d.sample(r.server.World(), time.Now(), time.Since(begin), ph)
+			d.sample(r.server.Snapshot(), time.Now(), time.Since(begin), ph)
 			return ending{why: why, early: true}
 		case end := <-recall:
 			return end

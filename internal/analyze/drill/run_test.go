@@ -15,7 +15,7 @@ import (
 	"geodns/internal/geo/place"
 	"geodns/internal/health"
 	"geodns/internal/health/healthtest"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // An intercepted probe sends nothing and takes as long to fail as a real one would. A probe still
@@ -79,7 +79,7 @@ func TestLoss(t *testing.T) {
 type theatre struct {
 	loss     Loss
 	runner   *Runner
-	up, down *world.World
+	up, down *snapshot.Snapshot
 	// falls and rises are the delays before targets go down and come back up.
 	falls, rises time.Duration
 	lostAt       atomic.Int64 // 0 if there is no outage
@@ -115,7 +115,7 @@ func open(t *testing.T, text string) *theatre {
 	n := *th.up
 	th.down = &n
 	states := make([]health.State, 0, 16)
-	th.up.Zones.Each(func(s *world.Served) bool {
+	th.up.Zones.Each(func(s *snapshot.Served) bool {
 		for _, x := range s.Steering.Targets {
 			state := health.Up
 			if strings.HasPrefix(x.Addr.String(), "192.0.2.") {
@@ -127,14 +127,14 @@ func open(t *testing.T, text string) *theatre {
 	})
 	th.down.Verdicts = healthtest.Verdicts(states, nil)
 	th.runner = NewRunner(&th.loss, Server{
-		World: th.world, Refused: always, Table: func() *place.Table { return table },
+		Snapshot: th.snapshot, Refused: always, Table: func() *place.Table { return table },
 		PerSecond: func() float64 { return 42 }, Log: slog.New(slog.DiscardHandler),
 	})
 	return th
 }
 
-// world returns the current World.
-func (th *theatre) world() *world.World {
+// snapshot returns the current Snapshot.
+func (th *theatre) snapshot() *snapshot.Snapshot {
 	lost := th.loss.Lost("192.0.2.10")
 	now := time.Now().UnixNano()
 	switch {

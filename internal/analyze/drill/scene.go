@@ -23,7 +23,7 @@ type scene struct {
 
 // newScene models an outage of the site. If all is true, it includes unaffected zones. dark may be nil.
 func newScene(in *Input, site Site, dark *blackout, all bool) (*scene, error) {
-	m := forecast.New(in.World, func() *place.Table { return in.Table })
+	m := forecast.New(in.Snapshot, func() *place.Table { return in.Table })
 	m.Unprobed, m.Now = in.refused, in.Now
 	m.Servers = in.Servers
 	s := &scene{site: site, before: m, after: m.With(forecast.Outage{Site: site.Name, Zone: site.Zone})}
@@ -33,7 +33,7 @@ func newScene(in *Input, site Site, dark *blackout, all bool) (*scene, error) {
 		m.Votes = in.Servers > 1
 		found = site.Zone == "" && len(dark.servers.Lost) > 0 // a site may have nothing but a name server
 	}
-	for z := range in.World.Zones.Each {
+	for z := range in.Snapshot.Zones.Each {
 		if z.Steering == nil || z.Zone == nil {
 			continue
 		}
@@ -51,7 +51,7 @@ func newScene(in *Input, site Site, dark *blackout, all bool) (*scene, error) {
 		}
 	}
 	if !found {
-		return nil, site.unknown(in.World)
+		return nil, site.unknown(in.Snapshot)
 	}
 	slices.SortFunc(s.zones, func(a, b *forecast.Scene) int { return wire.CompareNames(a.Zone.Apex(), b.Zone.Apex()) })
 	return s, nil

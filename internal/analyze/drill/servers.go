@@ -8,7 +8,7 @@ import (
 	"geodns/internal/config"
 	"geodns/internal/dns/wire"
 	"geodns/internal/steer/failoversync"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // This file finds what follows from the loss of the site's name servers.
@@ -75,12 +75,12 @@ type NameServers struct {
 type blackout struct {
 	*Deployment
 	*territory
-	world   *world.World
-	servers NameServers
+	snapshot *snapshot.Snapshot
+	servers  NameServers
 }
 
-func newBlackout(d *Deployment, w *world.World, site Site) *blackout {
-	b := &blackout{Deployment: d, territory: newTerritory(w, site), world: w}
+func newBlackout(d *Deployment, snap *snapshot.Snapshot, site Site) *blackout {
+	b := &blackout{Deployment: d, territory: newTerritory(snap, site), snapshot: snap}
 	b.servers = NameServers{Lost: []string{}, Unlisted: []string{}, Unplaced: []string{}, Answers: Survives, Primary: Survives}
 	for _, m := range d.Config.Fleet.Servers {
 		if b.losesMember(m) {
@@ -173,7 +173,7 @@ func (b *blackout) judgeSelf() Prospect {
 }
 
 // judgePrimary returns the prospects of a zone's primary, and of a takeover from it.
-func (b *blackout) judgePrimary(z *world.Served) (primary, takeover Prospect) {
+func (b *blackout) judgePrimary(z *snapshot.Served) (primary, takeover Prospect) {
 	fleet := &b.Config.Fleet
 	if from := b.Primaries[z.Domain()]; len(from) > 0 && !fleet.IsMember(from[0].Addr) {
 		return findBest(lists.Map(from, func(p config.Primary) Prospect { return b.judgeServer(p.Addr.Addr()) })), Absent
@@ -192,7 +192,7 @@ func (b *blackout) judgePrimary(z *world.Served) (primary, takeover Prospect) {
 }
 
 // judgeLeader returns whether some server goes on deciding a zone's shared failovers.
-func (b *blackout) judgeLeader(z *world.Served) Prospect {
+func (b *blackout) judgeLeader(z *snapshot.Served) Prospect {
 	if z.Steering.Copy && !z.Steering.HasDecisions() {
 		return Survives // the primary is no geodns, so each secondary decides
 	}
@@ -201,7 +201,7 @@ func (b *blackout) judgeLeader(z *world.Served) Prospect {
 }
 
 // predictLink implements forecast.Model.LinkAfter.
-func (b *blackout) predictLink(z *world.Served) failoversync.Link {
+func (b *blackout) predictLink(z *snapshot.Served) failoversync.Link {
 	if b.judgeLeader(z) == Fails {
 		return failoversync.Lost
 	}
@@ -209,7 +209,7 @@ func (b *blackout) predictLink(z *world.Served) failoversync.Link {
 }
 
 // addZone adds a zone's servers to b.servers, and returns whether one of them still answers.
-func (b *blackout) addZone(z *world.Served) Prospect {
+func (b *blackout) addZone(z *snapshot.Served) Prospect {
 	var hosts []Prospect
 	set := z.Zone.Set(z.Apex(), wire.TypeNS)
 	for host := range wire.Records(set.Records) {
@@ -227,7 +227,7 @@ func (b *blackout) addZone(z *world.Served) Prospect {
 
 // addHost is like addZone for the host of an NS record. A zone's only host is taken to be this server.
 func (b *blackout) addHost(host []byte, only bool) Prospect {
-	addrs, _ := b.world.Addresses(host)
+	addrs, _ := b.snapshot.Addresses(host)
 	if len(addrs) == 0 && b.LookedUp != nil {
 		addrs = b.LookedUp(host)
 	}

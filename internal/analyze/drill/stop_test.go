@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // mesh is one member's view of a fleet. No order reaches or leaves the member in cut.
@@ -97,9 +97,9 @@ func TestStopCancelsDrillThatIsBeingPlanned(t *testing.T) {
 					t.Errorf("%+v: the stop returned %+v and %v", c, s, err)
 				}
 			})
-			starter.runner.server.World = func() *world.World { // the plan is the first to ask
+			starter.runner.server.Snapshot = func() *snapshot.Snapshot { // the plan is the first to ask
 				stop()
-				return starter.world()
+				return starter.snapshot()
 			}
 			order := Order{For: time.Second, Fleet: c.fleet}
 			if events, err := starter.play(t.Context(), order); (err != nil && len(events) == 0) != c.cancelled {

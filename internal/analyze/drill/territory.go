@@ -7,7 +7,7 @@ import (
 	"geodns/internal/base/egress"
 	"geodns/internal/base/lists"
 	"geodns/internal/steer"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // territory says which addresses are at the lost site, also for zones that declare no sites.
@@ -26,9 +26,9 @@ func classifyAddress(a netip.Addr) addressKind {
 	return addressKind{ipv4: a.Is4(), public: a.IsGlobalUnicast() && !egress.IsInternal(a)}
 }
 
-func newTerritory(w *world.World, site Site) *territory {
+func newTerritory(snap *snapshot.Snapshot, site Site) *territory {
 	t := &territory{site: site, nets: map[netip.Prefix]bool{}, bounded: map[addressKind]bool{}}
-	for z := range w.Zones.Each {
+	for z := range snap.Zones.Each {
 		if p := z.Program(); p != nil {
 			t.addSites(p)
 		}

@@ -7,11 +7,11 @@ import (
 	"geodns/internal/dns/alias"
 	"geodns/internal/dns/wire"
 	"geodns/internal/steer"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // withHost makes a record that stands for the outside target of an ALIAS show that host.
-func (v *version) withHost(z *world.Served, r Record) Record {
+func (v *version) withHost(z *snapshot.Served, r Record) Record {
 	a, err := netip.ParseAddr(r.Data)
 	if err != nil || !alias.IsStandIn(a) {
 		return r

@@ -93,7 +93,7 @@ func questionOf(x *querylog.Query) (q Question, ok bool) {
 func rankingsOf(models ...*Model) (list []*steer.Ranking) {
 	seen := map[*steer.Ranking]bool{nil: true}
 	for _, m := range models {
-		for z := range m.World.Zones.Each {
+		for z := range m.Snapshot.Zones.Each {
 			if z.Steering == nil {
 				continue
 			}

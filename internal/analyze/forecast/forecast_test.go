@@ -15,7 +15,7 @@ import (
 	"geodns/internal/geo/country"
 	"geodns/internal/geo/place"
 	"geodns/internal/steer"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 const zoneText = `$ORIGIN example.
@@ -74,9 +74,9 @@ func newModel(t *testing.T) *Model {
 	if program == nil {
 		t.Fatalf("compiling the zone failed: %v", &problems[0])
 	}
-	w := world.New()
-	w.Zones = w.Zones.With(world.Change{Put: []*world.Served{world.Steered(program)}})
-	return New(w, table)
+	snap := snapshot.New()
+	snap.Zones = snap.Zones.With(snapshot.Change{Put: []*snapshot.Served{snapshot.Steered(program)}})
+	return New(snap, table)
 }
 
 func question(name string) Question {

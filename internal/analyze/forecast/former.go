@@ -2,7 +2,7 @@ package forecast
 
 import (
 	"geodns/internal/steer"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // Locates calls ask, and reports whether m or a model derived from it has located a client for one of its questions.
@@ -19,11 +19,11 @@ func (m *Model) WithFormerData() *Model {
 	if table == nil || table() == nil {
 		return nil
 	}
-	former := New(&world.World{Zones: m.World.Zones}, table)
+	former := New(&snapshot.Snapshot{Zones: m.Snapshot.Zones}, table)
 	former.ApplyQueryAllow()
 	former.OnDemand = true
-	prepared := map[string]*world.Served{}
-	former.Prepare = func(s *world.Served) *world.Served {
+	prepared := map[string]*snapshot.Served{}
+	former.Prepare = func(s *snapshot.Served) *snapshot.Served {
 		apex := string(s.Apex())
 		if prepared[apex] != nil {
 			return prepared[apex]
@@ -31,7 +31,7 @@ func (m *Model) WithFormerData() *Model {
 		s = m.ZoneOf(apex)
 		prepared[apex] = s
 		if p := s.Program(); p != nil {
-			prepared[apex] = world.Steered(steer.Relocate(p, table()))
+			prepared[apex] = snapshot.Steered(steer.Relocate(p, table()))
 			prepared[apex].Access = s.Access
 		}
 		return prepared[apex]

@@ -17,7 +17,7 @@ import (
 	"geodns/internal/steer"
 	"geodns/internal/steer/failoversync"
 	"geodns/internal/steer/ranking"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // Model answers questions from one version of the zones, with or without an outage. It is not safe for
@@ -29,15 +29,15 @@ type Model struct {
 
 // version holds what a Model shares with those derived from it.
 type version struct {
-	// World holds the zones and their health. If it has no verdicts, all nodes are up.
-	World *world.World
+	// Snapshot holds the zones and their health. If it has no verdicts, all nodes are up.
+	Snapshot *snapshot.Snapshot
 	// Table returns the geolocation data.
 	Table func() *place.Table
 	// Unprobed reports whether probing a target is forbidden, so that its failure goes undetected.
 	Unprobed func(*steer.Target) bool
 	// Prepare, if not nil, returns the entry that answers in the place of a zone's. It is called for each zone
 	// that a question leads to, and must return the same entry every time.
-	Prepare func(*world.Served) *world.Served
+	Prepare func(*snapshot.Served) *snapshot.Served
 	// OnDemand simulates an outage only for the policies that a question meets, so that its cost hardly grows with
 	// the zone. The policies must have no state, and a Scene serves only Resolve.
 	OnDemand bool
@@ -47,15 +47,15 @@ type version struct {
 	Votes bool
 	// LinkAfter, if not nil, returns who decides a zone's shared failovers during an outage: failoversync.Primary if some
 	// primary does, and otherwise failoversync.Lost. By default, a secondary keeps the decisions that it has.
-	LinkAfter func(*world.Served) failoversync.Link
+	LinkAfter func(*snapshot.Served) failoversync.Link
 	// Now is the time at which outages begin.
 	Now time.Time
 
 	*workspace
 	members  map[memberKey][]steer.Member
-	shares   map[shareKey][]float64                       // see sharesOf
-	standIns map[*world.Served]map[netip.Addr]wire.Domain // see withHost
-	rotas    map[rota]map[string]bool                     // see timeTurns
+	shares   map[shareKey][]float64                          // see sharesOf
+	standIns map[*snapshot.Served]map[netip.Addr]wire.Domain // see withHost
+	rotas    map[rota]map[string]bool                        // see timeTurns
 	outages  outages
 	used     dependencies
 	located  bool                 // see Locates
@@ -86,12 +86,12 @@ type memberKey struct {
 }
 
 // New returns a Model of w, which it never changes.
-func New(w *world.World, table func() *place.Table) *Model {
+func New(snap *snapshot.Snapshot, table func() *place.Table) *Model {
 	return &Model{version: &version{
-		World: w, Table: table, Unprobed: func(*steer.Target) bool { return false }, Now: time.Now(),
+		Snapshot: snap, Table: table, Unprobed: func(*steer.Target) bool { return false }, Now: time.Now(),
 		workspace: workspaces.Get().(*workspace), members: map[memberKey][]steer.Member{},
 		shares:   map[shareKey][]float64{},
-		standIns: map[*world.Served]map[netip.Addr]wire.Domain{},
+		standIns: map[*snapshot.Served]map[netip.Addr]wire.Domain{},
 		outages:  outages{nodes: map[*steer.Program]map[string][]uint32{}},
 	}}
 }
@@ -112,26 +112,26 @@ func CompareQuestions(a, b Question) int {
 }
 
 // ZoneOf returns the zone that answers for a name, or nil.
-func (m *Model) ZoneOf(name string) *world.Served {
+func (m *Model) ZoneOf(name string) *snapshot.Served {
 	var n wire.Name
 	if !n.Set([]byte(name)) {
 		return nil
 	}
-	s, _ := m.World.Zones.Find(&n, false)
+	s, _ := m.Snapshot.Zones.Find(&n, false)
 	if s == nil || m.Prepare == nil {
 		return s
 	}
 	prepared := m.Prepare(s)
 	if prepared != s {
-		w := *m.World
-		w.Zones = w.Zones.With(world.Change{Put: []*world.Served{prepared}})
-		m.World = &w
+		snap := *m.Snapshot
+		snap.Zones = snap.Zones.With(snapshot.Change{Put: []*snapshot.Served{prepared}})
+		m.Snapshot = &snap
 	}
 	return prepared
 }
 
 // Steered returns a question for each name and type that a zone steers.
-func Steered(s *world.Served) (list []Question) {
+func Steered(s *snapshot.Served) (list []Question) {
 	if s.Steering == nil {
 		return nil
 	}
@@ -159,7 +159,7 @@ func (m *Model) Resolve(q Question, c *Client) Answer {
 		return Failed(NXDomain)
 	}
 	request := resolver.Request{TCP: true, Source: steer.ClientOf(c.Prefix.Addr()), Trace: &trace}
-	outcome := m.resolver.Resolve(m.WorldFor(q), &m.query, request, m.reply)
+	outcome := m.resolver.Resolve(m.SnapshotFor(q), &m.query, request, m.reply)
 	if m.simulateMet(q, trace.Choices) {
 		return m.Resolve(q, c)
 	}
@@ -202,7 +202,7 @@ func (m *Model) Resolve(q Question, c *Client) Answer {
 
 // records lists the records of a set that the client can get, with any draw. With pick=sticky, an
 // exact client gets its own pick.
-func (v *version) records(z *world.Served, set *wire.Set, c *resolver.Choice, from []steer.Member, exact bool) (list []Record) {
+func (v *version) records(z *snapshot.Served, set *wire.Set, c *resolver.Choice, from []steer.Member, exact bool) (list []Record) {
 	all, possible := slices.Collect(wire.Records(set.Records)), set.Pick
 	var members []steer.Member
 	var shares []float64
@@ -260,7 +260,7 @@ func (m *Model) membersOf(p *steer.Program, r *steer.Rule, t wire.Type) []steer.
 }
 
 // Describe returns the record with the given data. member is nil unless a policy chose it.
-func Describe(z *world.Served, t wire.Type, data []byte, member *steer.Member) (r Record) {
+func Describe(z *snapshot.Served, t wire.Type, data []byte, member *steer.Member) (r Record) {
 	r.Words, r.Member = make([]string, 0, 4), -1
 	switch addr, ok := netip.AddrFromSlice(data); {
 	case ok && (t == wire.TypeA || t == wire.TypeAAAA):

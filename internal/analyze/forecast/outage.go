@@ -8,7 +8,7 @@ import (
 	"geodns/internal/resolver"
 	"geodns/internal/steer"
 	"geodns/internal/steer/report"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // AllSites in Outage.Down makes every target fail.
@@ -50,7 +50,7 @@ type outages struct {
 }
 
 type zoneOutage struct {
-	zone *world.Served
+	zone *snapshot.Served
 	Outage
 }
 
@@ -59,27 +59,27 @@ const maxScenes = 256
 
 // Scene is one zone before and during an outage. It has its own copies of the verdicts and states.
 type Scene struct {
-	Zone          *world.Served
+	Zone          *snapshot.Served
 	Unreachable   *Unreachable
 	Before, After steer.Inputs
 
-	model *version
-	world *world.World // answers as After does
+	model    *version
+	snapshot *snapshot.Snapshot // answers as After does
 	// simulated lists the rules that have the state of the outage, if Model.OnDemand is set.
 	simulated map[*steer.Rule]bool
 }
 
-// WorldFor returns the World in which the zone of a question has the model's outage.
-func (m *Model) WorldFor(q Question) *world.World {
+// SnapshotFor returns the Snapshot in which the zone of a question has the model's outage.
+func (m *Model) SnapshotFor(q Question) *snapshot.Snapshot {
 	z := m.ZoneOf(q.Name)
 	if m.outage == (Outage{}) || z == nil || z.Steering == nil {
-		return m.World
+		return m.Snapshot
 	}
-	return m.Scene(z).world
+	return m.Scene(z).snapshot
 }
 
 // Scene returns the effect of the model's outage on a zone with steering.
-func (m *Model) Scene(z *world.Served) *Scene {
+func (m *Model) Scene(z *snapshot.Served) *Scene {
 	cache, key := &m.outages, zoneOutage{z, m.outage}
 	if s := cache.scenes[key]; s != nil {
 		return s
@@ -92,7 +92,7 @@ func (m *Model) Scene(z *world.Served) *Scene {
 	return s
 }
 
-func (m *Model) simulate(z *world.Served) *Scene {
+func (m *Model) simulate(z *snapshot.Served) *Scene {
 	s := &Scene{Zone: z, model: m.version, Unreachable: m.unreachable(z.Program()), simulated: map[*steer.Rule]bool{}}
 	before := *z.Steering
 	before.Slots = make([]uint32, len(before.Targets))
@@ -119,7 +119,7 @@ func (m *Model) simulate(z *world.Served) *Scene {
 		}
 	})
 	s.After.LiveProgram = during.Steering
-	s.world = &world.World{Verdicts: s.After.Verdicts, Zones: m.World.Zones.With(world.Change{Put: []*world.Served{during}})}
+	s.snapshot = &snapshot.Snapshot{Verdicts: s.After.Verdicts, Zones: m.Snapshot.Zones.With(snapshot.Change{Put: []*snapshot.Served{during}})}
 	return s
 }
 
@@ -165,7 +165,7 @@ func (m *Model) verdicts(b *steer.LiveProgram, lost []bool) *health.Verdicts {
 	for i := range lost {
 		state, troubled := health.Up, false
 		agent := health.AgentRequest{Slot: uint32(i), Share: health.WholeShare}
-		if v := m.World.Verdicts; b.Slots != nil {
+		if v := m.Snapshot.Verdicts; b.Slots != nil {
 			slot := b.Slots[i]
 			state = v.State(slot)
 			troubled = v.Troubled(slot)
@@ -178,7 +178,7 @@ func (m *Model) verdicts(b *steer.LiveProgram, lost []bool) *health.Verdicts {
 		table.Set(state, troubled, agent)
 		for mark := range health.Marks {
 			stays := !lost[i] || mark == health.Flaky
-			table.SetMark(mark, uint32(i), stays && b.Slots != nil && m.World.Verdicts.Has(mark, b.Slots[i]))
+			table.SetMark(mark, uint32(i), stays && b.Slots != nil && m.Snapshot.Verdicts.Has(mark, b.Slots[i]))
 		}
 	}
 	return table.Verdicts()

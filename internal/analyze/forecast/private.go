@@ -3,19 +3,19 @@ package forecast
 import (
 	"net/netip"
 
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // strangers implements resolver.Permissions for clients that are no zone's secondary.
 type strangers struct{}
 
-func (strangers) Knows([]byte, *world.Access, netip.Addr, string) bool { return false }
-func (strangers) MayUpdate([]byte, string) bool                        { return false }
+func (strangers) Knows([]byte, *snapshot.Access, netip.Addr, string) bool { return false }
+func (strangers) MayUpdate([]byte, string) bool                           { return false }
 
 // WithQueryAllow returns a Model of the same zones, in which a private zone exists only for the clients in
 // its query-allow. Other models answer as if every client had a resolver there.
 func (m *Model) WithQueryAllow() *Model {
-	n := New(m.World, m.Table)
+	n := New(m.Snapshot, m.Table)
 	n.Unprobed = m.Unprobed
 	n.Now = m.Now
 	n.ApplyQueryAllow()

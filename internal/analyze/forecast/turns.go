@@ -33,7 +33,7 @@ func (v *version) timeTurns(t *steer.Target, c *steer.Check) time.Duration {
 // listRotas returns the names that each rota sends, across all zones.
 func (v *version) listRotas() map[rota]map[string]bool {
 	rotas := map[rota]map[string]bool{}
-	for z := range v.World.Zones.Each {
+	for z := range v.Snapshot.Zones.Each {
 		if z.Steering == nil {
 			continue
 		}

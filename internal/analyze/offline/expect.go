@@ -92,7 +92,7 @@ func (v *Version) Untested() (zones []string) {
 	for _, f := range files {
 		tested[f.apex] = true
 	}
-	for z := range v.World().Zones.Each {
+	for z := range v.Snapshot().Zones.Each {
 		if z.Steering != nil && len(z.Steering.Rules()) > 0 && !tested[z.Domain()] {
 			zones = append(zones, wire.NameString(z.Apex()))
 		}

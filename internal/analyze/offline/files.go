@@ -26,7 +26,7 @@ import (
 	"geodns/internal/service/geography"
 	"geodns/internal/steer"
 	"geodns/internal/steer/conditions"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // Files holds the zones that a server would load at startup.
@@ -36,7 +36,7 @@ type Files struct {
 
 	gaps     humanize.Gaps
 	config   *config.Config
-	world    *world.Current
+	snapshot *snapshot.Current
 	rankings *steer.Rankings
 	ownTable bool // the rankings use Source.table
 }
@@ -158,7 +158,7 @@ func fileIdentity(name string) string {
 }
 
 func (s Source) read(cfg *config.Config) (f *Files, err error) {
-	f = &Files{config: cfg, world: world.NewCurrent(), ownTable: s.table != nil}
+	f = &Files{config: cfg, snapshot: snapshot.NewCurrent(), ownTable: s.table != nil}
 	if s.table != nil {
 		f.rankings = steer.NewRankings(func() *geo.Table { return s.table })
 	} else if s.Like != nil && !s.Like.ownTable && geoIdentity(&s.Like.config.Geo) == geoIdentity(&cfg.Geo) {
@@ -171,7 +171,7 @@ func (s Source) read(cfg *config.Config) (f *Files, err error) {
 	if s.onDemand {
 		f.rankings.RankOnDemand()
 	}
-	p := publish.New(conditions.New(f.world, conditions.Options{Offline: true}), publish.Options{
+	p := publish.New(conditions.New(f.snapshot, conditions.Options{Offline: true}), publish.Options{
 		Rankings: f.rankings, Rules: fileRules{cfg}, Offline: true,
 	})
 	dir := newDir(cfg)
@@ -208,12 +208,12 @@ func (f *Files) Socket() string { return f.config.Control }
 // MaxSize returns the size limit of a zone file.
 func (f *Files) MaxSize() int64 { return f.config.Limits.ZoneFile }
 
-// World returns the loaded zones.
-func (f *Files) World() *world.World { return f.world.Load() }
+// Snapshot returns the loaded zones.
+func (f *Files) Snapshot() *snapshot.Snapshot { return f.snapshot.Load() }
 
 // Steers returns a filter for the logged queries that one of the versions may steer.
 func Steers(versions ...*Files) querylog.Keep {
-	models := lists.Map(versions, func(f *Files) *forecast.Model { return forecast.New(f.World(), f.rankings.Table) })
+	models := lists.Map(versions, func(f *Files) *forecast.Model { return forecast.New(f.Snapshot(), f.rankings.Table) })
 	return func(q *querylog.Query) bool {
 		return slices.ContainsFunc(models, func(m *forecast.Model) bool { return m.Steers(q) })
 	}
@@ -221,7 +221,7 @@ func Steers(versions ...*Files) querylog.Keep {
 
 // Explain describes how a query would be answered.
 func (f *Files) Explain(asked *explain.Query, draw uint64) (*explain.Report, error) {
-	r, err := explain.Explain(f.world.Load(), f.rankings.Table, asked, draw)
+	r, err := explain.Explain(f.snapshot.Load(), f.rankings.Table, asked, draw)
 	if err == nil {
 		r.Source = "files"
 		for i := range r.Choices {
@@ -233,12 +233,12 @@ func (f *Files) Explain(asked *explain.Query, draw uint64) (*explain.Report, err
 
 // Summarise describes the answers to a question that lacks the type or the client.
 func (f *Files) Summarise(r answersummary.Request) (*answersummary.Summary, error) {
-	return answersummary.Source{Explain: f.Explain, Model: forecast.New(f.World(), f.rankings.Table), Cells: new(forecast.CellCache)}.Summarise(r)
+	return answersummary.Source{Explain: f.Explain, Model: forecast.New(f.Snapshot(), f.rankings.Table), Cells: new(forecast.CellCache)}.Summarise(r)
 }
 
 // Plan predicts the effect of losing a site, assuming that all nodes are up.
 func (f *Files) Plan(q control.DrillPlanRequest, log *querylog.Log) (*drill.Plan, error) {
-	drills := drill.Local(new(drill.Loss), f.world, egress.New(f.config.ProbeAllow), f.rankings,
+	drills := drill.Local(new(drill.Loss), f.snapshot, egress.New(f.config.ProbeAllow), f.rankings,
 		slog.New(slog.DiscardHandler), func() float64 { return 0 })
 	drills.Deployment = func() *drill.Deployment { return &drill.Deployment{Config: f.config} }
 	p, err := drills.PlanSite(q.Site, q.Zone, q.Weight, q.Names, log)

@@ -4,7 +4,7 @@ import (
 	"geodns/internal/change/publish"
 	"geodns/internal/config"
 	"geodns/internal/dns/wire"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // fileRules implements publish.Rules with the settings that decide whether a file's steering is valid,
@@ -15,7 +15,7 @@ func (r fileRules) ZoneSettings(apex wire.Domain) publish.ZoneSettings {
 	z := r.cfg.SettingsOf(apex.String())
 	s := publish.ZoneSettings{Updates: len(z.Updates) > 0}
 	if z.Private {
-		s.Access = &world.Access{Private: true, Networks: z.QueryAllow}
+		s.Access = &snapshot.Access{Private: true, Networks: z.QueryAllow}
 	}
 	return s
 }

@@ -74,7 +74,7 @@ func (v *Version) load(s Source, cfg *config.Config, arg string) (err error) {
 	} else if err != nil {
 		return err
 	}
-	v.Model = review.Version{Model: forecast.New(v.World(), v.rankings.Table), Zones: map[string]*zone.Zone{}}
+	v.Model = review.Version{Model: forecast.New(v.Snapshot(), v.rankings.Table), Zones: map[string]*zone.Zone{}}
 	var broken []string
 	for i := range v.Results {
 		r := &v.Results[i]

@@ -19,7 +19,7 @@ import (
 	"geodns/internal/service/changeguard"
 	"geodns/internal/service/settings"
 	"geodns/internal/steer/conditions"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // ForetellHolds returns what a server that has accepted one version of the files would hold of the next.
@@ -57,9 +57,9 @@ func newRehearsal(before, after *offline.Version) (*rehearsal, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &service.Parts{Log: slog.New(slog.DiscardHandler), Settings: current, World: world.NewCurrent(), Dir: zonedir.New(cfg.Zones)}
+	p := &service.Parts{Log: slog.New(slog.DiscardHandler), Settings: current, Snapshot: snapshot.NewCurrent(), Dir: zonedir.New(cfg.Zones)}
 	r := &rehearsal{Parts: p, judge: changeguard.New(p, &Inspector{Parts: p}), before: before, after: after, accepted: map[string]*zonedir.Result{}}
-	p.Conditions = conditions.New(p.World, conditions.Options{Offline: true})
+	p.Conditions = conditions.New(p.Snapshot, conditions.Options{Offline: true})
 	p.Publisher = publish.New(p.Conditions, publish.Options{
 		Rankings: after.Rankings(), Rules: current, Judge: r.judge, Offline: true,
 	})
@@ -78,9 +78,9 @@ func newRehearsal(before, after *offline.Version) (*rehearsal, error) {
 
 // reloadConfig judges the new configuration, and puts it in force.
 func (r *rehearsal) reloadConfig() (holds []review.Hold, err error) {
-	zones := slices.Collect(r.World.Load().Zones.Each)
+	zones := slices.Collect(r.Snapshot.Load().Zones.Each)
 	for apex := range r.Settings.Zones().Primaries {
-		transferred := world.Unavailable(apex)
+		transferred := snapshot.Unavailable(apex)
 		transferred.Access = r.Settings.Zones().Zone(apex).Access
 		zones = append(zones, transferred)
 	}

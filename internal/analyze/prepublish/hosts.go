@@ -8,7 +8,7 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/steer"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // breaksOtherName is the Summary of the flaws in this file.
@@ -25,14 +25,14 @@ func (v *view) checkHosts() []riskychange.Flaw {
 // hostFlaws takes the candidate from version.
 func (v *view) hostFlaws(version func(apex wire.Domain) *zone.Zone) []riskychange.Flaw {
 	c := v.candidate
-	w := &world.World{Zones: v.others.With(world.Change{Put: []*world.Served{world.Serve(version(c.Zone.Domain()))}})}
+	snap := &snapshot.Snapshot{Zones: v.others.With(snapshot.Change{Put: []*snapshot.Served{snapshot.Serve(version(c.Zone.Domain()))}})}
 	if c.Program == nil || c.Program.Zone() != c.Zone {
 		c.Program = c.Compile(c.Zone)
 	}
-	list := slices.Concat(aliasFlaws(w, c.Zone), poolFlaws(w, c.Program))
+	list := slices.Concat(aliasFlaws(snap, c.Zone), poolFlaws(snap, c.Program))
 	for _, n := range v.scope.Neighbours {
 		if s := v.others.Named(n.Apex); n.Follows && s.Program() != nil {
-			for _, f := range slices.Concat(aliasFlaws(w, s.Zone), poolFlaws(w, s.Program())) {
+			for _, f := range slices.Concat(aliasFlaws(snap, s.Zone), poolFlaws(snap, s.Program())) {
 				list = append(list, inOtherZone(f))
 			}
 		}
@@ -41,8 +41,8 @@ func (v *view) hostFlaws(version func(apex wire.Domain) *zone.Zone) []riskychang
 }
 
 // aliasFlaws returns the aliases of which no target has an address. One target suffices, because an ALIAS merges them.
-func aliasFlaws(w *world.World, z *zone.Zone) (list []riskychange.Flaw) {
-	mayHaveAddress := func(target wire.Domain) bool { return !w.LacksAddress([]byte(target)) }
+func aliasFlaws(snap *snapshot.Snapshot, z *zone.Zone) (list []riskychange.Flaw) {
+	mayHaveAddress := func(target wire.Domain) bool { return !snap.LacksAddress([]byte(target)) }
 	for _, owner := range alias.Owners(z) {
 		if targets, _ := alias.Targets(z, []byte(owner)); targets != nil && !slices.ContainsFunc(targets, mayHaveAddress) {
 			list = append(list, hostFlaw(z, []byte(owner), "the ALIAS target "+targets[0].String()))
@@ -52,18 +52,18 @@ func aliasFlaws(w *world.World, z *zone.Zone) (list []riskychange.Flaw) {
 }
 
 // poolFlaws returns the hosts in pool= and cname= that have no address, and get clients all the same. p may be nil.
-func poolFlaws(w *world.World, p *steer.Program) (list []riskychange.Flaw) {
+func poolFlaws(snap *snapshot.Snapshot, p *steer.Program) (list []riskychange.Flaw) {
 	if p == nil {
 		return nil
 	}
-	mayHaveAddress := func(host []byte) bool { return !w.LacksAddress(host) }
+	mayHaveAddress := func(host []byte) bool { return !snap.LacksAddress(host) }
 	for _, r := range p.Rules() {
 		hosts := r.PoolHosts()
 		if slices.ContainsFunc(hosts, mayHaveAddress) {
 			hosts = p.UnwatchedHosts(r) // a health check takes the others out of the answers
 		}
 		for _, host := range hosts {
-			if w.LacksAddress(host) {
+			if snap.LacksAddress(host) {
 				list = append(list, hostFlaw(p.Zone(), r.Owner, "the policy's host "+wire.NameString(host)))
 			}
 		}

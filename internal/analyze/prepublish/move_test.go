@@ -50,7 +50,7 @@ func TestForeignSignaturesAreNoLoss(t *testing.T) {
 	signed, err := plain.Apply(&zone.Changeset{Add: r.records(proofs.String())})
 	must(t, err)
 	p := &publish.Proposal{Kind: publish.KindFile, Before: r.Publisher.Candidate(signed), After: r.Publisher.Candidate(plain), By: []string{"example.zone"}}
-	p.Former = func() *moves.Version { return moves.NewVersion(r.World.Load().Zones, r.Conditions.RuleStates) }
+	p.Former = func() *moves.Version { return moves.NewVersion(r.Snapshot.Load().Zones, r.Conditions.RuleStates) }
 	if _, err := r.judge.Review(p); err != nil {
 		t.Errorf("dropping only signatures: got %v, want no refusal", err)
 	}

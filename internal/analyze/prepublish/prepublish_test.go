@@ -24,7 +24,7 @@ import (
 	"geodns/internal/service/geography"
 	"geodns/internal/service/settings"
 	"geodns/internal/steer/conditions"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 	"geodns/tests/harness/suite"
 )
 
@@ -50,12 +50,12 @@ func serve(t *testing.T, cfg *config.Config) *rig { return serveWith(t, cfg, nil
 
 func serveWith(t *testing.T, cfg *config.Config, keys publish.Keyring) *rig {
 	s, err := settings.New(cfg)
-	p := &service.Parts{Log: slog.New(slog.DiscardHandler), Settings: s, World: world.NewCurrent(), Dir: zonedir.New(cfg.Zones)}
+	p := &service.Parts{Log: slog.New(slog.DiscardHandler), Settings: s, Snapshot: snapshot.NewCurrent(), Dir: zonedir.New(cfg.Zones)}
 	g, noGeography := geography.Open(cfg, p.Log)
 	must(t, err, noGeography)
 	r := &rig{Inspector: &Inspector{Parts: p}, t: t}
 	r.judge = changeguard.New(p, r.Inspector)
-	p.Conditions = conditions.New(p.World, conditions.Options{})
+	p.Conditions = conditions.New(p.Snapshot, conditions.Options{})
 	p.Publisher = publish.New(p.Conditions, publish.Options{
 		Rankings: g.Rankings(), Rules: s, Judge: r.judge, Keyring: keys,
 	})
@@ -121,7 +121,7 @@ func TestSamplesHaveNoFlaws(t *testing.T) {
 	cfg, err := config.Load("../../../zones/geodns.yaml")
 	must(t, err)
 	r, tested := serve(t, cfg), 0
-	for s := range r.World.Load().Zones.Each {
+	for s := range r.Snapshot.Load().Zones.Each {
 		all := changeguard.Scope{AllAnswers: true}
 		zone.EachChanged(nil, s.Zone, func(rel []byte) { all.Names = append(all.Names, string(rel)+string(s.Apex())) })
 		if flaws := r.Flaws(r.Publisher.Candidate(s.Zone), "", all); len(flaws) > 0 {

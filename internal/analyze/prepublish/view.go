@@ -12,7 +12,7 @@ import (
 	"geodns/internal/dns/zone"
 	"geodns/internal/service/changeguard"
 	"geodns/internal/steer"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // view shows a candidate and the other zones as geodns check and geodns test see them: unsigned, with all nodes up,
@@ -21,7 +21,7 @@ type view struct {
 	*Inspector
 	candidate publish.Candidate
 	scope     changeguard.Scope
-	others    *world.Table
+	others    *snapshot.Table
 
 	zones map[wire.Domain]*settled // by apex
 }
@@ -32,7 +32,7 @@ type settled struct {
 	// expanded is true if its aliases have other addresses than those that its program was compiled for.
 	expanded bool
 	// entry and problems are set once its steering is needed.
-	entry    *world.Served
+	entry    *snapshot.Served
 	problems []steer.Problem
 }
 
@@ -116,7 +116,7 @@ func (v *view) withoutOrphans(z *zone.Zone) *zone.Zone {
 	return cmp.Or(next, z)
 }
 
-func (v *view) access(apex wire.Domain) *world.Access { return v.Settings.Zones().Zone(apex).Access }
+func (v *view) access(apex wire.Domain) *snapshot.Access { return v.Settings.Zones().Zone(apex).Access }
 
 // steered is like settle, but also prepares the zone's steering.
 func (v *view) steered(apex wire.Domain) *settled {
@@ -131,9 +131,9 @@ func (v *view) steered(apex wire.Domain) *settled {
 		program = v.otherProgram(s)
 	}
 	if program == nil {
-		s.entry = world.Serve(s.Zone)
+		s.entry = snapshot.Serve(s.Zone)
 	} else {
-		s.entry = world.Steered(program)
+		s.entry = snapshot.Steered(program)
 	}
 	s.entry.Access = v.access(apex)
 	return s
@@ -174,10 +174,10 @@ func (v *view) otherProgram(s *settled) *steer.Program {
 
 // model returns a Model of the view.
 func (v *view) model() *forecast.Model {
-	m := forecast.New(&world.World{Zones: v.others}, v.Publisher.Programs.Rankings().Table)
+	m := forecast.New(&snapshot.Snapshot{Zones: v.others}, v.Publisher.Programs.Rankings().Table)
 	m.ApplyQueryAllow()
 	m.OnDemand = true
-	m.Prepare = func(s *world.Served) *world.Served {
+	m.Prepare = func(s *snapshot.Served) *snapshot.Served {
 		if v.version(s.Domain()) == nil {
 			return s
 		}
@@ -190,7 +190,7 @@ func (v *view) model() *forecast.Model {
 // sources implements alias.Sources for a zone with the given access.
 type sources struct {
 	view   *view
-	access *world.Access
+	access *snapshot.Access
 }
 
 func (s sources) Zone(apex wire.Domain) (alias.Source, bool) {

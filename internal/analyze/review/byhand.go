@@ -11,7 +11,7 @@ import (
 	"geodns/internal/dns/zone"
 	"geodns/internal/steer"
 	"geodns/internal/steer/moves"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // keepManualSteps lets the names with failover=manual inherit their active steps, as a server would. Otherwise a new
@@ -19,10 +19,10 @@ import (
 // and for each that the change harms at a standby.
 func (d *Diff) keepManualSteps(before, after *forecast.Model) {
 	var notes []string
-	var change world.Change
-	d.Notes = append(d.Notes, foretellMoves(before.World.Zones, after.World.Zones)...)
-	for z := range after.World.Zones.Each {
-		old := before.World.Zones.Get(z.Apex()).Program()
+	var change snapshot.Change
+	d.Notes = append(d.Notes, foretellMoves(before.Snapshot.Zones, after.Snapshot.Zones)...)
+	for z := range after.Snapshot.Zones.Each {
+		old := before.Snapshot.Zones.Get(z.Apex()).Program()
 		d.Notes = append(d.Notes, old.WarnOfLostManual(z.Zone, z.Program())...)
 		if old == nil || !z.Program().HasManualFailover() {
 			continue
@@ -61,9 +61,9 @@ func (d *Diff) keepManualSteps(before, after *forecast.Model) {
 		}))
 	}
 	if notes != nil {
-		w := *after.World
-		w.Zones = w.Zones.With(change)
-		after.World = &w
+		snap := *after.Snapshot
+		snap.Zones = snap.Zones.With(change)
+		after.Snapshot = &snap
 	}
 	d.Notes = forecast.Distinct(append(d.Notes, notes...))
 	d.MayMove = forecast.Distinct(d.MayMove)
@@ -71,7 +71,7 @@ func (d *Diff) keepManualSteps(before, after *forecast.Model) {
 
 // foretellMoves returns a note for each name that the change harms only while a standby is active. The files do not show
 // whether one is, and the rest of the comparison assumes the first choice.
-func foretellMoves(before, after *world.Table) (notes []string) {
+func foretellMoves(before, after *snapshot.Table) (notes []string) {
 	listSuspects := sync.OnceValue(func() []string { return listAllSuspects(before, after) })
 	reported := map[string]bool{}
 	for position := 0; ; position++ {
@@ -90,7 +90,7 @@ func foretellMoves(before, after *world.Table) (notes []string) {
 }
 
 // assumeChoices applies steer.Program.AssumeChoice to all zones, and returns the states by apex.
-func assumeChoices(zones *world.Table, position int) (all map[wire.Domain][]*steer.RuleState, some bool) {
+func assumeChoices(zones *snapshot.Table, position int) (all map[wire.Domain][]*steer.RuleState, some bool) {
 	all = map[wire.Domain][]*steer.RuleState{}
 	for s := range zones.Each {
 		if s.Program() != nil {
@@ -102,7 +102,7 @@ func assumeChoices(zones *world.Table, position int) (all map[wire.Domain][]*ste
 	return all, some
 }
 
-func listAllSuspects(before, after *world.Table) (names []string) {
+func listAllSuspects(before, after *snapshot.Table) (names []string) {
 	for is := range after.Each {
 		var changed []string
 		was := before.Get(is.Apex())

@@ -17,7 +17,7 @@ import (
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/resolver/explain"
 	"geodns/internal/steer"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // The values of Result.Status.
@@ -198,7 +198,7 @@ func (t *Tester) fail(r *Result, x *expectation, c *forecast.Client, o forecast.
 	if r.Explanation == nil {
 		asked := explain.Query{Name: []byte(x.Name), Type: x.Type, Client: c.Prefix.Addr()}
 		asked.Failure = func(uint32) string { return "simulated by down=" + o.Down }
-		if r.Explanation, _ = explain.Explain(t.m.With(o).WorldFor(x.Question), t.m.Table, &asked, 0); r.Explanation != nil {
+		if r.Explanation, _ = explain.Explain(t.m.With(o).SnapshotFor(x.Question), t.m.Table, &asked, 0); r.Explanation != nil {
 			r.Explanation.Source = "test"
 		}
 	}
@@ -252,7 +252,7 @@ type units struct {
 	nodes    []*steer.Node
 }
 
-func unitsNamed(words [][]string, zones []*world.Served) (u units) {
+func unitsNamed(words [][]string, zones []*snapshot.Served) (u units) {
 	names := slices.Concat(words...)
 	for _, z := range zones {
 		p := z.Program()
@@ -323,7 +323,7 @@ func (t *Tester) clients(x *expectation) (list []*forecast.Client, err error) {
 }
 
 // zonesOf returns the zones that answer a question and its aliases.
-func (t *Tester) zonesOf(q forecast.Question, c *forecast.Client) (list []*world.Served) {
+func (t *Tester) zonesOf(q forecast.Question, c *forecast.Client) (list []*snapshot.Served) {
 	forecast.Follow(q, func(q forecast.Question) forecast.Answer {
 		if z := t.m.ZoneOf(q.Name); z != nil && z.Zone != nil && !slices.Contains(list, z) {
 			list = append(list, z)
@@ -334,8 +334,8 @@ func (t *Tester) zonesOf(q forecast.Question, c *forecast.Client) (list []*world
 }
 
 // declared reports whether one of the zones steers with a site, node, address or host.
-func (t *Tester) declared(name string, zones []*world.Served) bool {
-	return slices.Contains(sitesOf(zones), name) || slices.ContainsFunc(zones, func(z *world.Served) bool {
+func (t *Tester) declared(name string, zones []*snapshot.Served) bool {
+	return slices.Contains(sitesOf(zones), name) || slices.ContainsFunc(zones, func(z *snapshot.Served) bool {
 		if z.Steering == nil {
 			return false
 		}
@@ -349,7 +349,7 @@ func (t *Tester) declared(name string, zones []*world.Served) bool {
 var hostPattern = regexp.MustCompile(`\.[a-zA-Z][^.]*\.?$`)
 
 // meanings returns, for each word, the spellings by which a record matches it.
-func (t *Tester) meanings(words []string, apex wire.Domain, zones []*world.Served) (list [][]string, err error) {
+func (t *Tester) meanings(words []string, apex wire.Domain, zones []*snapshot.Served) (list [][]string, err error) {
 	for _, word := range words {
 		lower, upper := strings.ToLower(word), strings.ToUpper(word)
 		_, rcode := dns.StringToRcode[upper]
@@ -383,13 +383,13 @@ func (t *Tester) exists(name []byte) (found bool) {
 	return found
 }
 
-func notFound(word string, zones []*world.Served) error {
+func notFound(word string, zones []*snapshot.Served) error {
 	return fmt.Errorf("%s is not a site, node, address or host of this zone; check its spelling (sites in use: %s)",
 		word, cmp.Or(humanize.List(sitesOf(zones), 12), "none"))
 }
 
 // expand returns the outages that down= and drained= stand for.
-func (t *Tester) expand(o forecast.Outage, apex wire.Domain, zones []*world.Served) (list []forecast.Outage, err error) {
+func (t *Tester) expand(o forecast.Outage, apex wire.Domain, zones []*snapshot.Served) (list []forecast.Outage, err error) {
 	sites := sitesOf(zones)
 	var sets [2][]string
 	for i, text := range [...]string{o.Down, o.Drained} {
@@ -426,7 +426,7 @@ func (t *Tester) expand(o forecast.Outage, apex wire.Domain, zones []*world.Serv
 }
 
 // sitesOf returns the sorted labels of the sites that the zones' policies use.
-func sitesOf(zones []*world.Served) (list []string) {
+func sitesOf(zones []*snapshot.Served) (list []string) {
 	for _, z := range zones {
 		for i := 0; z.Steering != nil && i < len(z.Steering.Sites); i++ {
 			list = append(list, z.Steering.Sites[i].Name)

@@ -153,7 +153,7 @@ func Compare(old, now Version, by forecast.Weighting, log *querylog.Log) *Diff {
 		d.WeighedBy, d.Log = "queries", log.Summary()
 	} else {
 		for _, m := range []*forecast.Model{before, after} {
-			for z := range m.World.Zones.Each {
+			for z := range m.Snapshot.Zones.Each {
 				questions = append(questions, forecast.Steered(z)...)
 			}
 		}
@@ -221,8 +221,8 @@ func (d *Diff) compareRecords(before, after Version) (aliases []forecast.Questio
 	}
 	d.Unresolved = forecast.Distinct(d.Unresolved)
 	return slices.DeleteFunc(aliases, func(q forecast.Question) bool { // those that are steered are compared anyway
-		_, old := before.World.Rules([]byte(q.Name))
-		_, now := after.World.Rules([]byte(q.Name))
+		_, old := before.Snapshot.Rules([]byte(q.Name))
+		_, now := after.Snapshot.Rules([]byte(q.Name))
 		return old != nil || now != nil
 	})
 }

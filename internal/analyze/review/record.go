@@ -23,7 +23,7 @@ const marker = "# Recorded by geodns test --record, which replaces everything be
 func (t *Tester) Record(old []byte, apex wire.Domain) []byte {
 	old, _ = io.ReadAll(bulkinput.Text(bytes.NewReader(old))) // decoding replaces what is invalid, and never fails
 	kept, _, recorded := bytes.Cut(old, []byte(marker))
-	questions := forecast.Steered(t.m.World.Zones.Named(apex))
+	questions := forecast.Steered(t.m.Snapshot.Zones.Named(apex))
 	if questions == nil && !recorded {
 		return nil
 	}
@@ -57,7 +57,7 @@ func (t *Tester) Record(old []byte, apex wire.Domain) []byte {
 
 // limitsOf returns the sites of each only=yes in the map of a question's policy, as values for down=.
 func (t *Tester) limitsOf(q forecast.Question) (list []string) {
-	p, rules := t.m.World.Rules([]byte(q.Name))
+	p, rules := t.m.Snapshot.Rules([]byte(q.Name))
 	for _, r := range rules {
 		k := r.Ranking()
 		if k == nil || !r.Steers(q.Type) {

@@ -10,7 +10,7 @@ import (
 	"geodns/internal/base/lists"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // Audience describes how a zone's query-allow changes.
@@ -35,7 +35,7 @@ func (d *Diff) ZonesWith(change Audience) (zones []string) {
 }
 
 // isPublic reports whether a admits all clients of an address family.
-func isPublic(a *world.Access) bool {
+func isPublic(a *snapshot.Access) bool {
 	return a.IsPublic() || slices.ContainsFunc(a.Networks, func(p netip.Prefix) bool { return p.Bits() == 0 })
 }
 
@@ -75,7 +75,7 @@ func compareAudiences(before, after Version) (list []NameDiff) {
 	return list
 }
 
-func audience(a *world.Access) string {
+func audience(a *snapshot.Access) string {
 	if a.IsPublic() {
 		return "served to everyone"
 	}

@@ -117,7 +117,7 @@ func (a *AliasSync) current(apex wire.Domain) *expansion {
 	return a.zones[apex]
 }
 
-// served takes note of the drafts that have entered the World. The caller holds their zones' locks.
+// served takes note of the drafts that have entered the Snapshot. The caller holds their zones' locks.
 func (a *AliasSync) served(list []*draft) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -237,7 +237,7 @@ func (a *AliasSync) Sync(ctx context.Context) {
 	a.pending, a.all = map[wire.Domain]bool{}, false
 	a.mu.Unlock()
 	if all {
-		for s := range a.p.conditions.World().Zones.Each {
+		for s := range a.p.conditions.Snapshot().Zones.Each {
 			if alias.Present(s.Zone) {
 				pending[s.Domain()] = true
 			}

@@ -15,7 +15,7 @@ import (
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/steer"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 	"geodns/internal/zonestore"
 )
 
@@ -257,7 +257,7 @@ func TestRollbackBringsNoOldAddresses(t *testing.T) {
 type copies struct {
 	standalone
 	apexes  map[wire.Domain]bool
-	private map[wire.Domain]*world.Access
+	private map[wire.Domain]*snapshot.Access
 }
 
 func (c copies) ZoneSettings(apex wire.Domain) ZoneSettings {
@@ -316,11 +316,11 @@ func TestAliasOfAnEmptyLocalTarget(t *testing.T) {
 }
 
 func TestAliasPublishesNothingOfAPrivateZone(t *testing.T) {
-	s, rules := newServer(t), copies{private: map[wire.Domain]*world.Access{}}
+	s, rules := newServer(t), copies{private: map[wire.Domain]*snapshot.Access{}}
 	s.o.Rules = rules
 	s.load("corp.test.", "db CNAME host\nhost A 10.0.0.1", "a.test.", "www ALIAS db.corp.test.")
 	for _, origin := range []string{"corp.test.", "a.test."} {
-		rules.private[zonefile.Apex(origin)] = &world.Access{Private: true, Networks: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}}
+		rules.private[zonefile.Apex(origin)] = &snapshot.Access{Private: true, Networks: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}}
 		s.State.Refresh()
 		s.follow()
 		all := s.recordsAt("a.test.", "")

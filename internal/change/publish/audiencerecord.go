@@ -10,7 +10,7 @@ import (
 	"geodns/internal/dns/lineage"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // typeAudience is for private use (RFC 6895 3.1). The record shares the stamp's name, so that all releases hide it, and keep
@@ -68,7 +68,7 @@ func setAudience(z *zone.Zone, a audience) *zone.Changeset {
 
 // audience is the query-allow under which a version's records were loaded.
 type audience struct {
-	list *world.Access // nil for everyone
+	list *snapshot.Access // nil for everyone
 	// pinned is true if a rollback has brought the list back. It then lasts as long as the rollback.
 	pinned bool
 }
@@ -94,7 +94,7 @@ func decodeAudience(data []byte) audience {
 	if len(data) == 0 {
 		return audience{}
 	}
-	a := audience{list: &world.Access{Private: true}, pinned: data[0]&flagPinned != 0}
+	a := audience{list: &snapshot.Access{Private: true}, pinned: data[0]&flagPinned != 0}
 	for rest := data[1:]; len(rest) > 0 && len(rest) > int(rest[0]); rest = rest[1+int(rest[0]):] {
 		var n netip.Prefix
 		if n.UnmarshalBinary(rest[1:1+int(rest[0])]) == nil && n.IsValid() {
@@ -108,7 +108,7 @@ func decodeAudience(data []byte) audience {
 func audienceOf(z *zone.Zone) audience { return decodeAudience(readAudience(z)) }
 
 // CarriedList returns the query-allow that a version carries, or nil.
-func CarriedList(z *zone.Zone) *world.Access { return audienceOf(z).list }
+func CarriedList(z *zone.Zone) *snapshot.Access { return audienceOf(z).list }
 
 // HasRestoredList reports whether a rollback has brought back the query-allow that a version carries.
 func HasRestoredList(z *zone.Zone) bool { return audienceOf(z).pinned }

@@ -5,12 +5,12 @@ import (
 	"testing"
 
 	"geodns/internal/dns/zone"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 func FuzzAudience(f *testing.F) {
 	list := func(networks ...string) []byte {
-		a := &world.Access{Private: true}
+		a := &snapshot.Access{Private: true}
 		for _, n := range networks {
 			a.Networks = append(a.Networks, netip.MustParsePrefix(n))
 		}
@@ -28,7 +28,7 @@ func FuzzAudience(f *testing.F) {
 			t.Fatalf("%x reads %v after encoding it again, want %v", first, again.list, a.list)
 		}
 		both := a.list.Within(b.list)
-		for _, source := range []*world.Access{a.list, b.list} {
+		for _, source := range []*snapshot.Access{a.list, b.list} {
 			for i := 0; source != nil && i < len(source.Networks); i++ {
 				client := source.Networks[i].Addr()
 				if got, want := both.Admits(client), a.list.Admits(client) && b.list.Admits(client); got != want {
@@ -40,11 +40,11 @@ func FuzzAudience(f *testing.F) {
 }
 
 // numberedNetworks returns a list of IPv6 networks, or everyone for a count of 0.
-func numberedNetworks(count int) *world.Access {
+func numberedNetworks(count int) *snapshot.Access {
 	if count == 0 {
 		return nil
 	}
-	list := &world.Access{Private: true}
+	list := &snapshot.Access{Private: true}
 	for i := range count {
 		address := netip.AddrFrom16([16]byte{0xfd, byte(i >> 16), byte(i >> 8), byte(i)})
 		list.Networks = append(list.Networks, netip.PrefixFrom(address, 48))

@@ -8,7 +8,7 @@ import (
 
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 	"geodns/internal/zonestore"
 )
 
@@ -136,7 +136,7 @@ func (au *Audiences) noteVersion(d *draft) {
 }
 
 // accessTo returns who may query a zone. before is the entry that s replaces, or nil.
-func (au *Audiences) accessTo(s, before *world.Served) *world.Access {
+func (au *Audiences) accessTo(s, before *snapshot.Served) *snapshot.Access {
 	rules := au.o.Rules.ZoneSettings(s.Domain())
 	switch {
 	case rules.Leaving && before != nil: // its settings have gone before it
@@ -152,7 +152,7 @@ func (au *Audiences) accessTo(s, before *world.Served) *world.Access {
 }
 
 // noteServed remembers how a zone is served.
-func (au *Audiences) noteServed(s *world.Served) {
+func (au *Audiences) noteServed(s *snapshot.Served) {
 	if s.Zone == nil {
 		return
 	}
@@ -178,7 +178,7 @@ func (au *Audiences) noteServed(s *world.Served) {
 type MatchedCopy struct {
 	Zone *zone.Zone
 	// Access is the query-allow in the configuration of that checkout.
-	Access *world.Access
+	Access *snapshot.Access
 }
 
 // FollowCheckout does for the copies that cannot carry an audience what loading their files does on the primary.

@@ -12,7 +12,7 @@ import (
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/steer/conditions"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 	"geodns/internal/zonestore"
 )
 
@@ -62,7 +62,7 @@ func newMember(t *testing.T) *Publisher {
 	}
 	settings := ZoneSettings{Member: true, Updates: true}
 	settings.Writer = lineage.Writer{Role: lineage.Role{Term: 1, Primary: "ns1"}, Run: 1}
-	p := New(conditions.New(world.NewCurrent(), conditions.Options{}), Options{
+	p := New(conditions.New(snapshot.NewCurrent(), conditions.Options{}), Options{
 		Store: store, Rules: rules(func([]byte) ZoneSettings { return settings }),
 	})
 	t.Cleanup(func() {

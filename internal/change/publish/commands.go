@@ -16,7 +16,7 @@ import (
 	"geodns/internal/dns/zone"
 	"geodns/internal/health"
 	"geodns/internal/steer"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // stateOwner returns the name <labels>._state.<apex> in wire format.
@@ -66,7 +66,7 @@ func (y *StateSync) All() {
 	y.mu.Lock()
 	defer y.mu.Unlock()
 	y.passes.Add(1)
-	y.update(y.p.conditions.World().Zones.Each)
+	y.update(y.p.conditions.Snapshot().Zones.Each)
 }
 
 // Changed is like All, but visits only the zones that may be affected by changes to
@@ -77,12 +77,12 @@ func (y *StateSync) Changed() {
 	y.passes.Add(1)
 	apexes, all := y.p.conditions.TakeUnpublished()
 	if all {
-		y.update(y.p.conditions.World().Zones.Each)
+		y.update(y.p.conditions.Snapshot().Zones.Each)
 		return
 	}
-	var list []*world.Served
+	var list []*snapshot.Served
 	for apex := range apexes {
-		list = append(list, y.p.conditions.World().Zones.Named(apex))
+		list = append(list, y.p.conditions.Snapshot().Zones.Named(apex))
 	}
 	y.update(slices.Values(list))
 }
@@ -93,14 +93,14 @@ func (y *StateSync) syncMissed(changes []Change, syncs uint64) {
 	if y.passes.Load() == syncs {
 		return
 	}
-	list := make([]*world.Served, len(changes))
+	list := make([]*snapshot.Served, len(changes))
 	for i := range changes {
-		list[i] = y.p.conditions.World().Zones.Named(changes[i].Apex)
+		list[i] = y.p.conditions.Snapshot().Zones.Named(changes[i].Apex)
 	}
 	y.update(slices.Values(list))
 }
 
-func (y *StateSync) update(zones iter.Seq[*world.Served]) {
+func (y *StateSync) update(zones iter.Seq[*snapshot.Served]) {
 	var list []wire.Domain
 	for s := range zones {
 		if !y.changesFor(s).Empty() {
@@ -117,7 +117,7 @@ func (y *StateSync) update(zones iter.Seq[*world.Served]) {
 // updateZone reports whether it has brought a zone's _state records up to date.
 func (y *StateSync) updateZone(apex wire.Domain) bool {
 	err := y.p.generate(apex, KindState, func(*zone.Zone) *Version {
-		if c := y.changesFor(y.p.conditions.World().Zones.Named(apex)); !c.Empty() {
+		if c := y.changesFor(y.p.conditions.Snapshot().Zones.Named(apex)); !c.Empty() {
 			return &Version{Changes: c, By: y.authors(c), Note: "commands in force"}
 		}
 		return nil
@@ -139,7 +139,7 @@ func (y *StateSync) Flush(zones []wire.Domain) (carrying []wire.Domain) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
 	for _, apex := range zones {
-		s := y.p.conditions.World().Zones.Named(apex)
+		s := y.p.conditions.Snapshot().Zones.Named(apex)
 		if y.canCarry(s) && (y.changesFor(s).Empty() || y.updateZone(s.Domain())) {
 			carrying = append(carrying, apex)
 		}
@@ -148,7 +148,7 @@ func (y *StateSync) Flush(zones []wire.Domain) (carrying []wire.Domain) {
 }
 
 // canCarry reports whether the _state records of s, which may be nil, follow this server's commands.
-func (y *StateSync) canCarry(s *world.Served) bool {
+func (y *StateSync) canCarry(s *snapshot.Served) bool {
 	if !y.steersLocally(s) {
 		return false
 	}
@@ -165,7 +165,7 @@ func (y *StateSync) inherits(z *zone.Zone) bool {
 }
 
 // changesFor returns the changes that bring a served local zone's _state records up to date.
-func (y *StateSync) changesFor(s *world.Served) *zone.Changeset {
+func (y *StateSync) changesFor(s *snapshot.Served) *zone.Changeset {
 	if s == nil || s.Zone == nil || s.Steering == nil || y.p.o.Rules.ZoneSettings(s.Domain()).Copy {
 		return &zone.Changeset{}
 	}
@@ -175,7 +175,7 @@ func (y *StateSync) changesFor(s *world.Served) *zone.Changeset {
 
 // stateChange returns the changes that bring the _state records of z up to date, and the resulting
 // records. If frozen is not nil, they are those of that version.
-func (y *StateSync) stateChange(z *zone.Zone, program *steer.Program, frozen *world.Served) (c *zone.Changeset, want []wire.RR) {
+func (y *StateSync) stateChange(z *zone.Zone, program *steer.Program, frozen *snapshot.Served) (c *zone.Changeset, want []wire.RR) {
 	have := CommandsOf(z, program)
 	t := y.p.o.Rules.ZoneSettings(z.Domain())
 	switch {
@@ -197,7 +197,7 @@ func (y *StateSync) stateChange(z *zone.Zone, program *steer.Program, frozen *wo
 // addTo updates a draft's _state records to match the current drains and failover decisions.
 func (y *StateSync) addTo(d *draft) error {
 	frozen := y.Withheld(d.apex)
-	if s := y.p.conditions.World().Zones.Named(d.apex); y.steersLocally(s) && y.p.IsBehind(d.apex) {
+	if s := y.p.conditions.Snapshot().Zones.Named(d.apex); y.steersLocally(s) && y.p.IsBehind(d.apex) {
 		frozen = s // new state alone must not make a file count as edited, which would pass the secondary
 	}
 	c, state := y.stateChange(d.zone, d.program, frozen)
@@ -245,8 +245,8 @@ func without(list, other []wire.RR) (rest []wire.RR) {
 
 // Withheld returns the served version of a zone if its _state records must stay as they are, because of
 // the secondaries' Ceiling. Otherwise it returns nil.
-func (y *StateSync) Withheld(apex wire.Domain) *world.Served {
-	s := y.p.conditions.World().Zones.Named(apex)
+func (y *StateSync) Withheld(apex wire.Domain) *snapshot.Served {
+	s := y.p.conditions.Snapshot().Zones.Named(apex)
 	if s == nil || s.Zone == nil || s.Steering == nil || admit(KindState, situation{ceiling: y.p.o.Secondaries.Ceiling(s.Zone)}) == nil {
 		return nil
 	}

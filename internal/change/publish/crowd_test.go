@@ -8,7 +8,7 @@ import (
 	"geodns/internal/change/publish"
 	"geodns/internal/dns/wire"
 	"geodns/internal/steer/conditions"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 	"geodns/tests/harness/suite"
 )
 
@@ -17,7 +17,7 @@ import (
 func TestChangeAmongMany(t *testing.T) {
 	suite.Slow(t)
 	quickest := func(zones int) time.Duration {
-		p := publish.New(conditions.New(world.NewCurrent(), conditions.Options{}), publish.Options{})
+		p := publish.New(conditions.New(snapshot.NewCurrent(), conditions.Options{}), publish.Options{})
 		apexes := make([]wire.Domain, zones)
 		for i := range apexes {
 			apexes[i] = wire.Domain(append(binary.BigEndian.AppendUint32([]byte{4}, uint32(i)), 0))

@@ -27,8 +27,8 @@ func newPair(t *testing.T, f *stored) *pair {
 	p := &pair{t: t, secondary: newServer(t), link: failoversync.Connected}
 	p.startPrimary(f)
 	s := p.secondary
-	s.WorldKeeper = conditions.New(s.live, conditions.Options{Health: judged(s.watch.Verdicts), Links: p})
-	s.Publisher = New(s.WorldKeeper, s.o)
+	s.SnapshotKeeper = conditions.New(s.live, conditions.Options{Health: judged(s.watch.Verdicts), Links: p})
+	s.Publisher = New(s.SnapshotKeeper, s.o)
 	s.o.Rules = rules(func([]byte) ZoneSettings { return ZoneSettings{Copy: true} })
 	return p
 }

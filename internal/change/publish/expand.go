@@ -22,7 +22,7 @@ type expansion struct {
 
 // Zone implements alias.Sources.
 func (x *expansion) Zone(apex wire.Domain) (s alias.Source, ok bool) {
-	served := x.p.conditions.World().Zones.Named(apex)
+	served := x.p.conditions.Snapshot().Zones.Named(apex)
 	if s.Zone = x.contents[apex]; s.Zone == nil && served != nil {
 		s.Zone = served.Zone
 	}

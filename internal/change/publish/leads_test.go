@@ -96,7 +96,7 @@ func TestLeadReturnsAcrossRestart(t *testing.T) {
 	s.want("a.example.", "db", "192.0.2.2")
 }
 
-// A drain switches a failover just as a failure does, within the same World snapshot.
+// A drain switches a failover just as a failure does, within the same Snapshot snapshot.
 func TestLeadIsDrained(t *testing.T) {
 	s := newServer(t)
 	s.put(zoneOf(t, "a.example.", dbRecords+dbPolicy+"; failback=manual\"\n"))

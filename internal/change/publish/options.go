@@ -6,7 +6,7 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/steer"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 	"geodns/internal/zonestore"
 )
 
@@ -34,7 +34,7 @@ type ZoneSettings struct {
 	// Leaving is true for a former secondary zone that is about to be removed.
 	Transferable, Leaving bool
 	// Access is the configured query-allow. Audiences may restrict it further.
-	Access *world.Access
+	Access *snapshot.Access
 	Standing
 }
 

@@ -14,7 +14,7 @@ import (
 	"geodns/internal/dns/zone"
 	"geodns/internal/steer"
 	"geodns/internal/steer/moves"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // Judge looks for mistakes in the changes that people and their programs make. changeguard.Judge implements it.
@@ -58,7 +58,7 @@ type Candidate struct {
 	// Program may be nil, or belong to another version.
 	Program *steer.Program
 	// Others returns the served zones, with those that change at the same time. Compile compiles against them.
-	Others  func() *world.Table
+	Others  func() *snapshot.Table
 	Compile func(*zone.Zone) *steer.Program
 }
 
@@ -79,8 +79,8 @@ type Proposal struct {
 
 // Candidate returns z among the served zones.
 func (p *Publisher) Candidate(z *zone.Zone) Candidate {
-	zones := p.conditions.World().Zones
-	return Candidate{z, zones.Get(z.Apex()).Program(), func() *world.Table { return zones }, p.compiler(nil)}
+	zones := p.conditions.Snapshot().Zones
+	return Candidate{z, zones.Get(z.Apex()).Program(), func() *snapshot.Table { return zones }, p.compiler(nil)}
 }
 
 func (p *Publisher) compiler(contents map[wire.Domain]*zone.Zone) func(*zone.Zone) *steer.Program {
@@ -111,16 +111,16 @@ func (p *Publisher) reviewEdit(d *draft, k Kind, editions []Version) (served fun
 
 // reviewFiles sets Risk or Served for each valid file that replaces another version.
 func (p *Publisher) reviewFiles(drafts []*draft, contents map[wire.Domain]*zone.Zone, list []Checked) {
-	others := sync.OnceValue(func() *world.Table {
-		var c world.Change
+	others := sync.OnceValue(func() *snapshot.Table {
+		var c snapshot.Change
 		for i, d := range drafts {
 			if program := cmp.Or(d.program, list[i].Steering); program != nil {
-				c.Put = append(c.Put, world.Steered(program))
+				c.Put = append(c.Put, snapshot.Steered(program))
 			} else if d.zone != nil {
-				c.Put = append(c.Put, world.Serve(d.zone))
+				c.Put = append(c.Put, snapshot.Serve(d.zone))
 			}
 		}
-		return p.conditions.World().Zones.With(c)
+		return p.conditions.Snapshot().Zones.With(c)
 	})
 	replaced := lists.Map(drafts, p.replacedBy)
 	former := sync.OnceValue(func() *moves.Version {
@@ -160,14 +160,14 @@ func holdNeededZones(drafts []*draft, list []Checked) {
 
 // buildFormerZones returns the served zones, with the last versions of the drafts that are not served. replaced has
 // replacedBy for each draft, and next has the drafts themselves.
-func (p *Publisher) buildFormerZones(drafts []*draft, replaced []*zone.Zone, next *world.Table) *world.Table {
+func (p *Publisher) buildFormerZones(drafts []*draft, replaced []*zone.Zone, next *snapshot.Table) *snapshot.Table {
 	last := map[wire.Domain]*zone.Zone{}
 	for i, d := range drafts {
 		if d.zone != nil && p.Serving(d.apex) == nil {
 			last[d.apex] = cmp.Or(replaced[i], d.zone)
 		}
 	}
-	var c world.Change
+	var c snapshot.Change
 	for i, d := range drafts {
 		z := last[d.apex]
 		if z == nil {
@@ -180,15 +180,15 @@ func (p *Publisher) buildFormerZones(drafts []*draft, replaced []*zone.Zone, nex
 		}
 		c.Put = append(c.Put, s)
 	}
-	return p.conditions.World().Zones.With(c)
+	return p.conditions.Snapshot().Zones.With(c)
 }
 
 // CompileBeside returns z as it would be served beside other versions of some zones. After an error, it has no steering.
-func (p *Publisher) CompileBeside(z *zone.Zone, others map[wire.Domain]*zone.Zone) *world.Served {
+func (p *Publisher) CompileBeside(z *zone.Zone, others map[wire.Domain]*zone.Zone) *snapshot.Served {
 	if program, _ := p.CompileFile(z, z, others); program != nil {
-		return world.Steered(program)
+		return snapshot.Steered(program)
 	}
-	return world.Serve(z)
+	return snapshot.Serve(z)
 }
 
 // replacedBy returns the version that a file replaces. It returns nil for a new zone, and for a file that this

@@ -12,7 +12,7 @@
 //	sign     add the DNSSEC records
 //	digest   add the ZONEMD record
 //	store    write to the store, before or after serving
-//	swap     put it into the World, with the zones that depend on it
+//	swap     put it into the Snapshot, with the zones that depend on it
 //
 // Publish handles zone files; Check compiles their steering first, so that an invalid file is
 // refused. Edit handles updates and commands, with serials from Advance. Install handles
@@ -21,7 +21,7 @@
 // version.
 //
 // Invariant: publishing is atomic. All zones in one Publish appear together, each with steering
-// compiled for that version and the geolocation data. Any failure leaves the old World in place.
+// compiled for that version and the geolocation data. Any failure leaves the old Snapshot in place.
 //
 // Versions made by files and commands are served first and stored in the background, since they can
 // be recreated. Updates and rollbacks are stored first, or refused. Copies are stored first, but
@@ -53,7 +53,7 @@ import (
 	"geodns/internal/dns/zone"
 	"geodns/internal/steer"
 	"geodns/internal/steer/conditions"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 	"geodns/internal/zonestore"
 )
 
@@ -74,7 +74,7 @@ type Change struct {
 	// Uncommitted is true if the file was edited in a git checkout.
 	Uncommitted bool
 	// Awaited is the query-allow of a configuration that is not in force yet, or nil. It restricts the version too.
-	Awaited *world.Access
+	Awaited *snapshot.Access
 	// WasMissing is true if the zone has lost its last file, and is served only because that removal is held.
 	WasMissing bool
 	// Reapply applies a file even if it is unchanged, replacing later changes such as a rollback.
@@ -86,7 +86,7 @@ type Change struct {
 	Vacant bool
 }
 
-// Publisher prepares, stores and serves zone versions for a World.
+// Publisher prepares, stores and serves zone versions for a Snapshot.
 type Publisher struct {
 	// State keeps the _state records of local zones up to date.
 	State *StateSync
@@ -102,13 +102,13 @@ type Publisher struct {
 	// Audiences knows who may query each zone.
 	Audiences *Audiences
 
-	conditions *conditions.WorldKeeper
+	conditions *conditions.SnapshotKeeper
 	o          Options
 	locks      *locks
 }
 
 // New returns a Publisher.
-func New(k *conditions.WorldKeeper, o Options) *Publisher {
+func New(k *conditions.SnapshotKeeper, o Options) *Publisher {
 	o.Rules = cmp.Or[Rules](o.Rules, standalone{})
 	o.Secondaries = cmp.Or[Secondaries](o.Secondaries, standalone{})
 	o.Members = cmp.Or[Members](o.Members, standalone{})
@@ -357,8 +357,8 @@ func (p *Publisher) swapAndQueue(list []*draft) (unqueued []*zone.Zone) {
 // or nil.
 func (p *Publisher) Serving(apex wire.Domain) *zone.Zone { return serving(p.conditions, apex) }
 
-func serving(k *conditions.WorldKeeper, apex wire.Domain) *zone.Zone {
-	if s := k.World().Zones.Named(apex); s != nil {
+func serving(k *conditions.SnapshotKeeper, apex wire.Domain) *zone.Zone {
+	if s := k.Snapshot().Zones.Named(apex); s != nil {
 		return s.Zone
 	}
 	return nil

@@ -21,7 +21,7 @@ import (
 	"geodns/internal/steer"
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/report"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 	"geodns/internal/zonestore"
 )
 
@@ -57,14 +57,14 @@ func zoneOf(t fataler, origin, text string) *zone.Zone {
 }
 
 // watch is a Health that tracks each slot's target and checks that no slot is released while the
-// World uses it.
+// Snapshot uses it.
 type watch struct {
 	probed   map[target]steer.Arrival
 	retired  map[*uint32][]uint32 // by the address of the first slot
 	t        fataler
 	registry *health.Registry[target]
 	bySlot   map[uint32]target // the target that each slot was last assigned to
-	live     *world.Current
+	live     *snapshot.Current
 	down     map[target]bool
 }
 
@@ -73,7 +73,7 @@ type target struct {
 	check string
 }
 
-func newWatch(t fataler, h *world.Current) *watch {
+func newWatch(t fataler, h *snapshot.Current) *watch {
 	return &watch{
 		t: t, registry: health.NewRegistry[target](), live: h, bySlot: map[uint32]target{},
 		down: map[target]bool{}, probed: map[target]steer.Arrival{}, retired: map[*uint32][]uint32{},
@@ -115,7 +115,7 @@ func keysOf(p *steer.Program) (keys []target) {
 }
 
 func (w *watch) Unbind(slots []uint32) {
-	w.live.Load().Zones.Each(func(s *world.Served) bool {
+	w.live.Load().Zones.Each(func(s *snapshot.Served) bool {
 		if len(slots) > 0 && s.Steering != nil && len(s.Steering.Slots) > 0 && &s.Steering.Slots[0] == &slots[0] {
 			w.t.Fatalf("the health slots of %s were released while it is served with them", wire.NameString(s.Apex()))
 		}
@@ -142,8 +142,8 @@ func (w *watch) Verdicts() *health.Verdicts {
 type server struct {
 	t fataler
 	*Publisher
-	*conditions.WorldKeeper
-	live     *world.Current
+	*conditions.SnapshotKeeper
+	live     *snapshot.Current
 	watch    *watch
 	reported []string
 }
@@ -152,17 +152,17 @@ func newServer(t fataler) *server { return newServerOf(t, nil) }
 
 // newServerOf starts a server from the state in store.
 func newServerOf(t fataler, store conditions.Store) *server {
-	s := &server{t: t, live: world.NewCurrent()}
+	s := &server{t: t, live: snapshot.NewCurrent()}
 	s.watch = newWatch(t, s.live)
 	table, err := geo.Load(geo.Options{})
 	if err != nil {
 		t.Fatalf("cannot load the geography: %v", err)
 	}
-	s.WorldKeeper = conditions.New(s.live, conditions.Options{Health: judged(s.watch.Verdicts), Store: store})
-	if err := s.WorldKeeper.Start(); err != nil {
+	s.SnapshotKeeper = conditions.New(s.live, conditions.Options{Health: judged(s.watch.Verdicts), Store: store})
+	if err := s.SnapshotKeeper.Start(); err != nil {
 		t.Fatalf("cannot restore the stored state: %v", err)
 	}
-	s.Publisher = New(s.WorldKeeper, Options{
+	s.Publisher = New(s.SnapshotKeeper, Options{
 		Rankings: steer.NewRankings(func() *geo.Table { return table }), Health: s.watch,
 		Failed: func(apex wire.Domain, _ Trouble, _ error) { s.reported = append(s.reported, apex.String()) },
 	})
@@ -198,7 +198,7 @@ func (s *server) put(zones ...*zone.Zone) {
 	s.Publish(changes)
 }
 
-func (s *server) served(origin string) *world.Served {
+func (s *server) served(origin string) *snapshot.Served {
 	s.t.Helper()
 	var name wire.Name
 	apex := []byte{}
@@ -214,12 +214,12 @@ func (s *server) served(origin string) *world.Served {
 // answer returns the candidate addresses for a name's A records.
 func (s *server) answer(origin, owner string) (list []string) {
 	s.t.Helper()
-	w, z := s.live.Load(), s.served(origin)
+	snap, z := s.live.Load(), s.served(origin)
 	for _, r := range z.Steering.Rules() {
 		if wire.NameString(append(slices.Clone(r.Owner), z.Apex()...)) != owner+"."+origin {
 			continue
 		}
-		m := steer.Inputs{LiveProgram: z.Steering, Verdicts: w.Verdicts, NoClient: true}
+		m := steer.Inputs{LiveProgram: z.Steering, Verdicts: snap.Verdicts, NoClient: true}
 		members := m.Members(r, wire.TypeA)
 		res := steer.NewChooser().Address(&m, r, steer.V4, nil)
 		if res.Pick == nil {
@@ -379,14 +379,14 @@ func TestDrainsStay(t *testing.T) {
 		if s.live.Load().Clock != 0 {
 			t.Error("World.Clock is set although no change is scheduled, want 0")
 		}
-		// The old World is unchanged.
+		// The old Snapshot is unchanged.
 		if before.Zones.Get(z.Apex()).Steering.Drained == nil || before.Clock == 0 {
-			t.Error("a World was changed")
+			t.Error("a Snapshot was changed")
 		}
 		same := s.live.Load()
 		time.Sleep(time.Minute)
 		if s.SetForeign("test.", nil); s.live.Load() != same {
-			t.Error("a World was replaced by an equal one")
+			t.Error("a Snapshot was replaced by an equal one")
 		}
 	})
 }
@@ -399,10 +399,10 @@ func TestCountdown(t *testing.T) {
 		begin, end := time.Now().Add(100*time.Second), time.Now().Add(200*time.Second)
 		ttl := func(owner string) uint32 {
 			t.Helper()
-			w, z := s.live.Load(), s.served("example.")
+			snap, z := s.live.Load(), s.served("example.")
 			for _, r := range z.Steering.Rules() {
 				if strings.HasPrefix(string(r.Owner[1:]), owner) {
-					return z.Steering.TTL(r, 300, false, w.Clock)
+					return z.Steering.TTL(r, 300, false, snap.Clock)
 				}
 			}
 			t.Fatalf("no rule of %s", owner)
@@ -465,7 +465,7 @@ alias._steer TXT "v=steer1; policy=failover; order=lon,nyc; cname=lon:l.example.
 				out[e.Name+" "+wire.TypeString(e.Before.Type)] = fmt.Sprintf("%d/%d to %d/%d %s %t", e.Before.Live, e.Before.All, e.After.Live, e.After.All, e.After.Stage, e.Lost)
 			}
 			if s.live.Load() != before {
-				t.Error("asking changed the World")
+				t.Error("asking changed the Snapshot")
 			}
 			return out
 		}
@@ -512,7 +512,7 @@ func TestPlaces(t *testing.T) {
 	if rules := b.Rules(); len(rules) != 1 || rules[0].PolicyName() != "failover" {
 		t.Fatalf("%d steered names, want one failover", len(rules))
 	}
-	census := report.CensusOf(b, b.Rule(0), s.World().Verdicts, steer.NewChooser())
+	census := report.CensusOf(b, b.Rule(0), s.Snapshot().Verdicts, steer.NewChooser())
 	if len(census) != 1 || census[0].Live != 1 || len(census[0].Sites) != 2 || census[0].Sites[0].Name != "lon" {
 		t.Errorf("CensusOf = %+v, want one live record and two sites, lon first", census)
 	}
@@ -569,9 +569,9 @@ func TestSlotsNeverMixed(t *testing.T) {
 			"geography": func(*rapid.T) { s.Programs.SetRankings(steer.NewRankings(s.Programs.Rankings().Table)) },
 			"": func(t *rapid.T) {
 				s.ApplyVerdicts()
-				w := s.live.Load()
+				snap := s.live.Load()
 				used := map[target]bool{}
-				w.Zones.Each(func(z *world.Served) bool {
+				snap.Zones.Each(func(z *snapshot.Served) bool {
 					if z.Steering == nil {
 						return true
 					}
@@ -584,13 +584,13 @@ func TestSlotsNeverMixed(t *testing.T) {
 						if got := s.watch.bySlot[slot]; got != keys[i] {
 							t.Fatalf("the slot of %v is that of %v", keys[i], got)
 						}
-						if down := w.Verdicts.State(slot) == health.Down; down != s.watch.down[keys[i]] {
+						if down := snap.Verdicts.State(slot) == health.Down; down != s.watch.down[keys[i]] {
 							t.Fatalf("%v is down: %t, and should be: %t", keys[i], down, s.watch.down[keys[i]])
 						}
 					}
 					return true
 				})
-				// Slots that no World uses are released.
+				// Slots that no Snapshot uses are released.
 				for slot := range s.watch.registry.Len() {
 					k := s.watch.bySlot[uint32(slot)]
 					if at, ok := s.watch.registry.Slot(k); ok && at == uint32(slot) && !used[k] {

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"geodns/internal/steer/conditions"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 	"geodns/internal/zonestore"
 )
 
@@ -21,7 +21,7 @@ func TestRespelledFileGetsNewSerial(t *testing.T) {
 			}
 			defer store.Close()
 			settings := rules(func([]byte) ZoneSettings { return ZoneSettings{Strict: strict} })
-			p := New(conditions.New(world.NewCurrent(), conditions.Options{}), Options{Store: store, Rules: settings})
+			p := New(conditions.New(snapshot.NewCurrent(), conditions.Options{}), Options{Store: store, Rules: settings})
 			defer p.Storage.Close()
 			file := zoneOf(t, "example.", owner+" TXT a\n")
 			p.Publish([]Change{{Apex: file.Domain(), Zone: file, FileHash: 1, Respelled: respelled}})

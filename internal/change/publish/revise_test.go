@@ -167,10 +167,10 @@ func (x *twins) act(secondary bool) {
 func (x *twins) describe(i int) (lines []string) {
 	add := func(values ...any) { lines = append(lines, fmt.Sprintln(values...)) }
 	s, c := x.servers[i], steer.NewChooser()
-	w, b := s.World(), s.served("z.example.").Steering
-	m := &steer.Inputs{LiveProgram: b, Verdicts: w.Verdicts}
+	snap, b := s.Snapshot(), s.served("z.example.").Steering
+	m := &steer.Inputs{LiveProgram: b, Verdicts: snap.Verdicts}
 	for number, r := range b.Rules() {
-		for _, census := range report.CensusOf(b, r, w.Verdicts, c) {
+		for _, census := range report.CensusOf(b, r, snap.Verdicts, c) {
 			add(r.SteerName, census, b.Find(b.Zone().Hash(r.Owner), r.Owner, census.Type) == r)
 		}
 		// Kept is left out: it expires whenever the rule is evaluated, but only affects answers once all are down.
@@ -179,10 +179,10 @@ func (x *twins) describe(i int) (lines []string) {
 			members = append(members, x.Name(), x.NodeName(), x.SiteName(), x.Drainer(), x.Health(), x.Foreign)
 			for _, local := range x.Targets {
 				t := b.Targets[local]
-				members = append(members, b.Checks[t.Check].Name, t.Name(), w.Verdicts.State(b.Slots[local]))
+				members = append(members, b.Checks[t.Check].Name, t.Name(), snap.Verdicts.State(b.Slots[local]))
 			}
 		}
-		_, answers := report.Answers(b, r, steer.V4, w.Verdicts, c)
+		_, answers := report.Answers(b, r, steer.V4, snap.Verdicts, c)
 		add(r.SteerName, r.Number == number, r.Spec.String(), members, answers, b.ActiveStep(r), b.TTL(r, 300, false, time.Now().UnixMilli()))
 	}
 	for _, owner := range []string{"", "\x01a", "\x01b", "\x01c", "\x01e"} {
@@ -195,7 +195,7 @@ func (x *twins) describe(i int) (lines []string) {
 		add("probed", k, arrival)
 	}
 	b.Metered(func(u steer.Unit, limits steer.Limits, _ uint64) { add(u, limits) })
-	add(b.Charge(), b.Drained == nil, w.Clock == 0, s.Places(), s.Ramping(), s.Programs.Dependents(s.served("l.example.").Domain()))
+	add(b.Charge(), b.Drained == nil, snap.Clock == 0, s.Places(), s.Ramping(), s.Programs.Dependents(s.served("l.example.").Domain()))
 	if s.Save(); i == 1 {
 		s.SaveAll()
 	}

@@ -15,7 +15,7 @@ import (
 	"geodns/internal/steer/failoversync"
 	"geodns/internal/steer/monitor"
 	"geodns/internal/steer/monitor/monitortest"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 	"geodns/internal/zonestore"
 )
 
@@ -45,9 +45,9 @@ func allocated(f func()) uint64 {
 // monitored returns a server with a real monitor that never probes.
 func monitored(t *testing.T, zones ...*zone.Zone) *server {
 	m := monitor.New(monitor.Options{Prober: monitortest.Prober(nil), Log: slog.New(slog.DiscardHandler)})
-	s := &server{t: t, live: world.NewCurrent()}
-	s.WorldKeeper = conditions.New(s.live, conditions.Options{Health: judged(m.Verdicts), Store: &lastSaved{}})
-	s.Publisher = New(s.WorldKeeper, Options{Health: m})
+	s := &server{t: t, live: snapshot.NewCurrent()}
+	s.SnapshotKeeper = conditions.New(s.live, conditions.Options{Health: judged(m.Verdicts), Store: &lastSaved{}})
+	s.Publisher = New(s.SnapshotKeeper, Options{Health: m})
 	s.put(zones...)
 	return s
 }
@@ -96,10 +96,10 @@ func TestUpdateBesideDependents(t *testing.T) {
 // links.
 func TestVerdictVisitsOnlyItsZone(t *testing.T) {
 	for secondary, state := range map[bool]string{false: "", true: "NAME._state TXT \"v=state1; active=lon\"\n"} {
-		s, visited := &server{t: t, live: world.NewCurrent()}, map[string]bool{}
+		s, visited := &server{t: t, live: snapshot.NewCurrent()}, map[string]bool{}
 		s.watch = newWatch(t, s.live)
-		s.WorldKeeper = conditions.New(s.live, conditions.Options{Health: judged(s.watch.Verdicts), Links: visits(visited)})
-		s.Publisher = New(s.WorldKeeper, Options{
+		s.SnapshotKeeper = conditions.New(s.live, conditions.Options{Health: judged(s.watch.Verdicts), Links: visits(visited)})
+		s.Publisher = New(s.SnapshotKeeper, Options{
 			Health: s.watch, Rules: rules(func(apex []byte) ZoneSettings {
 				visited[wire.NameString(apex)] = true
 				return ZoneSettings{Copy: secondary, Transferable: true}

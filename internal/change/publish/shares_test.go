@@ -72,7 +72,7 @@ func TestShares(t *testing.T) {
 	before := s.live.Load()
 	step("a steady rate in a new version", 950, siteLoad{site: "lon", rate: 95, capacity: 100, judged: true, spill: 0.525})
 	if s.live.Load() != before {
-		t.Error("unchanged shares made a new World")
+		t.Error("unchanged shares made a new Snapshot")
 	}
 	version(strings.ReplaceAll(fileSites, "capacity=900", "capacity=1000"), "")
 	step("more capacity", 950, siteLoad{site: "lon", rate: 95, capacity: 1000, judged: true, spill: 0.2875})
@@ -100,8 +100,8 @@ func TestRampIsKept(t *testing.T) {
 			if ramped := b.Now.Len() > 0 && b.Now.At(0) != nil && b.Now.At(0).Ramp != nil; ramped != (want != "") {
 				t.Errorf("%s: answered by %v", what, b.Now)
 			}
-			if w := s.live.Load(); (w.Clock != 0) != (want != "") {
-				t.Errorf("%s: the clock is %d", what, w.Clock)
+			if snap := s.live.Load(); (snap.Clock != 0) != (want != "") {
+				t.Errorf("%s: the clock is %d", what, snap.Clock)
 			}
 		}
 		ramping("nothing", "")
@@ -113,8 +113,8 @@ func TestRampIsKept(t *testing.T) {
 		s.put(zoneOf(t, "a.example.", "new A 192.0.2.9\n"+fileSites+fileRecords+policy))
 		s.put(zoneOf(t, "b.example.", ""))
 		ramping("a new version", "get.a.example. lon 0.01;")
-		b, w := s.served("a.example.").Steering, s.live.Load()
-		if ttl := b.TTL(b.Rules()[0], 86400, false, w.Clock); ttl > 3600 || ttl < 3500 {
+		b, snap := s.served("a.example.").Steering, s.live.Load()
+		if ttl := b.TTL(b.Rules()[0], 86400, false, snap.Clock); ttl > 3600 || ttl < 3500 {
 			t.Errorf("the TTL during the ramp is %d, want 3500 to 3600", ttl)
 		}
 		s.drained("lon")
@@ -126,7 +126,7 @@ func TestRampIsKept(t *testing.T) {
 		before := s.live.Load()
 		time.Sleep(time.Minute)
 		if s.live.Load() != before {
-			t.Error("the World was replaced although no ramp is in progress")
+			t.Error("the Snapshot was replaced although no ramp is in progress")
 		}
 	})
 }

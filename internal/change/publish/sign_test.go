@@ -26,7 +26,7 @@ import (
 	"geodns/internal/dns/zonemd"
 	"geodns/internal/steer"
 	"geodns/internal/steer/conditions"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 	"geodns/internal/zonestore"
 	"geodns/tests/harness/suite"
 )
@@ -86,7 +86,7 @@ func (s *signingServer) setKeys(keys *dnssec.Keys, err error) {
 }
 
 func (s *signingServer) start() {
-	k := conditions.New(world.NewCurrent(), conditions.Options{})
+	k := conditions.New(snapshot.NewCurrent(), conditions.Options{})
 	s.Publisher = New(k, Options{Store: s.store, Rules: s, Keyring: s})
 	s.load("")
 	ctx, cancel := context.WithCancel(context.Background())
@@ -340,7 +340,7 @@ func TestFoundKeysReleaseRefusedFile(t *testing.T) {
 func TestNoKeysNoVersion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSigningServer(t, ZoneSettings{}, &dnssec.Keys{}, hostsNamed("a"))
-		if served := s.conditions.World().Zones.Named(example); served == nil || served.Zone != nil {
+		if served := s.conditions.Snapshot().Zones.Named(example); served == nil || served.Zone != nil {
 			t.Fatalf("the zone without usable keys is served as %v, want SERVFAIL", served)
 		}
 		s.setKeys(testKeys(1), nil)
@@ -402,7 +402,7 @@ func (h *heldSigner) Sign(r io.Reader, digest []byte, o crypto.SignerOpts) ([]by
 // expectTables checks that every rule has tables for its IPv4 addresses or aliases.
 func (s *signingServer) expectTables() {
 	s.t.Helper()
-	p := s.conditions.World().Zones.Named(example).Program()
+	p := s.conditions.Snapshot().Zones.Named(example).Program()
 	for _, r := range p.Rules() {
 		if p.Signatures == nil || p.Signatures.Own(r, steer.V4, uint32(time.Now().Unix())) == nil {
 			s.t.Fatalf("%s has no table", r.SteerName)

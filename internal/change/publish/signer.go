@@ -13,7 +13,7 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/steer"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // Signer is the stage that signs local zones (sign.go). It also makes the versions that only signing
@@ -159,7 +159,7 @@ func (s *Signer) recompiled(z *zone.Zone) {
 // Refresh makes Run examine zones whose keys have changed, or all zones if none is given.
 func (s *Signer) Refresh(apexes ...wire.Domain) {
 	if len(apexes) == 0 {
-		for z := range s.p.conditions.World().Zones.Each {
+		for z := range s.p.conditions.Snapshot().Zones.Each {
 			apexes = append(apexes, z.Domain())
 		}
 	}
@@ -199,7 +199,7 @@ func (s *Signer) Run(ctx context.Context, reread func(apex wire.Domain)) {
 		if large != nil && !was.pending {
 			work.Go(func() { s.signLarge(ctx, apex, large) })
 		}
-		if was.reread && err == nil && s.p.conditions.World().Zones.Named(apex) != nil {
+		if was.reread && err == nil && s.p.conditions.Snapshot().Zones.Named(apex) != nil {
 			reread(apex)
 			s.p.State.Refresh()
 		}
@@ -220,10 +220,10 @@ func (s *Signer) afterPass(apex wire.Domain, again time.Duration, large bool, er
 	return was
 }
 
-// servedWithKeys returns a zone's entry in the World, or nil, and the keys for its next version.
-func (s *Signer) servedWithKeys(apex wire.Domain) (served *world.Served, keys *dnssec.Keys, err error) {
+// servedWithKeys returns a zone's entry in the Snapshot, or nil, and the keys for its next version.
+func (s *Signer) servedWithKeys(apex wire.Domain) (served *snapshot.Served, keys *dnssec.Keys, err error) {
 	defer s.p.locks.lock(apex)() // waits for a version that is being published
-	served = s.p.conditions.World().Zones.Named(apex)
+	served = s.p.conditions.Snapshot().Zones.Named(apex)
 	if served != nil && served.Zone != nil && s.handles(apex) {
 		keys, err = s.keysFor(served.Zone)
 	}
@@ -344,7 +344,7 @@ func (s *Signer) signLarge(ctx context.Context, apex wire.Domain, keys *dnssec.K
 	s.alone.Lock()
 	defer s.alone.Unlock()
 	defer s.edit(apex, retryInterval, func(x *signedZone) { x.pending = false })
-	served := s.p.conditions.World().Zones.Named(apex)
+	served := s.p.conditions.Snapshot().Zones.Named(apex)
 	if served == nil || served.Zone == nil || ctx.Err() != nil {
 		return
 	}

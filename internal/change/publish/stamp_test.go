@@ -5,7 +5,7 @@ import (
 
 	"geodns/internal/dns/lineage"
 	"geodns/internal/steer/conditions"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // A zone that was signed elsewhere has no signature for a stamp, so it must not get one.
@@ -14,7 +14,7 @@ func TestWithFile(t *testing.T) {
 		s.Writer.Term, s.Writer.Primary = 1, "ns1"
 		return s
 	})
-	p := New(conditions.New(world.NewCurrent(), conditions.Options{}), Options{Rules: primary})
+	p := New(conditions.New(snapshot.NewCurrent(), conditions.Options{}), Options{Rules: primary})
 	const signed = "@ DNSKEY 257 3 13 AAAA\n@ RRSIG SOA 13 1 60 20300101000000 20200101000000 1 example. AAAA\n@ NSEC example. SOA NS\n"
 	for text, stamped := range map[string]bool{"www A 192.0.2.1\n": true, signed: false} {
 		file := zoneOf(t, "example.", text)

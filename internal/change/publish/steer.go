@@ -9,18 +9,18 @@ import (
 	"geodns/internal/dns/zone"
 	"geodns/internal/steer"
 	"geodns/internal/steer/conditions"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // Programs owns the compiled steering of all zones: what each takes from another with with=, and its share of
-// its primary's budget. A version enters the World together with the programs that depend on it (swap.go).
+// its primary's budget. A version enters the Snapshot together with the programs that depend on it (swap.go).
 type Programs struct {
 	audiences  *Audiences
-	conditions *conditions.WorldKeeper
+	conditions *conditions.SnapshotKeeper
 	o          *Options
 	storage    *Storage // has the removed zones that with= still names
 	groups     swapGroups
-	// recompiled is called when a version gets another program, and swapped when drafts have entered the World.
+	// recompiled is called when a version gets another program, and swapped when drafts have entered the Snapshot.
 	recompiled func(*zone.Zone)
 	swapped    func([]*draft)
 
@@ -88,7 +88,7 @@ func (ps *Programs) steer(z *zone.Zone, others map[wire.Domain]*zone.Zone, old *
 
 // revise is like steer, but recompiles only the policies that a draft's changes affect, if possible.
 func (ps *Programs) revise(d *draft) (*steer.Program, []steer.Problem) {
-	old := ps.conditions.World().Zones.Named(d.apex).Program()
+	old := ps.conditions.Snapshot().Zones.Named(d.apex).Program()
 	if old == nil || d.changed == nil {
 		return ps.steer(d.zone, nil, nil)
 	}
@@ -202,8 +202,8 @@ func (ps *Programs) SetRankings(r *steer.Rankings) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	ps.rankings = r
-	var c world.Change
-	for s := range ps.conditions.World().Zones.Each {
+	var c snapshot.Change
+	for s := range ps.conditions.Snapshot().Zones.Each {
 		if s.Steering != nil && s.Zone != nil {
 			c.Put = append(c.Put, ps.bound(s.Zone, ps.recompile(s.Zone, s.Steering.Program, nil)))
 		}

@@ -14,7 +14,7 @@ import (
 
 // Storage owns the stored versions and baselines of all zones, and the writes that are pending or have failed.
 type Storage struct {
-	conditions *conditions.WorldKeeper
+	conditions *conditions.SnapshotKeeper
 	o          *Options
 	locks      *locks
 	// baselineChanged is called after a zone's baseline has been stored.

@@ -5,12 +5,12 @@ import (
 
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // stuckZones is the set of zones whose _state records could not be brought up to date.
 type stuckZones struct {
-	mu     sync.Mutex // taken before the World's lock
+	mu     sync.Mutex // taken before the Snapshot's lock
 	apexes map[wire.Domain]bool
 }
 
@@ -30,7 +30,7 @@ func (y *StateSync) StuckDecisions() map[wire.Domain][]wire.RR {
 	all := map[wire.Domain][]wire.RR{}
 	for apex := range y.stuck.apexes {
 		var missing []wire.RR
-		if s := y.p.conditions.World().Zones.Named(apex); y.steersLocally(s) {
+		if s := y.p.conditions.Snapshot().Zones.Named(apex); y.steersLocally(s) {
 			missing = without(y.p.conditions.ToPublish(s.Program()), CommandsOf(s.Zone, s.Program()))
 		}
 		if len(missing) > 0 {
@@ -43,6 +43,6 @@ func (y *StateSync) StuckDecisions() map[wire.Domain][]wire.RR {
 }
 
 // steersLocally reports whether s, which may be nil, is a steered zone whose versions are made here.
-func (y *StateSync) steersLocally(s *world.Served) bool {
+func (y *StateSync) steersLocally(s *snapshot.Served) bool {
 	return s != nil && s.Zone != nil && s.Steering != nil && !dnssec.Presigned(s.Zone) && !y.p.o.Rules.ZoneSettings(s.Domain()).Copy
 }

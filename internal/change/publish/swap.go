@@ -6,10 +6,10 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/steer"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
-// swap installs drafts in the World and recompiles the zones that depend on them. The caller must
+// swap installs drafts in the Snapshot and recompiles the zones that depend on them. The caller must
 // hold the zones' locks.
 func (ps *Programs) swap(list []*draft) {
 	switch {
@@ -25,10 +25,10 @@ func (ps *Programs) swap(list []*draft) {
 
 // swapLocked is like swap, with ps.mu held.
 func (ps *Programs) swapLocked(list []*draft) {
-	var c world.Change
+	var c snapshot.Change
 	batch := map[wire.Domain]*zone.Zone{} // for each zone in list, the version that with= resolves to from now on
 	dependents := map[wire.Domain]bool{}  // the zones that must be compiled again, because of with=
-	zones := ps.conditions.World().Zones
+	zones := ps.conditions.Snapshot().Zones
 	for _, d := range list {
 		ps.audiences.noteVersion(d)
 		version, unchanged := ps.updateWithVersion(d)
@@ -40,7 +40,7 @@ func (ps *Programs) swapLocked(list []*draft) {
 		switch {
 		case d.zone != nil: // it is added below, with its program
 		case d.origin == vacancy:
-			c.Put = append(c.Put, world.Unavailable(d.apex))
+			c.Put = append(c.Put, snapshot.Unavailable(d.apex))
 		default:
 			c.Remove = append(c.Remove, d.apex)
 		}
@@ -73,7 +73,7 @@ func (ps *Programs) swapLocked(list []*draft) {
 // staleProgram reports whether d.program must be compiled again before it is served.
 func (ps *Programs) staleProgram(d *draft, batch map[wire.Domain]*zone.Zone) bool {
 	// This is only a safeguard: each stage that amends d.zone carries the program over. If one did not, its records
-	// would be lost, because the World takes the zone from the program.
+	// would be lost, because the Snapshot takes the zone from the program.
 	if d.program.Zone() != d.zone {
 		return true
 	}
@@ -85,25 +85,25 @@ func (ps *Programs) staleProgram(d *draft, batch map[wire.Domain]*zone.Zone) boo
 // happens if the served zone is recompiled, or switches between primary and secondary, while d is
 // being stored.
 func (ps *Programs) lostBase(d *draft) bool {
-	s := ps.conditions.World().Zones.Named(d.apex)
+	s := ps.conditions.Snapshot().Zones.Named(d.apex)
 	return d.program.Revised() && (d.program.RevisionOf(s.Program()) == nil || s.Steering.Copy != ps.o.Rules.ZoneSettings(d.apex).Copy)
 }
 
 // bound prepares a zone for serving and starts monitoring its probe targets.
-func (ps *Programs) bound(z *zone.Zone, program *steer.Program) *world.Served {
+func (ps *Programs) bound(z *zone.Zone, program *steer.Program) *snapshot.Served {
 	ps.setCharge(z.Domain(), program)
 	if program == nil {
-		return world.Serve(z)
+		return snapshot.Serve(z)
 	}
-	s := world.Steered(program)
+	s := snapshot.Steered(program)
 	s.Steering.Copy = ps.o.Rules.ZoneSettings(z.Domain()).Copy
-	w := ps.conditions.World()
-	before := w.Zones.Get(z.Apex())
+	snap := ps.conditions.Snapshot()
+	before := snap.Zones.Get(z.Apex())
 	arrivals := func() []steer.Arrival {
 		if before == nil {
 			return program.Arrivals(nil, nil)
 		}
-		return program.Arrivals(before.Zone, &steer.Inputs{LiveProgram: before.Steering, Verdicts: w.Verdicts})
+		return program.Arrivals(before.Zone, &steer.Inputs{LiveProgram: before.Steering, Verdicts: snap.Verdicts})
 	}
 	switch {
 	case ps.o.Health == nil:
@@ -115,10 +115,10 @@ func (ps *Programs) bound(z *zone.Zone, program *steer.Program) *world.Served {
 	return s
 }
 
-// serve applies a change to the World. The old health slots are released afterwards, because
+// serve applies a change to the Snapshot. The old health slots are released afterwards, because
 // queries read them until the change takes effect.
-func (ps *Programs) serve(c world.Change) {
-	before := ps.conditions.World().Zones
+func (ps *Programs) serve(c snapshot.Change) {
+	before := ps.conditions.Snapshot().Zones
 	for _, s := range c.Put {
 		s.CountAfter(before.Get(s.Apex()))
 		s.Access = ps.audiences.accessTo(s, before.Get(s.Apex()))
@@ -143,8 +143,8 @@ func (ps *Programs) ApplyAccess() {
 	defer ps.storage.SaveNotes()
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
-	var c world.Change
-	for s := range ps.conditions.World().Zones.Each {
+	var c snapshot.Change
+	for s := range ps.conditions.Snapshot().Zones.Each {
 		switch {
 		case s.Access.Equal(ps.audiences.accessTo(s, s)):
 			ps.audiences.noteServed(s) // it may have become a copy
@@ -161,7 +161,7 @@ func (ps *Programs) ApplyAccess() {
 
 // release drops the health slots and with= references that a zone no longer needs. Either version
 // may be nil.
-func (ps *Programs) release(apex wire.Domain, old, next *world.Served) {
+func (ps *Programs) release(apex wire.Domain, old, next *snapshot.Served) {
 	was, is := old.Program(), next.Program()
 	if v := is.RevisionOf(was); v != nil {
 		if len(v.Retired) > 0 && next.Steering.Slots != nil {

@@ -5,7 +5,7 @@ import (
 	"sync"
 )
 
-// swapGroups lets transferred zones that were stored in one transaction enter one World. Each World
+// swapGroups lets transferred zones that were stored in one transaction enter one Snapshot. Each Snapshot
 // costs a copy of the top of the zone table, which is many times the size of a small zone.
 type swapGroups struct {
 	mu   sync.Mutex

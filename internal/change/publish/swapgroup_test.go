@@ -8,14 +8,14 @@ import (
 
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
-// Transferred zones that wait together enter one World, and each is served when its call returns.
+// Transferred zones that wait together enter one Snapshot, and each is served when its call returns.
 func TestCopiesShareAWorld(t *testing.T) {
 	const zones = 20
 	s := newServer(t)
-	worlds := make([]*world.World, zones)
+	snapshots := make([]*snapshot.Snapshot, zones)
 	var calls sync.WaitGroup
 	s.Programs.mu.Lock()
 	for i := range zones {
@@ -25,7 +25,7 @@ func TestCopiesShareAWorld(t *testing.T) {
 		z, _ := b.Finish()
 		calls.Go(func() {
 			s.Programs.swap([]*draft{{apex: wire.Domain(apex), zone: z, mode: storeBestEffort}})
-			worlds[i] = s.live.Load()
+			snapshots[i] = s.live.Load()
 		})
 	}
 	for joined := 0; joined < zones; runtime.Gosched() {
@@ -37,9 +37,9 @@ func TestCopiesShareAWorld(t *testing.T) {
 	}
 	s.Programs.mu.Unlock()
 	calls.Wait()
-	for i, w := range worlds {
-		if w.Zones.Len() != zones {
-			t.Errorf("call %d returned with %d zones in the World, want %d", i, w.Zones.Len(), zones)
+	for i, snap := range snapshots {
+		if snap.Zones.Len() != zones {
+			t.Errorf("call %d returned with %d zones in the Snapshot, want %d", i, snap.Zones.Len(), zones)
 		}
 	}
 }

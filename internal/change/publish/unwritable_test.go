@@ -8,7 +8,7 @@ import (
 
 	"geodns/internal/dns/wire"
 	"geodns/internal/steer/conditions"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 	"geodns/internal/zonestore"
 )
 
@@ -19,7 +19,7 @@ func TestStoredCopyEndsAWriteFailure(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = store.Close() }()
-	p := New(conditions.New(world.NewCurrent(), conditions.Options{}), Options{Store: store})
+	p := New(conditions.New(snapshot.NewCurrent(), conditions.Options{}), Options{Store: store})
 	defer p.Storage.Close()
 	z := zoneOf(t, "a.example.", "www A 192.0.2.1\n")
 	p.Storage.noteWrite(z.Domain(), syscall.ENOSPC)
@@ -37,8 +37,8 @@ func TestSteeringSurvivesAnUnstoredSerial(t *testing.T) {
 	}
 	defer func() { _ = store.Close() }()
 	const apex, www = "\x01a\x07example\x00", "\x03www"
-	start := func(fileHash uint64) *world.Served {
-		live := world.NewCurrent()
+	start := func(fileHash uint64) *snapshot.Served {
+		live := snapshot.NewCurrent()
 		p := New(conditions.New(live, conditions.Options{}), Options{Store: store})
 		defer p.Storage.Close()
 		z := zoneOf(t, "a.example.", "www A 192.0.2.1\nwww A 192.0.2.2\nwww._steer TXT \"v=steer1; policy=failover; order=192.0.2.1,192.0.2.2\"\n")

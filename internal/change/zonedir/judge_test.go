@@ -7,7 +7,7 @@ import (
 
 	"geodns/internal/change/publish"
 	"geodns/internal/steer/conditions"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // Regression: a file with a typo was read again at each new version of its with= zone.
@@ -20,7 +20,7 @@ func TestNeedsOnlyWhatCanCure(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		d, p := New(dir), publish.New(conditions.New(world.NewCurrent(), conditions.Options{}), publish.Options{})
+		d, p := New(dir), publish.New(conditions.New(snapshot.NewCurrent(), conditions.Options{}), publish.Options{})
 		d.Accept = func(list []*Result) { Check(p, list) }
 		results, err := d.Scan(ScanOptions{})
 		if err != nil || len(results) != 2 || results[0].Zone != nil || len(results[0].Needs) != want {

@@ -25,8 +25,8 @@ import (
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/steer"
+	"geodns/internal/steer/snapshot"
 	"geodns/internal/steer/sourcepos"
-	"geodns/internal/steer/world"
 )
 
 // Suffix is the extension of zone files.
@@ -200,7 +200,7 @@ type Result struct {
 	// Uncommitted is true if the file or an include was written after git last changed the checkout.
 	Uncommitted bool
 	// Awaited and WasMissing are as in publish.Change. Accept may set them.
-	Awaited    *world.Access
+	Awaited    *snapshot.Access
 	WasMissing bool
 	// Replaces is the number of served records that the file would replace. Accept may set it, so
 	// that the shrink limit covers those records too.

@@ -181,7 +181,7 @@ func TestBrokenNameIsNotBusyAfterAPause(t *testing.T) {
 		x.setDefect(firstNode, slow)
 		x.setDefect(secondNode, slow)
 		x.pass(20*time.Second, 0)
-		program := x.cluster.servers[0].keeper.World().Zones.Get([]byte(simulatedApex)).Steering
+		program := x.cluster.servers[0].keeper.Snapshot().Zones.Get([]byte(simulatedApex)).Steering
 		for _, rule := range program.Rules() {
 			name := string(rule.Owner[1:])
 			if got, want := !program.Cascade(rule).Since.IsZero(), name != "n1"; got != want {

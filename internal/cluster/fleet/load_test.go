@@ -103,9 +103,9 @@ func startLoadRun(t *testing.T, s *loadSetting, seed uint64) *loadRun {
 
 // lookUp returns a name's IPv4 addresses for a client.
 func (n *nameServer) lookUp(name int, client netip.Addr, draw uint64) (list []netip.Addr) {
-	w := n.keeper.World()
-	program := w.Zones.Get([]byte(simulatedApex)).Steering
-	in := &steer.Inputs{LiveProgram: program, Verdicts: w.Verdicts, Client: steer.ClientOf(client), Draw: draw}
+	snap := n.keeper.Snapshot()
+	program := snap.Zones.Get([]byte(simulatedApex)).Steering
+	in := &steer.Inputs{LiveProgram: program, Verdicts: snap.Verdicts, Client: steer.ClientOf(client), Draw: draw}
 	label := fmt.Sprint("n", name)
 	owner := append([]byte{byte(len(label))}, label...)
 	rule := program.Find(program.Zone().Hash(owner), owner, wire.TypeA)

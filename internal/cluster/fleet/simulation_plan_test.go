@@ -69,7 +69,7 @@ func (x *simulation) makePlan(site, lostServer int) *drill.Plan {
 		cfg.Fleet.Servers = append(cfg.Fleet.Servers, m)
 	}
 	in := drill.Input{
-		World: x.cluster.servers[x.random.IntN(x.servers)].keeper.World(), Table: x.cluster.rankings.Table(),
+		Snapshot: x.cluster.servers[x.random.IntN(x.servers)].keeper.Snapshot(), Table: x.cluster.rankings.Table(),
 		Refused: func(netip.Addr, bool) bool { return false }, Now: time.Now(), Servers: x.servers,
 	}
 	plan, err := drill.Make(&drill.Options{Input: in, Site: drill.Site{Name: siteNames[site]}, Deployment: &drill.Deployment{Config: cfg}})

@@ -21,11 +21,11 @@ import (
 	"geodns/internal/steer/failoversync"
 	"geodns/internal/steer/monitor"
 	"geodns/internal/steer/monitor/monitortest"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // This file wires the simulation's name servers as the daemon does. Their schedule, monitor, fleet,
-// WorldKeeper and steering are the real ones. Only the probes and the zone transfers are simulated.
+// SnapshotKeeper and steering are the real ones. Only the probes and the zone transfers are simulated.
 
 const (
 	simulatedApex = "\x03sim\x07example\x00"
@@ -39,15 +39,15 @@ type nameServer struct {
 	number  int
 	truth   *truth
 	monitor *monitor.Monitor
-	keeper  *conditions.WorldKeeper
+	keeper  *conditions.SnapshotKeeper
 	chooser *steer.Chooser
 	slots   []uint32
 	// decisions holds the primary's records in the version that is served.
 	decisions string
 	link      failoversync.Link
-	// answers caches the answers from the World in answered.
+	// answers caches the answers from the Snapshot in answered.
 	answers  map[question][]netip.Addr
-	answered *world.World
+	answered *snapshot.Snapshot
 }
 
 func (n *nameServer) String() string { return fmt.Sprint("ns", n.number+1) }
@@ -74,9 +74,9 @@ type cluster struct {
 	servers  []*nameServer
 	records  []wire.RR
 	rankings *steer.Rankings
-	// published holds the primary's decisions in the World in publishedFrom.
+	// published holds the primary's decisions in the Snapshot in publishedFrom.
 	published     []wire.RR
-	publishedFrom *world.World
+	publishedFrom *snapshot.Snapshot
 }
 
 // startCluster starts one name server at each of the first sites. Several of them form a fleet.
@@ -127,7 +127,7 @@ func (c *cluster) newServer(number int, facts *truth) *nameServer {
 		MaxInFlight: 256, Log: slog.New(slog.DiscardHandler),
 	})
 	results := n.monitor.Results(firstResultsWait)
-	n.keeper = conditions.New(world.NewCurrent(), conditions.Options{
+	n.keeper = conditions.New(snapshot.NewCurrent(), conditions.Options{
 		Health: watchedHealth{n.monitor}, Links: n, Probes: results, Name: n.String(),
 	})
 	return n
@@ -159,11 +159,11 @@ func (c *cluster) serve(n *nameServer, decisions []wire.RR) {
 	if program == nil {
 		c.t.Fatalf("cannot compile the zone: %v", found)
 	}
-	served, previous := world.Steered(program), n.slots
+	served, previous := snapshot.Steered(program), n.slots
 	n.slots = n.monitor.Bind(program, nil)
 	served.Steering.Copy = n.number > 0
 	served.Steering.Slots = n.slots
-	n.keeper.Serve(world.Change{Put: []*world.Served{served}})
+	n.keeper.Serve(snapshot.Change{Put: []*snapshot.Served{served}})
 	n.monitor.Unbind(previous)
 }
 
@@ -175,9 +175,9 @@ func (c *cluster) transfer() {
 			if err := primary.keeper.Adopt(apex, n.keeper.Unreported()[simulatedApex], n.String()); err != nil {
 				c.t.Fatalf("the primary refuses the decisions of %s: %v", n, err)
 			}
-			if w := primary.keeper.World(); w != c.publishedFrom {
-				c.publishedFrom = w
-				c.published = primary.keeper.ToPublish(w.Zones.Named(apex).Steering.Program)
+			if snap := primary.keeper.Snapshot(); snap != c.publishedFrom {
+				c.publishedFrom = snap
+				c.published = primary.keeper.ToPublish(snap.Zones.Named(apex).Steering.Program)
 			}
 			var text []byte
 			for _, rr := range c.published {
@@ -198,8 +198,8 @@ func (c *cluster) transfer() {
 // answer returns the addresses to which a server can send a client of a name, in the zone's order.
 // It is empty if empty= answers instead.
 func (n *nameServer) answer(q question) []netip.Addr {
-	if w := n.keeper.World(); w != n.answered {
-		n.answered = w
+	if snap := n.keeper.Snapshot(); snap != n.answered {
+		n.answered = snap
 		n.answers = map[question][]netip.Addr{}
 	}
 	if _, known := n.answers[q]; !known {
@@ -208,9 +208,9 @@ func (n *nameServer) answer(q question) []netip.Addr {
 	return n.answers[q]
 }
 
-func (n *nameServer) choose(w *world.World, q question) (list []netip.Addr) {
-	program := w.Zones.Get([]byte(simulatedApex)).Steering
-	in := &steer.Inputs{LiveProgram: program, Verdicts: w.Verdicts, Client: steer.ClientOf(netip.MustParseAddr("198.51.100.7"))}
+func (n *nameServer) choose(snap *snapshot.Snapshot, q question) (list []netip.Addr) {
+	program := snap.Zones.Get([]byte(simulatedApex)).Steering
+	in := &steer.Inputs{LiveProgram: program, Verdicts: snap.Verdicts, Client: steer.ClientOf(netip.MustParseAddr("198.51.100.7"))}
 	owner := append([]byte{byte(len(q.name))}, q.name...)
 	rule := program.Find(program.Zone().Hash(owner), owner, q.rtype)
 	var trace steer.Trace

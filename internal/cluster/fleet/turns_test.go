@@ -330,7 +330,7 @@ func TestScatteredFailuresAreSoonFound(t *testing.T) {
 func TestDetectionIncludesTurns(t *testing.T) {
 	for servers := 1; servers <= 3; servers++ {
 		withLoadRun(t, "power cut", guideSetting(servers), func(t *testing.T, x *loadRun) {
-			check := x.cluster.servers[0].keeper.World().Zones.Get([]byte(simulatedApex)).Steering.Checks[0]
+			check := x.cluster.servers[0].keeper.Snapshot().Zones.Get([]byte(simulatedApex)).Steering.Checks[0]
 			promised := check.Detection(servers) + loadTick
 			if promised > removalLimit(servers) {
 				t.Errorf("the check promises %v, want at most the manual's %v", promised, removalLimit(servers))

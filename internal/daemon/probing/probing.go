@@ -23,7 +23,7 @@ import (
 	"geodns/internal/health/probe"
 	"geodns/internal/service/settings"
 	"geodns/internal/steer/monitor"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // maxProbesInFlight limits concurrent probes. A dead target occupies a slot until its probe times
@@ -35,7 +35,7 @@ type Uses struct {
 	Log       *slog.Logger
 	Reached   *limit.Counts
 	Settings  *settings.Current
-	World     *world.Current
+	Snapshot  *snapshot.Current
 	Answering func() bool // reports whether the server has started, and is not shutting down
 	Changed   func()      // see monitor.Options
 }
@@ -60,7 +60,7 @@ func New(uses Uses) *Probes {
 	cfg := uses.Settings.Start
 	log := uses.Log
 	p.entries.Store(checkEntries(cfg))
-	p.hosts = monitor.NewHosts(uses.World, cfg.ProbeResolver)
+	p.hosts = monitor.NewHosts(uses.Snapshot, cfg.ProbeResolver)
 	p.interfaces = sync.OnceValues(net.InterfaceAddrs)
 	var err error
 	if p.held, err = probe.NewHolder(); err != nil {
@@ -230,7 +230,7 @@ func (p *Probes) WarnUnusedSite() {
 // siteAt returns the label of the site with the narrowest network that includes an address, or "".
 func (p *Probes) siteAt(a netip.Addr) (label string) {
 	longest := -1
-	for s := range p.uses.World.Load().Zones.Each {
+	for s := range p.uses.Snapshot.Load().Zones.Each {
 		if s.Steering == nil {
 			continue
 		}
@@ -248,7 +248,7 @@ func (p *Probes) siteAt(a netip.Addr) (label string) {
 // Cited maps each entry in the "checks" section to the addresses that are probed with it.
 func (p *Probes) Cited() map[string][]netip.Addr {
 	all := map[string][]netip.Addr{}
-	for s := range p.uses.World.Load().Zones.Each {
+	for s := range p.uses.Snapshot.Load().Zones.Each {
 		if s.Steering != nil {
 			for use, addrs := range s.Steering.AddressesByUse() {
 				all[use] = append(all[use], addrs...)

@@ -14,7 +14,7 @@ import (
 	"geodns/internal/resolver"
 	"geodns/internal/steer"
 	"geodns/internal/steer/ranking"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // maxMessage is the maximum DNS message size over TCP, in octets.
@@ -23,8 +23,8 @@ const maxMessage = 65535
 // Explain resolves a query against w and reports how the answer was chosen. draw determines all
 // random choices. table supplies geolocation data for zones without steering; it may be nil or
 // return nil.
-func Explain(w *world.World, table func() *geo.Table, asked *Query, draw uint64) (*Report, error) {
-	e := explainer{w: w, asked: asked, draw: draw, reply: wire.NewReply()}
+func Explain(snap *snapshot.Snapshot, table func() *geo.Table, asked *Query, draw uint64) (*Report, error) {
+	e := explainer{w: snap, asked: asked, draw: draw, reply: wire.NewReply()}
 	if err := e.ask(); err != nil {
 		return nil, err
 	}
@@ -37,7 +37,7 @@ func Explain(w *world.World, table func() *geo.Table, asked *Query, draw uint64)
 }
 
 type explainer struct {
-	w       *world.World
+	w       *snapshot.Snapshot
 	asked   *Query
 	draw    uint64
 	table   *geo.Table // nil without geolocation data

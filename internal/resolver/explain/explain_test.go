@@ -21,7 +21,7 @@ import (
 	"geodns/internal/geo"
 	"geodns/internal/health"
 	"geodns/internal/steer"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 var update = flag.Bool("update", false, "write the golden files anew")
@@ -50,7 +50,7 @@ func networks(t *testing.T) *geo.Table {
 
 // cluster serves testdata/cluster.example.zone in situation s. Probed addresses are up unless s
 // lists them as down or has no health data.
-func cluster(t *testing.T, table *geo.Table, s situation) *world.World {
+func cluster(t *testing.T, table *geo.Table, s situation) *snapshot.Snapshot {
 	t.Helper()
 	text, err := os.ReadFile("testdata/cluster.example.zone")
 	if err != nil {
@@ -60,7 +60,7 @@ func cluster(t *testing.T, table *geo.Table, s situation) *world.World {
 }
 
 // serve is like cluster, but takes the zone text.
-func serve(t *testing.T, text string, table *geo.Table, s situation) *world.World {
+func serve(t *testing.T, text string, table *geo.Table, s situation) *snapshot.Snapshot {
 	t.Helper()
 	b := zone.NewBuilder()
 	_, err := zonefile.Parse(strings.NewReader(text), zonefile.Options{File: "zone"}, func(rr *wire.RR, _ zonefile.Pos) error {
@@ -84,13 +84,13 @@ func serve(t *testing.T, text string, table *geo.Table, s situation) *world.Worl
 		}
 		t.FailNow()
 	}
-	served := world.Serve(z)
+	served := snapshot.Serve(z)
 	if p != nil {
-		served = world.Steered(p)
+		served = snapshot.Steered(p)
 	}
-	w := world.New()
+	snap := snapshot.New()
 	if s.probed {
-		s.judge(w, served.Steering)
+		s.judge(snap, served.Steering)
 	}
 	for i, site := range sitesOf(p) {
 		if slices.Contains(s.drained, site.Name) {
@@ -100,8 +100,8 @@ func serve(t *testing.T, text string, table *geo.Table, s situation) *world.Worl
 			served.Steering.Drained[p.SiteUnit(i)/64] |= 1 << (p.SiteUnit(i) % 64)
 		}
 	}
-	w.Zones = w.Zones.With(world.Change{Put: []*world.Served{served, world.Unavailable("\x06broken\x07example\x00")}})
-	return w
+	snap.Zones = snap.Zones.With(snapshot.Change{Put: []*snapshot.Served{served, snapshot.Unavailable("\x06broken\x07example\x00")}})
+	return snap
 }
 
 func sitesOf(p *steer.Program) []steer.Site {
@@ -124,7 +124,7 @@ type situation struct {
 	cascades bool                     // the first policy's clients are spread
 }
 
-func (s *situation) judge(w *world.World, b *steer.LiveProgram) {
+func (s *situation) judge(snap *snapshot.Snapshot, b *steer.LiveProgram) {
 	var table health.Table
 	b.Slots = make([]uint32, len(b.Targets))
 	for i, target := range b.Targets {
@@ -140,21 +140,21 @@ func (s *situation) judge(w *world.World, b *steer.LiveProgram) {
 			table.SetMark(mark, slot, true)
 		}
 	}
-	w.Verdicts = table.Verdicts()
+	snap.Verdicts = table.Verdicts()
 	if s.active > 0 || s.cascades {
 		b.Now = paged.Of([]*steer.QueryState{{Active: s.active, SpreadOver: map[bool]steer.Stage{true: steer.Serving}[s.cascades]}})
 	}
 }
 
 // ask explains a query given as name, type, client and an optional client subnet.
-func ask(t *testing.T, w *world.World, table *geo.Table, question string) *Report {
+func ask(t *testing.T, snap *snapshot.Snapshot, table *geo.Table, question string) *Report {
 	t.Helper()
 	f := append(strings.Fields(question), "", "")
 	asked, err := Parse(f[0], f[1], f[2], f[3])
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, err := Explain(w, func() *geo.Table { return table }, &asked, 0x0123456789abcdef)
+	r, err := Explain(snap, func() *geo.Table { return table }, &asked, 0x0123456789abcdef)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -266,8 +266,8 @@ func TestMapsAndPools(t *testing.T) {
 		"map": {"www", ""}, "map-confined": {"www", "10.0.1.1 10.0.2.1"}, "failover-joint": {"db", ""}, "pool": {"cdn", "c.cdn.example."},
 	} {
 		var out strings.Builder
-		w := serve(t, mapped, table, situation{probed: true, down: strings.Fields(tt.down)})
-		if err := ask(t, w, table, tt.owner+".m.example A 192.0.2.1 203.0.113.0/24").Text(&out, false); err != nil {
+		snap := serve(t, mapped, table, situation{probed: true, down: strings.Fields(tt.down)})
+		if err := ask(t, snap, table, tt.owner+".m.example A 192.0.2.1 203.0.113.0/24").Text(&out, false); err != nil {
 			t.Fatal(err)
 		}
 		golden(t, name+".txt", out.String())
@@ -281,8 +281,8 @@ func TestManual(t *testing.T) {
 		t.Fatal(err)
 	}
 	table := networks(t)
-	w := cluster(t, table, situation{probed: true, down: []string{"198.51.100.10"}})
-	r := ask(t, w, table, "www.cluster.example A 203.0.113.7")
+	snap := cluster(t, table, situation{probed: true, down: []string{"198.51.100.10"}})
+	r := ask(t, snap, table, "www.cluster.example A 203.0.113.7")
 	shown := r.Short().Text(false) + "\n" + r.Client.Location()
 	if !strings.Contains(string(manual), shown) {
 		t.Errorf("docs/explain.md doesn't show this output:\n%s", shown)
@@ -318,13 +318,13 @@ func TestRankingIsGoneBy(t *testing.T) {
 // Scripts parse the JSON output, so keys may only be added.
 func TestJSON(t *testing.T) {
 	table := networks(t)
-	w := cluster(t, table, situation{probed: true, down: []string{"198.51.100.10", "192.0.2.25"}})
+	snap := cluster(t, table, situation{probed: true, down: []string{"198.51.100.10", "192.0.2.25"}})
 	for name, question := range map[string]string{
 		"nearest.json": "www.cluster.example A 203.0.113.7 203.0.113.0/24",
 		"mail.json":    "cluster.example MX 203.0.113.7",
 		"nothing.json": "example.org A 203.0.113.7",
 	} {
-		text, err := json.MarshalIndent(ask(t, w, table, question), "", "  ")
+		text, err := json.MarshalIndent(ask(t, snap, table, question), "", "  ")
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -51,9 +51,9 @@ func TestLostFamilies(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			text := dualStack + `www._steer TXT "v=steer1; check=c; ` + tt.policy + "\"\n"
-			w := serve(t, text, table, situation{probed: true, down: strings.Fields(tt.down), active: tt.active})
+			snap := serve(t, text, table, situation{probed: true, down: strings.Fields(tt.down), active: tt.active})
 			var out strings.Builder
-			if err := ask(t, w, table, "www.f.example "+tt.typ+" 192.0.2.1").Text(&out, false); err != nil {
+			if err := ask(t, snap, table, "www.f.example "+tt.typ+" 192.0.2.1").Text(&out, false); err != nil {
 				t.Fatal(err)
 			}
 			if got := out.String(); !strings.Contains(got, tt.want) || strings.Contains(got, "floor=") {
@@ -78,8 +78,8 @@ func TestStepsOfAddressPairs(t *testing.T) {
 		{"AAAA", "fd00:1::10", 2, "fd00:2::10, because fd00:1::10 is down"},
 		{"A", "10.0.1.10", 2, "10.0.2.10, because 10.0.1.10 is down"},
 	} {
-		w := serve(t, dualStack+policy, table, situation{probed: true, down: strings.Fields(tt.down), active: tt.active})
-		r := ask(t, w, table, "www.f.example "+tt.typ+" 192.0.2.1")
+		snap := serve(t, dualStack+policy, table, situation{probed: true, down: strings.Fields(tt.down), active: tt.active})
+		r := ask(t, snap, table, "www.f.example "+tt.typ+" 192.0.2.1")
 		if want := "This client gets " + tt.want + "."; r.Verdict != want {
 			t.Errorf("%s with %q down: the verdict is %q, want %q", tt.typ, tt.down, r.Verdict, want)
 		}

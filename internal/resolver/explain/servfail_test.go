@@ -30,9 +30,9 @@ db._steer TXT "v=steer1; policy=failover; order=192.0.2.2; `
 		{"check=sql", "bad._check", "no-writer", "no current or previous writer", "no writable node"},
 	} {
 		text := strings.Replace(zone, "\n"+tt.without, "\n;", 1) + tt.tags + "\"\n"
-		w := serve(t, text, table, situation{copy: true, probed: true, down: []string{"192.0.2.2"}})
+		snap := serve(t, text, table, situation{copy: true, probed: true, down: []string{"192.0.2.2"}})
 		for _, name := range []string{"db", "www"} {
-			r := ask(t, w, table, name+".d.example A 192.0.2.9")
+			r := ask(t, snap, table, name+".d.example A 192.0.2.9")
 			last := r.Choices[len(r.Choices)-1]
 			if r.Answer.Rcode != "SERVFAIL" || r.Outcome != tt.outcome || last.Stage != tt.outcome || !strings.Contains(r.Why, tt.why) {
 				t.Errorf("%s, %s: %s, outcome %s, stage %s: %s", name, tt.tags, r.Answer.Rcode, r.Outcome, last.Stage, r.Why)

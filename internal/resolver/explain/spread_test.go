@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"geodns/internal/steer"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // The report names full sites and the records skipped as a result. If all are full, it says that
@@ -24,20 +24,20 @@ two._node TXT "v=node1; addr=198.51.100.1; capacity=100"
 www._steer TXT "v=steer1"
 `
 	table := networks(t)
-	w := serve(t, text, table, situation{})
+	snap := serve(t, text, table, situation{})
 	shares := func(one, two float64) {
-		s := w.Zones.Get([]byte("\x01s\x07example\x00")).With(func(b *steer.LiveProgram) {
+		s := snap.Zones.Get([]byte("\x01s\x07example\x00")).With(func(b *steer.LiveProgram) {
 			b.Cells = steer.NewMeters(1).Cells(b.Program)
 			b.Spill = b.Spilled(map[steer.Unit]uint32{
 				{Zone: "s.example.", Name: "one"}:             uint32(one * steer.Whole),
 				{Zone: "s.example.", Name: "two", Node: true}: uint32(two * steer.Whole),
 			})
 		})
-		w.Zones = w.Zones.With(world.Change{Put: []*world.Served{s}})
+		snap.Zones = snap.Zones.With(snapshot.Change{Put: []*snapshot.Served{s}})
 	}
 	spread := func() (Step, Scope) {
 		t.Helper()
-		c := ask(t, w, table, "www.s.example A 203.0.113.1 203.0.113.0/24").Choices[0]
+		c := ask(t, snap, table, "www.s.example A 203.0.113.1 203.0.113.0/24").Choices[0]
 		i := slices.IndexFunc(c.Steps, func(s Step) bool { return s.Step == "spread" })
 		if i < 0 {
 			t.Fatal("the spread step is missing")

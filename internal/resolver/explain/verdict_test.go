@@ -15,7 +15,7 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/geo"
 	"geodns/internal/steer"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 func TestFullSiteEndsAtTheRoomGate(t *testing.T) {
@@ -89,8 +89,8 @@ _s._tcp._steer TXT "v=steer1; type=SRV; check=web; empty=none"
 
 func TestVerdictAgreesWithTheResponse(t *testing.T) {
 	table := networks(t)
-	w := serve(t, verdictZone, table, situation{copy: true, probed: true, down: []string{"192.0.2.1", "2001:db8::1"}})
-	expectVerdicts(t, w, table, []verdictCase{
+	snap := serve(t, verdictZone, table, situation{copy: true, probed: true, down: []string{"192.0.2.1", "2001:db8::1"}})
+	expectVerdicts(t, snap, table, []verdictCase{
 		{"none", "HTTPS", "NOERROR", 1, "gets the HTTPS records without address hints"},
 		{"db", "HTTPS", "NOERROR", 1, "gets the HTTPS records without address hints"},
 		{"live", "HTTPS", "NOERROR", 1, "gets the HTTPS records with address hints for 192.0.2.2"},
@@ -116,10 +116,10 @@ type verdictCase struct {
 	want             string // a part of the verdict
 }
 
-func expectVerdicts(t *testing.T, w *world.World, table *geo.Table, cases []verdictCase) {
+func expectVerdicts(t *testing.T, snap *snapshot.Snapshot, table *geo.Table, cases []verdictCase) {
 	t.Helper()
 	for _, tt := range cases {
-		r := ask(t, w, table, tt.name+".v.example "+tt.typ+" 203.0.113.7")
+		r := ask(t, snap, table, tt.name+".v.example "+tt.typ+" 203.0.113.7")
 		if r.Answer.Rcode != tt.rcode || len(r.Answer.Answer) != tt.records {
 			t.Errorf("%s %s: got %s with %v, want %s with %d records",
 				tt.name, tt.typ, r.Answer.Rcode, r.Answer.Answer, tt.rcode, tt.records)
@@ -131,7 +131,7 @@ func expectVerdicts(t *testing.T, w *world.World, table *geo.Table, cases []verd
 }
 
 // signWithoutTables replaces the zone of w with a signed one that has no signatures for steered answers.
-func signWithoutTables(t *testing.T, w *world.World, name string) {
+func signWithoutTables(t *testing.T, snap *snapshot.Snapshot, name string) {
 	t.Helper()
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -141,7 +141,7 @@ func signWithoutTables(t *testing.T, w *world.World, name string) {
 	key := dnssec.Key{DNSKEY: append([]byte{1, 1, 3, dns.ECDSAP256SHA256}, public[1:]...), Signer: private}
 	var apex wire.Name
 	apex.Set([]byte(name))
-	served, _ := w.Zones.Find(&apex, false)
+	served, _ := snap.Zones.Find(&apex, false)
 	z, _, err := dnssec.Sign(t.Context(), dnssec.Request{
 		Zone: served.Zone, Afresh: true, Now: time.Now(),
 		Keys:   &dnssec.Keys{DNSKEY: [][]byte{key.DNSKEY}, TTL: 300, Entry: []dnssec.Key{key}, Data: key},
@@ -150,8 +150,8 @@ func signWithoutTables(t *testing.T, w *world.World, name string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	signed := world.Steered(steer.Signed(served.Steering.Program, z, nil))
-	w.Zones = w.Zones.With(world.Change{Put: []*world.Served{signed}})
+	signed := snapshot.Steered(steer.Signed(served.Steering.Program, z, nil))
+	snap.Zones = snap.Zones.With(snapshot.Change{Put: []*snapshot.Served{signed}})
 }
 
 func TestVerdictWithoutSignatureTables(t *testing.T) {
@@ -160,9 +160,9 @@ func TestVerdictWithoutSignatureTables(t *testing.T) {
 		text += fmt.Sprintf("many MX 10 m%d\nm%d A 192.0.2.%d\n", i, i, 100+i)
 	}
 	table := networks(t)
-	w := serve(t, text, table, situation{copy: true})
-	signWithoutTables(t, w, "\x01v\x07example\x00")
-	expectVerdicts(t, w, table, []verdictCase{
+	snap := serve(t, text, table, situation{copy: true})
+	signWithoutTables(t, snap, "\x01v\x07example\x00")
+	expectVerdicts(t, snap, table, []verdictCase{
 		{"live", "A", "NOERROR", 1, "gets records without steering"},
 		{"db", "A", "SERVFAIL", 0, "gets SERVFAIL"},
 		{"many", "MX", "NOERROR", dnssec.MaxGroup + 1, "gets all MX records"},

@@ -20,9 +20,9 @@ func TestAnswersWithNodesThatAreOut(t *testing.T) {
 		{"accepting", all, []health.Mark{health.Accepting}, "if their nodes accept connections"},
 	} {
 		s := situation{probed: true, down: strings.Fields(c.down), marks: map[string][]health.Mark{london: c.marks}, cascades: c.name == "busy"}
-		w := serve(t, dualStack+"www._steer TXT \"v=steer2; check=http\"\n", table, s)
+		snap := serve(t, dualStack+"www._steer TXT \"v=steer2; check=http\"\n", table, s)
 		var out strings.Builder
-		if err := ask(t, w, table, "www.f.example A 192.0.2.1").Text(&out, false); err != nil {
+		if err := ask(t, snap, table, "www.f.example A 192.0.2.1").Text(&out, false); err != nil {
 			t.Fatal(err)
 		}
 		if got := out.String(); !strings.Contains(got, c.want) {

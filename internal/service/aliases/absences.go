@@ -12,7 +12,7 @@ import (
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // absence is what the zones note of an outside host that is gone, or has never had an address.
@@ -29,7 +29,7 @@ type absences struct {
 	mu   sync.Mutex
 	read map[weak.Pointer[zone.Zone]][]absentNote
 	// all is the result for table. Each scrape of the metrics asks for it, and a server may have very many zones.
-	table weak.Pointer[world.Table]
+	table weak.Pointer[snapshot.Table]
 	all   map[wire.Domain]absence
 }
 
@@ -39,17 +39,17 @@ type absentNote struct {
 }
 
 // in returns the absences by host. The caller may change the map, but not the lists in it.
-func (a *absences) in(w *world.World) map[wire.Domain]absence {
+func (a *absences) in(snap *snapshot.Snapshot) map[wire.Domain]absence {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if table := weak.Make(w.Zones); table != a.table {
+	if table := weak.Make(snap.Zones); table != a.table {
 		a.table = table
-		a.all = a.collect(w.Zones)
+		a.all = a.collect(snap.Zones)
 	}
 	return maps.Clone(a.all)
 }
 
-func (a *absences) collect(zones *world.Table) map[wire.Domain]absence {
+func (a *absences) collect(zones *snapshot.Table) map[wire.Domain]absence {
 	all := map[wire.Domain]absence{}
 	read := map[weak.Pointer[zone.Zone]][]absentNote{}
 	for s := range zones.Each {

@@ -21,7 +21,7 @@ import (
 	"geodns/internal/dns/alias"
 	"geodns/internal/dns/wire"
 	"geodns/internal/steer/report"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // maxInFlight limits the hosts that are looked up at once.
@@ -29,9 +29,9 @@ const maxInFlight = 64
 
 // Options configures a Follower.
 type Options struct {
-	Zones *publish.AliasSync
-	World *world.Current
-	Guard *egress.Guard
+	Zones    *publish.AliasSync
+	Snapshot *snapshot.Current
+	Guard    *egress.Guard
 	// Ask returns the records of one type; see Asker.
 	Ask func(ctx context.Context, host string, t uint16) (Reply, error)
 	Log *slog.Logger
@@ -200,10 +200,10 @@ func (f *Follower) refusal(a netip.Addr) string {
 
 // failsCheck reports whether one of a host's addresses is down in a zone that uses the host.
 func (f *Follower) failsCheck(host wire.Domain, addrs []netip.Addr) bool {
-	w := f.o.World.Load()
+	snap := f.o.Snapshot.Load()
 	return slices.ContainsFunc(f.o.Zones.Zones(host), func(apex wire.Domain) bool {
-		s := w.Zones.Named(apex)
-		return s != nil && report.AnyDown(s.Steering, w.Verdicts, addrs)
+		s := snap.Zones.Named(apex)
+		return s != nil && report.AnyDown(s.Steering, snap.Verdicts, addrs)
 	})
 }
 

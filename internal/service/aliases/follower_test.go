@@ -26,7 +26,7 @@ import (
 	"geodns/internal/health/healthtest"
 	"geodns/internal/steer"
 	"geodns/internal/steer/conditions"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 	"geodns/internal/zonestore"
 )
 
@@ -35,7 +35,7 @@ import (
 type server struct {
 	t testing.TB
 	*publish.Publisher
-	keeper   *conditions.WorldKeeper
+	keeper   *conditions.SnapshotKeeper
 	follower *Follower
 	stop     func()
 
@@ -50,14 +50,14 @@ func start(t testing.TB, store *zonestore.Store) *server {
 }
 
 func startWith(t testing.TB, o publish.Options) *server {
-	s, live := &server{t: t, queries: map[uint16]int{}}, world.NewCurrent()
+	s, live := &server{t: t, queries: map[uint16]int{}}, snapshot.NewCurrent()
 	s.keeper = conditions.New(live, conditions.Options{Health: s})
 	o.Health, o.Failed = s, func(_ wire.Domain, what publish.Trouble, err error) {
 		t.Errorf("publishing reported the failure %q: %v", what, err)
 	}
 	s.Publisher = publish.New(s.keeper, o)
 	s.follower = New(Options{
-		Zones: s.Aliases, World: live, Guard: egress.New([]netip.Prefix{netip.MustParsePrefix("192.0.2.0/24"), netip.MustParsePrefix("2001:db8::/32")}),
+		Zones: s.Aliases, Snapshot: live, Guard: egress.New([]netip.Prefix{netip.MustParsePrefix("192.0.2.0/24"), netip.MustParsePrefix("2001:db8::/32")}),
 		Log: slog.New(slog.DiscardHandler), Ask: func(_ context.Context, _ string, t uint16) (Reply, error) {
 			s.mu.Lock()
 			defer s.mu.Unlock()

@@ -69,7 +69,7 @@ func (f *Follower) describe(t *target, noted absence) control.AliasTarget {
 // Status returns the outside targets, those with trouble first, or nil if there are no targets or
 // problems. limit bounds the list.
 func (f *Follower) Status(limit int) *control.Aliases {
-	noted := f.absences.in(f.o.World.Load())
+	noted := f.absences.in(f.o.Snapshot.Load())
 	f.mu.Lock()
 	s := &control.Aliases{Targets: []control.AliasTarget{}, All: len(f.targets), Answered: f.answered, Failed: f.failed}
 	for _, t := range f.targets {
@@ -89,7 +89,7 @@ func (f *Follower) Status(limit int) *control.Aliases {
 
 // Problems returns the warnings about targets and aliases.
 func (f *Follower) Problems() (list []problem.Problem) {
-	noted := f.absences.in(f.o.World.Load())
+	noted := f.absences.in(f.o.Snapshot.Load())
 	f.mu.Lock()
 	for _, t := range f.targets {
 		if x := f.describe(t, noted[t.host]); x.Error != "" || x.Dropped != "" {
@@ -115,7 +115,7 @@ func (f *Follower) Problems() (list []problem.Problem) {
 
 // Unresolved returns the warnings about the targets that give no address, for the output of a reload.
 func (f *Follower) Unresolved() (list []string) {
-	noted := f.absences.in(f.o.World.Load())
+	noted := f.absences.in(f.o.Snapshot.Load())
 	f.mu.Lock()
 	for _, t := range f.targets {
 		if x := f.describe(t, noted[t.host]); x.Error != "" && len(x.Addresses) == 0 {

@@ -17,7 +17,7 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/service"
 	"geodns/internal/steer/moves"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // Inspector finds flaws. prepublish.Inspector implements it.
@@ -50,7 +50,7 @@ type harm struct {
 	// local is true if the cause is this server's configuration, and rollback if reloading the zone would undo the change.
 	local, rollback bool
 	// lasts reports whether a zone still has the harm. It gets nil for a removed zone.
-	lasts func(*world.Served) bool
+	lasts func(*snapshot.Served) bool
 	// moot, if set, reports whether something other than the zones has ended the harm. Its result is not cached.
 	moot func() bool
 	// grace is how long the harm may last before it is reported.
@@ -152,8 +152,8 @@ func (j *Judge) lossHarm(p *publish.Proposal, t *tally, loss riskychange.Loss) *
 	}
 }
 
-func (j *Judge) smallerThan(records int) func(*world.Served) bool {
-	return func(s *world.Served) bool { return s != nil && s.Zone != nil && j.sizeOf(s.Zone) < records }
+func (j *Judge) smallerThan(records int) func(*snapshot.Served) bool {
+	return func(s *snapshot.Served) bool { return s != nil && s.Zone != nil && j.sizeOf(s.Zone) < records }
 }
 
 // inspect returns a change with the flaws of both versions.
@@ -203,7 +203,7 @@ func (j *Judge) flawHarm(p *publish.Proposal, scope Scope, flaws []riskychange.F
 		h.broken = cmp.Or(h.broken, f.Broken)
 		h.acrossZones = h.acrossZones || f.AcrossZones
 	}
-	h.lasts = func(s *world.Served) bool {
+	h.lasts = func(s *snapshot.Served) bool {
 		if s == nil || s.Zone == nil {
 			return false
 		}

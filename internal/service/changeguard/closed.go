@@ -14,7 +14,7 @@ import (
 	"geodns/internal/config"
 	"geodns/internal/dns/wire"
 	"geodns/internal/service/settings"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // A zone gets a warning when it closes if it has had queries, or is exempt from the gate. A refusal does not depend on
@@ -23,10 +23,10 @@ import (
 const removesZone = "removes the zone, so its clients get REFUSED"
 
 // Removed warns about a zone that was served as was until its file went away. was may be nil.
-func (j *Judge) Removed(was *world.Served, file string) {
+func (j *Judge) Removed(was *snapshot.Served, file string) {
 	hadClients := was != nil && was.Zone != nil && was.QueryCount() > 0
-	if hadClients && j.World.Load().Zones.Get(was.Apex()) == nil {
-		h := &harm{id: removesZone, text: removesZone, lasts: func(s *world.Served) bool { return s == nil }}
+	if hadClients && j.Snapshot.Load().Zones.Get(was.Apex()) == nil {
+		h := &harm{id: removesZone, text: removesZone, lasts: func(s *snapshot.Served) bool { return s == nil }}
 		undo := j.Settings.Workflows().Zones.Revert("restore the file, or " + problem.InPlace.RestoreZone(wire.NameString(was.Apex())))
 		j.warn(was.Domain(), "deleting or editing "+file, h, undo)
 	}
@@ -43,12 +43,12 @@ type Closing struct {
 
 	// exempt is true if the zone was private before, so that closing it may end a leak.
 	exempt bool
-	served *world.Served
+	served *snapshot.Served
 	harm   *harm
 }
 
 // FindClosings returns those of the zones that cfg would close or remove.
-func (j *Judge) FindClosings(cfg *config.Config, zones []*world.Served) (list []Closing, err error) {
+func (j *Judge) FindClosings(cfg *config.Config, zones []*snapshot.Served) (list []Closing, err error) {
 	next, err := settings.NewZones(cfg, cfg.Secondaries())
 	if err != nil {
 		return nil, err
@@ -73,7 +73,7 @@ func (j *Judge) FindClosings(cfg *config.Config, zones []*world.Served) (list []
 
 // ReviewConfig is like Review for a configuration that is about to be reloaded.
 func (j *Judge) ReviewConfig(cfg *config.Config) (reloaded func(), err error) {
-	answering := slices.DeleteFunc(slices.Collect(j.World.Load().Zones.Each), func(s *world.Served) bool { return s.Zone == nil })
+	answering := slices.DeleteFunc(slices.Collect(j.Snapshot.Load().Zones.Each), func(s *snapshot.Served) bool { return s.Zone == nil })
 	closings, err := j.FindClosings(cfg, answering)
 	if err != nil {
 		return nil, err
@@ -96,7 +96,7 @@ func (j *Judge) ReviewConfig(cfg *config.Config) (reloaded func(), err error) {
 		for _, c := range closings {
 			s, h := c.served, c.harm
 			needsWarning := s.QueryCount() > 0 || c.exempt
-			if needsWarning && h.lasts(j.World.Load().Zones.Get(s.Apex())) {
+			if needsWarning && h.lasts(j.Snapshot.Load().Zones.Get(s.Apex())) {
 				h.local = true
 				j.warn(s.Domain(), "the configuration of "+cfg.ServerName(), h, j.describeConfigRevert())
 			}
@@ -128,7 +128,7 @@ func (j *Judge) wasJustOpened(apex wire.Domain) bool {
 }
 
 // restoresPrivacy reports whether a new query-allow only follows the served version, or undoes a recent opening.
-func (j *Judge) restoresPrivacy(s *world.Served, next *world.Access) bool {
+func (j *Judge) restoresPrivacy(s *snapshot.Served, next *snapshot.Access) bool {
 	if s.Access.IsPublic() {
 		return j.wasJustOpened(s.Domain())
 	}
@@ -138,19 +138,19 @@ func (j *Judge) restoresPrivacy(s *world.Served, next *world.Access) bool {
 // rollbackHarm returns how the list that a rollback restores turns the zone's clients away, or nil.
 func (j *Judge) rollbackHarm(p *publish.Proposal) *harm {
 	const text = "restores private records with their query-allow, which refuses the zone's clients"
-	was := j.World.Load().Zones.Get(p.After.Zone.Apex()).Restriction()
+	was := j.Snapshot.Load().Zones.Get(p.After.Zone.Apex()).Restriction()
 	if p.Kind != publish.KindRollback || !shutsOut(was, publish.CarriedList(p.After.Zone)) {
 		return nil
 	}
 	return &harm{id: text, text: text, summary: "closes the zone", good: p.Before.Zone.Serial(), lasts: staysShut(was)}
 }
 
-func staysShut(was *world.Access) func(*world.Served) bool {
-	return func(s *world.Served) bool { return s != nil && shutsOut(was, s.Access) }
+func staysShut(was *snapshot.Access) func(*snapshot.Served) bool {
+	return func(s *snapshot.Served) bool { return s != nil && shutsOut(was, s.Access) }
 }
 
 // closes returns how new settings turn a zone's clients away, or nil.
-func (j *Judge) closes(s *world.Served, next *settings.Zones, files func() map[wire.Domain]bool) *harm {
+func (j *Judge) closes(s *snapshot.Served, next *settings.Zones, files func() map[wire.Domain]bool) *harm {
 	const text = "sets a query-allow that refuses the zone's clients"
 	apex := s.Domain()
 	was := s.Access
@@ -160,7 +160,7 @@ func (j *Judge) closes(s *world.Served, next *settings.Zones, files func() map[w
 	now := j.Settings.Zones()
 	secondaryRemoved := now.Secondary(apex) && now.Lists(apex) && !next.Lists(apex)
 	if secondaryRemoved && !files()[apex] { // with a file, it stays as a local zone
-		return &harm{id: removesZone, text: removesZone, lasts: func(s *world.Served) bool { return s == nil }}
+		return &harm{id: removesZone, text: removesZone, lasts: func(s *snapshot.Served) bool { return s == nil }}
 	}
 	if is := next.Zone(apex).Access; shutsOut(was, is) && !j.restoresPrivacy(s, is) {
 		return &harm{id: text, text: text, lasts: staysShut(was)}
@@ -169,7 +169,7 @@ func (j *Judge) closes(s *world.Served, next *settings.Zones, files func() map[w
 }
 
 // shutsOut reports whether a public zone becomes private, or a private one loses all of its networks.
-func shutsOut(was, is *world.Access) bool {
+func shutsOut(was, is *snapshot.Access) bool {
 	if is.Covers(was) {
 		return false
 	}

@@ -5,7 +5,7 @@ import (
 
 	"geodns/internal/base/riskychange"
 	"geodns/internal/change/publish"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // empties returns Scope.Empties, given the rest of the scope.
@@ -15,8 +15,8 @@ func empties(p *publish.Proposal, s Scope) bool {
 	if p.Kind != publish.KindUpdate || !pointedTo {
 		return false
 	}
-	before := world.World{Zones: p.Before.Others()}
-	after := world.World{Zones: before.Zones.With(world.Change{Put: []*world.Served{world.Serve(p.After.Zone)}})}
+	before := snapshot.Snapshot{Zones: p.Before.Others()}
+	after := snapshot.Snapshot{Zones: before.Zones.With(snapshot.Change{Put: []*snapshot.Served{snapshot.Serve(p.After.Zone)}})}
 	return slices.ContainsFunc(s.Names, func(name string) bool {
 		return after.LacksAddress([]byte(name)) && !before.LacksAddress([]byte(name))
 	})

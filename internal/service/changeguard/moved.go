@@ -10,7 +10,7 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/steer/moves"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // findMoves returns the names that an edit or a rollback empties or moves, the worst first.
@@ -36,9 +36,9 @@ func (j *Judge) findMoves(p *publish.Proposal, scope Scope) []moves.Move {
 
 // Added warns about the manual failovers of new zones that start apart from the switched names in before. Such a zone is never
 // held, because no earlier version could stand in for it.
-func (j *Judge) Added(zones []*world.Served, before *world.Table) {
+func (j *Judge) Added(zones []*snapshot.Served, before *snapshot.Table) {
 	former := j.newVersion(before)
-	now := j.newVersion(j.World.Load().Zones)
+	now := j.newVersion(j.Snapshot.Load().Zones)
 	for _, s := range zones {
 		if list := moves.Find(former, now, moves.ListSuspects(nil, s, nil)); list != nil {
 			list[0].Remedy = "" // the name is served, so no new order= would move it
@@ -47,23 +47,23 @@ func (j *Judge) Added(zones []*world.Served, before *world.Table) {
 	}
 }
 
-func serveCandidate(c publish.Candidate) *world.Served {
+func serveCandidate(c publish.Candidate) *snapshot.Served {
 	if c.Program == nil {
 		c.Program = c.Compile(c.Zone)
 	}
 	if c.Program == nil {
-		return world.Serve(c.Zone)
+		return snapshot.Serve(c.Zone)
 	}
-	return world.Steered(c.Program)
+	return snapshot.Steered(c.Program)
 }
 
 // compareRoutes returns the moves between two versions of one zone, which p changes or affects.
-func (j *Judge) compareRoutes(p *publish.Proposal, was, is *world.Served, changed []string) []moves.Move {
+func (j *Judge) compareRoutes(p *publish.Proposal, was, is *snapshot.Served, changed []string) []moves.Move {
 	names := moves.ListSuspects(was, is, changed)
 	if names == nil {
 		return nil
 	}
-	after := j.newVersion(p.After.Others().With(world.Change{Put: []*world.Served{serveCandidate(p.After)}}), is)
+	after := j.newVersion(p.After.Others().With(snapshot.Change{Put: []*snapshot.Served{serveCandidate(p.After)}}), is)
 	list := moves.Find(p.Former(), after, names)
 	if list == nil {
 		return nil
@@ -72,14 +72,14 @@ func (j *Judge) compareRoutes(p *publish.Proposal, was, is *world.Served, change
 	return slices.DeleteFunc(list, func(m moves.Move) bool { return m.Kind != moves.Emptied && repaired[m.Name] })
 }
 
-func (j *Judge) newVersion(zones *world.Table, replacements ...*world.Served) *moves.Version {
-	return moves.NewVersion(zones.With(world.Change{Put: replacements}), j.Conditions.RuleStates)
+func (j *Judge) newVersion(zones *snapshot.Table, replacements ...*snapshot.Served) *moves.Version {
+	return moves.NewVersion(zones.With(snapshot.Change{Put: replacements}), j.Conditions.RuleStates)
 }
 
 // findRepaired returns the names that a version takes back to where they were before a warning. The warning advises that revert.
 func (j *Judge) findRepaired(next *moves.Version) nameSet {
 	names := nameSet{}
-	now := j.newVersion(j.World.Load().Zones)
+	now := j.newVersion(j.Snapshot.Load().Zones)
 	for _, w := range j.warnings.remove((*warning).expired) {
 		for _, m := range w.moves {
 			if m.Kind != moves.Emptied && m.LastsIn(now) && !m.LastsIn(next) {
@@ -141,8 +141,8 @@ func (j *Judge) moveHarm(list []moves.Move, good uint32) *harm {
 		h.broken = wire.NameString([]byte(first.Name))
 	}
 	h.acrossZones = true // a failback can end it too, and that also replaces the table of zones
-	h.lasts = func(s *world.Served) bool {
-		now := j.newVersion(j.World.Load().Zones)
+	h.lasts = func(s *snapshot.Served) bool {
+		now := j.newVersion(j.Snapshot.Load().Zones)
 		return s != nil && slices.ContainsFunc(list, func(m moves.Move) bool { return m.LastsIn(now) })
 	}
 	return h

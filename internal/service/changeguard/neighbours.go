@@ -10,7 +10,7 @@ import (
 
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 const (
@@ -47,11 +47,11 @@ type neighbours struct {
 	// parents lists the zones that must be read again, because a zone has appeared below them.
 	parents []wire.Domain
 	// last is weak, so that the index keeps no replaced zone in memory.
-	last weak.Pointer[world.Table]
+	last weak.Pointer[snapshot.Table]
 }
 
 // affected returns the zones that point to the names of a change to z. s has the names, and r what lies below them.
-func (n *neighbours) affected(zones *world.Table, z *zone.Zone, s Scope, r reach) []Neighbour {
+func (n *neighbours) affected(zones *snapshot.Table, z *zone.Zone, s Scope, r reach) []Neighbour {
 	if zones.Len() < 2 {
 		return nil
 	}
@@ -109,7 +109,7 @@ func (n *neighbours) changedTargets(apex wire.Domain, s Scope, r reach) []string
 }
 
 // eachPointer calls f for the records outside the changed zone that still point to a target.
-func (n *neighbours) eachPointer(zones *world.Table, changed wire.Domain, target string, f func(pointer, wire.Type)) {
+func (n *neighbours) eachPointer(zones *snapshot.Table, changed wire.Domain, target string, f func(pointer, wire.Type)) {
 	left := maxPointers
 	// The order is fixed, so that the limit always leaves the same sample.
 	for _, p := range slices.SortedFunc(maps.Keys(n.pointers.to[target]), comparePointers) {
@@ -137,7 +137,7 @@ func (n *neighbours) eachPointer(zones *world.Table, changed wire.Domain, target
 }
 
 // catchUp reads the zones that have changed since the last call.
-func (n *neighbours) catchUp(zones *world.Table) {
+func (n *neighbours) catchUp(zones *snapshot.Table) {
 	// Pointers are only ever added, so the index is built again once many of them may be outdated.
 	rebuild := n.read == nil || n.pointers.count > 2*n.fresh+spareLinks
 	if rebuild {
@@ -145,7 +145,7 @@ func (n *neighbours) catchUp(zones *world.Table) {
 		n.read = map[wire.Domain]zone.Digest{}
 	}
 	if last := n.last.Value(); last != nil && !rebuild {
-		zones.EachChanged(last, func(was, is *world.Served) { n.readZone(was.Zone, is.Zone) })
+		zones.EachChanged(last, func(was, is *snapshot.Served) { n.readZone(was.Zone, is.Zone) })
 	} else {
 		for s := range zones.Each {
 			n.readZone(nil, s.Zone)

@@ -6,7 +6,7 @@ import (
 
 	"geodns/internal/base/problem"
 	"geodns/internal/dns/wire"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // Notice is a problem as it is sent to the other members.
@@ -58,7 +58,7 @@ func (j *Judge) Notices() (list []Notice) {
 // Members of other releases send removesZone and ifIntended, so neither may be reworded.
 func (j *Judge) Adopt(apex wire.Domain, n Notice) {
 	removed := n.Removed || strings.HasSuffix(n.Text, removesZone)
-	h := &harm{id: n.Text, broken: n.Broken, rollback: n.Rollback, lasts: func(s *world.Served) bool { return (s == nil) == removed }}
+	h := &harm{id: n.Text, broken: n.Broken, rollback: n.Rollback, lasts: func(s *snapshot.Served) bool { return (s == nil) == removed }}
 	if n.Needs > 0 {
 		h.needs, h.lasts = n.Needs, j.smallerThan(n.Needs)
 	}

@@ -7,7 +7,7 @@ import (
 	"geodns/internal/change/publish"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // warnRefused reports a refused update, and any loss that preceded it. The repair of that loss ends both warnings.
@@ -20,7 +20,7 @@ func (j *Judge) warnRefused(p *publish.Proposal, h *harm, e *publish.RiskError) 
 	lifted := j.lifted(p, e)
 	refusal := &harm{
 		id:    by,
-		lasts: func(s *world.Served) bool { return s != nil && !wanted.isIn(s.Zone) },
+		lasts: func(s *snapshot.Served) bool { return s != nil && !wanted.isIn(s.Zone) },
 		moot:  func() bool { return (wasGranted && !granted()) || lifted() },
 	}
 	if h.earlier != nil {

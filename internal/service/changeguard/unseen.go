@@ -8,7 +8,7 @@ import (
 	"geodns/internal/base/humanize"
 	"geodns/internal/change/publish"
 	"geodns/internal/dns/wire"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // A start and a transfer close a zone without asking the gate, because privacy wins. This file reports that afterwards.
@@ -21,13 +21,15 @@ const (
 )
 
 // isClosed reports whether s, which may be nil, refuses the public. A catalog has no clients.
-func isClosed(s *world.Served) bool { return s != nil && shutsOut(nil, s.Access) && !s.Access.Catalog }
+func isClosed(s *snapshot.Served) bool {
+	return s != nil && shutsOut(nil, s.Access) && !s.Access.Catalog
+}
 
 // ReviewStart warns about the public zones that this server's start has closed. Call it once the zones are loaded.
 func (j *Judge) ReviewStart() {
 	const text = "has applied a query-allow that closes this public zone"
 	for _, apex := range j.Publisher.Audiences.ClosedByStart {
-		if !isClosed(j.World.Load().Zones.Named(apex)) || j.wasJustOpened(apex) {
+		if !isClosed(j.Snapshot.Load().Zones.Named(apex)) || j.wasJustOpened(apex) {
 			continue
 		}
 		h := &harm{id: text, text: text, local: true, lasts: isClosed}
@@ -62,7 +64,7 @@ func (j *Judge) Closed(apex wire.Domain) {
 func (j *Judge) AnnounceClosed() (lines []string) {
 	for _, apex := range slices.Sorted(maps.Keys(j.unannounced.Where(func(pending bool) bool { return pending }))) {
 		j.unannounced.Edit(apex, func(pending *bool) { *pending = false })
-		if isClosed(j.World.Load().Zones.Named(apex)) {
+		if isClosed(j.Snapshot.Load().Zones.Named(apex)) {
 			lines = append(lines, apex.String()+" was public, and is now closed to all clients outside its query-allow")
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"geodns/internal/base/problem"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // shownFor ends a warning about a change that was probably intended, since it has not been undone.
@@ -39,13 +39,13 @@ type warning struct {
 // evidence is the state that decides whether a harm lasts. The pointers are weak, so that old zones can be freed.
 type evidence struct {
 	zone   weak.Pointer[zone.Zone]
-	access *world.Access
+	access *snapshot.Access
 	// zones is set only for a harm across zones.
-	zones weak.Pointer[world.Table]
+	zones weak.Pointer[snapshot.Table]
 }
 
 // stillApplies reports whether the harm lasts. It examines the zone only if that has changed.
-func (w *warning) stillApplies(zones *world.Table) bool {
+func (w *warning) stillApplies(zones *snapshot.Table) bool {
 	if w.moot != nil && w.moot() {
 		return false
 	}
@@ -149,7 +149,7 @@ func (j *Judge) current() (list []*warning) {
 		return nil
 	}
 	for _, w := range j.warnings.remove((*warning).expired) {
-		if !w.stillApplies(j.World.Load().Zones) {
+		if !w.stillApplies(j.Snapshot.Load().Zones) {
 			j.warnings.remove(func(o *warning) bool { return o == w })
 		} else if w.isDue() {
 			j.logOnce(w)

@@ -25,7 +25,7 @@ import (
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/service/outboundquery"
 	"geodns/internal/service/settings"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // This file simulates what real servers cannot show in a test's time: hours, NAT and thousands of zones.
@@ -70,7 +70,7 @@ func must[T any](v T, err error) T {
 type internet struct {
 	t *testing.T
 	// These apply to the servers that start from now on.
-	world     *world.Current
+	snapshot  *snapshot.Current
 	config    string
 	behindNAT bool
 
@@ -90,7 +90,7 @@ type sharedKey struct{ topic, key, server string }
 func simulate(t *testing.T, test func(t *testing.T, n *internet)) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &internet{
-			t: t, world: world.NewCurrent(), config: commonConfig, entered: right,
+			t: t, snapshot: snapshot.NewCurrent(), config: commonConfig, entered: right,
 			shared: map[sharedKey]fleet.Shared{}, asked: map[string]int{}, tamper: func(string, *dns.Msg) {},
 		}
 		n.serve(right, "example.org.")
@@ -100,7 +100,7 @@ func simulate(t *testing.T, test func(t *testing.T, n *internet)) {
 
 // serve replaces all zones of the fleet.
 func (n *internet) serve(records string, names ...string) {
-	var change world.Change
+	var change snapshot.Change
 	b := zone.NewBuilder()
 	for _, name := range names {
 		b.Reset(0)
@@ -110,9 +110,9 @@ func (n *internet) serve(records string, names ...string) {
 			return nil
 		}, func(f zonefile.Finding) { panic(f.String()) }))
 		z, _ := b.Finish()
-		change.Put = append(change.Put, world.Serve(z))
+		change.Put = append(change.Put, snapshot.Serve(z))
 	}
-	n.world.Store(&world.World{Zones: world.NewTable().With(change)})
+	n.snapshot.Store(&snapshot.Snapshot{Zones: snapshot.NewTable().With(change)})
 }
 
 // change edits the Internet, and lets enough time pass for a fault to be found and reported.
@@ -153,7 +153,7 @@ func (n *internet) answer(address string, q *dns.Msg) *dns.Msg {
 	switch address {
 	case resolverAddr, companyAddr:
 		n.parentQueries = append(n.parentQueries, time.Now())
-		if n.world.Load().Zones.Named(zonefile.Apex(name)) != nil {
+		if n.snapshot.Load().Zones.Named(zonefile.Apex(name)) != nil {
 			r.Ns = []dns.RR{&dns.SOA{Hdr: dns.RR_Header{Name: name, Rrtype: dns.TypeSOA}, Ns: "ns1." + name}}
 		}
 		r.RecursionAvailable = true
@@ -218,7 +218,7 @@ func (m *member) readSettings() *settings.Current {
 func (m *member) start() {
 	m.Watcher = New(Uses{
 		Asker: outboundquery.Asker{Settings: m.readSettings(), Network: m.n}, Log: slog.New(slog.DiscardHandler),
-		World: m.n.world, Fleet: m, File: filepath.Join(m.dir, "delegations"),
+		Snapshot: m.n.snapshot, Fleet: m, File: filepath.Join(m.dir, "delegations"),
 	})
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup

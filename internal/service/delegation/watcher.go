@@ -23,7 +23,7 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/service/outboundquery"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 const (
@@ -48,10 +48,10 @@ type Fleet interface {
 // Uses holds the services that the watcher calls.
 type Uses struct {
 	outboundquery.Asker
-	Log   *slog.Logger
-	World *world.Current
-	Fleet Fleet
-	File  string // "" to remember nothing across restarts
+	Log      *slog.Logger
+	Snapshot *snapshot.Current
+	Fleet    Fleet
+	File     string // "" to remember nothing across restarts
 }
 
 // Watcher checks the delegations of all public zones, one at a time. It is safe for concurrent use.
@@ -64,7 +64,7 @@ type Watcher struct {
 	mu    sync.Mutex
 	zones map[wire.Domain]*entry
 	// listed is the table that zones was made from. It must not keep replaced zones in memory.
-	listed weak.Pointer[world.Table]
+	listed weak.Pointer[snapshot.Table]
 	// These order the zones by the start of their last check. Those that resolvers fail on do not wait behind lesser faults.
 	sound, faulty, failing due.Queue
 	reloaded               time.Time
@@ -127,7 +127,7 @@ func (w *Watcher) Run(ctx context.Context) {
 func (w *Watcher) Recheck() {
 	w.mu.Lock()
 	w.reloaded = time.Now()
-	w.listed = weak.Pointer[world.Table]{}
+	w.listed = weak.Pointer[snapshot.Table]{}
 	w.mu.Unlock()
 	w.listZones()
 }
@@ -136,7 +136,7 @@ func (w *Watcher) Recheck() {
 func (w *Watcher) listZones() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	table := w.World.Load().Zones
+	table := w.Snapshot.Load().Zones
 	if w.listed.Value() == table {
 		return
 	}
@@ -322,7 +322,7 @@ func (w *Watcher) judge(ctx context.Context, c *comparison, ref referral, was re
 }
 
 func (w *Watcher) servedZone(apex wire.Domain) *zone.Zone {
-	if s := w.World.Load().Zones.Named(apex); s != nil {
+	if s := w.Snapshot.Load().Zones.Named(apex); s != nil {
 		return s.Zone
 	}
 	return nil

@@ -10,7 +10,7 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/internal/cluster/fleet/fleettest"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 	"geodns/tests/harness/suite"
 )
 
@@ -197,8 +197,8 @@ func TestSilentServerIsOneFaultForAllZones(t *testing.T) {
 
 func TestZoneIsCheckedSoonAfterItsFirstTransfer(t *testing.T) {
 	simulate(t, func(t *testing.T, n *internet) {
-		awaited := world.Unavailable("\x07example\x03org\x00")
-		n.world.Store(&world.World{Zones: world.NewTable().With(world.Change{Put: []*world.Served{awaited}})})
+		awaited := snapshot.Unavailable("\x07example\x03org\x00")
+		n.snapshot.Store(&snapshot.Snapshot{Zones: snapshot.NewTable().With(snapshot.Change{Put: []*snapshot.Served{awaited}})})
 		m := n.install("ns1")
 		n.serve(right, "example.org.")
 		time.Sleep(2 * time.Minute)

@@ -111,7 +111,7 @@ func (ld *Loader) findUndrained(r *zonedir.Result) {
 	if r.Zone == nil || ld.zones.Get(r.Apex).held != notHeld {
 		return
 	}
-	served := ld.World.Load().Zones.Named(r.Apex)
+	served := ld.Snapshot.Load().Zones.Named(r.Apex)
 	if served == nil || served.Steering == nil || served.Steering.Program == nil {
 		return
 	}

@@ -19,7 +19,7 @@ import (
 	"geodns/internal/health"
 	"geodns/internal/service/persist"
 	"geodns/internal/steer"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // Drains match by name, so an edit can take a site or node from its drain. This file records what became of it, because the
@@ -53,11 +53,11 @@ func (ld *Loader) WasRetired(d *control.Drain) bool {
 }
 
 // noteDrainFates updates the marks after files were published, and forgets the drains that have ended.
-func (ld *Loader) noteDrainFates(before *world.Table) {
+func (ld *Loader) noteDrainFates(before *snapshot.Table) {
 	drains, _ := ld.Conditions.Drains()
 	var edits []steeringEdit
 	if len(drains) > 0 {
-		edits = findSteeringEdits(before, ld.World.Load().Zones)
+		edits = findSteeringEdits(before, ld.Snapshot.Load().Zones)
 	}
 	words := map[wire.Domain][]string{}
 	for _, d := range drains {
@@ -86,9 +86,9 @@ func (ld *Loader) noteDrainFates(before *world.Table) {
 }
 
 // steeringEdit is two versions of a zone, of which the first is steered.
-type steeringEdit struct{ old, next *world.Served }
+type steeringEdit struct{ old, next *snapshot.Served }
 
-func findSteeringEdits(before, after *world.Table) (edits []steeringEdit) {
+func findSteeringEdits(before, after *snapshot.Table) (edits []steeringEdit) {
 	for old := range before.Each {
 		next := after.Get(old.Apex())
 		if old.Program() != nil && next != nil && next.Zone != nil && next.Program() != old.Program() {
@@ -152,7 +152,7 @@ func (e steeringEdit) findNewName(x *steer.Member, d *health.Drain) string {
 	return fateUndrainable
 }
 
-func coveredUnits(s *world.Served, d *health.Drain) map[uint32]bool {
+func coveredUnits(s *snapshot.Served, d *health.Drain) map[uint32]bool {
 	units := map[uint32]bool{}
 	if p := s.Program(); p != nil {
 		p.Covered(d, func(unit uint32) { units[unit] = true })
@@ -161,7 +161,7 @@ func coveredUnits(s *world.Served, d *health.Drain) map[uint32]bool {
 }
 
 // eachMember yields the records of the steered names that a drain applies to, each with its name.
-func eachMember(s *world.Served, d *health.Drain) iter.Seq2[[]byte, steer.Member] {
+func eachMember(s *snapshot.Served, d *health.Drain) iter.Seq2[[]byte, steer.Member] {
 	return func(yield func([]byte, steer.Member) bool) {
 		if s.Program() == nil {
 			return

@@ -20,7 +20,7 @@ import (
 	"geodns/internal/service/persist"
 	"geodns/internal/service/primary"
 	"geodns/internal/service/secondary"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 	"geodns/internal/zonestore"
 )
 
@@ -29,9 +29,9 @@ type Loader struct {
 	*service.Parts
 	History *History
 	// Removed is called for a zone whose file has gone, unless that was forced. It may be nil.
-	Removed func(was *world.Served, file string)
+	Removed func(was *snapshot.Served, file string)
 	// Added is called with the new zones that have a manual failover, unless the scan was forced, or is the first.
-	Added func(zones []*world.Served, before *world.Table)
+	Added func(zones []*snapshot.Served, before *snapshot.Table)
 	// GaveUp is called when a held file has replaced a version whose file was in no commit. It may be nil.
 	GaveUp func(was, is *zone.Zone)
 	// SaveRemoved writes the last version of a removed zone to a file.
@@ -60,7 +60,7 @@ type Loader struct {
 	stale      string              // the stale git lock that was last logged
 	reapplying bool                // the scan in progress is that of geodns zone reload
 	confirming bool                // and has --force
-	first      *world.World        // the zones after the first scan, until Run
+	first      *snapshot.Snapshot  // the zones after the first scan, until Run
 }
 
 // zoneState holds the warnings about a zone that outlast a scan.
@@ -113,7 +113,7 @@ func (ld *Loader) Watch() *zonedir.Watcher {
 	return ld.watcher
 }
 
-// LoadAll publishes the first World: the stored copies, the zone files and the catalogs.
+// LoadAll publishes the first Snapshot: the stored copies, the zone files and the catalogs.
 func (ld *Loader) LoadAll() error {
 	ld.store.ForgetUnpublished()
 	ld.secondary.Restore()
@@ -135,13 +135,13 @@ func (ld *Loader) LoadAll() error {
 	}
 	ld.Publisher.Programs.ApplyAccess() // only now is it known which zones are copies
 	ld.store.NoteUnconfigured()
-	ld.first = ld.World.Load()
+	ld.first = ld.Snapshot.Load()
 	return nil
 }
 
 // Run reloads files as they, or the zones that they wait for, change, until ctx is done.
 func (ld *Loader) Run(ctx context.Context) {
-	for s := range ld.World.Load().Zones.Each {
+	for s := range ld.Snapshot.Load().Zones.Each {
 		if was := ld.first.Zones.Get(s.Apex()); was == nil || was.Zone != s.Zone {
 			ld.Served(s.Domain()) // this zone was transferred after the files were read
 		}

@@ -10,7 +10,7 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // After a promotion, geodns pull brings the zones in line with git. What only the former primary's checkout had must not
@@ -36,7 +36,7 @@ func (ld *Loader) findUncommitted(r *zonedir.Result) {
 }
 
 // reportGivenUp passes on the zones that findUncommitted has warned of, once they are published.
-func (ld *Loader) reportGivenUp(results []zonedir.Result, before *world.Table) {
+func (ld *Loader) reportGivenUp(results []zonedir.Result, before *snapshot.Table) {
 	for i := range results {
 		r := &results[i]
 		warned := slices.ContainsFunc(r.Findings, func(f zonefile.Finding) bool { return f.Rule == ruleGivenUp })

@@ -187,7 +187,7 @@ func (ld *Loader) Fileless() (names []string) {
 		return nil
 	}
 	rules := ld.Settings.Zones()
-	for s := range ld.World.Load().Zones.Each {
+	for s := range ld.Snapshot.Load().Zones.Each {
 		name := wire.NameString(s.Apex())
 		if s.Zone != nil && !rules.Lists(s.Domain()) && !rules.Secondary(s.Domain()) && !ld.Dir.HasZone(name) {
 			names = append(names, name)

@@ -16,7 +16,7 @@ import (
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/service/settings"
 	"geodns/internal/steer"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // maxReported limits each list of zones in a reload result.
@@ -85,7 +85,7 @@ func (ld *Loader) Load(o Options) (results []zonedir.Result, err error) {
 		}
 	}
 	_ = ld.store.SaveMarks() // files must be held after a crash too; it logs a failure
-	before := ld.World.Load().Zones
+	before := ld.Snapshot.Load().Zones
 	ld.Publisher.Publish(changes)
 	ld.reportGivenUp(results, before)
 	if !o.Force {
@@ -106,8 +106,8 @@ func (ld *Loader) Load(o Options) (results []zonedir.Result, err error) {
 }
 
 // reportRisks lets the judge warn about the files that were published.
-func (ld *Loader) reportRisks(results []zonedir.Result, before *world.Table) {
-	var added []*world.Served
+func (ld *Loader) reportRisks(results []zonedir.Result, before *snapshot.Table) {
+	var added []*snapshot.Served
 	for i := range results {
 		switch r := &results[i]; {
 		case r.Gone && ld.Removed != nil:
@@ -116,7 +116,7 @@ func (ld *Loader) reportRisks(results []zonedir.Result, before *world.Table) {
 		case r.Served != nil:
 			r.Served()
 		case before.Named(r.Apex) == nil && r.Steering.HasManualFailover():
-			added = append(added, ld.World.Load().Zones.Named(r.Apex))
+			added = append(added, ld.Snapshot.Load().Zones.Named(r.Apex))
 		}
 	}
 	if added != nil && ld.Serving.Load() {
@@ -132,7 +132,7 @@ func (ld *Loader) forgetLosses(results []zonedir.Result) {
 		if ld.store.Lost(apex) == nil {
 			continue
 		}
-		s := ld.World.Load().Zones.Named(apex)
+		s := ld.Snapshot.Load().Zones.Named(apex)
 		removed := s == nil && results[i].Gone
 		served := s != nil && s.Zone != nil
 		if removed || served {
@@ -239,7 +239,7 @@ func (ld *Loader) reloadAll(r *control.Reload, o control.ReloadRequest) ([]zoned
 	results, err := ld.loadChanged(zonedir.ScanOptions{Force: o.Force, Again: ld.affectedFiles(before)})
 	r.Warnings = append(r.Warnings, ld.updatesEnded(before)...)
 	r.Warnings = append(r.Warnings, ld.UnservedWarnings()...)
-	for _, p := range ld.Settings.Config().PublicChildren(ld.World.Load().Apexes) {
+	for _, p := range ld.Settings.Config().PublicChildren(ld.Snapshot.Load().Apexes) {
 		r.Warnings = append(r.Warnings, p.String())
 	}
 	r.Warnings = append(r.Warnings, ld.awaitedWarnings()...)
@@ -254,27 +254,27 @@ func (ld *Loader) reloadAll(r *control.Reload, o control.ReloadRequest) ([]zoned
 // loadChanged reads the changed files, and then those whose policies are broken or repaired by a
 // change to their with= zone, so that a reload reports the same errors as a restart.
 func (ld *Loader) loadChanged(o zonedir.ScanOptions) ([]zonedir.Result, error) {
-	before := ld.World.Load().Zones
+	before := ld.Snapshot.Load().Zones
 	results, err := ld.Load(Options{ScanOptions: o})
 	if err != nil {
 		return results, err
 	}
-	return ld.loadOutdated(results, slices.AppendSeq(slices.Collect(before.Each), ld.World.Load().Zones.Each))
+	return ld.loadOutdated(results, slices.AppendSeq(slices.Collect(before.Each), ld.Snapshot.Load().Zones.Each))
 }
 
 // loadWatched is like loadChanged for the files that the watcher reports. It examines only the zones
 // that depend on them.
 func (ld *Loader) loadWatched(o Options) ([]zonedir.Result, error) {
-	before := ld.World.Load().Zones
+	before := ld.Snapshot.Load().Zones
 	results, err := ld.Load(o)
 	if err != nil {
 		return results, err
 	}
-	var dependents []*world.Served
+	var dependents []*snapshot.Served
 	for i := range results {
 		for _, name := range ld.Publisher.Programs.Dependents(results[i].Apex) {
 			apex := zonefile.Apex(name)
-			dependents = append(dependents, before.Named(apex), ld.World.Load().Zones.Named(apex))
+			dependents = append(dependents, before.Named(apex), ld.Snapshot.Load().Zones.Named(apex))
 		}
 	}
 	return ld.loadOutdated(results, dependents)
@@ -282,7 +282,7 @@ func (ld *Loader) loadWatched(o Options) ([]zonedir.Result, error) {
 
 // loadOutdated rereads the zones whose policies are outdated and appends them to results, skipping
 // those already there.
-func (ld *Loader) loadOutdated(results []zonedir.Result, versions []*world.Served) ([]zonedir.Result, error) {
+func (ld *Loader) loadOutdated(results []zonedir.Result, versions []*snapshot.Served) ([]zonedir.Result, error) {
 	zones := map[wire.Domain]bool{}
 	for _, s := range versions {
 		if s != nil && s.Steering != nil && len(s.Steering.With()) > 0 && slices.ContainsFunc(s.Steering.Rules(), (*steer.Rule).Outdated) {
@@ -317,7 +317,7 @@ func (ld *Loader) affectedFiles(before *settings.Zones) map[string]bool {
 		conflicted := ld.zones.Get(apex).conflict != "" || s.First.Rule == zonedir.RuleMerged
 		unpublished := s.First.Rule == zonedir.RuleVersion
 		relisted := s.Zone != "" && before.Lists(apex) != now.Lists(apex)
-		narrowed := s.Zone != "" && ld.isNarrowed(ld.World.Load().Zones.Named(apex))
+		narrowed := s.Zone != "" && ld.isNarrowed(ld.Snapshot.Load().Zones.Named(apex))
 		reconfigured := before.Settings(apex) != now.Settings(apex)
 		if conflicted || unpublished || relisted || narrowed || reconfigured {
 			files[ld.Dir.Name(s.File)] = true

@@ -16,14 +16,14 @@ import (
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
 	"geodns/internal/service/settings"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // openingShownFor ends the message about an opened zone, which nobody has closed again.
 const openingShownFor = time.Hour
 
 // isNarrowed reports whether a zone, which may be nil, turns away clients that the configuration admits.
-func (ld *Loader) isNarrowed(s *world.Served) bool {
+func (ld *Loader) isNarrowed(s *snapshot.Served) bool {
 	return s != nil && s.Zone != nil && !s.Access.Covers(ld.Settings.Zones().Zone(s.Domain()).Access)
 }
 
@@ -42,7 +42,7 @@ func (ld *Loader) applyAwaitedAccess(list []*zonedir.Result) (accepted []*zonedi
 	}
 	next := parseSettings(ld.config.Path, text)
 	for _, r := range list {
-		s := ld.World.Load().Zones.Named(r.Apex)
+		s := ld.Snapshot.Load().Zones.Named(r.Apex)
 		isNew := s == nil || s.Zone == nil
 		switch {
 		case next == nil && isNew:
@@ -114,7 +114,7 @@ func (ld *Loader) noteOpening(r *zonedir.Result, o *publish.Opening) {
 func (ld *Loader) privacyProblems() (list []problem.Problem) {
 	workflows := sync.OnceValue(ld.Settings.Workflows)
 	for _, apex := range ld.Publisher.Audiences.Remembered() {
-		s := ld.World.Load().Zones.Named(apex)
+		s := ld.Snapshot.Load().Zones.Named(apex)
 		opened := ld.Publisher.Audiences.Memory(apex).Opened
 		switch {
 		case s == nil || s.Zone == nil:
@@ -133,7 +133,7 @@ func (ld *Loader) privacyProblems() (list []problem.Problem) {
 }
 
 // explainNarrowed says what a wider query-allow waits for.
-func (ld *Loader) explainNarrowed(s *world.Served, w problem.Workflow) []problem.Problem {
+func (ld *Loader) explainNarrowed(s *snapshot.Served, w problem.Workflow) []problem.Problem {
 	name := wire.NameString(s.Apex())
 	p := problem.Problem{Code: problem.QueryAllowKept, Zone: name, Text: name + " keeps a narrower query-allow than the configuration has, "}
 	state := ld.Dir.StateOf(name)

@@ -193,7 +193,7 @@ func (ld *Loader) describeUngranted(name string) problem.Problem {
 // affected zone whose updates are not in its file.
 func (ld *Loader) updatesEnded(before *settings.Zones) (list []string) {
 	now := ld.Settings.Zones()
-	for s := range ld.World.Load().Zones.Each {
+	for s := range ld.Snapshot.Load().Zones.Each {
 		apex := s.Domain()
 		if before.Zone(apex).Updates == nil || now.Zone(apex).Updates != nil || now.Secondary(apex) || s.Zone == nil {
 			continue
@@ -208,7 +208,7 @@ func (ld *Loader) updatesEnded(before *settings.Zones) (list []string) {
 
 // withWarnings lists the zones whose with= refers to a removed zone, or that use an outdated policy.
 func (ld *Loader) withWarnings() (list []problem.Problem) {
-	for s := range ld.World.Load().Zones.Each {
+	for s := range ld.Snapshot.Load().Zones.Each {
 		if s.Steering == nil {
 			continue
 		}
@@ -254,7 +254,7 @@ func (ld *Loader) UnservedWarnings() (list []string) {
 // knownApexes yields the served zones, and then those of all files. A file that is held or refused has its own
 // warning, and shows that the name of its zone's entry is right.
 func (ld *Loader) knownApexes(yield func(wire.Domain) bool) {
-	for apex := range ld.World.Load().Apexes {
+	for apex := range ld.Snapshot.Load().Apexes {
 		if !yield(apex) {
 			return
 		}

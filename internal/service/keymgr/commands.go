@@ -27,7 +27,7 @@ func (k *KeyKeeper) find(text string) (*entry, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	spare := k.files.spares[apex]
-	if k.zones.byName[apex] == nil && !spare.arriving() && k.World.Load().Zones.Named(apex) == nil {
+	if k.zones.byName[apex] == nil && !spare.arriving() && k.Snapshot.Load().Zones.Named(apex) == nil {
 		return nil, &control.NotServedError{Zone: name}
 	}
 	return k.zones.entry(apex), nil
@@ -221,7 +221,7 @@ func (k *KeyKeeper) Off(name string, force bool) (control.Signing, error) {
 	return k.edit(name, func(e *entry, s state) error {
 		apex := s.apex()
 		switch {
-		case k.setting(s.Zone).On && k.World.Load().Zones.Named(apex) != nil:
+		case k.setting(s.Zone).On && k.Snapshot.Load().Zones.Named(apex) != nil:
 			return fmt.Errorf(`%s has "dnssec: on"; %s first, which changes nothing while the parent has a DS`,
 				s.Zone, k.Settings.Workflows().Config.Apply(`set "dnssec: off" for it`))
 		case force:

@@ -17,7 +17,7 @@ func (m *machine) worstIncident() control.Incident {
 	synctest.Wait()
 	var status control.Status
 	status.DNSSEC, status.Problems = m.Summary()
-	return overview.Incidents(&overview.Input{Now: time.Now(), World: m.World.Load(), Status: &status, Meter: &overview.Meter{}})[0]
+	return overview.Incidents(&overview.Input{Now: time.Now(), Snapshot: m.Snapshot.Load(), Status: &status, Meter: &overview.Meter{}})[0]
 }
 
 func TestExpiryIsCriticalInTime(t *testing.T) {

@@ -22,18 +22,18 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // This file handles a parent and a child zone that are both served here.
 
 // enclosing returns the closest served zone above apex, or nil, and what it has for that name.
-func enclosing(w *world.World, apex wire.Domain) (*zone.Zone, zone.Match) {
+func enclosing(snap *snapshot.Snapshot, apex wire.Domain) (*zone.Zone, zone.Match) {
 	var name wire.Name
 	if len(apex) == 1 || !name.Set(wire.Parent([]byte(apex))) {
 		return nil, zone.Match{}
 	}
-	s, _ := w.Zones.Find(&name, false)
+	s, _ := snap.Zones.Find(&name, false)
 	if s == nil || s.Zone == nil || !name.Set([]byte(apex)) {
 		return nil, zone.Match{}
 	}
@@ -46,23 +46,23 @@ type childFaults struct {
 	byParent map[wire.Domain][]string
 	stale    time.Time
 	// zones and cfg are what byParent was made from.
-	zones weak.Pointer[world.Table]
+	zones weak.Pointer[snapshot.Table]
 	cfg   *config.Config
 }
 
 // of returns what is wrong with a zone's children. With many zones, the result may lag.
-func (f *childFaults) of(parent wire.Domain, w *world.World, cfg *config.Config) []string {
+func (f *childFaults) of(parent wire.Domain, snap *snapshot.Snapshot, cfg *config.Config) []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	upToDate := f.zones.Value() == w.Zones && f.cfg == cfg
+	upToDate := f.zones.Value() == snap.Zones && f.cfg == cfg
 	if upToDate || time.Now().Before(f.stale) {
 		return f.byParent[parent]
 	}
 	f.byParent = map[wire.Domain][]string{}
-	f.zones = weak.Make(w.Zones)
+	f.zones = weak.Make(snap.Zones)
 	f.cfg = cfg
-	for s := range w.Zones.Each {
-		z, m := enclosing(w, s.Domain())
+	for s := range snap.Zones.Each {
+		z, m := enclosing(snap, s.Domain())
 		if !dnssec.Managed(z) || s.Zone == nil {
 			continue
 		}
@@ -84,7 +84,7 @@ func (f *childFaults) of(parent wire.Domain, w *world.World, cfg *config.Config)
 	}
 	// The search visits every zone, so its result is kept longer the more zones there are.
 	const perZone, few = 100 * time.Microsecond, 100
-	f.stale = time.Now().Add(time.Duration(w.Zones.Len()-few) * perZone)
+	f.stale = time.Now().Add(time.Duration(snap.Zones.Len()-few) * perZone)
 	return f.byParent[parent]
 }
 
@@ -180,7 +180,7 @@ func (k *KeyKeeper) releaseChildren(e *entry) {
 		if !s.Withdrawn || s.active() {
 			continue
 		}
-		served := k.World.Load().Zones.Named(s.apex())
+		served := k.Snapshot.Load().Zones.Named(s.apex())
 		if served == nil || (served.Zone != nil && dnssec.Presigned(served.Zone)) {
 			s.Withdrawn = false
 			child.unsaved = k.commit(child, s)
@@ -189,9 +189,9 @@ func (k *KeyKeeper) releaseChildren(e *entry) {
 }
 
 // droppedDS returns a problem if a zone has become a secondary, and lost the DS that was set here.
-func (s *state) droppedDS(w *world.World) []string {
+func (s *state) droppedDS(snap *snapshot.Snapshot) []string {
 	apex := s.apex()
-	z, m := enclosing(w, apex)
+	z, m := enclosing(snap, apex)
 	if !s.HasDS || !dnssec.Managed(z) {
 		return nil
 	}

@@ -195,8 +195,8 @@ func (k *KeyKeeper) conclude(e *entry, ev *evidence) bool {
 	if !g.open && last == nil {
 		return false // the gate was reset meanwhile
 	}
-	// Before its first answers, a zone may be missing from the World because it is still being loaded.
-	removed := g.seen != nil && k.World.Load().Zones.Named(apex) == nil
+	// Before its first answers, a zone may be missing from the Snapshot because it is still being loaded.
+	removed := g.seen != nil && k.Snapshot.Load().Zones.Named(apex) == nil
 	if removed || k.Settings.Secondary(apex) {
 		k.resetGate(e)
 		e.refusal = nil

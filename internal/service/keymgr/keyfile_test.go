@@ -17,7 +17,7 @@ import (
 	"geodns/internal/config"
 	"geodns/internal/control"
 	"geodns/internal/service/settings"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 	"geodns/tests/harness/needs"
 	"geodns/tests/harness/suite"
 )
@@ -159,7 +159,7 @@ func TestParentOverSockets(t *testing.T) {
 	}
 	cfg := config.Default()
 	cfg.DNSSEC.Resolver.Addr = netip.MustParseAddrPort(l.Addr().String())
-	ob := newObserver(must(settings.New(cfg)), world.NewCurrent())
+	ob := newObserver(must(settings.New(cfg)), snapshot.NewCurrent())
 	for name, want := range map[string]struct {
 		ds  int
 		why string

@@ -32,7 +32,7 @@ import (
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/service/settings"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // keyTTL is the TTL of DNSKEY, CDS and CDNSKEY records, and of the DS records that are set here.
@@ -42,7 +42,7 @@ const keyTTL = 3600
 type Uses struct {
 	Log      *slog.Logger
 	Settings *settings.Current
-	World    *world.Current
+	Snapshot *snapshot.Current
 	Paused   *atomic.Bool // see service.Parts
 	// StoreLocked is true if another server has the store, and therefore owns the key directory.
 	StoreLocked bool
@@ -107,7 +107,7 @@ type entry struct {
 // New reads the key directory. hasStore is false if the server runs without a store.
 func New(u Uses, hasStore bool) *KeyKeeper {
 	k := &KeyKeeper{
-		Uses: u, hasStore: hasStore, observer: newObserver(u.Settings, u.World), rereading: make(chan struct{}, 1),
+		Uses: u, hasStore: hasStore, observer: newObserver(u.Settings, u.Snapshot), rereading: make(chan struct{}, 1),
 		inquiries: inquiries{wake: due.NewSignal(), urgent: newLane(maxInquiries), routine: newLane(maxInquiries / 4)},
 		zones: roster{
 			byName: map[wire.Domain]*entry{}, below: map[wire.Domain][]*entry{}, unconfirmed: map[*entry]bool{}, loop: due.NewLoop(),

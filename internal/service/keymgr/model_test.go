@@ -29,7 +29,7 @@ import (
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/service/settings"
 	"geodns/internal/steer/conditions"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 	"geodns/internal/zonestore"
 )
 
@@ -318,7 +318,7 @@ func (n *internet) secure() *machine {
 // machine is a primary: the real KeyKeeper, Publisher and store, without sockets.
 type machine struct {
 	*KeyKeeper
-	conditions *conditions.WorldKeeper
+	conditions *conditions.SnapshotKeeper
 	n          *internet
 	home       string
 	text       string            // the part of the configuration that varies
@@ -379,7 +379,7 @@ func (m *machine) start() {
 }
 
 func (m *machine) open() {
-	parts := Uses{Log: slog.New(slog.NewTextHandler(&m.log, nil)), Settings: must(settings.New(m.config())), World: world.NewCurrent(), Paused: new(atomic.Bool)}
+	parts := Uses{Log: slog.New(slog.NewTextHandler(&m.log, nil)), Settings: must(settings.New(m.config())), Snapshot: snapshot.NewCurrent(), Paused: new(atomic.Bool)}
 	m.store = must(zonestore.Open(parts.Settings.Start.Store, parts.Log))
 	m.KeyKeeper = New(parts, true)
 	m.observer.Network, m.Notify = m.n, func(*zone.Zone) error { return nil }
@@ -388,7 +388,7 @@ func (m *machine) open() {
 			m.load(apex.String())
 		}
 	}
-	m.conditions = conditions.New(parts.World, conditions.Options{})
+	m.conditions = conditions.New(parts.Snapshot, conditions.Options{})
 	m.Publisher = publish.New(m.conditions, publish.Options{Store: m.store, Rules: parts.Settings, Keyring: m.KeyKeeper})
 }
 

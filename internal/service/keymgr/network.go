@@ -18,19 +18,19 @@ import (
 	"geodns/internal/service"
 	"geodns/internal/service/outboundquery"
 	"geodns/internal/service/settings"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // observer asks a zone's name servers and its parent what they serve.
 type observer struct {
 	outboundquery.Asker
-	served *world.Current
+	served *snapshot.Current
 	// held has the last version or the file of each zone that waits at the gate.
 	held    *service.Notes[*zone.Zone]
 	mirrors func(to netip.AddrPort, z *zone.Zone) bool // see TrustMirrors
 }
 
-func newObserver(s *settings.Current, served *world.Current) observer {
+func newObserver(s *settings.Current, served *snapshot.Current) observer {
 	return observer{outboundquery.NewAsker(s), served, &service.Notes[*zone.Zone]{}, func(netip.AddrPort, *zone.Zone) bool { return false }}
 }
 

@@ -122,7 +122,7 @@ func (k *KeyKeeper) observe(ctx context.Context, e *entry, s *state, o *observat
 	}
 	survey := k.Publisher.Signer.Status(apex).Survey
 	o.ttl = seconds(survey.MaxTTL)
-	faults := k.faults.of(s.apex(), k.World.Load(), k.Settings.Config())
+	faults := k.faults.of(s.apex(), k.Snapshot.Load(), k.Settings.Config())
 	switch {
 	case uncopied != nil:
 		o.servers = verdict{
@@ -237,7 +237,7 @@ func (e *entry) follows(on bool) bool {
 func (k *KeyKeeper) NoteSwitches(before *config.Config) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	for served := range k.World.Load().Zones.Each {
+	for served := range k.Snapshot.Load().Zones.Each {
 		name := wire.NameString(served.Apex())
 		if !before.SigningOf(name).On && k.setting(name).On {
 			g := &k.zones.entry(zonefile.Apex(name)).gate
@@ -253,7 +253,7 @@ func (k *KeyKeeper) Reconfigure() {
 	var changed []wire.Domain
 	k.mu.Lock()
 	k.files.readStates(k.resume)
-	for served := range k.World.Load().Zones.Each {
+	for served := range k.Snapshot.Load().Zones.Each {
 		apex := served.Domain()
 		on := !k.Settings.Secondary(apex) && k.effectiveSetting(apex).On
 		if !k.zones.byName[apex].follows(on) {

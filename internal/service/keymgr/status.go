@@ -232,7 +232,7 @@ func (k *KeyKeeper) status(e *entry, full bool) control.Signing {
 		// The zone has become a secondary, so its keys are not in use.
 		s.Phase = control.KeysStandby
 		out.State = control.KeysStandby
-		out.Problems = append(out.Problems, s.droppedDS(k.World.Load())...)
+		out.Problems = append(out.Problems, s.droppedDS(k.Snapshot.Load())...)
 	}
 	if s.Phase == control.KeysStandby && z != nil {
 		out.Problems = append(out.Problems, s.standbyProblems(z)...)
@@ -244,7 +244,7 @@ func (k *KeyKeeper) status(e *entry, full bool) control.Signing {
 	}
 
 	signer := k.Publisher.Signer.Status(apex)
-	if k.World.Load().Zones.Named(apex) == nil {
+	if k.Snapshot.Load().Zones.Named(apex) == nil {
 		refusal = nil // For is no longer called for a removed zone
 	} else if !errors.Is(signer.Err, publish.ErrPending) {
 		refusal = cmp.Or(refusal, signer.Err)
@@ -271,18 +271,18 @@ func (k *KeyKeeper) status(e *entry, full bool) control.Signing {
 
 // awaitsFile reports whether a zone is unknown here, and a file on this server could add it.
 func (k *KeyKeeper) awaitsFile(apex wire.Domain) bool {
-	return k.World.Load().Zones.Named(apex) == nil && !k.Settings.Secondary(apex) && k.Settings.Role().Phase.Writes()
+	return k.Snapshot.Load().Zones.Named(apex) == nil && !k.Settings.Secondary(apex) && k.Settings.Role().Phase.Writes()
 }
 
 // isRemoved reports whether a zone has left this server, and its keys only wait for it to return. A zone that gets
 // SERVFAIL has not left, and the keys of a zone that moves here may come before it.
 func (k *KeyKeeper) isRemoved(s *state) bool {
-	return !s.arriving() && k.World.Load().Zones.Named(s.apex()) == nil
+	return !s.arriving() && k.Snapshot.Load().Zones.Named(s.apex()) == nil
 }
 
 // addProblems adds what is wrong with a zone that is signed here.
 func (k *KeyKeeper) addProblems(out *control.Signing, s *state, o *observation, setting config.Signing, now time.Time) {
-	faults := k.faults.of(s.apex(), k.World.Load(), k.Settings.Config())
+	faults := k.faults.of(s.apex(), k.Snapshot.Load(), k.Settings.Config())
 	fileless := k.lacksFile(s.apex())
 	list, bogus := s.problems(o, faults, setting, fileless, now)
 	out.Problems = append(out.Problems, list...)
@@ -416,7 +416,7 @@ func (k *KeyKeeper) all(full bool) []control.Signing {
 	if !full {
 		entries = slices.DeleteFunc(entries, func(e *entry) bool { return k.isRemoved(&e.state) })
 	}
-	for s := range k.World.Load().Zones.Each {
+	for s := range k.Snapshot.Load().Zones.Each {
 		if s.Zone != nil && s.Zone.Signed() {
 			if name := s.Domain(); k.zones.byName[name] == nil {
 				entries = append(entries, &entry{apex: name, state: state{Zone: name.String()}})

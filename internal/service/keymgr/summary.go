@@ -10,14 +10,14 @@ import (
 	"geodns/internal/base/problem"
 	"geodns/internal/control"
 	"geodns/internal/dns/zonefile"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // summary is a result of Summary, and what it depends on.
 type summary struct {
 	sum      *control.SigningSummary
 	warnings []problem.Problem
-	zones    weak.Pointer[world.Table]
+	zones    weak.Pointer[snapshot.Table]
 	changes  uint64
 	stale    time.Time
 }
@@ -28,7 +28,7 @@ type summary struct {
 func (k *KeyKeeper) Summary() (*control.SigningSummary, []problem.Problem) {
 	const perZone, few = 10 * time.Millisecond, 100
 	s := k.summary.Load()
-	zones := k.World.Load().Zones
+	zones := k.Snapshot.Load().Zones
 	changes := k.zones.changes.Load()
 	if s == nil || s.zones.Value() != zones || s.changes != changes || !time.Now().Before(s.stale) {
 		lag := min(time.Duration(zones.Len()-few)*perZone, time.Minute)

@@ -15,16 +15,16 @@ import (
 	"geodns/internal/service/files"
 	"geodns/internal/service/persist"
 	"geodns/internal/steer/conditions"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 	"geodns/tests/harness"
 )
 
 func TestCheckoutNoticesChanges(t *testing.T) {
 	const text = "$TTL 60\n@ SOA ns hostmaster 1 3600 600 604800 60\n@ NS ns.example.\n$INCLUDE parts/hosts\n"
 	dir := t.TempDir()
-	zs := &zoneSet{Settings: newSettings(t), World: world.NewCurrent()}
+	zs := &zoneSet{Settings: newSettings(t), Snapshot: snapshot.NewCurrent()}
 	zs.Settings.Start.Fleet.Self, zs.Settings.Start.Watch = "ns2", "off"
-	zs.Publisher = publish.New(conditions.New(zs.World, conditions.Options{Log: slog.New(slog.DiscardHandler)}), publish.Options{})
+	zs.Publisher = publish.New(conditions.New(zs.Snapshot, conditions.Options{Log: slog.New(slog.DiscardHandler)}), publish.Options{})
 	local := &checkout{
 		Settings: zs.Settings, Publisher: zs.Publisher, zones: zs, baselines: &baselines{Settings: zs.Settings}, dir: zonedir.New(dir),
 	}
@@ -36,7 +36,7 @@ func TestCheckoutNoticesChanges(t *testing.T) {
 		}
 	}
 	transfer := func() {
-		zs.World.Store(&world.World{Zones: tableOf(world.Serve(zonedir.ReadFile(filepath.Join(dir, "a.test.zone")).Zone))})
+		zs.Snapshot.Store(&snapshot.Snapshot{Zones: tableOf(snapshot.Serve(zonedir.ReadFile(filepath.Join(dir, "a.test.zone")).Zone))})
 	}
 	var watching sync.WaitGroup
 	t.Cleanup(watching.Wait)

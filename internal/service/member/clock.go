@@ -13,7 +13,7 @@ import (
 	"geodns/internal/cluster/role"
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/service/settings"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // A server cannot tell whether a jump has corrected its clock or spoiled it. So it asks, and each member that trusts
@@ -32,13 +32,13 @@ type clockReport struct {
 type clocks struct {
 	Log       *slog.Logger
 	Settings  *settings.Current
-	World     *world.Current
+	Snapshot  *snapshot.Current
 	Fleet     *fleet.Fleet
 	Publisher *publish.Publisher
 
 	mu sync.Mutex
 	// signings saves lastSigning a pass over the zones that have not changed.
-	signings world.Summaries[time.Time]
+	signings snapshot.Summaries[time.Time]
 }
 
 // compareClocks has the jumps of this server's clock confirmed, and confirms those of others, until ctx is done.
@@ -95,12 +95,12 @@ func (cl *clocks) rehearseClock() error {
 func (cl *clocks) lastSigning() (last time.Time) {
 	cl.mu.Lock()
 	defer cl.mu.Unlock()
-	addZone := func(part *time.Time, s *world.Served) {
+	addZone := func(part *time.Time, s *snapshot.Served) {
 		if at := dnssec.SignedAt(s.Zone); at.After(*part) && cl.Settings.FromMembers(s.Domain()) {
 			*part = at
 		}
 	}
-	for part := range cl.signings.Each(cl.World.Load().Zones, addZone) {
+	for part := range cl.signings.Each(cl.Snapshot.Load().Zones, addZone) {
 		if part.After(last) {
 			last = *part
 		}

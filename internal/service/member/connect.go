@@ -22,7 +22,7 @@ func (m *Member) Connect(o Services) {
 
 // connectCopies creates the parts that keep zones, keys and files ready for a change of primary.
 func (m *Member) connectCopies(o *Services) {
-	m.zones = &zoneSet{Settings: m.Settings, World: m.World, Publisher: o.Publisher, Secondary: o.Secondary}
+	m.zones = &zoneSet{Settings: m.Settings, Snapshot: m.Snapshot, Publisher: o.Publisher, Secondary: o.Secondary}
 	m.signers = &signers{
 		Log: m.Log, Settings: m.Settings, Fleet: m.Fleet, Keys: o.Keys,
 		keeper: m.keeper, takeover: m.takeover, zones: m.zones,
@@ -47,8 +47,8 @@ func (m *Member) connectExchanges(o *Services) {
 		Settings: m.Settings, Store: m.Store, Fleet: m.Fleet, Judge: o.Judge,
 		exports: m.exports, last: map[string][]changeguard.Notice{},
 	}
-	m.clocks = &clocks{Log: m.Log, Settings: m.Settings, World: m.World, Fleet: m.Fleet, Publisher: o.Publisher}
-	m.digests = &digests{Settings: m.Settings, World: m.World, Fleet: m.Fleet, Primary: o.Primary}
+	m.clocks = &clocks{Log: m.Log, Settings: m.Settings, Snapshot: m.Snapshot, Fleet: m.Fleet, Publisher: o.Publisher}
+	m.digests = &digests{Settings: m.Settings, Snapshot: m.Snapshot, Fleet: m.Fleet, Primary: o.Primary}
 	m.decisions = &decisions{Settings: m.Settings, Fleet: m.Fleet, Conditions: o.Conditions, Publisher: o.Publisher}
 	m.releases = &releases{Settings: m.Settings, Fleet: m.Fleet, Files: o.Files}
 }
@@ -57,7 +57,7 @@ func (m *Member) connectExchanges(o *Services) {
 func (m *Member) connectRole(o *Services) {
 	m.drains = &drainReview{Log: m.Log, Settings: m.Settings, Conditions: o.Conditions, zones: m.zones}
 	m.transition = &transition{
-		Log: m.Log, Settings: m.Settings, World: m.World, Store: m.Store, Standby: m.Standby, Conditions: o.Conditions,
+		Log: m.Log, Settings: m.Settings, Snapshot: m.Snapshot, Store: m.Store, Standby: m.Standby, Conditions: o.Conditions,
 		Publisher: o.Publisher, Primary: o.Primary, Secondary: o.Secondary, Files: o.Files, Keys: o.Keys, Server: o.Server,
 		alive: m.alive, zones: m.zones, baselines: m.baselines, checkout: m.checkout, drains: m.drains,
 	}

@@ -39,7 +39,7 @@ type announcement struct {
 type decisions struct {
 	Settings   *settings.Current
 	Fleet      *fleet.Fleet
-	Conditions *conditions.WorldKeeper
+	Conditions *conditions.SnapshotKeeper
 	Publisher  *publish.Publisher
 }
 

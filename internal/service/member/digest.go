@@ -16,7 +16,7 @@ import (
 	"geodns/internal/dns/zone"
 	"geodns/internal/service/primary"
 	"geodns/internal/service/settings"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // topicDigest carries the result of digestOf. Older releases send none, so all of their zones are polled.
@@ -24,7 +24,7 @@ var topicDigest = fleet.Topic[uint64]{Name: "digest", Key: "digest", Lasts: role
 
 // agreement lists the members that had the same zones as this server at one time.
 type agreement struct {
-	zones   *world.Table
+	zones   *snapshot.Table
 	members []netip.AddrPort
 	at      time.Time
 }
@@ -32,7 +32,7 @@ type agreement struct {
 // digests tracks which members serve the same zones as this server.
 type digests struct {
 	Settings *settings.Current
-	World    *world.Current
+	Snapshot *snapshot.Current
 	Fleet    *fleet.Fleet
 	Primary  *primary.Primary
 
@@ -41,9 +41,9 @@ type digests struct {
 
 // compareDigests finds out which members have the same zones as this server, until ctx is done.
 func (dg *digests) compareDigests(ctx context.Context) {
-	var cache world.Summaries[uint64]
+	var cache snapshot.Summaries[uint64]
 	for due.Rest(ctx, 2*time.Second) {
-		agreed := &agreement{zones: dg.World.Load().Zones, at: time.Now()}
+		agreed := &agreement{zones: dg.Snapshot.Load().Zones, at: time.Now()}
 		own := digestOf(agreed.zones, &cache)
 		for name, theirs := range dg.exchangeDigests(own) {
 			if other := fleetOf(dg.Settings).Member(name); other != nil && theirs == own {
@@ -72,8 +72,8 @@ func (dg *digests) isMirror(member netip.AddrPort, z *zone.Zone) bool {
 }
 
 // digestOf sums up the names and records of all served zones.
-func digestOf(zones *world.Table, cache *world.Summaries[uint64]) (sum uint64) {
-	addZone := func(part *uint64, s *world.Served) {
+func digestOf(zones *snapshot.Table, cache *snapshot.Summaries[uint64]) (sum uint64) {
+	addZone := func(part *uint64, s *snapshot.Served) {
 		if s.Zone != nil {
 			*part += xxhash.Sum64(append(binary.BigEndian.AppendUint64(nil, uint64(s.Zone.Digest())), s.Apex()...))
 		}

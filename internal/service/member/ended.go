@@ -36,7 +36,7 @@ type endedDrains struct {
 type drainReview struct {
 	Log        *slog.Logger
 	Settings   *settings.Current
-	Conditions *conditions.WorldKeeper
+	Conditions *conditions.SnapshotKeeper
 
 	zones *zoneSet
 

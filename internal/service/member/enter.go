@@ -21,17 +21,17 @@ import (
 	"geodns/internal/service/secondary"
 	"geodns/internal/service/settings"
 	"geodns/internal/steer/conditions"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // transition turns copies into local zones and back when the role changes.
 type transition struct {
 	Log        *slog.Logger
 	Settings   *settings.Current
-	World      *world.Current
+	Snapshot   *snapshot.Current
 	Store      *persist.Store
 	Standby    *standby.Tracker
-	Conditions *conditions.WorldKeeper
+	Conditions *conditions.SnapshotKeeper
 	Publisher  *publish.Publisher
 	Primary    *primary.Primary
 	Secondary  *secondary.Secondary
@@ -119,7 +119,7 @@ func (tr *transition) keepPublishedDrains() {
 
 // restoreExpired serves the stored copies that are out of service. For a new primary, an expired copy is better than none.
 func (tr *transition) restoreExpired() {
-	for served := range tr.World.Load().Zones.Each {
+	for served := range tr.Snapshot.Load().Zones.Each {
 		if served.Zone == nil && tr.Settings.FromMembers(served.Domain()) {
 			tr.Store.RestoreLocal(served.Domain())
 		}

@@ -23,7 +23,7 @@ import (
 	"geodns/internal/service/persist"
 	"geodns/internal/service/secondary"
 	"geodns/internal/service/settings"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 	"geodns/internal/transfer/failoverreport"
 	"geodns/internal/transfer/fetch"
 	"geodns/internal/zonestore"
@@ -35,7 +35,7 @@ const maxVersionsSize = 1 << 30
 // host implements role.Host.
 type host struct {
 	Settings  *settings.Current
-	World     *world.Current
+	Snapshot  *snapshot.Current
 	Store     *persist.Store
 	Publisher *publish.Publisher
 	Secondary *secondary.Secondary
@@ -65,7 +65,7 @@ func (h *host) History() role.History {
 	own := role.History{Versions: role.Versions{}, Lost: map[string]uint32{}, UpdatedSince: func(name string, serial uint32) bool {
 		return h.Publisher.Storage.Since(h.Publisher.Newest(zonefile.Apex(name)), serial).Updated
 	}}
-	for s := range h.World.Load().Zones.Each {
+	for s := range h.Snapshot.Load().Zones.Each {
 		apex := s.Domain()
 		name := apex.String()
 		switch {

@@ -13,16 +13,16 @@ import (
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/service/keymgr"
 	"geodns/internal/service/settings"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 	"geodns/internal/transfer/failoverreport"
 )
 
-func served(name, text string) *world.Served {
-	return world.Serve(failoverreport.Zone([]byte(zonefile.Apex(name)), 1, failoverreport.TextRecords([]byte(zonefile.Apex(name)), []byte(text))))
+func served(name, text string) *snapshot.Served {
+	return snapshot.Serve(failoverreport.Zone([]byte(zonefile.Apex(name)), 1, failoverreport.TextRecords([]byte(zonefile.Apex(name)), []byte(text))))
 }
 
-func tableOf(zones ...*world.Served) *world.Table {
-	return world.NewTable().With(world.Change{Put: zones})
+func tableOf(zones ...*snapshot.Served) *snapshot.Table {
+	return snapshot.NewTable().With(snapshot.Change{Put: zones})
 }
 
 func newSettings(t *testing.T) *settings.Current {
@@ -34,15 +34,15 @@ func newSettings(t *testing.T) *settings.Current {
 }
 
 func TestInputs(t *testing.T) {
-	zs := &zoneSet{Settings: newSettings(t), World: world.NewCurrent()}
+	zs := &zoneSet{Settings: newSettings(t), Snapshot: snapshot.NewCurrent()}
 	for _, c := range []struct {
 		change string
 		do     func()
 		want   bool
 	}{
 		{"nothing", func() {}, false},
-		{"a new World with the same zones", func() { zs.World.Store(new(*zs.World.Load())) }, false},
-		{"a new zone", func() { zs.World.Store(&world.World{Zones: tableOf(served("a.", "x"))}) }, true},
+		{"a new Snapshot with the same zones", func() { zs.Snapshot.Store(new(*zs.Snapshot.Load())) }, false},
+		{"a new zone", func() { zs.Snapshot.Store(&snapshot.Snapshot{Zones: tableOf(served("a.", "x"))}) }, true},
 		{"a reload", func() { zs.Settings.Set(config.Default(), zs.Settings.Zones()) }, true},
 		{"a new catalog", func() { zs.Settings.Set(zs.Settings.Config(), zs.Settings.Zones().With(nil)) }, true},
 		{"a promotion", func() { zs.Settings.SetRole(role.State{Phase: role.Writing}) }, true},
@@ -56,17 +56,17 @@ func TestInputs(t *testing.T) {
 }
 
 func TestDigestOf(t *testing.T) {
-	var cache world.Summaries[uint64]
+	var cache snapshot.Summaries[uint64]
 	a, b := served("a.", "x"), served("b.", "y")
 	own := digestOf(tableOf(a, b), &cache)
 	for _, c := range []struct {
 		name  string
-		zones *world.Table
+		zones *snapshot.Table
 		want  bool
 	}{
 		{"the same zones", tableOf(served("b.", "y"), served("a.", "x")), true},
 		{"a missing zone", tableOf(a), false},
-		{"an expired zone", tableOf(a, world.Unavailable(b.Domain())), false},
+		{"an expired zone", tableOf(a, snapshot.Unavailable(b.Domain())), false},
 		{"other records under the same serial", tableOf(a, served("b.", "z")), false},
 		{"swapped records", tableOf(served("a.", "y"), served("b.", "x")), false},
 	} {
@@ -115,7 +115,7 @@ func TestMirrors(t *testing.T) {
 	for _, c := range []struct {
 		name    string
 		member  netip.AddrPort
-		version *world.Served
+		version *snapshot.Served
 		age     time.Duration
 		want    bool
 	}{

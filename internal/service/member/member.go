@@ -30,7 +30,7 @@ import (
 	"geodns/internal/service/secondary"
 	"geodns/internal/service/settings"
 	"geodns/internal/steer/conditions"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 	"geodns/internal/zonestore"
 )
 
@@ -38,7 +38,7 @@ import (
 type Uses struct {
 	Log      *slog.Logger
 	Settings *settings.Current
-	World    *world.Current
+	Snapshot *snapshot.Current
 	Store    *persist.Store
 	Fleet    *fleet.Fleet
 	Config   standby.File
@@ -46,7 +46,7 @@ type Uses struct {
 
 // Services holds the services that a Member drives. They are created after it, because they read the role.
 type Services struct {
-	Conditions *conditions.WorldKeeper
+	Conditions *conditions.SnapshotKeeper
 	Publisher  *publish.Publisher
 	Primary    *primary.Primary
 	Secondary  *secondary.Secondary
@@ -111,7 +111,7 @@ func New(u Uses, writing bool, carried *role.Carried) (*Member, error) {
 	m.Standby = standby.New(standby.Options{
 		Settings: u.Settings, Fleet: u.Fleet, File: u.Config, Checkout: func() control.Match { return m.checkout.lastMatch() },
 	})
-	m.host = &host{Settings: u.Settings, World: u.World, Store: u.Store}
+	m.host = &host{Settings: u.Settings, Snapshot: u.Snapshot, Store: u.Store}
 	m.replica = &replica{Settings: u.Settings, Store: u.Store, Standby: m.Standby}
 	m.alive, m.stop = context.WithCancel(context.Background())
 	o := role.Options{

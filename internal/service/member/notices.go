@@ -89,18 +89,18 @@ func noticeSenders(f *fleet.Fleet) (names []string) {
 	return names
 }
 
-// snapshot is a fleet.Carrier that repeats one read of a topic.
-type snapshot struct {
+// sharedValues is a fleet.Carrier that repeats one read of a topic.
+type sharedValues struct {
 	fleet.Carrier
 	values map[string][]fleet.Shared
 }
 
-func (s snapshot) Shared(string) map[string][]fleet.Shared { return s.values }
+func (s sharedValues) Shared(string) map[string][]fleet.Shared { return s.values }
 
 // collect keeps the notices of the members that are heard.
 func (n *notices) collect(c fleet.Carrier) {
 	// A packet between two reads would pair the count of one list with the notices of the next.
-	once := snapshot{c, c.Shared(topicNotices.Name)}
+	once := sharedValues{c, c.Shared(topicNotices.Name)}
 	counts := topicNoticeCount.ByServer(once)
 	lists := map[string]map[int]changeguard.Notice{} // by member and position
 	for name := range counts {

@@ -9,20 +9,20 @@ import (
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/service/secondary"
 	"geodns/internal/service/settings"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // zoneSet selects the zones that the members share from all that are served.
 type zoneSet struct {
 	Settings  *settings.Current
-	World     *world.Current
+	Snapshot  *snapshot.Current
 	Publisher *publish.Publisher
 	Secondary *secondary.Secondary
 }
 
 // all returns the served versions of the members' zones and of their catalog.
 func (zs *zoneSet) all() (list []*zone.Zone) {
-	for s := range zs.World.Load().Zones.Each {
+	for s := range zs.Snapshot.Load().Zones.Each {
 		if s.Zone != nil && zs.Settings.FromMembers(s.Domain()) {
 			list = append(list, s.Zone)
 		}
@@ -52,7 +52,7 @@ func (zs *zoneSet) awaitsZones() bool {
 	if !fleetOf(zs.Settings).Follows() {
 		return false
 	}
-	for s := range zs.World.Load().Zones.Each {
+	for s := range zs.Snapshot.Load().Zones.Each {
 		if s.Zone == nil && zs.Settings.FromMembers(s.Domain()) {
 			return true
 		}
@@ -62,7 +62,7 @@ func (zs *zoneSet) awaitsZones() bool {
 
 // applyCopiedDrains puts the drains in the zones in force, for zones that have just become copies.
 func (zs *zoneSet) applyCopiedDrains() {
-	for s := range zs.World.Load().Zones.Each {
+	for s := range zs.Snapshot.Load().Zones.Each {
 		if zs.Settings.FromMembers(s.Domain()) {
 			zs.Secondary.ApplyDrains(s.Domain())
 		}

@@ -27,7 +27,7 @@ import (
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/monitor"
 	"geodns/internal/steer/monitor/monitortest"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 	"geodns/internal/zonestore"
 	"geodns/tests/harness/suite"
 )
@@ -92,7 +92,7 @@ func TestAmendmentsMatchSnapshot(t *testing.T) {
 			}),
 		})
 		d = testState(t, log, m)
-		d.Conditions = conditions.New(world.NewCurrent(), conditions.Options{Health: probed{m}, Store: d})
+		d.Conditions = conditions.New(snapshot.NewCurrent(), conditions.Options{Health: probed{m}, Store: d})
 		d.Publisher = publish.New(d.Conditions, publish.Options{Health: d.monitor})
 		go d.monitor.Run(t.Context())
 		d.Conditions.EndStartup()

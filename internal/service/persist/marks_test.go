@@ -17,7 +17,7 @@ import (
 	"geodns/internal/steer"
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/monitor"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 	"geodns/internal/zonestore"
 )
 
@@ -69,7 +69,7 @@ const lastZone = "zz.example."
 // stateWithUpdates returns a store in which only lastZone accepts updates. That zone has serial 5.
 func stateWithUpdates(t *testing.T, log *slog.Logger) *stateStore {
 	s := testState(t, log, monitor.New(monitor.Options{}))
-	s.Conditions = conditions.New(world.NewCurrent(), conditions.Options{Health: probed{s.monitor}})
+	s.Conditions = conditions.New(snapshot.NewCurrent(), conditions.Options{Health: probed{s.monitor}})
 	s.Publisher = publish.New(s.Conditions, publish.Options{Health: s.monitor})
 	cfg := config.Default()
 	cfg.ZoneList = []config.Zone{{Name: lastZone, Updates: []config.Updates{{Key: "key."}}}}

@@ -67,13 +67,13 @@ func (st *Store) NoteFormerCopies(copies []wire.Domain) {
 			continue
 		}
 		name := apex.String()
-		if st.World.Load().Zones.Named(apex) != nil {
+		if st.Snapshot.Load().Zones.Named(apex) != nil {
 			st.Conditions.TakeOver(name)
 		}
 		st.Conditions.SetForeign(name, nil)
 	}
 	st.NoteRemoved(time.Now(), slices.DeleteFunc(copies, func(apex wire.Domain) bool {
-		return st.World.Load().Zones.Named(apex) != nil
+		return st.Snapshot.Load().Zones.Named(apex) != nil
 	})...)
 }
 

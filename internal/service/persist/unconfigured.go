@@ -20,7 +20,7 @@ var unconfiguredKey = zonestore.MakeMarkKey(storelayout.Unconfigured, "")
 func (st *Store) NoteUnconfigured() {
 	cfg := st.Settings.Start
 	public := slices.ContainsFunc(cfg.Listen, func(at netip.AddrPort) bool { return !at.Addr().IsLoopback() })
-	unconfigured := !public && cfg.Fleet.Self == "" && st.World.Load().Zones.Len() == 0
+	unconfigured := !public && cfg.Fleet.Self == "" && st.Snapshot.Load().Zones.Len() == 0
 	switch noted := len(st.Entries(unconfiguredKey.Kind)) > 0; {
 	case unconfigured && !noted:
 		_ = st.Replace([]zonestore.Entry{{Key: unconfiguredKey}}) // counted as a store error

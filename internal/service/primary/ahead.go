@@ -173,7 +173,7 @@ func (pr *Primary) aheadRemedy(peer netip.AddrPort, name string, theirs uint32) 
 
 // ceilingWarnings lists the zones that have no serial left below a secondary's.
 func (pr *Primary) ceilingWarnings() (list []problem.Problem) {
-	for s := range pr.World.Load().Zones.Each {
+	for s := range pr.Snapshot.Load().Zones.Each {
 		if s.Zone == nil || pr.isCatalog(s.Domain()) {
 			continue
 		}

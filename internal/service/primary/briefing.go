@@ -14,7 +14,7 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/service"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 	"geodns/internal/transfer"
 	"geodns/internal/transfer/failoverreport"
 	"geodns/internal/transfer/fetch"
@@ -29,7 +29,7 @@ const briefTimeout = 3 * time.Second
 type briefer struct {
 	*service.Parts
 	pr       *Primary
-	newZones chan *world.Served // secondary zones that are served for the first time
+	newZones chan *snapshot.Served // secondary zones that are served for the first time
 
 	recovering sync.Mutex // held by recoverDrains, so that an older copy is never applied last
 
@@ -47,7 +47,7 @@ func (b *briefer) catchUp(list []failoverreport.Briefing) {
 
 // fetch asks about the zones whose timers may have started during an absence, and about the primary
 // zones if drains is set.
-func (b *briefer) fetch(ctx context.Context, zones []*world.Served, absence time.Duration, drains bool) []failoverreport.Briefing {
+func (b *briefer) fetch(ctx context.Context, zones []*snapshot.Served, absence time.Duration, drains bool) []failoverreport.Briefing {
 	rules := b.Settings.Zones()
 	secondaries := map[notify.Peer]*failoverreport.Peer{}
 	primaries := map[config.Primary]*failoverreport.Peer{}
@@ -131,7 +131,7 @@ func (pr *Primary) Gather(ctx context.Context, stopped time.Time, upgraded bool)
 	if !upgraded { // an upgrade misses nothing
 		ctx, cancel := context.WithTimeout(ctx, pr.Settings.Start.StartWait)
 		defer cancel()
-		briefings = pr.briefer.fetch(ctx, slices.Collect(pr.World.Load().Zones.Each), time.Since(stopped), true)
+		briefings = pr.briefer.fetch(ctx, slices.Collect(pr.Snapshot.Load().Zones.Each), time.Since(stopped), true)
 	}
 	both.Wait()
 	return func() {
@@ -144,12 +144,12 @@ func (pr *Primary) Gather(ctx context.Context, stopped time.Time, upgraded bool)
 // CatchUp catches up after an isolation and for new secondary zones, until ctx is done.
 func (pr *Primary) CatchUp(ctx context.Context, reconnected due.Signal) {
 	for b := pr.briefer; ; {
-		var zones []*world.Served
+		var zones []*snapshot.Served
 		select {
 		case <-ctx.Done():
 			return
 		case <-reconnected:
-			zones = slices.Collect(b.World.Load().Zones.Each)
+			zones = slices.Collect(b.Snapshot.Load().Zones.Each)
 		case s := <-b.newZones:
 			for zones = append(zones, s); len(b.newZones) > 0; {
 				zones = append(zones, <-b.newZones)
@@ -163,7 +163,7 @@ func (pr *Primary) CatchUp(ctx context.Context, reconnected due.Signal) {
 
 // CopyServed schedules a briefing if a secondary zone is new to this server.
 func (pr *Primary) CopyServed(z *zone.Zone) {
-	b, s := pr.briefer, pr.World.Load().Zones.Get(z.Apex())
+	b, s := pr.briefer, pr.Snapshot.Load().Zones.Get(z.Apex())
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if _, ok := b.known[z.Domain()]; !ok && s.Program() != nil {

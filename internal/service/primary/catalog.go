@@ -206,7 +206,7 @@ func (ct *Catalog) members(r *settings.Zones, names []string) (list []catalog.Me
 	for _, name := range names {
 		switch apex := zonefile.Apex(name); {
 		case r.Lists(apex):
-		case leads && ct.World.Load().Zones.Named(apex) == nil:
+		case leads && ct.Snapshot.Load().Zones.Named(apex) == nil:
 			ct.unserved = append(ct.unserved, name)
 		default:
 			list = append(list, catalog.Member{Name: apex})
@@ -220,7 +220,7 @@ func (ct *Catalog) inherited() (names []string) {
 	if !ct.Settings.Config().Fleet.Leads {
 		return nil
 	}
-	for s := range ct.World.Load().Zones.Each {
+	for s := range ct.Snapshot.Load().Zones.Each {
 		if ct.Settings.FromMembers(s.Domain()) {
 			names = append(names, wire.NameString(s.Apex()))
 		}

@@ -85,7 +85,7 @@ func (pr *Primary) judgeBriefedSerial(apex wire.Domain, from netip.AddrPort, ser
 
 // primaryZonesWith returns this server's primary zones that have a matching rule.
 func (pr *Primary) primaryZonesWith(is func(*steer.Rule) bool) (list []*zone.Zone) {
-	for s := range pr.World.Load().Zones.Each {
+	for s := range pr.Snapshot.Load().Zones.Each {
 		if s.Zone != nil && s.Steering != nil && !s.Steering.Copy && slices.ContainsFunc(s.Steering.Rules(), is) {
 			list = append(list, s.Zone)
 		}

@@ -79,7 +79,7 @@ func collect[T any](l *ledgers, list func(*divergence.Ledger) []T) map[wire.Doma
 // encodeLedgers returns the argument of newLedgers for the next start.
 func (pr *Primary) encodeLedgers() json.RawMessage {
 	all := map[string]divergence.Kept{}
-	for apex := range pr.World.Load().Apexes {
+	for apex := range pr.Snapshot.Load().Apexes {
 		var listed []netip.AddrPort
 		for _, p := range pr.outsidePeers(apex) {
 			if pr.atStart.Any.Notifies(p.Addr) {

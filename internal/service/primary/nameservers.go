@@ -46,18 +46,18 @@ func (pr *Primary) followedHosts(apex wire.Domain) []string {
 	}
 	hosts := secondaryHosts(z)
 	return slices.DeleteFunc(hosts[:min(len(hosts), maxNameServers)], func(host string) bool {
-		addrs, home := pr.World.Load().Addresses([]byte(host))
+		addrs, home := pr.Snapshot.Load().Addresses([]byte(host))
 		return len(addrs) > 0 && home.Domain() == apex
 	})
 }
 
 // localAddresses implements hostSources.local.
 func (pr *Primary) localAddresses(host string) (addrs []netip.Addr, outside string) {
-	w := pr.World.Load()
-	if addrs, _ = w.Addresses([]byte(host)); len(addrs) > 0 { // these include glue
+	snap := pr.Snapshot.Load()
+	if addrs, _ = snap.Addresses([]byte(host)); len(addrs) > 0 { // these include glue
 		return addrs, ""
 	}
-	families, outside, _ := w.HostAddresses([]byte(host))
+	families, outside, _ := snap.HostAddresses([]byte(host))
 	return slices.Concat(families[:]...), outside
 }
 

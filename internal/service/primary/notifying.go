@@ -27,7 +27,7 @@ func (pr *Primary) announce(z *zone.Zone) {
 // announceAll sends one notification for each chosen zone. At startup all zones are chosen, because
 // the previous process may have exited before secondaries got its last version.
 func (pr *Primary) announceAll(chosen func(*zone.Zone) bool) {
-	for s := range pr.World.Load().Zones.Each {
+	for s := range pr.Snapshot.Load().Zones.Each {
 		apex := s.Domain()
 		// Repeat if a new version appeared, so that the newest one is announced last.
 		for z, announced := pr.Publisher.Serving(apex), (*zone.Zone)(nil); z != announced; announced, z = z, pr.Publisher.Serving(apex) {
@@ -89,7 +89,7 @@ func (pr *Primary) reloadPeers() {
 
 // followAll looks up the name servers that the zones need under the current settings.
 func (pr *Primary) followAll() {
-	for s := range pr.World.Load().Zones.Each {
+	for s := range pr.Snapshot.Load().Zones.Each {
 		pr.hosts.Follow(s.Domain())
 	}
 }

@@ -151,7 +151,7 @@ func (pr *Primary) Start(ctx context.Context, work *sync.WaitGroup, reloading sy
 	pr.followAll()
 	work.Go(func() { pr.repeatLooks(ctx) })
 	work.Go(func() { pr.hosts.Run(ctx) })
-	for z := range pr.World.Load().Zones.Each {
+	for z := range pr.Snapshot.Load().Zones.Each {
 		if z.Zone != nil {
 			pr.watcher.Served(z.Domain(), z.Zone.Serial())
 		}
@@ -292,7 +292,7 @@ func (pr *Primary) applyUpdates(apex wire.Domain, edit func(*zone.Zone) []publis
 		return cmp.Or(pr.store.Err, persist.ErrNone) // an acknowledged update must never be lost
 	}
 	pr.lookBeforeUpdate(apex)
-	program := func() *steer.Program { return pr.World.Load().Zones.Named(apex).Program() }
+	program := func() *steer.Program { return pr.Snapshot.Load().Zones.Named(apex).Program() }
 	before := program()
 	err := pr.Publisher.Edit(apex, publish.KindUpdate, edit)
 	if after := program(); after != before && pr.affectsState(after.RevisionOf(before)) {

@@ -18,7 +18,7 @@ import (
 	"geodns/internal/service/persist"
 	"geodns/internal/service/settings"
 	"geodns/internal/steer/conditions"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 	"geodns/internal/transfer"
 	"geodns/internal/transfer/notify"
 	"geodns/tests/harness/suite"
@@ -72,8 +72,8 @@ func newPrimary(t *testing.T, cfg *config.Config, dir string) *Primary {
 	if err != nil {
 		t.Fatal(err)
 	}
-	parts := &service.Parts{Log: slog.New(slog.DiscardHandler), Settings: current, Dir: zonedir.New(dir), World: world.NewCurrent()}
-	parts.Publisher = publish.New(conditions.New(parts.World, conditions.Options{}), publish.Options{Rules: current})
+	parts := &service.Parts{Log: slog.New(slog.DiscardHandler), Settings: current, Dir: zonedir.New(dir), Snapshot: snapshot.NewCurrent()}
+	parts.Publisher = publish.New(conditions.New(parts.Snapshot, conditions.Options{}), publish.Options{Rules: current})
 	return New(parts, &persist.Store{Parts: parts}, nil)
 }
 

@@ -6,7 +6,7 @@ import (
 	"geodns/internal/change/publish"
 	"geodns/internal/dns/wire"
 	"geodns/internal/health"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 	"geodns/internal/transfer/failoverreport"
 )
 
@@ -14,7 +14,7 @@ import (
 // when the store was lost or replaced by a backup. Any other copy may have cancelled ones.
 
 func newBriefer(pr *Primary) *briefer {
-	b := &briefer{Parts: pr.Parts, pr: pr, known: map[wire.Domain]uint32{}, newZones: make(chan *world.Served, 1024)}
+	b := &briefer{Parts: pr.Parts, pr: pr, known: map[wire.Domain]uint32{}, newZones: make(chan *snapshot.Served, 1024)}
 	if pr.store.DB == nil {
 		return b
 	}
@@ -77,10 +77,10 @@ func (b *briefer) recoverDrains(list []failoverreport.Briefing) {
 	local, _ := b.Conditions.Drains()
 	var cancelled, missing health.Drains
 	var behind []*failoverreport.Briefing
-	theirs := map[*world.Served]health.Drains{}
+	theirs := map[*snapshot.Served]health.Drains{}
 	for apex, x := range best {
 		b.pr.judgeBriefedSerial(x.Apex, x.From, x.Serial)
-		s := b.World.Load().Zones.Named(x.Apex)
+		s := b.Snapshot.Load().Zones.Named(x.Apex)
 		name := x.Apex.String()
 		if s == nil || s.Zone == nil || s.Steering == nil {
 			continue
@@ -116,7 +116,7 @@ func (b *briefer) recoverDrains(list []failoverreport.Briefing) {
 // DrainsAhead returns the drains in force for a zone, if they were recovered from a copy that is newer than the served
 // version. That version's own drains may have been cancelled since.
 func (pr *Primary) DrainsAhead(apex wire.Domain) (list health.Drains, ahead bool) {
-	s := pr.World.Load().Zones.Named(apex)
+	s := pr.Snapshot.Load().Zones.Named(apex)
 	if s == nil || s.Zone == nil || s.Steering == nil {
 		return nil, false
 	}
@@ -132,7 +132,7 @@ func (pr *Primary) DrainsAhead(apex wire.Domain) (list health.Drains, ahead bool
 }
 
 // unpublished returns the drains of list that give a zone a record which others do not give it.
-func unpublished(s *world.Served, list, others health.Drains) health.Drains {
+func unpublished(s *snapshot.Served, list, others health.Drains) health.Drains {
 	has := publish.StateRecords(s.Zone, s.Steering.Program, others)
 	return slices.DeleteFunc(slices.Clone(list), func(d health.Drain) bool {
 		own := publish.StateRecords(s.Zone, s.Steering.Program, health.Drains{d})

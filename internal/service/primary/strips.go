@@ -91,7 +91,7 @@ func (pr *Primary) applyStripChanges(before string, r *settings.Zones) (now stri
 func (pr *Primary) renewZones() {
 	var list []wire.Domain
 	var others []string // zones whose serial we can't raise
-	for s := range pr.World.Load().Zones.Each {
+	for s := range pr.Snapshot.Load().Zones.Each {
 		rules := pr.Settings.Access(s.Domain())
 		catalogWithOwnPeers := rules.Catalog && rules.Own != 0
 		switch {

@@ -44,7 +44,7 @@ func (pr *Primary) unnotified(matches func(omission) bool) (list []omission) {
 		return nil
 	}
 	choose := pr.newSelector()
-	for s := range pr.World.Load().Zones.Each {
+	for s := range pr.Snapshot.Load().Zones.Each {
 		var omitted []omission
 		switch rules := r.Zone(s.Domain()); {
 		case s.Zone == nil || len(rules.Allow) == 0:

@@ -15,7 +15,7 @@ import (
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/service"
 	"geodns/internal/service/settings"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // memberWith returns ns1 of a fleet on private addresses, which serves one zone. primary names the fleet's primary.
@@ -47,9 +47,9 @@ func memberWith(t *testing.T, primary, transfer, records string) *Primary {
 	if err != nil || z == nil {
 		t.Fatalf("the test zone does not load: %v, %v", err, problems)
 	}
-	parts := &service.Parts{Log: slog.New(slog.DiscardHandler), Settings: current, World: world.NewCurrent()}
-	w := parts.World.Load()
-	w.Zones = w.Zones.With(world.Change{Put: []*world.Served{world.Serve(z)}})
+	parts := &service.Parts{Log: slog.New(slog.DiscardHandler), Settings: current, Snapshot: snapshot.NewCurrent()}
+	snap := parts.Snapshot.Load()
+	snap.Zones = snap.Zones.With(snapshot.Change{Put: []*snapshot.Served{snapshot.Serve(z)}})
 	return &Primary{Parts: parts}
 }
 

@@ -339,7 +339,7 @@ func TestJoiningMatchesFollowing(t *testing.T) {
 		settled := func() string {
 			f.pass(time.Minute)
 			zones := map[string]string{}
-			for s := range f.World.Load().Zones.Each {
+			for s := range f.Snapshot.Load().Zones.Each {
 				settings := f.Settings.ZoneSettings(s.Domain())
 				access := fmt.Sprint(settings.Access)
 				settings.Access = nil // its address differs

@@ -57,12 +57,12 @@ func (sec copies) Have(apex wire.Domain) *zone.Zone {
 func (sec copies) Expire(apex wire.Domain) { sec.Publisher.Vacate(apex) }
 
 func (sec copies) Monitored(apex wire.Domain) bool {
-	s := sec.World.Load().Zones.Named(apex)
+	s := sec.Snapshot.Load().Zones.Named(apex)
 	return s != nil && s.Steering != nil && s.Steering.HasDecisions()
 }
 
 func (sec copies) Unsettled(apex wire.Domain) bool {
-	s := sec.World.Load().Zones.Named(apex)
+	s := sec.Snapshot.Load().Zones.Named(apex)
 	return s != nil && s.Steering != nil && slices.ContainsFunc(s.Steering.States.Slice(), (*steer.RuleState).Unsettled)
 }
 

@@ -11,7 +11,7 @@ import (
 func (sec *Secondary) ApplyDrains(apex wire.Domain) {
 	sec.draining.Lock()
 	defer sec.draining.Unlock()
-	served, name := sec.World.Load().Zones.Named(apex), apex.String()
+	served, name := sec.Snapshot.Load().Zones.Named(apex), apex.String()
 	if served == nil || served.Zone == nil {
 		return
 	}

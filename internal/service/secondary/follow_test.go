@@ -28,7 +28,7 @@ import (
 	"geodns/internal/service/persist"
 	"geodns/internal/service/settings"
 	"geodns/internal/steer/conditions"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 	"geodns/internal/transfer/fetch"
 	"geodns/internal/transfer/refresh"
 	"geodns/tests/harness/suite"
@@ -128,7 +128,7 @@ func (f *follower) start(cfg *config.Config) {
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	parts := &service.Parts{Log: slog.New(slog.DiscardHandler), Settings: current, Reached: new(limit.Counts), World: world.NewCurrent(), Dir: zonedir.New(f.t.TempDir())}
+	parts := &service.Parts{Log: slog.New(slog.DiscardHandler), Settings: current, Reached: new(limit.Counts), Snapshot: snapshot.NewCurrent(), Dir: zonedir.New(f.t.TempDir())}
 	store := &persist.Store{Parts: parts}
 	if store.Open(); store.DB == nil {
 		f.t.Fatal("cannot open the store")
@@ -136,7 +136,7 @@ func (f *follower) start(cfg *config.Config) {
 	sec := New(parts, store)
 	sec.refresher = refresh.New(sec.refreshOptions(supplied{copies{sec}, f}))
 	f.Secondary = sec
-	sec.Conditions = conditions.New(sec.World, conditions.Options{})
+	sec.Conditions = conditions.New(sec.Snapshot, conditions.Options{})
 	sec.Publisher = publish.New(sec.Conditions, publish.Options{Store: store.DB, Rules: current, Served: func(z *zone.Zone) {
 		if store.Served(z.Domain()); current.Secondary(z.Domain()) {
 			sec.Served(z)
@@ -308,7 +308,7 @@ func (f *follower) judge(cfg *config.Config, name string) string {
 			from = append(from, p.name)
 		}
 	}
-	s := f.World.Load().Zones.Named(apex)
+	s := f.Snapshot.Load().Zones.Named(apex)
 	switch {
 	case s == nil && len(from) == 0, direct && len(from) == 0:
 		return "" // a configured zone missing from its primary keeps its old data or returns SERVFAIL

@@ -63,7 +63,7 @@ func (sec *Secondary) contested(m catalog.Member) bool {
 			return true
 		}
 	}
-	return sec.store.WasRemoved(m.Name) || sec.World.Load().Zones.Named(m.Name) != nil
+	return sec.store.WasRemoved(m.Name) || sec.Snapshot.Load().Zones.Named(m.Name) != nil
 }
 
 // claimMembers makes a catalog the owner of members, provided that it still lists them all unchanged.

@@ -148,7 +148,7 @@ func (sec *Secondary) unlisted(cfg *config.Config, list []config.Secondary, owne
 		return nil
 	}
 	listed := namesOf(list)
-	for s := range sec.World.Load().Zones.Each {
+	for s := range sec.Snapshot.Load().Zones.Each {
 		name := s.Domain()
 		if listed[name] || !sec.Settings.FromMembers(s.Domain()) {
 			continue

@@ -129,7 +129,7 @@ func (sec *Secondary) forceReplacements() (messages []string) {
 // delegatesHere reports whether a zone delegates a name to one of its own name servers.
 func (sec *Secondary) delegatesHere(apex wire.Domain, name []byte) bool {
 	var n wire.Name
-	s := sec.World.Load().Zones.Named(apex)
+	s := sec.Snapshot.Load().Zones.Named(apex)
 	if s == nil || s.Zone == nil || !n.Set(name) {
 		return false
 	}

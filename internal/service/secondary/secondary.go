@@ -134,7 +134,7 @@ func (sec *Secondary) Reconfigure(cfg *config.Config) error {
 
 // Served applies the drains, or the members, in a new version of a secondary zone.
 func (sec *Secondary) Served(z *zone.Zone) {
-	if sec.World.Load().Zones.Get(z.Apex()) == nil {
+	if sec.Snapshot.Load().Zones.Get(z.Apex()) == nil {
 		return
 	}
 	name := wire.NameString(z.Apex())
@@ -238,7 +238,7 @@ func (sec *Secondary) setSecondaries(list []config.Secondary) {
 			}
 			back = append(back, apex)
 		}
-		if sec.Publisher.Serving(apex) == nil && sec.World.Load().Zones.Named(apex) == nil {
+		if sec.Publisher.Serving(apex) == nil && sec.Snapshot.Load().Zones.Named(apex) == nil {
 			vacant = append(vacant, apex)
 		}
 		if !was[apex] && sec.Publisher.Serving(apex) != nil {

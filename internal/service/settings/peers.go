@@ -10,7 +10,7 @@ import (
 	"geodns/internal/config"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 	"geodns/internal/transfer"
 	"geodns/internal/transfer/notify"
 )
@@ -60,7 +60,7 @@ func (zs *Zones) markCatalogs(cfg *config.Config) {
 	}
 	for _, name := range slices.DeleteFunc(names, func(name string) bool { return name == "" }) {
 		z := new(*zs.Zone(zonefile.Apex(name)))
-		z.Access = new(*cmp.Or(z.Access, &world.Access{}))
+		z.Access = new(*cmp.Or(z.Access, &snapshot.Access{}))
 		z.Catalog, z.Access.Catalog = true, true
 		zs.zones[zonefile.Apex(name)] = z
 	}
@@ -88,7 +88,7 @@ func (zs *Zones) WithOwnPeers() iter.Seq2[string, *Zone] {
 }
 
 // Knows implements resolver.Permissions.
-func (c *Current) Knows(apex []byte, served *world.Access, from netip.Addr, key string) bool {
+func (c *Current) Knows(apex []byte, served *snapshot.Access, from netip.Addr, key string) bool {
 	return findZone(c.Zones(), apex).Knows(served, from, key)
 }
 

@@ -11,7 +11,7 @@ import (
 	"geodns/internal/config"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 	"geodns/internal/transfer"
 	"geodns/internal/transfer/notify"
 )
@@ -141,7 +141,7 @@ func (zs *Zones) addEntry(z *config.Zone, common *Zone) (err error) {
 	t.addPeers(z.Transfer)
 	t.Own = len(z.Transfer.Allow)
 	if z.Private {
-		t.Access = &world.Access{Private: true, Networks: z.QueryAllow}
+		t.Access = &snapshot.Access{Private: true, Networks: z.QueryAllow}
 	}
 	switch name, wildcard := z.Wildcard(); {
 	case !wildcard:

@@ -18,7 +18,7 @@ import (
 	"geodns/internal/service/files"
 	"geodns/internal/service/persist"
 	"geodns/internal/service/settings"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 	"geodns/internal/zonestore"
 )
 
@@ -26,7 +26,7 @@ import (
 type Commands struct {
 	Settings  *settings.Current
 	Dir       *zonedir.Dir
-	World     *world.Current
+	Snapshot  *snapshot.Current
 	Publisher *publish.Publisher
 	Store     *persist.Store
 	Files     *files.Loader
@@ -40,7 +40,7 @@ func (vs *Commands) Find(name string) (apex wire.Domain, z *zone.Zone, err error
 		return "", nil, fmt.Errorf("%q is not a valid zone name: %w", name, err)
 	}
 	apex = wire.Domain(parsed)
-	if vs.World.Load().Zones.Named(apex) == nil {
+	if vs.Snapshot.Load().Zones.Named(apex) == nil {
 		if !vs.Store.WasRemoved(apex) {
 			return "", nil, &control.NotServedError{Zone: apex.String()}
 		}

@@ -72,7 +72,7 @@ func (vs *Commands) Rollback(name string, o control.RollbackRequest, by string) 
 }
 
 func (vs *Commands) servedProgram(apex wire.Domain) *steer.Program {
-	return vs.World.Load().Zones.Named(apex).Program()
+	return vs.Snapshot.Load().Zones.Named(apex).Program()
 }
 
 // mayRollBack returns an error if a zone can't be rolled back. It also sets res.File and

@@ -106,9 +106,9 @@ type Admin struct {
 func Start(ctx context.Context, work *sync.WaitGroup, o Services) *Admin {
 	ad := &Admin{Services: o}
 	ad.versions = &versions.Commands{
-		Settings: o.Settings, Dir: o.Dir, World: o.World, Publisher: o.Publisher, Store: o.Store, Files: o.Files, Judge: o.Judge,
+		Settings: o.Settings, Dir: o.Dir, Snapshot: o.Snapshot, Publisher: o.Publisher, Store: o.Store, Files: o.Files, Judge: o.Judge,
 	}
-	ad.Drills = drill.Local(o.Loss, o.World, o.Settings.Guard, o.Publisher.Programs.Rankings(), o.Log, func() float64 {
+	ad.Drills = drill.Local(o.Loss, o.Snapshot, o.Settings.Guard, o.Publisher.Programs.Rankings(), o.Log, func() float64 {
 		perSecond, _ := ad.meter.Rate()
 		return perSecond
 	})
@@ -124,7 +124,7 @@ func Start(ctx context.Context, work *sync.WaitGroup, o Services) *Admin {
 	work.Go(func() { ad.traffic.measureTraffic(ctx) })
 	if o.Fleet != nil {
 		reporter := &fleetReporter{
-			Settings: o.Settings, World: o.World, Conditions: o.Conditions, Geography: o.Geography, Monitor: o.Monitor,
+			Settings: o.Settings, Snapshot: o.Snapshot, Conditions: o.Conditions, Geography: o.Geography, Monitor: o.Monitor,
 			Fleet: o.Fleet,
 			meter: &ad.meter, routing: ad.Routing, peers: ad.peers, surveyor: ad.Surveyor,
 		}

@@ -15,13 +15,13 @@ import (
 	"geodns/internal/service/primary"
 	"geodns/internal/service/settings"
 	"geodns/internal/status/cacheexpiry"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // AnswerRecorder owns the ledger of what resolvers may have cached, and its file.
 type AnswerRecorder struct {
 	Settings *settings.Current
-	World    *world.Current
+	Snapshot *snapshot.Current
 	Store    *persist.Store
 	Primary  *primary.Primary
 
@@ -42,7 +42,7 @@ func (ar *AnswerRecorder) startLedger(ctx context.Context, wg *sync.WaitGroup) {
 	data, _ := os.ReadFile(path) // the ledger can do without
 	ledger := cacheexpiry.New(data, ar.reachedSecondaries)
 	ar.ledger = ledger
-	ar.World.Observe(ledger.Serve)
+	ar.Snapshot.Observe(ledger.Serve)
 	wg.Go(func() { ledger.Run(ctx, path, store) })
 }
 
@@ -59,7 +59,7 @@ func (ar *AnswerRecorder) FlushLedger() { ar.ledger.Flush(ar.ledgerFile(), ar.Se
 // carry the drains.
 func (ar *AnswerRecorder) reachedSecondaries(zone string, t time.Time) (at time.Time, late netip.AddrPort) {
 	apexes := []wire.Domain{zonefile.Apex(zone)}
-	if z := ar.World.Load().Zones.Named(apexes[0]); z != nil && z.Steering != nil {
+	if z := ar.Snapshot.Load().Zones.Named(apexes[0]); z != nil && z.Steering != nil {
 		apexes = append(apexes, z.Steering.With()...)
 	}
 	for _, apex := range apexes {

@@ -9,35 +9,35 @@ import (
 // connectReaders creates the parts that each describe one side of the server.
 func (ad *Admin) connectReaders(o *Services) {
 	ad.Readiness = &Readiness{
-		Stopping: &o.Stopping, Paused: &o.Paused, Process: o.Process, Settings: o.Settings, World: o.World,
+		Stopping: &o.Stopping, Paused: &o.Paused, Process: o.Process, Settings: o.Settings, Snapshot: o.Snapshot,
 		Publisher: o.Publisher, Server: o.Server, Certificates: o.Certificates, Geography: o.Geography, Monitor: o.Monitor,
 		Store: o.Store, Primary: o.Primary, Secondary: o.Secondary, Files: o.Files,
 	}
 	ad.Routing = &Routing{
-		Started: o.Started, Settings: o.Settings, World: o.World, Monitor: o.Monitor, Fleet: o.Fleet,
+		Started: o.Started, Settings: o.Settings, Snapshot: o.Snapshot, Monitor: o.Monitor, Fleet: o.Fleet,
 		readiness: ad.Readiness,
 	}
 	ad.traffic = &trafficSampler{
 		Log: o.Log, Settings: o.Settings, Server: o.Server, Geography: o.Geography,
 		meter: &ad.meter,
 	}
-	ad.Answers = &AnswerRecorder{Settings: o.Settings, World: o.World, Store: o.Store, Primary: o.Primary}
+	ad.Answers = &AnswerRecorder{Settings: o.Settings, Snapshot: o.Snapshot, Store: o.Store, Primary: o.Primary}
 	ad.Zones = &ZoneReader{
-		Settings: o.Settings, World: o.World, Publisher: o.Publisher, Primary: o.Primary, Secondary: o.Secondary, Files: o.Files,
+		Settings: o.Settings, Snapshot: o.Snapshot, Publisher: o.Publisher, Primary: o.Primary, Secondary: o.Secondary, Files: o.Files,
 	}
 	ad.nodes = &nodeReader{
-		Settings: o.Settings, World: o.World, Conditions: o.Conditions, Monitor: o.Monitor, Fleet: o.Fleet,
+		Settings: o.Settings, Snapshot: o.Snapshot, Conditions: o.Conditions, Monitor: o.Monitor, Fleet: o.Fleet,
 		readiness: ad.Readiness,
 	}
 	ad.peers = &peerReader{Settings: o.Settings, Fleet: o.Fleet, Primary: o.Primary, Member: o.Member}
-	ad.FleetReader = &FleetReader{Settings: o.Settings, World: o.World, Monitor: o.Monitor, Fleet: o.Fleet}
+	ad.FleetReader = &FleetReader{Settings: o.Settings, Snapshot: o.Snapshot, Monitor: o.Monitor, Fleet: o.Fleet}
 	ad.Surveyor = &Surveyor{
-		Settings: o.Settings, World: o.World, Conditions: o.Conditions, Monitor: o.Monitor, Fleet: o.Fleet, Store: o.Store,
+		Settings: o.Settings, Snapshot: o.Snapshot, Conditions: o.Conditions, Monitor: o.Monitor, Fleet: o.Fleet, Store: o.Store,
 		Primary: o.Primary, Secondary: o.Secondary, Files: o.Files, Journal: o.Journal, Drills: ad.Drills,
 		meter: &ad.meter, zones: ad.Zones, peers: ad.peers,
 	}
 	ad.Explainer = &Explainer{
-		World: o.World, Publisher: o.Publisher, Aliases: o.Aliases, Monitor: o.Monitor, Fleet: o.Fleet,
+		Snapshot: o.Snapshot, Publisher: o.Publisher, Aliases: o.Aliases, Monitor: o.Monitor, Fleet: o.Fleet,
 		zones: ad.Zones, fleetReader: ad.FleetReader,
 	}
 }
@@ -45,20 +45,20 @@ func (ad *Admin) connectReaders(o *Services) {
 // connectStatus creates the parts that lead from a problem to an incident and its notification.
 func (ad *Admin) connectStatus(o *Services) {
 	ad.Problems = &ProblemCollector{
-		ConfigFile: o.ConfigFile, Settings: o.Settings, Dir: o.Dir, World: o.World, Aliases: o.Aliases, API: o.API,
+		ConfigFile: o.ConfigFile, Settings: o.Settings, Dir: o.Dir, Snapshot: o.Snapshot, Aliases: o.Aliases, API: o.API,
 		Monitor: o.Monitor, Fleet: o.Fleet, StatusFiles: o.StatusFiles, Judge: o.Judge, Keys: o.Keys, Member: o.Member,
 		Delegations: o.Delegations, Versions: ad.versions, Store: o.Store,
 		readiness: ad.Readiness, routing: ad.Routing, traffic: ad.traffic,
 	}
 	status := &statusReader{
 		Version: o.Version, ConfigFile: o.ConfigFile, Started: o.Started, Stopping: &o.Stopping, Process: o.Process,
-		Settings: o.Settings, World: o.World, Aliases: o.Aliases, Server: o.Server, Fleet: o.Fleet, Store: o.Store,
+		Settings: o.Settings, Snapshot: o.Snapshot, Aliases: o.Aliases, Server: o.Server, Fleet: o.Fleet, Store: o.Store,
 		Secondary: o.Secondary, Files: o.Files, Member: o.Member, Drills: ad.Drills,
 		meter: &ad.meter, zones: ad.Zones, nodes: ad.nodes, peers: ad.peers, fleetReader: ad.FleetReader, surveyor: ad.Surveyor,
 		problems: ad.Problems,
 	}
 	ad.Incidents = &IncidentFinder{
-		Started: o.Started, World: o.World,
+		Started: o.Started, Snapshot: o.Snapshot,
 		nodes: ad.nodes, peers: ad.peers, surveyor: ad.Surveyor, status: status,
 		prompt:   promptStatus{readAll: func() control.Status { return status.readStatus(false) }, refresh: status.refreshHealth},
 		critical: criticalExchange{fleet: o.Fleet, release: o.Version, found: due.NewSignal()},
@@ -92,7 +92,7 @@ func (ad *Admin) connectCommands(o *Services) {
 		Explainer: ad.Explainer, Routing: ad.Routing, versionCommands: versionCommands{ad.versions},
 	}
 	b.steeringCommands = &steeringCommands{
-		Log: o.Log, Settings: o.Settings, World: o.World, Conditions: o.Conditions, Publisher: o.Publisher, Fleet: o.Fleet,
+		Log: o.Log, Settings: o.Settings, Snapshot: o.Snapshot, Conditions: o.Conditions, Publisher: o.Publisher, Fleet: o.Fleet,
 		Store: o.Store, Secondary: o.Secondary, Keys: o.Keys, Member: o.Member,
 		nodes: ad.nodes,
 	}
@@ -102,7 +102,7 @@ func (ad *Admin) connectCommands(o *Services) {
 		zones: ad.Zones,
 	}
 	b.roleCommands = &roleCommands{Settings: o.Settings, Conditions: o.Conditions, Files: o.Files, Member: o.Member}
-	b.drillCommands = &drillCommands{World: o.World, Drills: ad.Drills}
+	b.drillCommands = &drillCommands{Snapshot: o.Snapshot, Drills: ad.Drills}
 	ad.Commands = b
 	ad.Local = &localCommands{
 		Settings: o.Settings, Conditions: o.Conditions, Publisher: o.Publisher, Store: o.Store, Notifications: ad.Notifications,

@@ -25,15 +25,15 @@ import (
 	"geodns/internal/steer"
 	"geodns/internal/steer/advice"
 	"geodns/internal/steer/conditions"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // steeringCommands carries out drains and failbacks, and warns if they may not reach every server.
 type steeringCommands struct {
 	Log        *slog.Logger
 	Settings   *settings.Current
-	World      *world.Current
-	Conditions *conditions.WorldKeeper
+	Snapshot   *snapshot.Current
+	Conditions *conditions.SnapshotKeeper
 	Publisher  *publish.Publisher
 	Fleet      *fleet.Fleet // nil without a fleet
 	Store      *persist.Store
@@ -55,7 +55,7 @@ func (sc *steeringCommands) Drain(o control.DrainRequest) (control.DrainResult, 
 	if o.Seconds < 0 || o.Seconds > most.Seconds() {
 		return control.DrainResult{}, errors.New("the maximum drain duration is ten years; to drain indefinitely, use --for forever")
 	}
-	name, err := sc.World.Load().SiteLabel(o.Zone, o.Name)
+	name, err := sc.Snapshot.Load().SiteLabel(o.Zone, o.Name)
 	if err != nil {
 		return control.DrainResult{}, err
 	}
@@ -79,10 +79,10 @@ func (sc *steeringCommands) Drain(o control.DrainRequest) (control.DrainResult, 
 		}
 	}
 	if len(sites) > 0 && len(o.Owners) == 0 {
-		r.Undrained = drill.Undrained(sc.World.Load(), out.Places[0].Name, sites)
+		r.Undrained = drill.Undrained(sc.Snapshot.Load(), out.Places[0].Name, sites)
 	}
 	if len(out.Drains) > 0 && len(o.Owners) == 0 {
-		others := overview.OtherFamilyOf(sc.World.Load(), out.Drains[0], slices.Concat(sc.Conditions.Drains()))
+		others := overview.OtherFamilyOf(sc.Snapshot.Load(), out.Drains[0], slices.Concat(sc.Conditions.Drains()))
 		if note := others.Note(); note != "" {
 			r.Undrained = append(r.Undrained, note)
 		}
@@ -133,7 +133,7 @@ func (sc *steeringCommands) Undrain(o control.UndrainRequest) (control.DrainResu
 		return control.DrainResult{}, err
 	}
 	defer done()
-	name, err := sc.World.Load().SiteLabel(o.Zone, o.Name)
+	name, err := sc.Snapshot.Load().SiteLabel(o.Zone, o.Name)
 	if err != nil {
 		return control.DrainResult{}, err
 	}
@@ -205,5 +205,5 @@ func lostFirst(lost bool) int {
 
 // Label returns the label of a site that is given by its display name. Other names are returned unchanged.
 func (sc *steeringCommands) Label(zone, name string) (string, error) {
-	return sc.World.Load().SiteLabel(zone, name)
+	return sc.Snapshot.Load().SiteLabel(zone, name)
 }

@@ -10,7 +10,7 @@ import (
 	"geodns/internal/analyze/drill"
 	"geodns/internal/analyze/querylog"
 	"geodns/internal/control"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // drillState returns the state of the current drill, or nil.
@@ -28,8 +28,8 @@ func stateOf(s *drill.State) *control.DrillState {
 
 // drillCommands plans, runs and stops drills.
 type drillCommands struct {
-	World  *world.Current
-	Drills *drill.Runner
+	Snapshot *snapshot.Current
+	Drills   *drill.Runner
 }
 
 // DrillPlan predicts the effect of losing a site.
@@ -54,7 +54,7 @@ func (dc *drillCommands) DrillStop() (control.DrillState, error) {
 
 // Drill runs a drill and passes its events to emit.
 func (dc *drillCommands) Drill(ctx context.Context, o control.DrillRequest, emit func(any) error) error {
-	site, err := drill.SiteIn(dc.World.Load(), o.Site, o.Zone)
+	site, err := drill.SiteIn(dc.Snapshot.Load(), o.Site, o.Zone)
 	if err != nil {
 		return err
 	}

@@ -14,12 +14,12 @@ import (
 	"geodns/internal/resolver/explain"
 	"geodns/internal/service/aliases"
 	"geodns/internal/steer/monitor"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // Explainer explains answers, for geodns explain and the status page.
 type Explainer struct {
-	World     *world.Current
+	Snapshot  *snapshot.Current
 	Publisher *publish.Publisher
 	Aliases   *aliases.Follower
 	Monitor   *monitor.Monitor
@@ -40,11 +40,13 @@ func (ex *Explainer) Explain(q control.Question) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	w := ex.World.Load() // all parts of the summary come from the same zones
+	snap := ex.Snapshot.Load() // all parts of the summary come from the same zones
 	return answersummary.Source{
-		Explain: func(asked *explain.Query, draw uint64) (*explain.Report, error) { return ex.explainIn(w, asked, draw) },
-		Model:   forecast.New(w, ex.Publisher.Programs.Rankings().Table),
-		Cells:   &ex.cells,
+		Explain: func(asked *explain.Query, draw uint64) (*explain.Report, error) {
+			return ex.explainIn(snap, asked, draw)
+		},
+		Model: forecast.New(snap, ex.Publisher.Programs.Rankings().Table),
+		Cells: &ex.cells,
 	}.Summarise(request)
 }
 
@@ -54,11 +56,11 @@ func (ex *Explainer) Report(q control.Question) (*explain.Report, error) {
 	if err != nil {
 		return nil, err
 	}
-	return ex.explainIn(ex.World.Load(), &asked, draw)
+	return ex.explainIn(ex.Snapshot.Load(), &asked, draw)
 }
 
 // explainIn explains a query with what only a running server knows.
-func (ex *Explainer) explainIn(w *world.World, asked *explain.Query, draw uint64) (*explain.Report, error) {
+func (ex *Explainer) explainIn(snap *snapshot.Snapshot, asked *explain.Query, draw uint64) (*explain.Report, error) {
 	asked.Failure = func(slot uint32) string {
 		switch t := ex.Monitor.Target(slot); {
 		case t.FromPeers:
@@ -84,7 +86,7 @@ func (ex *Explainer) explainIn(w *world.World, asked *explain.Query, draw uint64
 		return t.Confirmed, t.Error, ok
 	}
 	asked.Unavailable = ex.whyUnavailable
-	r, err := explain.Explain(w, ex.Publisher.Programs.Rankings().Table, asked, draw)
+	r, err := explain.Explain(snap, ex.Publisher.Programs.Rankings().Table, asked, draw)
 	if err != nil {
 		return nil, err
 	}

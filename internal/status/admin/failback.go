@@ -26,7 +26,7 @@ func (sc *steeringCommands) Failback(o control.FailbackRequest) (control.Failbac
 	for _, apex := range sc.Conditions.CopiesWith(o.Zone, o.Name) {
 		sc.Secondary.Refresher().CheckPrimaries(apex)
 	}
-	to, err := sc.World.Load().SiteLabel("", o.To)
+	to, err := sc.Snapshot.Load().SiteLabel("", o.To)
 	if err != nil {
 		return r, err
 	}

@@ -13,13 +13,13 @@ import (
 	"geodns/internal/health"
 	"geodns/internal/service/settings"
 	"geodns/internal/steer/monitor"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // FleetReader describes the servers of the fleet and their votes.
 type FleetReader struct {
 	Settings *settings.Current
-	World    *world.Current
+	Snapshot *snapshot.Current
 	Monitor  *monitor.Monitor
 	Fleet    *fleet.Fleet // nil without a fleet
 }

@@ -11,14 +11,14 @@ import (
 	"geodns/internal/control"
 	"geodns/internal/status/incidentlog"
 	"geodns/internal/status/overview"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // IncidentFinder finds the incidents for the status, the page, the log and the notifications. It includes the critical
 // incidents of the other servers.
 type IncidentFinder struct {
-	Started time.Time
-	World   *world.Current
+	Started  time.Time
+	Snapshot *snapshot.Current
 
 	nodes    *nodeReader
 	peers    *peerReader
@@ -41,7 +41,7 @@ func (fi *IncidentFinder) Status(all bool) control.Status {
 	in.Visit = list.visit
 	s.Incidents = overview.Incidents(in)
 	list.addTo(&s.Nodes)
-	s.Nodes.Notes = fi.listNotes(in.World)
+	s.Nodes.Notes = fi.listNotes(in.Snapshot)
 	return s
 }
 
@@ -51,14 +51,14 @@ func (fi *IncidentFinder) Overview() control.Overview {
 	in := fi.surveyor.overviewInput(new(fi.status.readStatus(false)))
 	in.Reported = reported
 	o := overview.Build(in)
-	o.Notes = fi.listNotes(in.World)
+	o.Notes = fi.listNotes(in.Snapshot)
 	return o
 }
 
 // Inventory returns this server's own incidents, and the state of the sites and of up to limit zones.
 func (fi *IncidentFinder) Inventory(limit int) overview.Inventory {
 	sv := fi.surveyor
-	if recent, ok := sv.alarms.RecentInventory(fi.World.Load(), sv.meter, time.Now()); ok {
+	if recent, ok := sv.alarms.RecentInventory(fi.Snapshot.Load(), sv.meter, time.Now()); ok {
 		return recent
 	}
 	return sv.alarms.Inventory(sv.overviewInput(new(fi.status.readStatus(false))), limit)
@@ -69,7 +69,7 @@ func (fi *IncidentFinder) SwitchOff(zone, name string) (control.SwitchOff, error
 	if name == "" {
 		return control.SwitchOff{}, errors.New("the parameter \"name\" is missing; specify a site or node")
 	}
-	name, err := fi.World.Load().SiteLabel(zone, name)
+	name, err := fi.Snapshot.Load().SiteLabel(zone, name)
 	if err != nil {
 		return control.SwitchOff{}, err
 	}

@@ -17,7 +17,7 @@ import (
 // localCommands implements control.LocalCommands.
 type localCommands struct {
 	Settings      *settings.Current
-	Conditions    *conditions.WorldKeeper
+	Conditions    *conditions.SnapshotKeeper
 	Publisher     *publish.Publisher
 	Store         *persist.Store
 	Notifications *notification.Sender

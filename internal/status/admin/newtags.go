@@ -8,7 +8,7 @@ import (
 	"geodns/internal/cluster/fleet"
 	"geodns/internal/dns/wire"
 	"geodns/internal/steer"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // newTag is a steering tag that older releases ignore.
@@ -21,7 +21,7 @@ type newTag struct {
 }
 
 // unknownTags warns while a zone has a tag that a server of the fleet ignores.
-func unknownTags(servers []fleet.Server, w *world.World) []problem.Problem {
+func unknownTags(servers []fleet.Server, snap *snapshot.Snapshot) []problem.Problem {
 	byHand := newTag{
 		text: "failover=manual", release: "1.6", harm: "may move clients by itself",
 		isIgnored: func(s *fleet.Server) bool { return s.IgnoresByHand },
@@ -32,10 +32,10 @@ func unknownTags(servers []fleet.Server, w *world.World) []problem.Problem {
 		isIgnored: func(s *fleet.Server) bool { return s.IgnoresMail },
 		isUsed:    (*steer.Program).HasMailCheck,
 	}
-	return slices.Concat(byHand.findProblems(servers, w), mail.findProblems(servers, w))
+	return slices.Concat(byHand.findProblems(servers, snap), mail.findProblems(servers, snap))
 }
 
-func (tag *newTag) findProblems(servers []fleet.Server, w *world.World) []problem.Problem {
+func (tag *newTag) findProblems(servers []fleet.Server, snap *snapshot.Snapshot) []problem.Problem {
 	var old, zones []string
 	for i := range servers {
 		if tag.isIgnored(&servers[i]) {
@@ -45,7 +45,7 @@ func (tag *newTag) findProblems(servers []fleet.Server, w *world.World) []proble
 	if old == nil {
 		return nil
 	}
-	for s := range w.Zones.Each {
+	for s := range snap.Zones.Each {
 		if tag.isUsed(s.Program()) {
 			zones = append(zones, wire.NameString(s.Apex()))
 		}

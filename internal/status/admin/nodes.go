@@ -19,7 +19,7 @@ import (
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/monitor"
 	"geodns/internal/steer/report"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // listLimit returns the maximum length of the lists in the status.
@@ -33,8 +33,8 @@ func listLimit(all bool) int {
 // nodeReader describes the health, the drains and the load of sites and nodes.
 type nodeReader struct {
 	Settings   *settings.Current
-	World      *world.Current
-	Conditions *conditions.WorldKeeper
+	Snapshot   *snapshot.Current
+	Conditions *conditions.SnapshotKeeper
 	Monitor    *monitor.Monitor
 	Fleet      *fleet.Fleet // nil without a fleet
 
@@ -77,7 +77,7 @@ func (nr *nodeReader) addListings(n *control.Nodes, all bool) {
 // matchesAny reports whether a drain matches any site or node.
 func (nr *nodeReader) matchesAny(places []conditions.Place, drain *health.Drain) bool {
 	if drain.Owner != "" {
-		_, err := conditions.ForOwner(nr.World.Load(), *drain)
+		_, err := conditions.ForOwner(nr.Snapshot.Load(), *drain)
 		return err == nil
 	}
 	if a, err := netip.ParseAddr(drain.Name); err == nil {
@@ -193,7 +193,7 @@ func addPlaces(n *control.Nodes, places []conditions.Place, list health.Drains, 
 type nameList struct{ well, ill names }
 
 // visit implements overview.Input.Visit.
-func (l *nameList) visit(zone string, z *world.Served, r *steer.Rule, c *report.Census, state control.NameState) {
+func (l *nameList) visit(zone string, z *snapshot.Served, r *steer.Rule, c *report.Census, state control.NameState) {
 	to := &l.ill
 	if state == control.NameWhole {
 		to = &l.well

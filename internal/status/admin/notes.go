@@ -9,7 +9,7 @@ import (
 	"geodns/internal/base/lists"
 	"geodns/internal/dns/wire"
 	"geodns/internal/steer/monitor"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // The notes describe setups that may be intended. They are no problems, because a problem changes the
@@ -19,9 +19,9 @@ import (
 const maxInNote = 3
 
 // uncheckedNote returns one note for all policies that probe nothing and do not say so with check=none, or nil.
-func uncheckedNote(w *world.World) []string {
+func uncheckedNote(snap *snapshot.Snapshot) []string {
 	var failovers, others []string
-	for s := range w.Zones.Each {
+	for s := range snap.Zones.Each {
 		if s.Steering == nil {
 			continue
 		}
@@ -89,12 +89,12 @@ func oldMemberNote(servers []string) []string {
 const maxPlainTTL = 30
 
 // plainSecondaryNotes returns the notes about the steered names that plain secondaries serve.
-func (pr *peerReader) plainSecondaryNotes(w *world.World) (notes []string) {
-	if servers, names := pr.findOnPlainSecondaries(w, listSharedFailovers); names != "" {
+func (pr *peerReader) plainSecondaryNotes(snap *snapshot.Snapshot) (notes []string) {
+	if servers, names := pr.findOnPlainSecondaries(snap, listSharedFailovers); names != "" {
 		notes = append(notes, fmt.Sprintf("a secondary without steering (%s) ignores the active choice of %s, and can send clients to the standby whatever the TTL; "+
 			"move these names to a subzone that only geodns serves", servers, names))
 	}
-	if servers, names := pr.findOnPlainSecondaries(w, listLongLived); names != "" {
+	if servers, names := pr.findOnPlainSecondaries(snap, listLongLived); names != "" {
 		notes = append(notes, fmt.Sprintf("resolvers that ask a secondary without steering (%s) keep dead nodes for the whole TTL of %s; "+
 			"move these names to a subzone that only geodns serves, or give their records a TTL of %d in the zone file", servers, names, maxPlainTTL))
 	}
@@ -102,9 +102,9 @@ func (pr *peerReader) plainSecondaryNotes(w *world.World) (notes []string) {
 }
 
 // findOnPlainSecondaries lists what find returns for the zones that have plain secondaries, and those servers.
-func (pr *peerReader) findOnPlainSecondaries(w *world.World, find func(*world.Served) []string) (serverList, nameList string) {
+func (pr *peerReader) findOnPlainSecondaries(snap *snapshot.Snapshot, find func(*snapshot.Served) []string) (serverList, nameList string) {
 	var servers, names []string
-	for s := range w.Zones.Each {
+	for s := range snap.Zones.Each {
 		if s.Zone == nil || s.Steering == nil {
 			continue
 		}
@@ -127,7 +127,7 @@ func (pr *peerReader) findOnPlainSecondaries(w *world.World, find func(*world.Se
 }
 
 // listSharedFailovers returns a zone's names whose clients must all use one choice.
-func listSharedFailovers(s *world.Served) (list []string) {
+func listSharedFailovers(s *snapshot.Served) (list []string) {
 	for _, r := range s.Steering.Rules() {
 		if r.Shared() {
 			list = append(list, strings.TrimSuffix(wire.NameString(slices.Concat(r.Owner, s.Apex())), "."))
@@ -137,7 +137,7 @@ func listSharedFailovers(s *world.Served) (list []string) {
 }
 
 // listLongLived describes a zone's other steered records whose own TTL exceeds maxPlainTTL.
-func listLongLived(s *world.Served) (list []string) {
+func listLongLived(s *snapshot.Served) (list []string) {
 	for _, r := range s.Steering.Rules() {
 		owner := slices.Concat(r.Owner, s.Apex())
 		ttl := s.Zone.Set(owner, wire.TypeCNAME).TTL
@@ -152,11 +152,11 @@ func listLongLived(s *world.Served) (list []string) {
 }
 
 // listNotes returns control.Nodes.Notes.
-func (fi *IncidentFinder) listNotes(w *world.World) []string {
-	return append(fi.nodes.probeNotes(w), fi.peers.plainSecondaryNotes(w)...)
+func (fi *IncidentFinder) listNotes(snap *snapshot.Snapshot) []string {
+	return append(fi.nodes.probeNotes(snap), fi.peers.plainSecondaryNotes(snap)...)
 }
 
 // probeNotes returns the notes about probes and policies.
-func (nr *nodeReader) probeNotes(w *world.World) []string {
-	return slices.Concat(oldMemberNote(unableToSteer(oldMembers(nr.Fleet), w)), redirectNotes(nr.Monitor.Redirects()), uncheckedNote(w))
+func (nr *nodeReader) probeNotes(snap *snapshot.Snapshot) []string {
+	return slices.Concat(oldMemberNote(unableToSteer(oldMembers(nr.Fleet), snap)), redirectNotes(nr.Monitor.Redirects()), uncheckedNote(snap))
 }

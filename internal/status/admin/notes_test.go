@@ -8,7 +8,7 @@ import (
 	"geodns/internal/change/publish"
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/monitor"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // status=301 would stop the probe at the first redirect, which usually leads to HTTPS.
@@ -29,9 +29,9 @@ func TestOldMemberNote(t *testing.T) {
 		{"v=steer1", []string{"ns3"}, false},
 		{"v=steer2; check=none", nil, false},
 	} {
-		k := conditions.New(world.NewCurrent(), conditions.Options{})
+		k := conditions.New(snapshot.NewCurrent(), conditions.Options{})
 		serveText(t, publish.New(k, publish.Options{}), "a.example.", "www A 192.0.2.1\nwww._steer TXT \""+c.policy+"\"")
-		got := fmt.Sprint(oldMemberNote(unableToSteer(c.servers, k.World())))
+		got := fmt.Sprint(oldMemberNote(unableToSteer(c.servers, k.Snapshot())))
 		if noted := strings.Contains(got, "ns3") && strings.Contains(got, "dead nodes"); noted != c.noted {
 			t.Errorf("with %s and the old servers %v, got %s, want a note: %t", c.policy, c.servers, got, c.noted)
 		}

@@ -20,7 +20,7 @@ import (
 	"geodns/internal/status/overview"
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/monitor"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // versionsShown limits the versions per zone in the status page's list of recent changes.
@@ -29,8 +29,8 @@ const versionsShown = 3
 // Surveyor gathers the input of package overview, and keeps what it has found about unchanged zones.
 type Surveyor struct {
 	Settings   *settings.Current
-	World      *world.Current
-	Conditions *conditions.WorldKeeper
+	Snapshot   *snapshot.Current
+	Conditions *conditions.SnapshotKeeper
 	Monitor    *monitor.Monitor
 	Fleet      *fleet.Fleet // nil without a fleet
 	Store      *persist.Store
@@ -51,7 +51,7 @@ type Surveyor struct {
 func (sv *Surveyor) overviewInput(s *control.Status) *overview.Input {
 	in := &overview.Input{
 		Server: sv.Settings.Start.ServerName(), CLI: control.CLI{Program: os.Args[0]},
-		World: sv.World.Load(), Status: s, Peers: sv.peers.secondaries(false), Now: time.Now(),
+		Snapshot: sv.Snapshot.Load(), Status: s, Peers: sv.peers.secondaries(false), Now: time.Now(),
 		Target: func(slot uint32) control.Target { return TargetOf(new(sv.Monitor.Target(slot))) },
 		Zones:  sv.zones.zonesIn, Versions: sv.newestVersions, Journal: sv.Journal, Meter: sv.meter, Reports: drainReports(sv.Fleet),
 		Own: sv.Settings.OwnAddresses(), Secondaries: sv.peers.secondariesOf, Ask: sv.peers.askSecondary, LookedUp: sv.Primary.LookedUp,
@@ -65,7 +65,7 @@ func (sv *Surveyor) overviewInput(s *control.Status) *overview.Input {
 			return list
 		},
 	}
-	in.Empty = sv.EmptyNames(in.World)
+	in.Empty = sv.EmptyNames(in.Snapshot)
 	if sv.Settings.Start.Control != config.Default().Control {
 		in.CLI.Socket = sv.Settings.Start.Control
 	}
@@ -77,7 +77,7 @@ func (sv *Surveyor) newestVersions(name string) []control.Version {
 	if sv.Store.DB == nil || name == "" {
 		return nil
 	}
-	served := sv.World.Load().Zones.Named(zonefile.Apex(name))
+	served := sv.Snapshot.Load().Zones.Named(zonefile.Apex(name))
 	if served == nil || served.Zone == nil {
 		return nil
 	}
@@ -92,14 +92,14 @@ func (sv *Surveyor) briefInput() *overview.Input {
 
 // Unsteered lists the served zones whose steering does not work as written.
 func (sv *Surveyor) Unsteered() []control.Unsteered {
-	w, transferred := sv.World.Load(), sv.Settings.Zones().Secondary
-	return sv.alarms.Unsteered(w, slices.DeleteFunc(sv.Files.Ineffective(), func(u control.Unsteered) bool {
+	snap, transferred := sv.Snapshot.Load(), sv.Settings.Zones().Secondary
+	return sv.alarms.Unsteered(snap, slices.DeleteFunc(sv.Files.Ineffective(), func(u control.Unsteered) bool {
 		apex := zonefile.Apex(u.Zone)
-		return w.Zones.Named(apex) == nil || transferred(apex)
+		return snap.Zones.Named(apex) == nil || transferred(apex)
 	}), transferred)
 }
 
 // EmptyNames lists the steered names and aliases of w that have lost their last address.
-func (sv *Surveyor) EmptyNames(w *world.World) []overview.EmptyName {
-	return sv.alarms.EmptyNames(w, sv.meter.Ledger)
+func (sv *Surveyor) EmptyNames(snap *snapshot.Snapshot) []overview.EmptyName {
+	return sv.alarms.EmptyNames(snap, sv.meter.Ledger)
 }

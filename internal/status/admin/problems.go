@@ -25,7 +25,7 @@ import (
 	"geodns/internal/steer"
 	"geodns/internal/steer/advice"
 	"geodns/internal/steer/monitor"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // ProblemCollector collects the problems of all services for the status.
@@ -33,7 +33,7 @@ type ProblemCollector struct {
 	ConfigFile    string
 	Settings      *settings.Current
 	Dir           *zonedir.Dir
-	World         *world.Current
+	Snapshot      *snapshot.Current
 	Aliases       *aliases.Follower
 	API           *api.Server
 	Monitor       *monitor.Monitor
@@ -85,7 +85,7 @@ func (pc *ProblemCollector) addProblems(s *control.Status) {
 	s.DNSSEC, signing = pc.Keys.Summary()
 	s.Delegations = pc.Delegations.Summary()
 	s.Workflows = pc.Settings.Workflows()
-	w := pc.World.Load()
+	snap := pc.Snapshot.Load()
 	list := slices.Concat(
 		pc.MountProblems(),
 		pc.Judge.Problems(),
@@ -97,17 +97,17 @@ func (pc *ProblemCollector) addProblems(s *control.Status) {
 		pc.Aliases.Problems(),
 		pc.Fleet.Status().Problems,
 		pc.routing.routeProblems(),
-		pc.Monitor.TLSAProblems(w),
+		pc.Monitor.TLSAProblems(snap),
 		pc.Monitor.KeptFaults(),
 		pc.Monitor.CertificateProblems(time.Now()),
 		pc.traffic.clientProblems(),
-		unmatchedTags(w),
-		ignoredTags(w),
-		unknownTags(pc.Fleet.Status().Servers, w),
-		vacantPolicies(w),
-		unknownBackups(w),
+		unmatchedTags(snap),
+		ignoredTags(snap),
+		unknownTags(pc.Fleet.Status().Servers, snap),
+		vacantPolicies(snap),
+		unknownBackups(snap),
 		pc.StatusFiles.Problems(),
-		pc.Settings.Config().PublicChildren(w.Apexes),
+		pc.Settings.Config().PublicChildren(snap.Apexes),
 		pc.API.Problems(),
 		pc.Notifications.Problems(),
 		pc.Settings.Config().ExposedSecrets(),
@@ -134,9 +134,9 @@ func (pc *ProblemCollector) addProblems(s *control.Status) {
 }
 
 // unmatchedTags lists the steering tags in w that match no client.
-func unmatchedTags(w *world.World) (list []problem.Problem) {
+func unmatchedTags(snap *snapshot.Snapshot) (list []problem.Problem) {
 	texts := advice.Unmatched(func(yield func(*steer.Program) bool) {
-		for s := range w.Zones.Each {
+		for s := range snap.Zones.Each {
 			if s.Steering != nil && s.Steering.Program != nil && !yield(s.Steering.Program) {
 				return
 			}
@@ -150,10 +150,10 @@ func unmatchedTags(w *world.World) (list []problem.Problem) {
 
 // ignoredTags lists steering tags that have no effect: one policy's for each zone, and those
 // of sites and nodes.
-func ignoredTags(w *world.World) (list []problem.Problem) {
+func ignoredTags(snap *snapshot.Snapshot) (list []problem.Problem) {
 	var idle advice.IdleDeclarations
 	var found []*steer.Problem
-	for s := range w.Zones.Each {
+	for s := range snap.Zones.Each {
 		if s.Steering == nil {
 			continue
 		}
@@ -170,8 +170,8 @@ func ignoredTags(w *world.World) (list []problem.Problem) {
 }
 
 // vacantPolicies lists the policies whose records are gone, or not there yet.
-func vacantPolicies(w *world.World) (list []problem.Problem) {
-	for s := range w.Zones.Each {
+func vacantPolicies(snap *snapshot.Snapshot) (list []problem.Problem) {
+	for s := range snap.Zones.Each {
 		if s.Steering == nil {
 			continue
 		}
@@ -184,8 +184,8 @@ func vacantPolicies(w *world.World) (list []problem.Problem) {
 }
 
 // unknownBackups lists the MX policies that do not say what their backups do with mail.
-func unknownBackups(w *world.World) (list []problem.Problem) {
-	for s := range w.Zones.Each {
+func unknownBackups(snap *snapshot.Snapshot) (list []problem.Problem) {
+	for s := range snap.Zones.Each {
 		if s.Steering == nil {
 			continue
 		}

@@ -21,13 +21,13 @@ func (rc *roleCommands) Promote(o control.PromoteRequest) (control.Promotion, er
 
 // forecastMoves returns the failovers that stay where they are only because this server is not the primary.
 func (rc *roleCommands) forecastMoves() (moves []control.FailoverMove) {
-	w := rc.Conditions.World()
-	for z := range w.Zones.Each {
+	snap := rc.Conditions.Snapshot()
+	for z := range snap.Zones.Each {
 		if z.Zone == nil || z.Steering == nil || !rc.Settings.FromMembers(z.Domain()) {
 			continue
 		}
 		for _, r := range z.Steering.Rules() {
-			if to := findStepAsPrimary(z.Steering, r, w.Verdicts); to != "" {
+			if to := findStepAsPrimary(z.Steering, r, snap.Verdicts); to != "" {
 				name := wire.NameString(slices.Concat(r.Owner, z.Apex()))
 				moves = append(moves, control.FailoverMove{Name: name, From: z.Steering.ActiveStep(r).Step, To: to})
 			}

@@ -21,7 +21,7 @@ import (
 	"geodns/internal/service/secondary"
 	"geodns/internal/service/settings"
 	"geodns/internal/steer/monitor"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // Readiness decides whether the server is alive and ready, for /healthz and /readyz.
@@ -30,7 +30,7 @@ type Readiness struct {
 	Paused       *atomic.Bool
 	Process      Process
 	Settings     *settings.Current
-	World        *world.Current
+	Snapshot     *snapshot.Current
 	Publisher    *publish.Publisher
 	Server       *server.Server
 	Certificates *certs.Current
@@ -119,7 +119,7 @@ func (rd *Readiness) serverProblems() (list []problem.Problem) {
 // that depend on such a zone return SERVFAIL.
 func (rd *Readiness) missingWithZones() (list []problem.Problem) {
 	missing := map[wire.Domain]string{} // maps each missing zone to the first zone that needs it
-	for s := range rd.World.Load().Zones.Each {
+	for s := range rd.Snapshot.Load().Zones.Each {
 		if s.Steering == nil || s.Steering.Program == nil {
 			continue
 		}

@@ -15,7 +15,7 @@ import (
 // roleCommands finds the primary that should get a command, and promotes this server.
 type roleCommands struct {
 	Settings   *settings.Current
-	Conditions *conditions.WorldKeeper
+	Conditions *conditions.SnapshotKeeper
 	Files      *files.Loader
 	Member     *member.Member // nil without fleet.servers
 }

@@ -23,7 +23,7 @@ import (
 	"geodns/internal/status/overview"
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/monitor"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // This file holds what this server reports to its fleet, and reads the same from the others.
@@ -67,7 +67,7 @@ const (
 // serials sums up served zones. The digest does not depend on their order.
 type serials struct{ zones, digest uint64 }
 
-func (v *serials) add(z *world.Served) {
+func (v *serials) add(z *snapshot.Served) {
 	if z.Zone != nil {
 		h := fnv.New64a()
 		_, _ = h.Write(append(binary.BigEndian.AppendUint32(nil, z.Zone.Serial()), z.Apex()...))
@@ -78,8 +78,8 @@ func (v *serials) add(z *world.Served) {
 // fleetReporter shares this server's summary, serials, drains and outages with the fleet.
 type fleetReporter struct {
 	Settings   *settings.Current
-	World      *world.Current
-	Conditions *conditions.WorldKeeper
+	Snapshot   *snapshot.Current
+	Conditions *conditions.SnapshotKeeper
 	Geography  *geography.Data
 	Monitor    *monitor.Monitor
 	Fleet      *fleet.Fleet // nil without a fleet
@@ -93,10 +93,10 @@ type fleetReporter struct {
 	geographyID atomic.Pointer[string]
 
 	mu      sync.Mutex
-	serials world.Summaries[serials]
+	serials snapshot.Summaries[serials]
 }
 
-func (rp *fleetReporter) sumSerials(zones *world.Table) (sum serials) {
+func (rp *fleetReporter) sumSerials(zones *snapshot.Table) (sum serials) {
 	rp.mu.Lock()
 	defer rp.mu.Unlock()
 	for v := range rp.serials.Each(zones, (*serials).add) {
@@ -113,7 +113,7 @@ func (rp *fleetReporter) FleetSummary() fleet.Summary {
 		return fleet.Summary{}
 	}
 	perSecond, _ := rp.meter.Rate()
-	zones := rp.World.Load().Zones
+	zones := rp.Snapshot.Load().Zones
 	sum := rp.sumSerials(zones)
 	if name := rp.Settings.Config().Fleet.Catalog; name != "" {
 		if catalog := zones.Named(zonefile.Apex(name)); catalog != nil && catalog.Zone != nil {
@@ -179,7 +179,7 @@ func drainReports(f *fleet.Fleet) map[string]map[string]overview.DrainReport {
 }
 
 // serialsByZone returns the serials of the served zones, or nil if there are too many.
-func serialsByZone(zones *world.Table) map[string]*uint32 {
+func serialsByZone(zones *snapshot.Table) map[string]*uint32 {
 	if zones.Len() > maxSharedSerials {
 		return nil
 	}
@@ -194,7 +194,7 @@ func serialsByZone(zones *world.Table) map[string]*uint32 {
 
 // shareSerials sends each zone's serial and which members keep up, but only while another server's digest differs.
 func (rp *fleetReporter) shareSerials() {
-	zones := rp.World.Load().Zones
+	zones := rp.Snapshot.Load().Zones
 	digest := rp.sumSerials(zones).digest
 	if !slices.ContainsFunc(rp.Fleet.Status().Servers, func(s fleet.Server) bool { return s.Heard && !s.Self && s.Serials != digest }) {
 		return
@@ -213,7 +213,7 @@ func sendSerials(f *fleet.Fleet, digest uint64, byZone map[string]*uint32) {
 
 // addSerials lists the zones that differ, for each server of which all current serials have arrived.
 func (fr *FleetReader) addSerials(f *control.Fleet, servers []fleet.Server) {
-	here := serialsByZone(fr.World.Load().Zones)
+	here := serialsByZone(fr.Snapshot.Load().Zones)
 	heard := topicSerials.Heard(fr.Fleet)
 	for i, s := range servers {
 		if f.Servers[i].Serials != control.SerialsDiffer || here == nil {

@@ -15,7 +15,7 @@ import (
 	"geodns/internal/control"
 	"geodns/internal/service/settings"
 	"geodns/internal/steer/monitor"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // fillWait is how long a new server that has some zones waits for most of the others. They may be
@@ -38,7 +38,7 @@ var topicRoute = fleet.Topic[bool]{
 type Routing struct {
 	Started  time.Time
 	Settings *settings.Current
-	World    *world.Current
+	Snapshot *snapshot.Current
 	Monitor  *monitor.Monitor
 	Fleet    *fleet.Fleet // nil without a fleet
 
@@ -87,7 +87,7 @@ func (rt *Routing) stillEmpty() bool {
 		return false
 	}
 	served, awaited := 0, 0
-	for s := range rt.World.Load().Zones.Each {
+	for s := range rt.Snapshot.Load().Zones.Each {
 		switch {
 		case rt.Settings.Zones().Zone(s.Domain()).Catalog:
 		case s.Zone != nil:

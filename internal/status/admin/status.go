@@ -20,7 +20,7 @@ import (
 	"geodns/internal/service/settings"
 	"geodns/internal/status/overview"
 	"geodns/internal/steer/advice"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 const (
@@ -37,7 +37,7 @@ type statusReader struct {
 	Stopping   *atomic.Bool
 	Process    Process
 	Settings   *settings.Current
-	World      *world.Current
+	Snapshot   *snapshot.Current
 	Aliases    *aliases.Follower
 	Server     *server.Server
 	Fleet      *fleet.Fleet // nil without a fleet
@@ -63,7 +63,7 @@ func (sr *statusReader) readStatus(all bool) control.Status {
 	c := sr.Server.Counters()
 	reloads := sr.Files.History.Reloads()
 	now := time.Now()
-	w := sr.World.Load()
+	snap := sr.Snapshot.Load()
 	s := control.Status{
 		Version:   sr.Version,
 		PID:       os.Getpid(),
@@ -95,9 +95,9 @@ func (sr *statusReader) readStatus(all bool) control.Status {
 		Fleet:      sr.fleetReader.FleetStatus(listLimit(all)),
 	}
 	if hasSteeringSecondaries(sr.Settings) && mayBeOlder(&s, sr.peers.secondaries(false).Peers) {
-		s.SecondariesNeed = newerFeatures(w)
+		s.SecondariesNeed = newerFeatures(snap)
 	}
-	s.SecondariesNeed = append(s.SecondariesNeed, unreadableSteering(sr.Fleet, w)...)
+	s.SecondariesNeed = append(s.SecondariesNeed, unreadableSteering(sr.Fleet, snap)...)
 	s.Unsteered = sr.surveyor.Unsteered()
 	s.Unsteered, s.UnsteeredAll = s.Unsteered[:min(len(s.Unsteered), humanize.MaxListed)], len(s.Unsteered)
 	for i := range s.Broken {
@@ -120,8 +120,8 @@ func (sr *statusReader) refreshHealth(s *control.Status) {
 }
 
 // newerFeatures lists what the zones use and older releases lack.
-func newerFeatures(w *world.World) (list []string) {
-	for s := range w.Zones.Each {
+func newerFeatures(snap *snapshot.Snapshot) (list []string) {
+	for s := range snap.Zones.Each {
 		list = append(list, advice.NewerFeatures(s.Program())...)
 	}
 	slices.Sort(list)
@@ -130,8 +130,8 @@ func newerFeatures(w *world.World) (list []string) {
 
 // unreadableSteering is like newerFeatures for version 2. Every new zone has that version, so it is listed only
 // if the fleet shows a server that cannot read it.
-func unreadableSteering(f *fleet.Fleet, w *world.World) []string {
-	servers := unableToSteer(oldMembers(f), w)
+func unreadableSteering(f *fleet.Fleet, snap *snapshot.Snapshot) []string {
+	servers := unableToSteer(oldMembers(f), snap)
 	if servers == nil {
 		return nil
 	}
@@ -147,11 +147,11 @@ func oldMembers(f *fleet.Fleet) (servers []string) {
 }
 
 // unableToSteer returns oldMembers if a served zone has version 2, or else nil.
-func unableToSteer(oldMembers []string, w *world.World) []string {
+func unableToSteer(oldMembers []string, snap *snapshot.Snapshot) []string {
 	if len(oldMembers) == 0 {
 		return nil
 	}
-	for s := range w.Zones.Each {
+	for s := range snap.Zones.Each {
 		if advice.NeedsVersion2(s.Program()) {
 			return oldMembers
 		}

@@ -25,7 +25,7 @@ import (
 	"geodns/internal/steer"
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/report"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 	"geodns/tests/harness"
 )
 
@@ -50,9 +50,9 @@ func TestNames(t *testing.T) {
 
 // A truncated list of names must be the start of the full one, in whatever order they are visited.
 func TestTruncatedNames(t *testing.T) {
-	k := conditions.New(world.NewCurrent(), conditions.Options{})
+	k := conditions.New(snapshot.NewCurrent(), conditions.Options{})
 	serveText(t, publish.New(k, publish.Options{}), "a.example.", "$GENERATE 1-9 n$ A 192.0.2.1\n$GENERATE 1-9 n$._steer TXT v=steer1")
-	z := k.World().Zones.Named(zonefile.Apex("a.example."))
+	z := k.Snapshot().Zones.Named(zonefile.Apex("a.example."))
 	listed := func(limit int) (n control.Nodes) {
 		list := nameList{names{limit: limit}, names{limit: limit}}
 		for _, r := range slices.Backward(z.Steering.Rules()) {
@@ -69,7 +69,7 @@ func TestTruncatedNames(t *testing.T) {
 // The status lists the most urgent failovers, and allocates little for the other zones.
 func TestStatusOfManyZones(t *testing.T) {
 	const zones, budget = 1000, 22
-	k := conditions.New(world.NewCurrent(), conditions.Options{})
+	k := conditions.New(snapshot.NewCurrent(), conditions.Options{})
 	p := publish.New(k, publish.Options{})
 	for i := range zones {
 		serveText(t, p, fmt.Sprintf("z%d.example.", i), `db A 192.0.2.1
@@ -82,7 +82,7 @@ db._steer TXT "v=steer1; policy=failover; order=lon,nyc"`)
 	if got, all := k.UrgentSteps(3); all != zones || got[0].Zone != "z499.example." || !slices.Equal(got, full[:3]) {
 		t.Errorf("UrgentSteps(3) = %v of %d, want the first 3 of %d, beginning with z499.example.", got, all, zones)
 	}
-	in := overview.Input{World: k.World(), Status: &control.Status{}, Meter: &overview.Meter{}}
+	in := overview.Input{Snapshot: k.Snapshot(), Status: &control.Status{}, Meter: &overview.Meter{}}
 	if n := testing.AllocsPerRun(5, func() { k.UrgentSteps(3); overview.Incidents(&in) }) / zones; n > budget {
 		t.Errorf("%v allocations per zone, want at most %d", n, budget)
 	}
@@ -120,9 +120,9 @@ func TestPeersAreTruncated(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	parts := &service.Parts{Settings: current, World: world.NewCurrent()}
+	parts := &service.Parts{Settings: current, Snapshot: snapshot.NewCurrent()}
 	pr := &peerReader{Settings: current, Primary: primary.New(parts, &persist.Store{Parts: parts}, nil)}
-	parts.Publisher = publish.New(conditions.New(parts.World, conditions.Options{}), publish.Options{Served: pr.Primary.Served})
+	parts.Publisher = publish.New(conditions.New(parts.Snapshot, conditions.Options{}), publish.Options{Served: pr.Primary.Served})
 	for i := range 30 {
 		serveText(t, parts.Publisher, fmt.Sprintf("z%d.", i), "")
 	}

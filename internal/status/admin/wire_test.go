@@ -9,7 +9,7 @@ import (
 	"geodns/internal/cluster/fleet/fleettest"
 	"geodns/internal/control"
 	"geodns/internal/status/overview"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // Servers of different releases exchange these bytes, so they must not change.
@@ -40,7 +40,7 @@ func TestSerialsOnTheWire(t *testing.T) {
 	p.ExpectBytes("serials", send, map[string]string{"a.": "\x01\x02\x03\x04\x05\x06\x07\x08" + "\x00\x00\x00\x09"})
 	read := func() []control.FleetSerial {
 		f := &control.Fleet{Servers: []control.FleetServer{{Serials: control.SerialsDiffer}}}
-		receiver := &FleetReader{Fleet: p.Receiver, World: world.NewCurrent()}
+		receiver := &FleetReader{Fleet: p.Receiver, Snapshot: snapshot.NewCurrent()}
 		receiver.addSerials(f, []fleet.Server{{Name: "ns1", Summary: fleet.Summary{Zones: 1, Serials: 0x0102030405060708}}})
 		return f.Servers[0].OtherSerials
 	}

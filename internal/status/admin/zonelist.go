@@ -14,20 +14,20 @@ import (
 	"geodns/internal/service/primary"
 	"geodns/internal/service/secondary"
 	"geodns/internal/service/settings"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // ZoneReader describes the zones, wherever they come from.
 type ZoneReader struct {
 	Settings  *settings.Current
-	World     *world.Current
+	Snapshot  *snapshot.Current
 	Publisher *publish.Publisher
 	Primary   *primary.Primary
 	Secondary *secondary.Secondary
 	Files     *files.Loader
 
 	mu      sync.Mutex
-	records world.Summaries[int]
+	records snapshot.Summaries[int]
 }
 
 // Zones returns the named zones, or all zones if names is empty. Zones with files come first.
@@ -92,7 +92,7 @@ func (zr *ZoneReader) generatedZones(known []control.Zone, want func(apex wire.D
 		names[known[i].Name] = true
 	}
 	out := []control.Zone{}
-	for s := range zr.World.Load().Zones.Each {
+	for s := range zr.Snapshot.Load().Zones.Each {
 		apex, name := s.Domain(), wire.NameString(s.Apex())
 		if names[name] || !want(apex) {
 			continue
@@ -110,12 +110,12 @@ func (zr *ZoneReader) generatedZones(known []control.Zone, want func(apex wire.D
 func (zr *ZoneReader) Records() (sum int) {
 	zr.mu.Lock()
 	defer zr.mu.Unlock()
-	add := func(n *int, s *world.Served) {
+	add := func(n *int, s *snapshot.Served) {
 		if s != nil && s.Zone != nil {
 			*n += s.Zone.Records()
 		}
 	}
-	zones, catalog := zr.World.Load().Zones, 0
+	zones, catalog := zr.Snapshot.Load().Zones, 0
 	for n := range zr.records.Each(zones, add) {
 		sum += *n
 	}

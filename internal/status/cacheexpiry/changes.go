@@ -6,7 +6,7 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/steer"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // name is an owner, relative to its zone's apex. Both are in wire form.
@@ -15,7 +15,7 @@ type name struct {
 	rel  string
 }
 
-// changes finds the names whose offers may differ between one World and the next.
+// changes finds the names whose offers may differ between one Snapshot and the next.
 type changes struct {
 	// zoneOf holds the apex of each served rule that has targets.
 	zoneOf map[*steer.Rule]wire.Domain
@@ -25,10 +25,10 @@ type changes struct {
 
 // between returns the names to examine, and follows the rules of is. plain is false to skip the new zones
 // that have no steering.
-func (c *changes) between(was, is *world.World, plain bool) map[name]bool {
+func (c *changes) between(was, is *snapshot.Snapshot, plain bool) map[name]bool {
 	names := map[name]bool{}
 	c.eachJudged(was, is, func(r *steer.Rule) { names[name{c.zoneOf[r], string(r.Owner)}] = true })
-	is.Zones.EachChanged(was.Zones, func(old, z *world.Served) {
+	is.Zones.EachChanged(was.Zones, func(old, z *snapshot.Served) {
 		apex := z.Domain()
 		note := func(rel []byte) { names[name{apex, string(rel)}] = true }
 		if old.Zone != nil || z.Steering != nil || plain {
@@ -43,7 +43,7 @@ func (c *changes) between(was, is *world.World, plain bool) map[name]bool {
 }
 
 // eachJudged calls f for the rules with a target whose verdict or share has changed.
-func (c *changes) eachJudged(was, is *world.World, f func(*steer.Rule)) {
+func (c *changes) eachJudged(was, is *snapshot.Snapshot, f func(*steer.Rule)) {
 	changed := func(slot uint32) {
 		if int(slot) < len(c.users) {
 			c.users[slot] = slices.DeleteFunc(c.users[slot], c.stale)
@@ -96,8 +96,8 @@ func (c *changes) use(slot uint32, r *steer.Rule) {
 }
 
 // eachShadowed calls f for the names that a new zone hides in the zone above it.
-func eachShadowed(was, is *world.World, f func(name)) {
-	is.Zones.EachChanged(was.Zones, func(_, z *world.Served) {
+func eachShadowed(was, is *snapshot.Snapshot, f func(name)) {
+	is.Zones.EachChanged(was.Zones, func(_, z *snapshot.Served) {
 		var apex wire.Name
 		if was.Zones.Get(z.Apex()) != nil || !apex.Set(z.Apex()) {
 			return

@@ -35,7 +35,7 @@ type saved struct {
 // nothing has been steered.
 func (l *Ledger) Save() []byte {
 	l.mu.Lock()
-	w := l.world
+	snap := l.snapshot
 	s := saved{Since: l.since}
 	wanted := l.unsaved
 	l.unsaved = false
@@ -53,7 +53,7 @@ func (l *Ledger) Save() []byte {
 	if !wanted {
 		return nil
 	}
-	all := l.scanOf(w)
+	all := l.scanOf(snap)
 	for key, t := range all.offers {
 		if !key.Plain || all.steered[key.Addr] > 0 {
 			s.Offers = append(s.Offers, t.offer(key))

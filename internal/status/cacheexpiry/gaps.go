@@ -8,7 +8,7 @@ import (
 	"geodns/internal/base/lists"
 	"geodns/internal/dns/wire"
 	"geodns/internal/steer"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // The withdrawn offers also tell a steered name that has lost its records from one that awaits its first.
@@ -41,7 +41,7 @@ func currentKey(k Key, offers map[Key]terms) Key {
 }
 
 // GapsOf returns the distinct gaps of a zone.
-func GapsOf(s *world.Served) map[Gap]bool {
+func GapsOf(s *snapshot.Served) map[Gap]bool {
 	if s.Program() == nil || s.Program().Gaps() == nil {
 		return nil
 	}
@@ -81,16 +81,16 @@ func (l *Ledger) Losses(gaps map[Gap]bool) map[Gap]Loss {
 
 // currentGaps returns the gaps of all zones. The caller holds l.mu.
 func (l *Ledger) currentGaps() map[Gap]bool {
-	if l.world == nil {
+	if l.snapshot == nil {
 		return nil
 	}
 	all := map[Gap]bool{}
-	add := func(list *[]Gap, s *world.Served) {
+	add := func(list *[]Gap, s *snapshot.Served) {
 		for g := range GapsOf(s) {
 			*list = append(*list, g)
 		}
 	}
-	for list := range l.gaps.Each(l.world.Zones, add) {
+	for list := range l.gaps.Each(l.snapshot.Zones, add) {
 		for _, g := range *list {
 			all[g] = true
 		}

@@ -16,7 +16,7 @@ func TestLossLastsAsLongAsItsGap(t *testing.T) {
 	s := newStage(t)
 	s.serve("a.example.", policies+mail+"mail A 10.0.1.3\nwww A 10.0.1.1\n")
 	s.serve("a.example.", policies+mail)
-	gaps := GapsOf(s.keeper.World().Zones.Get([]byte("\x01a\x07example\x00")))
+	gaps := GapsOf(s.keeper.Snapshot().Zones.Get([]byte("\x01a\x07example\x00")))
 	lostAfterAWeek := func() map[Gap]Loss {
 		s.ledger.Update()
 		s.ledger.follow(time.Now().Add(7 * 24 * time.Hour))
@@ -47,7 +47,7 @@ func TestLastResortIsNoLoss(t *testing.T) {
 	const ofRelease120 = `{"Since":"2026-01-01T00:00:00Z",` +
 		`"Offers":[{"Addr":"10.0.3.1","Zone":"a.example.","Name":"new.a.example.","Type":1,"TTL":5}]}`
 	upgraded := New([]byte(ofRelease120), inSync)
-	upgraded.Serve(s.keeper.World())
+	upgraded.Serve(s.keeper.Snapshot())
 	if got := upgraded.Losses(gaps); len(got) > 0 {
 		t.Errorf("after an upgrade: got the losses %v, want none", got)
 	}

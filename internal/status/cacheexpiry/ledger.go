@@ -1,10 +1,10 @@
 // Package cacheexpiry owns the record of what resolvers may have cached: where the answers point, what
 // has left them, and when the last answer with it expires, here and on the secondaries.
 //
-// Invariant: it only watches the Worlds that are served, and never affects an answer. An expiry may be
+// Invariant: it only watches the Snapshots that are served, and never affects an answer. An expiry may be
 // too late, but not too early.
 //
-// Only what has left the answers is kept. For each World, the names that have changed are examined in it
+// Only what has left the answers is kept. For each Snapshot, the names that have changed are examined in it
 // and in the one before. The current offers come from a scan of all zones, on demand.
 package cacheexpiry
 
@@ -20,11 +20,11 @@ import (
 	"geodns/internal/base/due"
 	"geodns/internal/dns/wire"
 	"geodns/internal/steer"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 const (
-	// maxQueue limits the Worlds that wait for Update. Beyond it, the record has a gap.
+	// maxQueue limits the Snapshots that wait for Update. Beyond it, the record has a gap.
 	maxQueue = 4096
 	// maxPast limits the withdrawn offers, beyond which those of addresses that no policy uses are ignored.
 	maxPast = 5 * maxPlain
@@ -105,14 +105,14 @@ type Ledger struct {
 	served due.Signal
 	queued sync.Mutex // guards the next two fields, and is never held for long
 	queue  []served
-	newest world.World
+	newest snapshot.Snapshot
 
-	mu      sync.Mutex
-	earlier []byte       // the argument of New, until the first World
-	world   *world.World // the last World that Update has seen
-	since   time.Time
-	begun   time.Time // when this process served its first World
-	changes changes
+	mu       sync.Mutex
+	earlier  []byte             // the argument of New, until the first Snapshot
+	snapshot *snapshot.Snapshot // the last Snapshot that Update has seen
+	since    time.Time
+	begun    time.Time // when this process served its first Snapshot
+	changes  changes
 	// was and is are reused for each name. scanned is the last scan of all zones, or nil.
 	was, is, scanned *scan
 	// steered counts the uses of each address by policies, and rules counts the policies.
@@ -124,7 +124,7 @@ type Ledger struct {
 	// kept is the length of past after the last call of forget, which was at forgot.
 	kept   int
 	forgot time.Time
-	gaps   world.Summaries[[]Gap]
+	gaps   snapshot.Summaries[[]Gap]
 
 	// unsaved is set if Save has something new, and added lists the offers that the file lacks. room is how
 	// many may still be added to the file, and is negative before the first Save.
@@ -134,13 +134,13 @@ type Ledger struct {
 }
 
 type served struct {
-	*world.World
+	*snapshot.Snapshot
 	at  time.Time
-	gap bool // Worlds before it were dropped
+	gap bool // Snapshots before it were dropped
 }
 
 // New returns a Ledger that continues from the result of Save. Without a valid one, it assumes that
-// the first World was served before, with all nodes up. reached is like converge.Watcher.Reached.
+// the first Snapshot was served before, with all nodes up. reached is like converge.Watcher.Reached.
 func New(data []byte, reached func(zone string, t time.Time) (time.Time, netip.AddrPort)) *Ledger {
 	return &Ledger{
 		reached: reached,
@@ -159,18 +159,18 @@ func New(data []byte, reached func(zone string, t time.Time) (time.Time, netip.A
 }
 
 // Serve records that w is served from now on. It does not block.
-func (l *Ledger) Serve(w *world.World) {
+func (l *Ledger) Serve(snap *snapshot.Snapshot) {
 	l.queued.Lock()
 	defer l.queued.Unlock()
-	if w.Zones == l.newest.Zones && w.Verdicts == l.newest.Verdicts {
+	if snap.Zones == l.newest.Zones && snap.Verdicts == l.newest.Verdicts {
 		return
 	}
-	next := served{w, time.Now(), len(l.queue) == maxQueue}
-	l.queue, l.newest = append(l.queue[:min(len(l.queue), maxQueue-1)], next), *w
+	next := served{snap, time.Now(), len(l.queue) == maxQueue}
+	l.queue, l.newest = append(l.queue[:min(len(l.queue), maxQueue-1)], next), *snap
 	l.served.Wake()
 }
 
-// Watch examines each World as it is served, until ctx is done. Without it, Worlds stay in memory until
+// Watch examines each Snapshot as it is served, until ctx is done. Without it, Snapshots stay in memory until
 // the next Update or Flush.
 func (l *Ledger) Watch(ctx context.Context) {
 	for {
@@ -183,7 +183,7 @@ func (l *Ledger) Watch(ctx context.Context) {
 	}
 }
 
-// Update examines the Worlds that were served since the last call, and follows the secondaries. It
+// Update examines the Snapshots that were served since the last call, and follows the secondaries. It
 // returns the number of changed names that it examined.
 func (l *Ledger) Update() (work int) {
 	work = l.examine()
@@ -202,26 +202,26 @@ func (l *Ledger) examine() (work int) {
 	l.queue = nil
 	l.queued.Unlock()
 	for _, w := range queue {
-		if l.world == nil {
+		if l.snapshot == nil {
 			l.begin(w)
 		} else {
 			work += l.advance(w)
 		}
-		l.world = w.World
+		l.snapshot = w.Snapshot
 	}
 	return work
 }
 
-// begin compares the first World with what was served before the restart.
+// begin compares the first Snapshot with what was served before the restart.
 func (l *Ledger) begin(w served) {
 	var s saved
 	before := map[Key]terms{}
-	all := offersOf(w.World, false)
+	all := offersOf(w.Snapshot, false)
 	if json.Unmarshal(l.earlier, &s) != nil || s.Since.IsZero() {
 		s = saved{Since: l.since}
 		before = all.offers
 		if all.rules > 0 { // otherwise health changes nothing, and a second scan would only raise the peak memory
-			before = offersOf(w.World, true).offers
+			before = offersOf(w.Snapshot, true).offers
 		}
 	}
 	for _, o := range s.Offers {
@@ -245,12 +245,12 @@ func (l *Ledger) begin(w served) {
 	}
 }
 
-// advance records what differs between the last World and w, and returns the number of names examined.
+// advance records what differs between the last Snapshot and w, and returns the number of names examined.
 func (l *Ledger) advance(w served) int {
-	names := l.changes.between(l.world, w.World, len(l.steered) > 0)
+	names := l.changes.between(l.snapshot, w.Snapshot, len(l.steered) > 0)
 	for n := range names {
-		l.was.scanName(l.world, n)
-		l.is.scanName(w.World, n)
+		l.was.scanName(l.snapshot, n)
+		l.is.scanName(w.Snapshot, n)
 		l.recount()
 		l.compare(l.was.offers, l.is.offers, w.at)
 		for key, t := range l.is.offers {
@@ -260,13 +260,13 @@ func (l *Ledger) advance(w served) int {
 			}
 		}
 	}
-	eachShadowed(l.world, w.World, func(n name) {
-		l.was.scanName(l.world, n)
+	eachShadowed(l.snapshot, w.Snapshot, func(n name) {
+		l.was.scanName(l.snapshot, n)
 		l.compare(l.was.offers, nil, w.at)
 	})
 	if w.gap { // anything may have been answered
 		l.since = w.at
-		for key, t := range offersOf(w.World, true).offers {
+		for key, t := range offersOf(w.Snapshot, true).offers {
 			key.Spare = false
 			l.withdraw(t.offer(key), w.at)
 		}
@@ -401,29 +401,29 @@ func (l *Ledger) Seen(o Offer) {
 func (l *Ledger) Offers() (list []Offer, since time.Time) {
 	l.Update()
 	l.mu.Lock()
-	w := l.world
+	snap := l.snapshot
 	list = slices.Collect(maps.Values(l.past))
 	since = l.since
 	l.mu.Unlock()
-	for key, t := range l.scanOf(w).offers {
+	for key, t := range l.scanOf(snap).offers {
 		list = append(list, t.offer(key))
 	}
 	return list, since
 }
 
-// scanOf scans all zones of a World, which may be nil, without holding up Update.
-func (l *Ledger) scanOf(w *world.World) *scan {
+// scanOf scans all zones of a Snapshot, which may be nil, without holding up Update.
+func (l *Ledger) scanOf(snap *snapshot.Snapshot) *scan {
 	l.mu.Lock()
 	all := l.scanned
 	l.mu.Unlock()
-	if w == nil {
+	if snap == nil {
 		return newScan()
-	} else if all == nil || all.world != w {
-		all = offersOf(w, false)
+	} else if all == nil || all.snapshot != snap {
+		all = offersOf(snap, false)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if w == l.world {
+	if snap == l.snapshot {
 		l.scanned = all
 	}
 	return all

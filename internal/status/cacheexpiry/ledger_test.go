@@ -20,7 +20,7 @@ import (
 	"geodns/internal/health/healthtest"
 	"geodns/internal/steer"
 	"geodns/internal/steer/conditions"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 	"geodns/tests/harness/suite"
 )
 
@@ -31,10 +31,10 @@ nyc._site 60 TXT "v=site1; net=10.0.2.0/24; at=40.7,-74"
 web._check 60 TXT "v=check1; type=tcp; port=80"
 `
 
-// stage serves zones through a real WorldKeeper, and revises their programs as updates do.
+// stage serves zones through a real SnapshotKeeper, and revises their programs as updates do.
 type stage struct {
 	*testing.T
-	keeper   *conditions.WorldKeeper
+	keeper   *conditions.SnapshotKeeper
 	ledger   *Ledger
 	rankings *steer.Rankings
 	slots    map[string]uint32 // by target
@@ -55,7 +55,7 @@ func newStage(t *testing.T) *stage {
 		T: t, ledger: New(nil, inSync), slots: map[string]uint32{}, file: filepath.Join(t.TempDir(), "answers"),
 		rankings: steer.NewRankings(func() *place.Table { return table }),
 	}
-	current := world.NewCurrent()
+	current := snapshot.NewCurrent()
 	s.keeper = conditions.New(current, conditions.Options{Health: s})
 	s.keeper.EndStartup()
 	go s.keeper.Run(t.Context())
@@ -79,7 +79,7 @@ func (s *stage) serve(origin, text string) {
 	o := steer.Options{Rankings: s.rankings, Dynamic: true, Revisable: true}
 	var p *steer.Program
 	var slots []uint32
-	if old := s.keeper.World().Zones.Get(z.Apex()); old != nil {
+	if old := s.keeper.Snapshot().Zones.Get(z.Apex()); old != nil {
 		c := zone.Diff(old.Zone, z)
 		if z, err = old.Zone.Apply(c); err != nil {
 			s.Fatal(err)
@@ -100,9 +100,9 @@ func (s *stage) serve(origin, text string) {
 		}
 		slots = append(slots, s.slots[target.Name()])
 	}
-	next := world.Steered(p)
+	next := snapshot.Steered(p)
 	next.Steering.Slots = slots
-	s.keeper.Serve(world.Change{Put: []*world.Served{next}})
+	s.keeper.Serve(snapshot.Change{Put: []*snapshot.Served{next}})
 }
 
 func (s *stage) judge(address string, state health.State) {
@@ -141,7 +141,7 @@ func covers(got, want Offer, at time.Time) bool {
 	return same && !got.Left.IsZero() && !got.Expires.Before(want.expiry(at))
 }
 
-// The oracle scans all zones of every World. The ledger sees several Worlds at a time, and must miss none.
+// The oracle scans all zones of every Snapshot. The ledger sees several Snapshots at a time, and must miss none.
 func TestChangesAgreeWithScans(t *testing.T) {
 	suite.Slow(t)
 	t.Parallel()
@@ -171,11 +171,11 @@ func TestChangesAgreeWithScans(t *testing.T) {
 			var want []left
 			was, ever := newScan(), map[Key]bool{}
 			compare := func() {
-				is := offersOf(s.keeper.World(), false)
+				is := offersOf(s.keeper.Snapshot(), false)
 				for key, o := range was.offers {
 					n, ok := is.offers[key]
 					// An unsteered name that becomes a host, or no longer leads to one, is answered as before.
-					if (!ok || n.TTL < o.TTL || !n.Until.Equal(o.Until)) && (!key.Plain || gone(s.keeper.World(), key)) {
+					if (!ok || n.TTL < o.TTL || !n.Until.Equal(o.Until)) && (!key.Plain || gone(s.keeper.Snapshot(), key)) {
 						want = append(want, left{o.offer(key), time.Now()})
 					}
 				}
@@ -189,7 +189,7 @@ func TestChangesAgreeWithScans(t *testing.T) {
 				case 0, 1, 2, 3:
 					edit(origin)
 				case 4:
-					s.keeper.Serve(world.Change{Remove: []wire.Domain{zonefile.Apex(pick(r, "b.example.", "sub.a.example."))}})
+					s.keeper.Serve(snapshot.Change{Remove: []wire.Domain{zonefile.Apex(pick(r, "b.example.", "sub.a.example."))}})
 				case 5:
 					_, _ = s.keeper.Drain(conditions.DrainOrder{Name: site, Force: true}) // fails if no zone has the site
 				case 6, 7:
@@ -197,10 +197,10 @@ func TestChangesAgreeWithScans(t *testing.T) {
 				case 8:
 					// A timer can change the answers meanwhile, and the oracle must note when.
 					for range pick(r, 1, 60) {
-						before := s.keeper.World()
+						before := s.keeper.Snapshot()
 						time.Sleep(time.Second)
 						synctest.Wait()
-						if s.keeper.World() != before {
+						if s.keeper.Snapshot() != before {
 							compare()
 						}
 					}
@@ -236,13 +236,13 @@ func TestChangesAgreeWithScans(t *testing.T) {
 }
 
 // gone reports whether the unsteered name of a key no longer has its address or host.
-func gone(w *world.World, key Key) bool {
+func gone(snap *snapshot.Snapshot, key Key) bool {
 	if key.Name == "" {
 		return false // stands for several names
 	}
 	s := newScan()
 	apex := zonefile.Apex(key.Zone)
-	s.scanName(w, name{apex, strings.TrimSuffix(string(zonefile.Apex(key.Name)), string(apex))})
+	s.scanName(snap, name{apex, strings.TrimSuffix(string(zonefile.Apex(key.Name)), string(apex))})
 	_, ok := s.offers[key]
 	return !ok
 }
@@ -287,7 +287,7 @@ func TestWorkFollowsTheChange(t *testing.T) {
 
 		// After a crash, the file has what was added to it: the standby served for a moment.
 		restarted := New(after, inSync)
-		restarted.Serve(s.keeper.World())
+		restarted.Serve(s.keeper.Snapshot())
 		list, _ := restarted.Offers()
 		if !slices.ContainsFunc(list, func(o Offer) bool {
 			return o.Name == "n8.a.example." && o.Addr.String() == "10.0.2.1" && !o.Spare && o.Expires.After(time.Now())
@@ -297,7 +297,7 @@ func TestWorkFollowsTheChange(t *testing.T) {
 	})
 }
 
-// If Worlds are dropped, nothing is claimed of the time before.
+// If Snapshots are dropped, nothing is claimed of the time before.
 func TestGap(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -346,7 +346,7 @@ func TestFailoverDuringUpgradeStaysOpen(t *testing.T) {
 		data, _ := os.ReadFile(s.file)
 		arrived := time.Now()
 		next := New(data, func(string, time.Time) (at time.Time, late netip.AddrPort) { return arrived, late })
-		next.Serve(s.keeper.World())
+		next.Serve(s.keeper.Snapshot())
 		list, _ := next.Offers()
 		if !slices.ContainsFunc(list, func(o Offer) bool {
 			return o.Addr.String() == "10.0.1.1" && o.Expires.Equal(arrived.Add(time.Minute))

@@ -10,7 +10,7 @@ import (
 	"geodns/internal/dns/zone"
 	"geodns/internal/steer"
 	"geodns/internal/steer/report"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 const (
@@ -23,9 +23,9 @@ const (
 // pointing lists the types of the records that send clients somewhere.
 var pointing = [...]wire.Type{wire.TypeA, wire.TypeAAAA, wire.TypeCNAME, wire.TypeMX, wire.TypeSRV}
 
-// scan collects the offers of one World, or of one of its names.
+// scan collects the offers of one Snapshot, or of one of its names.
 type scan struct {
-	world          *world.World
+	snapshot       *snapshot.Snapshot
 	chooser        *steer.Chooser
 	offers         map[Key]terms
 	records, rules int
@@ -52,21 +52,21 @@ func newScan() *scan {
 	}
 }
 
-// offersOf returns all that a World's answers can point to. If calm is set, it ignores health, drains
+// offersOf returns all that a Snapshot's answers can point to. If calm is set, it ignores health, drains
 // and failover decisions.
-func offersOf(w *world.World, calm bool) *scan {
+func offersOf(snap *snapshot.Snapshot, calm bool) *scan {
 	s := newScan()
-	s.world = w
-	for z := range w.Zones.Each {
+	s.snapshot = snap
+	for z := range snap.Zones.Each {
 		if z.Zone != nil && z.Steering != nil {
-			m := &steer.Inputs{LiveProgram: z.Steering, Verdicts: w.Verdicts}
+			m := &steer.Inputs{LiveProgram: z.Steering, Verdicts: snap.Verdicts}
 			if calm {
 				m = m.Program.AllUp()
 			}
 			s.addRules(z.Zone, m)
 		}
 	}
-	for z := range w.Zones.Each {
+	for z := range snap.Zones.Each {
 		if z.Zone != nil && (len(s.hosts) > 0 || len(s.plain) < maxPlain) {
 			s.addRecords(z)
 		}
@@ -77,20 +77,20 @@ func offersOf(w *world.World, calm bool) *scan {
 
 // scanName replaces the scan with the offers of one name. It does not know which names are hosts, so all
 // unsteered records count. That also covers the addresses that a host loses.
-func (s *scan) scanName(w *world.World, n name) {
+func (s *scan) scanName(snap *snapshot.Snapshot, n name) {
 	clear(s.offers)
 	clear(s.steered)
 	clear(s.pooled)
 	clear(s.plain)
 	clear(s.hosts)
-	s.world, s.rules = w, 0
-	defer func() { s.world = nil }()
-	z, rel := w.Zones.Named(n.apex), []byte(n.rel)
+	s.snapshot, s.rules = snap, 0
+	defer func() { s.snapshot = nil }()
+	z, rel := snap.Zones.Named(n.apex), []byte(n.rel)
 	if z == nil || z.Zone == nil {
 		return
 	}
 	if z.Steering != nil {
-		m := &steer.Inputs{LiveProgram: z.Steering, Verdicts: w.Verdicts}
+		m := &steer.Inputs{LiveProgram: z.Steering, Verdicts: snap.Verdicts}
 		for r := range m.RulesAt(rel) {
 			s.addRule(z.Zone, m, r)
 		}
@@ -122,7 +122,7 @@ func (s *scan) scanName(w *world.World, n name) {
 // resolveHosts adds the unsteered addresses of the hosts that offers lead to.
 func (s *scan) resolveHosts() {
 	for host, offers := range s.hosts {
-		for _, a := range fixedAddresses(s.world, []byte(host)) {
+		for _, a := range fixedAddresses(s.snapshot, []byte(host)) {
 			for _, o := range offers {
 				o.Addr = a
 				s.add(o)
@@ -157,7 +157,7 @@ func (s *scan) addAliasTargets(z *zone.Zone, r *steer.Rule) {
 	found, _ := alias.Notes(z, r.Owner)
 	for _, f := range found {
 		for _, host := range f.Path {
-			if _, rules := s.world.Rules([]byte(host)); rules == nil && r.Kind() == steer.Addresses {
+			if _, rules := s.snapshot.Rules([]byte(host)); rules == nil && r.Kind() == steer.Addresses {
 				s.addHost([]byte(host))
 			}
 		}
@@ -229,7 +229,7 @@ func (s *scan) addHost(host []byte, from ...Offer) {
 }
 
 // addRecords adds the records that no policy steers.
-func (s *scan) addRecords(z *world.Served) {
+func (s *scan) addRecords(z *snapshot.Served) {
 	s.records += z.Zone.Records()
 	var lower []byte
 	z.Zone.Each(func(owner []byte, set *zone.RRset) bool {
@@ -260,7 +260,7 @@ func (s *scan) addRecords(z *world.Served) {
 	})
 }
 
-func plainOffer(z *world.Served, owner []byte, set *zone.RRset) Offer {
+func plainOffer(z *snapshot.Served, owner []byte, set *zone.RRset) Offer {
 	return Offer{Key: Key{Zone: wire.NameString(z.Apex()), Name: wire.NameString(owner), Type: set.Type, Plain: true}, TTL: set.TTL}
 }
 
@@ -279,14 +279,14 @@ func (s *scan) add(o Offer) {
 	s.offers[o.Key] = o.terms()
 }
 
-func steers(z *world.Served, owner []byte, t wire.Type) bool {
+func steers(z *snapshot.Served, owner []byte, t wire.Type) bool {
 	rel := z.Zone.Relative(owner)
 	return z.Steering != nil && z.Steering.Find(z.Zone.Hash(rel), rel, t) != nil
 }
 
 // fixedAddresses returns the addresses of a host, in lower case, that are not steered.
-func fixedAddresses(w *world.World, host []byte) []netip.Addr {
-	list, z := w.Addresses(host)
+func fixedAddresses(snap *snapshot.Snapshot, host []byte) []netip.Addr {
+	list, z := snap.Addresses(host)
 	return slices.DeleteFunc(list, func(a netip.Addr) bool {
 		return (a.Is4() && steers(z, host, wire.TypeA)) || (a.Is6() && steers(z, host, wire.TypeAAAA))
 	})

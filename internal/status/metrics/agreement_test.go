@@ -33,8 +33,8 @@ func TestReportsAgreeWithAnswers(t *testing.T) {
 
 // These counts are the status's tables of names and places.
 func checkCounts(t *rapid.T, s *situation) {
-	census := report.CensusOf(s.program, s.program.Rule(0), s.world.Verdicts, steer.NewChooser())[0]
-	places := report.UnitCounts(s.program, s.world.Verdicts, steer.NewChooser())
+	census := report.CensusOf(s.program, s.program.Rule(0), s.snapshot.Verdicts, steer.NewChooser())[0]
+	places := report.UnitCounts(s.program, s.snapshot.Verdicts, steer.NewChooser())
 	for _, at := range census.Sites {
 		if want := s.countLive(at.Name); at.Live != want && !s.mayStandBy(at.Name) {
 			t.Errorf("%s has %d live records, want %d", at.Name, at.Live, want)
@@ -91,7 +91,7 @@ func checkMetrics(t *rapid.T, s *situation) {
 	if !s.someNode((*testNode).hasGoodVerdict) {
 		want = "nothing-live" // the alert rules of 1.4.0 have no other sign that all nodes are busy
 	}
-	if got := new(totals).countNames(s.world, nil); got[want] != 1 {
+	if got := new(totals).countNames(s.snapshot, nil); got[want] != 1 {
 		t.Errorf("the names are counted as %v, want %s", got, want)
 	}
 	all := new(overview.Alarms).Inventory(s.input(), 1)
@@ -107,7 +107,7 @@ func checkMetrics(t *rapid.T, s *situation) {
 
 func checkExplain(t *rapid.T, s *situation) {
 	for _, a := range s.answers {
-		r, err := explain.Explain(s.world, nil, &explain.Query{Name: []byte(testName), Type: s.typ, Client: a.client}, 1)
+		r, err := explain.Explain(s.snapshot, nil, &explain.Query{Name: []byte(testName), Type: s.typ, Client: a.client}, 1)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -153,7 +153,7 @@ func checkLog(t *rapid.T, s *situation) {
 }
 
 func checkForecast(t *rapid.T, s *situation) {
-	m := forecast.New(s.world, testPlaces)
+	m := forecast.New(s.snapshot, testPlaces)
 	for _, a := range s.answers {
 		var got, want []string
 		client := forecast.ExactClient(testPlaces(), netip.PrefixFrom(a.client, 24).Masked())

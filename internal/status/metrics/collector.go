@@ -72,7 +72,7 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	all := c.Incidents.Inventory(MaxZones)
 	inventory(s, all)
 	c.zoneSeries.collect(s, all.Zones)
-	busiestZones(s, c.World.Load().Zones)
+	busiestZones(s, c.Snapshot.Load().Zones)
 	peers(s, c.Primary.Watcher().Status(0).Peers)
 	fleetMetrics(s, c.FleetReader.FleetStatus(1), c.Fleet.Status())
 	roleMetrics(s, c.Member.Role(), append(c.Member.Problems(), c.Files.HeldFiles()...))
@@ -208,7 +208,7 @@ func (c *collector) reloads(s sink) {
 func (c *collector) safeguards(s sink) {
 	s.gauge(routableDesc, boolValue(c.Routing.Unroutable() == nil))
 	s.gauge(trialsDesc, float64(len(c.Monitor.Trials())))
-	s.gauge(tlsaDesc, float64(len(c.Monitor.TLSAProblems(c.World.Load()))))
+	s.gauge(tlsaDesc, float64(len(c.Monitor.TLSAProblems(c.Snapshot.Load()))))
 }
 
 func peers(s sink, peers []control.Peer) {

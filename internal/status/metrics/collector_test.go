@@ -17,7 +17,7 @@ import (
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/steer/conditions"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // collecting is a collector without descriptions.
@@ -81,14 +81,14 @@ func TestManyWriters(t *testing.T) {
 
 func TestScrapeIgnoresZoneCount(t *testing.T) {
 	cost := func(zones int) float64 {
-		k := conditions.New(world.NewCurrent(), conditions.Options{})
+		k := conditions.New(snapshot.NewCurrent(), conditions.Options{})
 		p := publish.New(k, publish.Options{})
 		for i := range zones {
 			serveText(t, p, fmt.Sprintf("z%d.test.", i), "db A 192.0.2.1\ndb A 192.0.2.2\ndb._steer TXT \"v=steer1; policy=failover; order=192.0.2.1,192.0.2.2\"")
 		}
 		var cached totals
-		scrape(t, func(s sink) { cached.collect(s, k.World(), nil) }, fmt.Sprint(`geodns_failovers{step="first"} `, zones), fmt.Sprint(`geodns_steered_names{state="whole"} `, zones))
-		return testing.AllocsPerRun(20, func() { cached.collect(newSink(make(chan prometheus.Metric, 10)), k.World(), nil) })
+		scrape(t, func(s sink) { cached.collect(s, k.Snapshot(), nil) }, fmt.Sprint(`geodns_failovers{step="first"} `, zones), fmt.Sprint(`geodns_steered_names{state="whole"} `, zones))
+		return testing.AllocsPerRun(20, func() { cached.collect(newSink(make(chan prometheus.Metric, 10)), k.Snapshot(), nil) })
 	}
 	if one, many := cost(1), cost(200); many > one+50 {
 		t.Errorf("%v allocations with 200 zones, %v with one", many, one)

@@ -16,7 +16,7 @@ import (
 	"geodns/internal/steer"
 	"geodns/internal/steer/monitor"
 	"geodns/internal/steer/report"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 func (c *collector) probes(s sink) {
@@ -71,8 +71,8 @@ func (c *collector) targets(s sink) {
 }
 
 func (c *collector) steering(s sink) {
-	w := c.World.Load()
-	c.totals.collect(s, w, c.Surveyor.EmptyNames(w))
+	snap := c.Snapshot.Load()
+	c.totals.collect(s, snap, c.Surveyor.EmptyNames(snap))
 	drains, _ := c.Conditions.Drains()
 	now, all := time.Now(), len(drains)
 	active := len(slices.DeleteFunc(slices.Clone(drains), func(d health.Drain) bool { return !d.Active(now) }))
@@ -104,17 +104,17 @@ const maxCounted = 20_000
 // totals computes the metrics that cover all zones. It caches subtotals between scrapes.
 type totals struct {
 	mu       sync.Mutex
-	policies world.Summaries[policyCounts]
-	names    world.Summaries[nameCounts]
+	policies snapshot.Summaries[policyCounts]
+	names    snapshot.Summaries[nameCounts]
 	verdicts *health.Verdicts // cache key for names
 }
 
 // collect emits the metrics for failovers, writers and steered names.
-func (t *totals) collect(s sink, w *world.World, empty []overview.EmptyName) {
+func (t *totals) collect(s sink, snap *snapshot.Snapshot, empty []overview.EmptyName) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	var sum policyCounts
-	for c := range t.policies.Each(w.Zones, (*policyCounts).add) {
+	for c := range t.policies.Each(snap.Zones, (*policyCounts).add) {
 		sum.all += c.all
 		sum.first += c.first
 		sum.other += c.other
@@ -129,25 +129,25 @@ func (t *totals) collect(s sink, w *world.World, empty []overview.EmptyName) {
 	}
 	s.gauges(failoversDesc, counts{"first": sum.first, "other": sum.other, "held": sum.held})
 	if sum.all <= maxCounted {
-		s.gauges(namesDesc, t.countNames(w, empty))
+		s.gauges(namesDesc, t.countNames(snap, empty))
 	} else if len(empty) > 0 { // these need no recount
 		s.gauges(namesDesc, counts{"nothing-live": uint64(len(empty))})
 	}
 }
 
-func (t *totals) countNames(w *world.World, empty []overview.EmptyName) counts {
-	if t.verdicts != w.Verdicts {
-		t.verdicts, t.names = w.Verdicts, world.Summaries[nameCounts]{}
+func (t *totals) countNames(snap *snapshot.Snapshot, empty []overview.EmptyName) counts {
+	if t.verdicts != snap.Verdicts {
+		t.verdicts, t.names = snap.Verdicts, snapshot.Summaries[nameCounts]{}
 	}
 	var sum nameCounts
 	chooser := steer.NewChooser()
-	for c := range t.names.Each(w.Zones, func(c *nameCounts, s *world.Served) { c.add(s, w.Verdicts, chooser) }) {
+	for c := range t.names.Each(snap.Zones, func(c *nameCounts, s *snapshot.Served) { c.add(s, snap.Verdicts, chooser) }) {
 		sum = nameCounts{sum.whole + c.whole, sum.reduced + c.reduced, sum.none + c.none}
 	}
 	for _, n := range empty {
 		var counted nameCounts // a pool keeps its rule, which is in the sum already
-		if p, rules := w.Rules(n.Pool); rules != nil {
-			counted.addRule(p, rules[0], w.Verdicts, chooser)
+		if p, rules := snap.Rules(n.Pool); rules != nil {
+			counted.addRule(p, rules[0], snap.Verdicts, chooser)
 		}
 		sum = nameCounts{sum.whole - counted.whole, sum.reduced - counted.reduced, sum.none - counted.none + 1}
 	}
@@ -176,7 +176,7 @@ func (c *policyCounts) writers() []writers {
 	return c.alarming[:min(len(c.alarming), MaxWriters)]
 }
 
-func (c *policyCounts) add(s *world.Served) {
+func (c *policyCounts) add(s *snapshot.Served) {
 	if s.Steering == nil {
 		return
 	}
@@ -210,7 +210,7 @@ func (c *policyCounts) add(s *world.Served) {
 // nameCounts counts the steered RRsets with all, some or none of their records live.
 type nameCounts struct{ whole, reduced, none uint64 }
 
-func (c *nameCounts) add(s *world.Served, v *health.Verdicts, chooser *steer.Chooser) {
+func (c *nameCounts) add(s *snapshot.Served, v *health.Verdicts, chooser *steer.Chooser) {
 	if s.Steering == nil {
 		return
 	}

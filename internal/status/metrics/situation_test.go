@@ -23,7 +23,7 @@ import (
 	"geodns/internal/status/cacheexpiry"
 	"geodns/internal/status/overview"
 	"geodns/internal/steer"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 const testName = "\x03www\x07example\x00"
@@ -83,12 +83,12 @@ type answer struct {
 
 // situation is one steered name, with random health, drains and policy.
 type situation struct {
-	tags    string
-	typ     wire.Type
-	nodes   map[string]*testNode // by address, and by host
-	program *steer.LiveProgram
-	world   *world.World
-	answers []answer // for a client near each site, and for one of unknown location
+	tags     string
+	typ      wire.Type
+	nodes    map[string]*testNode // by address, and by host
+	program  *steer.LiveProgram
+	snapshot *snapshot.Snapshot
+	answers  []answer // for a client near each site, and for one of unknown location
 }
 
 func drawSituation(t *rapid.T) *situation {
@@ -142,10 +142,10 @@ func (s *situation) compile(t *rapid.T, text string) {
 	if err != nil || p == nil || len(p.Rules()) != 1 {
 		t.Fatalf("the test zone does not compile: %v, %v", err, problems)
 	}
-	served := world.Steered(p)
+	served := snapshot.Steered(p)
 	s.program = served.Steering
-	s.world = world.New()
-	s.world.Zones = s.world.Zones.With(world.Change{Put: []*world.Served{served}})
+	s.snapshot = snapshot.New()
+	s.snapshot.Zones = s.snapshot.Zones.With(snapshot.Change{Put: []*snapshot.Served{served}})
 }
 
 func (s *situation) applyHealth() {
@@ -163,9 +163,9 @@ func (s *situation) applyHealth() {
 			drains = append(drains, health.Drain{Name: n.address, Immediate: true})
 		}
 	}
-	s.world.Verdicts = table.Verdicts()
+	s.snapshot.Verdicts = table.Verdicts()
 	p.Drained, _ = p.DrainedBy(steer.IndexDrains(drains, time.Now()))
-	state, now, _ := p.Rule(0).Next(&steer.Inputs{LiveProgram: p, Verdicts: s.world.Verdicts}, nil, time.Now())
+	state, now, _ := p.Rule(0).Next(&steer.Inputs{LiveProgram: p, Verdicts: s.snapshot.Verdicts}, nil, time.Now())
 	p.States = paged.Of([]*steer.RuleState{state})
 	p.Now = paged.Of([]*steer.QueryState{now})
 }
@@ -180,7 +180,7 @@ func (s *situation) ask(t *rapid.T, client netip.Addr) {
 	reply := wire.NewReply()
 	resolve := func() {
 		r.Reason = r.Reason[:0]
-		r.Resolve(s.world, &query, resolver.Request{TCP: true, Source: steer.ClientOf(client)}, reply)
+		r.Resolve(s.snapshot, &query, resolver.Request{TCP: true, Source: steer.ClientOf(client)}, reply)
 	}
 	resolve()
 	var response dns.Msg
@@ -200,16 +200,16 @@ func (s *situation) ask(t *rapid.T, client netip.Addr) {
 
 func (s *situation) input() *overview.Input {
 	ledger := cacheexpiry.New(nil, func(string, time.Time) (at time.Time, late netip.AddrPort) { return at, late })
-	ledger.Serve(s.world)
+	ledger.Serve(s.snapshot)
 	ledger.Update()
 	return &overview.Input{
-		Now: time.Now(), World: s.world, Status: &control.Status{}, Journal: &overview.Journal{}, Meter: &overview.Meter{Ledger: ledger},
+		Now: time.Now(), Snapshot: s.snapshot, Status: &control.Status{}, Journal: &overview.Journal{}, Meter: &overview.Meter{Ledger: ledger},
 		Own:         func(netip.Addr) bool { return false },
 		Secondaries: func(wire.Domain) []netip.AddrPort { return nil },
 		Copies:      func() []*control.TransferStatus { return nil },
 		Zones:       func(map[string]bool) []control.Zone { return nil },
 		Target: func(slot uint32) control.Target {
-			v := s.world.Verdicts
+			v := s.snapshot.Verdicts
 			target := control.Target{Verdict: v.State(slot).String(), Joining: v.State(slot) == health.Joining, OK: v.Reached(slot)}
 			if v.Flaky(slot) {
 				target.Flaky = &control.Flaky{Avoided: true}

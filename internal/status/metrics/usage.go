@@ -13,7 +13,7 @@ import (
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
 	"geodns/internal/status/overview"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 var (
@@ -103,9 +103,9 @@ func exportZoneStates(s sink, zones []overview.ZoneCount) {
 
 // busiestZones exports the queries of up to MaxZones zones. Ranking them by their totals since
 // startup, rather than by rate, keeps the set of series steady.
-func busiestZones(s sink, zones *world.Table) {
+func busiestZones(s sink, zones *snapshot.Table) {
 	type usage struct {
-		zone    *world.Served
+		zone    *snapshot.Served
 		queries uint64
 	}
 	var list []usage
@@ -137,11 +137,11 @@ func busiestZones(s sink, zones *world.Table) {
 // WriteAllZones writes the queries of every zone in Prometheus' text format. It streams, because a
 // registry would hold all series in memory. Names are printable ASCII, for which %q escapes as that
 // format does.
-func WriteAllZones(to io.Writer, zones *world.Table) {
+func WriteAllZones(to io.Writer, zones *snapshot.Table) {
 	w := bufio.NewWriter(to)
 	const name = "geodns_zone_queries_total"
 	fmt.Fprintf(w, "# HELP %s %s\n# TYPE %[1]s counter\n", name, zoneQueriesHelp)
-	zones.Each(func(z *world.Served) bool {
+	zones.Each(func(z *snapshot.Served) bool {
 		_, err := fmt.Fprintf(w, "%s{zone=%q} %d\n", name, wire.NameString(z.Apex()), z.QueryCount())
 		return err == nil
 	})

@@ -10,23 +10,23 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"geodns/internal/dns/zonefile"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 	"geodns/tests/harness/needs"
 )
 
 // usedZones returns zones z0 to z(n-1), each with as many queries as its number, and the named ones.
-func usedZones(n int, names ...string) *world.Table {
-	var c world.Change
+func usedZones(n int, names ...string) *snapshot.Table {
+	var c snapshot.Change
 	for i := range n {
 		names = append(names, fmt.Sprintf("z%d.", n-1-i))
 	}
 	for i, name := range names {
-		z := world.Unavailable(zonefile.Apex(name))
+		z := snapshot.Unavailable(zonefile.Apex(name))
 		z.CountAfter(nil)
 		z.Queries.Store(uint64(len(names) - 1 - i))
 		c.Put = append(c.Put, z)
 	}
-	return world.NewTable().With(c)
+	return snapshot.NewTable().With(c)
 }
 
 func TestBusiestZones(t *testing.T) {

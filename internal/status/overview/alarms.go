@@ -10,15 +10,15 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/steer"
 	"geodns/internal/steer/advice"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // Alarms finds lost steering and empty names, and counts the nodes of sites and zones. It caches its results, because every scrape needs
 // them. The zero value is ready to use.
 type Alarms struct {
 	mu       sync.Mutex
-	lost     world.Summaries[[]lostZone]
-	suspects world.Summaries[suspects]
+	lost     snapshot.Summaries[[]lostZone]
+	suspects snapshot.Summaries[suspects]
 
 	inventory atomic.Pointer[takenInventory]
 	routine   Routine
@@ -31,11 +31,11 @@ type lostZone struct {
 
 // Unsteered lists the zones that are not steered as their records intend, sorted by name. fromFiles
 // holds the ones that were found while reading files.
-func (a *Alarms) Unsteered(w *world.World, fromFiles []control.Unsteered, transferred func(apex wire.Domain) bool) []control.Unsteered {
+func (a *Alarms) Unsteered(snap *snapshot.Snapshot, fromFiles []control.Unsteered, transferred func(apex wire.Domain) bool) []control.Unsteered {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	list := append([]control.Unsteered{}, fromFiles...)
-	for zones := range a.lost.Each(w.Zones, addLost) {
+	for zones := range a.lost.Each(snap.Zones, addLost) {
 		for _, z := range *zones {
 			if z.lost != "" || transferred(z.apex) {
 				name := z.apex.String()
@@ -49,7 +49,7 @@ func (a *Alarms) Unsteered(w *world.World, fromFiles []control.Unsteered, transf
 	return slices.CompactFunc(list, func(a, b control.Unsteered) bool { return a.Zone == b.Zone })
 }
 
-func addLost(list *[]lostZone, s *world.Served) {
+func addLost(list *[]lostZone, s *snapshot.Served) {
 	if s.Zone == nil {
 		return
 	}

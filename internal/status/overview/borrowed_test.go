@@ -20,7 +20,7 @@ func borrowing(t *testing.T, sc scene, isBlindTo func(address string) bool) scen
 			sc.edit(in)
 		}
 		addresses := map[uint32]string{}
-		for z := range in.World.Zones.Each {
+		for z := range in.Snapshot.Zones.Each {
 			for i := 0; z.Steering != nil && i < len(z.Steering.Slots); i++ {
 				addresses[z.Steering.Slots[i]] = z.Steering.Targets[i].Name()
 			}
@@ -83,7 +83,7 @@ func twoApps(states string, hasIPv6 bool) scene {
 	const nodes = "n5._node TXT \"v=node2; addr=10.0.1.5; addr=fd00::5\"\nn6._node TXT \"v=node2; addr=10.0.2.6; addr=fd00::6\"\n"
 	named := func(name string) string { return strings.NewReplacer("X A", name+" A", "X._", name+"._").Replace(app) }
 	return scene{records: nodes + named("shop") + named("blog"), after: time.Minute, edit: func(in *Input) {
-		b := in.World.Zones.Get([]byte(simApex)).Steering
+		b := in.Snapshot.Zones.Get([]byte(simApex)).Steering
 		var table health.Table
 		var targets []control.Target
 		for slot, target := range b.Targets {
@@ -102,7 +102,7 @@ func twoApps(states string, hasIPv6 bool) scene {
 			table.SetMark(health.Reached, uint32(slot), (x.OK || x.Expired) && (hasIPv6 || target.Addr.Is4()))
 			targets = append(targets, x)
 		}
-		in.World.Verdicts = table.Verdicts()
+		in.Snapshot.Verdicts = table.Verdicts()
 		in.Target = func(slot uint32) control.Target { return targets[slot] }
 	}}
 }

@@ -29,13 +29,13 @@ func TestBrokenNameLeavesItsNodesUp(t *testing.T) {
 	} {
 		records := shop + `cart._check TXT "v=check1; type=http; ` + tt.tags + "\"\n"
 		o := scene{records: records, after: time.Hour, edit: func(in *Input) {
-			p := in.World.Zones.Get([]byte(simApex)).Steering
+			p := in.Snapshot.Zones.Get([]byte(simApex)).Steering
 			var states []health.State
 			for _, target := range p.Targets {
 				fails := regexp.MustCompile(tt.failing).MatchString(target.Name() + " " + p.Checks[target.Check].Name)
 				states = append(states, health.StateOf(!fails))
 			}
-			in.World.Verdicts = healthtest.Verdicts(states, nil)
+			in.Snapshot.Verdicts = healthtest.Verdicts(states, nil)
 		}}.overview(t)
 		got := ""
 		for _, x := range o.Incidents {

@@ -58,7 +58,7 @@ func TestBusyNamesShowThatAnotherIsBroken(t *testing.T) {
 }
 
 func makeBusy(in *Input, nodes string) {
-	b := in.World.Zones.Get([]byte("\x07example\x00")).Steering
+	b := in.Snapshot.Zones.Get([]byte("\x07example\x00")).Steering
 	var table health.Table
 	for slot, target := range b.Targets {
 		is := ("uuuuu" + nodes)[target.Addr.As4()[3]]
@@ -69,12 +69,12 @@ func makeBusy(in *Input, nodes string) {
 		table.SetMark(health.Serving, uint32(slot), is == 'b')
 		table.SetMark(health.Busy, uint32(slot), is == 'b')
 	}
-	in.World.Verdicts = table.Verdicts()
+	in.Snapshot.Verdicts = table.Verdicts()
 	in.Target = func(uint32) control.Target { return control.Target{Verdict: "down", Since: onset(), Reason: "timeout"} }
 	b.States = b.States.Clone(len(b.Rules()))
 	b.Now = b.Now.Clone(len(b.Rules()))
 	for i, r := range b.Rules() {
-		state, now, _ := r.Next(&steer.Inputs{LiveProgram: b, Verdicts: in.World.Verdicts}, nil, onset())
+		state, now, _ := r.Next(&steer.Inputs{LiveProgram: b, Verdicts: in.Snapshot.Verdicts}, nil, onset())
 		b.States.Set(i, state)
 		b.Now.Set(i, now)
 	}

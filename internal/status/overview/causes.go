@@ -180,7 +180,7 @@ func emptiedBy(s *survey, cause *control.Incident, codes []problem.Code) bool {
 	for _, n := range s.Empty {
 		names[n.Name] = true
 		for _, host := range n.hosts {
-			_, behindCNAMEs := s.World.Records(host, wire.TypeA)
+			_, behindCNAMEs := s.Snapshot.Records(host, wire.TypeA)
 			names[wire.NameString(host)] = true
 			names[wire.NameString(behindCNAMEs)] = true
 		}

@@ -25,7 +25,7 @@ import (
 	"geodns/internal/resolver"
 	"geodns/internal/status/cacheexpiry"
 	"geodns/internal/steer"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 	"geodns/internal/transfer/converge"
 	"geodns/internal/transfer/fetch"
 	"geodns/tests/harness/suite"
@@ -84,7 +84,7 @@ type simulation struct {
 	log  []string
 
 	primary, secondary version
-	programs           map[string]*world.Served
+	programs           map[string]*snapshot.Served
 	down, recovered    map[string]time.Time // by site
 	// plain is set if the secondary doesn't steer, stuck while it transfers nothing, and unwatched if
 	// the primary doesn't monitor it.
@@ -95,11 +95,11 @@ type simulation struct {
 	encoder  wire.Encoder
 	reply    *wire.Reply
 
-	watcher *converge.Watcher
-	stop    func()
-	ledger  *cacheexpiry.Ledger
-	saved   []byte
-	world   *world.World
+	watcher  *converge.Watcher
+	stop     func()
+	ledger   *cacheexpiry.Ledger
+	saved    []byte
+	snapshot *snapshot.Snapshot
 
 	cache map[string]time.Time // by site: when the last answer that points there expires
 	// forgetful plants a false claim: the ledger loses its past with every new version.
@@ -108,7 +108,7 @@ type simulation struct {
 
 func newSimulation(t *testing.T, v version) *simulation {
 	m := &simulation{
-		t: t, primary: v, secondary: v, reply: wire.NewReply(), programs: map[string]*world.Served{},
+		t: t, primary: v, secondary: v, reply: wire.NewReply(), programs: map[string]*snapshot.Served{},
 		down: map[string]time.Time{}, recovered: map[string]time.Time{}, cache: map[string]time.Time{},
 	}
 	m.serial.Store(v.serial)
@@ -119,14 +119,14 @@ func simPeer() netip.AddrPort { return netip.MustParseAddrPort("10.9.0.2:53") }
 
 const simApex = "\x07example\x00"
 
-// worldOf returns the World of a server that has a version.
-func (m *simulation) worldOf(v version) *world.World {
+// snapshotOf returns the Snapshot of a server that has a version.
+func (m *simulation) snapshotOf(v version) *snapshot.Snapshot {
 	v.serial = 1
 	text := v.text()
 	if m.programs[text] == nil {
 		m.programs[text] = compile(m.t, text)
 	}
-	z, w := world.Steered(m.programs[text].Steering.Program), world.New()
+	z, snap := snapshot.Steered(m.programs[text].Steering.Program), snapshot.New()
 	var states []health.State
 	for i, target := range z.Steering.Targets {
 		z.Steering.Slots, states = append(z.Steering.Slots, uint32(i)), append(states, health.Up)
@@ -136,8 +136,8 @@ func (m *simulation) worldOf(v version) *world.World {
 	}
 	bits, until := z.Steering.DrainedBy(steer.IndexDrains(v.drains, time.Now()))
 	z.Steering.Drained, z.Steering.Until = bits, paged.Of(until)
-	w.Zones, w.Verdicts, w.Clock = w.Zones.With(world.Change{Put: []*world.Served{z}}), healthtest.Verdicts(states, nil), time.Now().UnixMilli()
-	return w
+	snap.Zones, snap.Verdicts, snap.Clock = snap.Zones.With(snapshot.Change{Put: []*snapshot.Served{z}}), healthtest.Verdicts(states, nil), time.Now().UnixMilli()
+	return snap
 }
 
 func siteOf(a netip.Addr) string {
@@ -149,20 +149,20 @@ func siteOf(a netip.Addr) string {
 	return ""
 }
 
-func (m *simulation) secondaryWorld() *world.World {
-	w := m.worldOf(m.secondary)
+func (m *simulation) secondarySnapshot() *snapshot.Snapshot {
+	snap := m.snapshotOf(m.secondary)
 	if m.plain {
-		w.Zones = w.Zones.With(world.Change{Put: []*world.Served{world.Serve(w.Zones.Get([]byte(simApex)).Zone)}})
+		snap.Zones = snap.Zones.With(snapshot.Change{Put: []*snapshot.Served{snapshot.Serve(snap.Zones.Get([]byte(simApex)).Zone)}})
 	}
-	return w
+	return snap
 }
 
 // resolve returns the addresses that a client is sent to, in the order of the answer.
-func (m *simulation) resolve(w *world.World, client, name string, t wire.Type) (r cacheexpiry.Reply) {
+func (m *simulation) resolve(snap *snapshot.Snapshot, client, name string, t wire.Type) (r cacheexpiry.Reply) {
 	msg, _ := new(dns.Msg).SetQuestion(dns.Fqdn(name), t).Pack()
 	var query wire.Query
 	query.Parse(msg, true)
-	m.resolver.Resolve(w, &query, resolver.Request{TCP: true, Source: steer.ClientOf(netip.MustParseAddr(client))}, m.reply)
+	m.resolver.Resolve(snap, &query, resolver.Request{TCP: true, Source: steer.ClientOf(netip.MustParseAddr(client))}, m.reply)
 	var answer dns.Msg
 	if err := answer.Unpack(m.encoder.Append(make([]byte, 0, 512), msg, &query, m.reply, &wire.Response{Limit: 512})); err != nil {
 		m.t.Error(err)
@@ -170,7 +170,7 @@ func (m *simulation) resolve(w *world.World, client, name string, t wire.Type) (
 	for _, rr := range answer.Answer {
 		r.Records, r.TTL = r.Records+1, rr.Header().Ttl
 		if mx, ok := rr.(*dns.MX); ok {
-			r.Addrs = append(r.Addrs, m.resolve(w, client, mx.Mx, wire.TypeA).Addrs...)
+			r.Addrs = append(r.Addrs, m.resolve(snap, client, mx.Mx, wire.TypeA).Addrs...)
 		} else {
 			r.Addrs = append(r.Addrs, netip.MustParseAddr(dns.Field(rr, 1)))
 		}
@@ -184,10 +184,10 @@ const parisian, unplaced = "1.0.0.1", "2001:db8::1"
 // fill caches all answers that are given at this moment, and returns the sites in them.
 func (m *simulation) fill() map[string]bool {
 	now := map[string]bool{}
-	for _, w := range []*world.World{m.worldOf(m.primary), m.secondaryWorld()} {
+	for _, snap := range []*snapshot.Snapshot{m.snapshotOf(m.primary), m.secondarySnapshot()} {
 		for name, t := range map[string]wire.Type{"www.example": wire.TypeA, "api.example": wire.TypeA, "example": wire.TypeMX} {
 			for _, client := range []string{parisian, unplaced} {
-				r := m.resolve(w, client, name, t)
+				r := m.resolve(snap, client, name, t)
 				for _, a := range r.Addrs {
 					now[siteOf(a)] = true
 					m.cache[siteOf(a)] = due.Later(m.cache[siteOf(a)], time.Now().Add(time.Duration(r.TTL)*time.Second))
@@ -222,8 +222,8 @@ func (m *simulation) reached(_ string, t time.Time) (time.Time, netip.AddrPort) 
 }
 
 func (m *simulation) serve() {
-	m.world = m.worldOf(m.primary)
-	m.ledger.Serve(m.world)
+	m.snapshot = m.snapshotOf(m.primary)
+	m.ledger.Serve(m.snapshot)
 }
 
 func (m *simulation) publish() {
@@ -323,9 +323,9 @@ func (m *simulation) pass(d time.Duration) {
 }
 
 func (m *simulation) overview() control.Overview {
-	z := m.world.Zones.Get([]byte(simApex))
+	z := m.snapshot.Zones.Get([]byte(simApex))
 	in := &Input{
-		Now: time.Now(), World: m.world, Status: &control.Status{}, Journal: &Journal{}, Meter: &Meter{Ledger: m.ledger},
+		Now: time.Now(), Snapshot: m.snapshot, Status: &control.Status{}, Journal: &Journal{}, Meter: &Meter{Ledger: m.ledger},
 		Zones: func(map[string]bool) []control.Zone { return nil }, Copies: func() []*control.TransferStatus { return nil },
 		Own: func(a netip.Addr) bool { return a.String() == "10.9.0.1" },
 		Target: func(slot uint32) control.Target {
@@ -339,7 +339,7 @@ func (m *simulation) overview() control.Overview {
 			if server != simPeer() {
 				return cacheexpiry.Reply{}, errors.New("unknown server")
 			}
-			return m.resolve(m.secondaryWorld(), parisian, name, t), nil
+			return m.resolve(m.secondarySnapshot(), parisian, name, t), nil
 		},
 	}
 	var servers []netip.AddrPort
@@ -396,17 +396,17 @@ func (m *simulation) check(seen map[string]int) (wrong string) {
 
 // moved reports whether the client in Paris is sent to one site in place of another.
 func (m *simulation) moved(from, to string) bool {
-	calm := world.New()
-	calm.Zones = calm.Zones.With(world.Change{Put: []*world.Served{world.Steered(m.world.Zones.Get([]byte(simApex)).Steering.Program)}})
+	calm := snapshot.New()
+	calm.Zones = calm.Zones.With(snapshot.Change{Put: []*snapshot.Served{snapshot.Steered(m.snapshot.Zones.Get([]byte(simApex)).Steering.Program)}})
 	for name, t := range map[string]wire.Type{"www.example": wire.TypeA, "api.example": wire.TypeA, "example": wire.TypeMX} {
-		has := func(w *world.World, site string) bool {
-			addrs := m.resolve(w, parisian, name, t).Addrs
+		has := func(snap *snapshot.Snapshot, site string) bool {
+			addrs := m.resolve(snap, parisian, name, t).Addrs
 			if t == wire.TypeMX && len(addrs) > 1 {
 				return site == "nyc" // mail goes to the best priority
 			}
 			return slices.ContainsFunc(addrs, func(a netip.Addr) bool { return siteOf(a) == site })
 		}
-		if has(calm, from) && has(m.world, to) {
+		if has(calm, from) && has(m.snapshot, to) {
 			return true
 		}
 	}

@@ -18,7 +18,7 @@ func deadNameIncidents(o control.Overview) []control.Incident {
 
 // activateSecondStep makes the second step of all failovers the active one.
 func activateSecondStep(in *Input) {
-	b := in.World.Zones.Get([]byte(simApex)).Steering
+	b := in.Snapshot.Zones.Get([]byte(simApex)).Steering
 	states := make([]*steer.RuleState, len(b.Rules()))
 	now := make([]*steer.QueryState, len(states))
 	for i, r := range b.Rules() {
@@ -137,7 +137,7 @@ func TestAdviceOnAFailoverThatWillSwitch(t *testing.T) {
 		{"the primary is lost", lostPrimary, lostPrimary, 5 * time.Second, "First check the site of the primary from outside. Then switch to a live choice."},
 	} {
 		stay := func(in *Input) {
-			b := in.World.Zones.Get([]byte("\x07example\x00")).Steering
+			b := in.Snapshot.Zones.Get([]byte("\x07example\x00")).Steering
 			states, now := make([]*steer.RuleState, len(b.Rules())), make([]*steer.QueryState, len(b.Rules()))
 			for i, r := range b.Rules() {
 				if r.FailsOver() {

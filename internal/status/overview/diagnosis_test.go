@@ -50,11 +50,11 @@ func TestNodesThatAreDownButRespond(t *testing.T) {
 			in.Target = func(slot uint32) control.Target { return c.targets[slot%2] }
 			var table health.Table
 			for slot := range uint32(4) {
-				state := in.World.Verdicts.State(slot)
+				state := in.Snapshot.Verdicts.State(slot)
 				table.Set(state, false, health.AgentRequest{Slot: slot, Share: health.WholeShare})
 				table.SetMark(health.Reached, slot, state == health.Down && (c.targets[slot%2].OK || c.targets[slot%2].Expired || c.targets[slot%2].Inferior))
 			}
-			in.World.Verdicts = table.Verdicts()
+			in.Snapshot.Verdicts = table.Verdicts()
 		}}.overview(t).Incidents)
 		if !strings.Contains(got, c.want) || strings.Contains(got, c.not) {
 			t.Errorf("got %s\nwant %q and no %q", got, c.want, c.not)
@@ -65,7 +65,7 @@ func TestNodesThatAreDownButRespond(t *testing.T) {
 // outageText returns what the short status shows of the worst outage, if the targets at the addresses in down have failed.
 func outageText(t *testing.T, records string, down map[string]control.Target) string {
 	list := scene{records: records, after: time.Hour, edit: func(in *Input) {
-		targets := slices.Collect(in.World.Zones.Each)[0].Steering.Targets
+		targets := slices.Collect(in.Snapshot.Zones.Each)[0].Steering.Targets
 		in.Target = func(slot uint32) control.Target { return down[targets[slot].Name()] }
 		var table health.Table
 		for slot := range uint32(len(targets)) {
@@ -76,7 +76,7 @@ func outageText(t *testing.T, records string, down map[string]control.Target) st
 			table.Set(state, false, health.AgentRequest{Slot: slot, Share: health.WholeShare})
 			table.SetMark(health.Reached, slot, target.OK || target.Expired)
 		}
-		in.World.Verdicts = table.Verdicts()
+		in.Snapshot.Verdicts = table.Verdicts()
 	}}.overview(t).Incidents
 	o := control.Outages(list)[0]
 	return fmt.Sprint(o.Headline, o.Detail, o.Effects(), o.Advice)
@@ -140,10 +140,10 @@ func TestLoweredTTLBlamesNoSecondary(t *testing.T) {
 					states[i] = health.Down
 				}
 			}
-			in.World = new(*in.World)
-			in.World.Verdicts = healthtest.Verdicts(states, nil)
+			in.Snapshot = new(*in.Snapshot)
+			in.Snapshot.Verdicts = healthtest.Verdicts(states, nil)
 			serve(in, z)
-			in.Meter.Ledger.Serve(in.World)
+			in.Meter.Ledger.Serve(in.Snapshot)
 			in.Meter.Ledger.Update()
 			time.Sleep(time.Minute)
 			in.Meter.Ledger.Update()

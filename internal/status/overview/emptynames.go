@@ -9,7 +9,7 @@ import (
 	"geodns/internal/dns/alias"
 	"geodns/internal/dns/wire"
 	"geodns/internal/status/cacheexpiry"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // EmptyName is a steered name or an ALIAS that has lost its last address, or its last MX or SRV record.
@@ -29,7 +29,7 @@ type suspects struct {
 	aliases, pools []EmptyName
 }
 
-func (x *suspects) add(s *world.Served) {
+func (x *suspects) add(s *snapshot.Served) {
 	p := s.Program()
 	if p == nil {
 		return
@@ -54,12 +54,12 @@ func (x *suspects) add(s *world.Served) {
 }
 
 // EmptyNames lists the empty names, sorted. A policy that is not known to have had a record is not among them.
-func (a *Alarms) EmptyNames(w *world.World, ledger *cacheexpiry.Ledger) (list []EmptyName) {
+func (a *Alarms) EmptyNames(snap *snapshot.Snapshot, ledger *cacheexpiry.Ledger) (list []EmptyName) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	mayHaveAddress := func(host []byte) bool { return !w.LacksAddress(host) }
+	mayHaveAddress := func(host []byte) bool { return !snap.LacksAddress(host) }
 	gaps := map[cacheexpiry.Gap]bool{}
-	for x := range a.suspects.Each(w.Zones, (*suspects).add) {
+	for x := range a.suspects.Each(snap.Zones, (*suspects).add) {
 		list = append(list, x.aliases...)
 		list = append(list, where(x.pools, func(n EmptyName) bool { return !slices.ContainsFunc(n.hosts, mayHaveAddress) })...)
 		for _, g := range x.gaps {

@@ -25,14 +25,14 @@ const (
 // failing makes the addresses in a list down, and all others up.
 func failing(in *Input, list string) {
 	var states []health.State
-	for _, target := range in.World.Zones.Get([]byte(simApex)).Steering.Targets {
+	for _, target := range in.Snapshot.Zones.Get([]byte(simApex)).Steering.Targets {
 		state := health.Up
 		if slices.Contains(strings.Fields(list), target.Name()) {
 			state = health.Down
 		}
 		states = append(states, state)
 	}
-	in.World.Verdicts = healthtest.Verdicts(states, nil)
+	in.Snapshot.Verdicts = healthtest.Verdicts(states, nil)
 }
 
 // wantClaims checks that the incidents have all texts in want, and none in unwanted.

@@ -8,14 +8,14 @@ import (
 
 	"geodns/internal/base/problem"
 	"geodns/internal/control"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // Each case is a fault that gets worse, so nothing that was worth a message may just disappear.
 func TestWorseFaultHidesTheFirst(t *testing.T) {
 	signing := func(sum control.SigningSummary) func(*Input) { return func(in *Input) { in.Status.DNSSEC = &sum } }
 	expired := func(in *Input) {
-		serve(in, world.Unavailable("\x07example\x00"))
+		serve(in, snapshot.Unavailable("\x07example\x00"))
 		in.Status.Problems = []problem.Problem{{Code: problem.ZoneExpired}}
 	}
 	relayed := func(in *Input) {

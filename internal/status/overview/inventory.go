@@ -8,10 +8,10 @@ import (
 	"weak"
 
 	"geodns/internal/control"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
-// With more than fewNames steered names, an Inventory is reused for inventoryReused, unless the World changes.
+// With more than fewNames steered names, an Inventory is reused for inventoryReused, unless the Snapshot changes.
 // With more than manyNames, it is reused even then.
 const (
 	fewNames        = 300
@@ -65,7 +65,7 @@ type ZoneCount struct {
 
 // Inventory returns the incidents, and the state of the sites and of up to limit zones. The caller must not modify it.
 func (a *Alarms) Inventory(in *Input, limit int) Inventory {
-	if out, ok := a.RecentInventory(in.World, in.Meter, in.Now); ok {
+	if out, ok := a.RecentInventory(in.Snapshot, in.Meter, in.Now); ok {
 		return out
 	}
 	if last := a.inventory.Load(); last.stillHolds(in) {
@@ -75,7 +75,7 @@ func (a *Alarms) Inventory(in *Input, limit int) Inventory {
 		return renewed.withTotals(in.Meter)
 	}
 	s := a.routine.startSurvey(*in)
-	last := &takenInventory{Inventory: inventory(s, limit), world: weak.Make(in.World), at: in.Now, names: len(s.names)}
+	last := &takenInventory{Inventory: inventory(s, limit), snapshot: weak.Make(in.Snapshot), at: in.Now, names: len(s.names)}
 	last.Incidents = countIncidents(incidents(s))
 	last.steady = len(s.targets) == 0 && len(s.drains.list) == 0 && len(in.Empty) == 0
 	a.inventory.Store(last)
@@ -83,12 +83,12 @@ func (a *Alarms) Inventory(in *Input, limit int) Inventory {
 }
 
 // RecentInventory returns the last Inventory if it may be reused, which spares the caller the cost of an Input.
-func (a *Alarms) RecentInventory(w *world.World, m *Meter, now time.Time) (Inventory, bool) {
+func (a *Alarms) RecentInventory(snap *snapshot.Snapshot, m *Meter, now time.Time) (Inventory, bool) {
 	last := a.inventory.Load()
 	if last == nil || last.names <= fewNames || now.Sub(last.at) > inventoryReused {
 		return Inventory{}, false
 	}
-	if last.names <= manyNames && last.world.Value() != w {
+	if last.names <= manyNames && last.snapshot.Value() != snap {
 		return Inventory{}, false
 	}
 	return last.withTotals(m), true
@@ -97,21 +97,21 @@ func (a *Alarms) RecentInventory(w *world.World, m *Meter, now time.Time) (Inven
 // takenInventory is an Inventory with the facts that decide on its reuse.
 type takenInventory struct {
 	Inventory
-	world weak.Pointer[world.World]
-	at    time.Time
-	names int
+	snapshot weak.Pointer[snapshot.Snapshot]
+	at       time.Time
+	names    int
 	// steady is set if no node or name is in a state that changes with time alone.
 	steady bool
 }
 
-// stillHolds reports whether a survey of all names would find nothing new. Steady names change only with the World,
+// stillHolds reports whether a survey of all names would find nothing new. Steady names change only with the Snapshot,
 // so it looks for the incidents of the server alone.
 func (t *takenInventory) stillHolds(in *Input) bool {
-	if t == nil || t.names <= fewNames || !t.steady || t.world.Value() != in.World {
+	if t == nil || t.names <= fewNames || !t.steady || t.snapshot.Value() != in.Snapshot {
 		return false
 	}
 	bare := *in
-	bare.World = &world.World{Zones: world.NewTable(), Verdicts: in.World.Verdicts}
+	bare.Snapshot = &snapshot.Snapshot{Zones: snapshot.NewTable(), Verdicts: in.Snapshot.Verdicts}
 	return maps.Equal(t.Incidents, countIncidents(new(Routine).FindIncidents(bare)))
 }
 

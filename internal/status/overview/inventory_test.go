@@ -12,14 +12,14 @@ import (
 	"geodns/internal/base/problem"
 	"geodns/internal/control"
 	"geodns/internal/steer"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 func TestInventory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		in := scene{down: "10.0.1.1", drained: "nyc"}.input(t)
-		serve(in, world.Unavailable("\x04lost\x00"))
-		p := in.World.Zones.Get([]byte("\x07example\x00")).Steering.Program
+		serve(in, snapshot.Unavailable("\x04lost\x00"))
+		p := in.Snapshot.Zones.Get([]byte("\x07example\x00")).Steering.Program
 		for second := range 101 { // longer than the page remembers
 			in.Meter.Record(Reading{At: onset().Add(time.Duration(second) * time.Second)}, maps.All(map[steer.Sample]int{{Program: p, Rule: p.Rules()[0], First: 1}: 4}))
 		}
@@ -44,7 +44,7 @@ func TestSiteAnswersSurviveEdits(t *testing.T) {
 		for i, at := range []string{"51,0", "52,0", "51,0"} {
 			in := scene{records: "x A 10.9.0.1\nx._steer TXT \"v=steer1; answers=1\"\nams._site TXT \"v=site1; net=10.9.0.0/16; at=" + at + "\"\n"}.input(t)
 			in.Meter = &m
-			p := in.World.Zones.Get([]byte("\x07example\x00")).Steering.Program
+			p := in.Snapshot.Zones.Get([]byte("\x07example\x00")).Steering.Program
 			rule := p.Rules()[slices.IndexFunc(p.Rules(), func(r *steer.Rule) bool { return string(r.Owner) == "\x01x" })]
 			for second := range 2 {
 				m.Record(Reading{At: onset().Add(time.Duration(2*i+second) * time.Second)}, maps.All(map[steer.Sample]int{{Program: p, Rule: rule}: 10 * second}))
@@ -92,7 +92,7 @@ func TestNodeStates(t *testing.T) {
 	})
 }
 
-// A fault of the server does not change the World.
+// A fault of the server does not change the Snapshot.
 func TestReusedInventoryFollowsIncidents(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var records strings.Builder

@@ -98,7 +98,7 @@ func TestUnfilteredHostIsKept(t *testing.T) {
 func flakyMX1(down string) func(*Input) {
 	return func(in *Input) {
 		var table health.Table
-		targets := in.World.Zones.Get([]byte(simApex)).Steering.Targets
+		targets := in.Snapshot.Zones.Get([]byte(simApex)).Steering.Targets
 		isMX1 := func(slot uint32) bool { return targets[slot].Name() == "10.0.1.25" }
 		for slot := range uint32(len(targets)) {
 			state := health.Up
@@ -108,7 +108,7 @@ func flakyMX1(down string) func(*Input) {
 			table.Set(state, isMX1(slot), health.AgentRequest{Slot: slot, Share: health.WholeShare})
 			table.SetMark(health.Flaky, slot, isMX1(slot))
 		}
-		in.World.Verdicts = table.Verdicts()
+		in.Snapshot.Verdicts = table.Verdicts()
 		in.Target = func(slot uint32) control.Target {
 			if isMX1(slot) {
 				return control.Target{Verdict: "up", Flaky: &control.Flaky{Since: onset(), Avoided: true}}

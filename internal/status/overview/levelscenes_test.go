@@ -10,7 +10,7 @@ import (
 	"geodns/internal/base/problem"
 	"geodns/internal/control"
 	"geodns/internal/steer"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // levelScenes are part of TestIncidents. With the other scenes, they reach every fact that changes a level.
@@ -67,7 +67,7 @@ func levelScenes(t *testing.T) []scene {
 		{name: "a drain matches nothing", edit: unmatched},
 		{name: "a drain may match an unavailable zone", edit: func(in *Input) {
 			unmatched(in)
-			serve(in, world.Unavailable("\x04lost\x00"))
+			serve(in, snapshot.Unavailable("\x04lost\x00"))
 		}},
 		{name: "a drained node was retired", edit: func(in *Input) {
 			unmatched(in)
@@ -104,7 +104,7 @@ func probing(target control.Target) func(*Input) {
 // atFirstStep returns an edit that keeps all failovers at London.
 func atFirstStep(unproven bool) func(*Input) {
 	return func(in *Input) {
-		b := in.World.Zones.Get([]byte(simApex)).Steering
+		b := in.Snapshot.Zones.Get([]byte(simApex)).Steering
 		states := make([]*steer.RuleState, len(b.Rules()))
 		now := make([]*steer.QueryState, len(states))
 		for i, r := range b.Rules() {

@@ -31,7 +31,7 @@ func TestAdviceWithoutPrimary(t *testing.T) {
 	} {
 		c.status.Zone, c.status.Primary, c.sc.after = "example.", "10.0.2.53:53", time.Hour
 		c.sc.edit = func(in *Input) {
-			in.World.Zones.Get([]byte("\x07example\x00")).Steering.Copy, in.CLI.Socket, in.Status.Fleet = true, "/run/here.sock", c.fleet
+			in.Snapshot.Zones.Get([]byte("\x07example\x00")).Steering.Copy, in.CLI.Socket, in.Status.Fleet = true, "/run/here.sock", c.fleet
 			in.Copies = func() []*control.TransferStatus { return []*control.TransferStatus{&c.status} }
 			for i := range in.Status.Nodes.Drains {
 				in.Status.Nodes.Drains[i].Primary, in.Status.Nodes.Drains[i].Zone = true, "example."
@@ -49,7 +49,7 @@ func TestAdviceWithoutPrimary(t *testing.T) {
 // Regression: the advice was to drain on each server, and those drains outlived the new primary's undrain.
 func TestPromoteBeforeDrain(t *testing.T) {
 	alone := fmt.Sprint(scene{down: "10.0.1.", after: time.Hour, edit: func(in *Input) {
-		in.World.Zones.Get([]byte("\x07example\x00")).Steering.Copy = true
+		in.Snapshot.Zones.Get([]byte("\x07example\x00")).Steering.Copy = true
 		in.Status.Role, in.PrimaryOf = roleOf("ns3", "ns1", "kkK"), func(wire.Domain) string { return "ns1" }
 	}}.overview(t).Incidents[0])
 	if !strings.Contains(alone, "at another site before you drain") || strings.Contains(alone, "geodns promote") {
@@ -57,7 +57,7 @@ func TestPromoteBeforeDrain(t *testing.T) {
 	}
 	for self, socket := range map[string]string{"ns2": " --socket /run/here.sock", "ns3": ""} {
 		got := fmt.Sprint(scene{down: "10.0.1.", after: time.Hour, edit: func(in *Input) {
-			in.World.Zones.Get([]byte("\x07example\x00")).Steering.Copy, in.CLI.Socket = true, "/run/here.sock"
+			in.Snapshot.Zones.Get([]byte("\x07example\x00")).Steering.Copy, in.CLI.Socket = true, "/run/here.sock"
 			in.Status.Role, in.PrimaryOf = roleOf(self, "ns1", "kKK"), func(wire.Domain) string { return "ns1" }
 			in.Copies = func() []*control.TransferStatus { return []*control.TransferStatus{{Zone: "example.", Lost: true}} }
 		}}.overview(t).Incidents[0])
@@ -85,7 +85,7 @@ func TestCommandsForHereStayHere(t *testing.T) {
 	} {
 		c.sc.after = time.Hour
 		c.sc.edit = func(in *Input) {
-			in.World.Zones.Get([]byte("\x07example\x00")).Steering.Copy = c.copy
+			in.Snapshot.Zones.Get([]byte("\x07example\x00")).Steering.Copy = c.copy
 			in.Copies = func() []*control.TransferStatus { return []*control.TransferStatus{{Zone: "example.", Lost: true}} }
 			in.Status.DNSSEC = &control.SigningSummary{Bogus: []string{"example."}}
 			in.Status.Role = roleOf(c.self, "ns1", "KKK")

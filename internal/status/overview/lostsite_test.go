@@ -39,7 +39,7 @@ func reporting(self, servers string) func(*Input) {
 				in.Peers.Peers, secondaries = append(in.Peers.Peers, peer), append(secondaries, at)
 			}
 		}
-		in.World.Zones.Get([]byte("\x07example\x00")).Steering.Copy = secondaries == nil
+		in.Snapshot.Zones.Get([]byte("\x07example\x00")).Steering.Copy = secondaries == nil
 		in.Secondaries = func(wire.Domain) []netip.AddrPort { return secondaries }
 		in.Ask = func(_ context.Context, to netip.AddrPort, _ netip.Addr, _ string, _ wire.Type) (cacheexpiry.Reply, error) {
 			if _, heard := reports[in.Status.Role.NameAt(to.String())]; !heard {

@@ -21,7 +21,7 @@ func TestNameServerIsMonitoredPerZone(t *testing.T) {
 			in := scene{records: "@ NS ns2\nns2 A 10.0.2.53\n"}.input(t)
 			in.Peers.Peers = []control.Peer{{Address: address, Zones: 1, InSync: 1}}
 			in.Secondaries = func(wire.Domain) []netip.AddrPort { return tt.watched }
-			got := newSurvey(in).poll.unmonitored(in.World.Zones.Get([]byte("\x07example\x00")))
+			got := newSurvey(in).poll.unmonitored(in.Snapshot.Zones.Get([]byte("\x07example\x00")))
 			if strings.Join(got, " ") != tt.want {
 				t.Errorf("with the zone's secondaries %v, unmonitored() = %q, want %q", tt.watched, got, tt.want)
 			}

@@ -9,7 +9,7 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/health"
 	"geodns/internal/steer"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // Only a _node record says which IPv4 and IPv6 addresses are one machine. Without it, a drain by address
@@ -29,9 +29,9 @@ type OtherFamily struct {
 
 // OtherFamilyOf examines a drain for all names, which may be only planned. It also counts the drains in alongside
 // that are active when d starts.
-func OtherFamilyOf(w *world.World, d health.Drain, alongside health.Drains) (o OtherFamily) {
+func OtherFamilyOf(snap *snapshot.Snapshot, d health.Drain, alongside health.Drains) (o OtherFamily) {
 	together := steer.IndexDrains(append(slices.Clone(alongside), d), d.From)
-	for z := range w.Zones.Each {
+	for z := range snap.Zones.Each {
 		if z.Zone == nil || z.Steering == nil {
 			continue
 		}
@@ -40,7 +40,7 @@ func OtherFamilyOf(w *world.World, d health.Drain, alongside health.Drains) (o O
 		if len(covered) == 0 {
 			continue
 		}
-		p := pairing{Inputs: &steer.Inputs{LiveProgram: z.Steering, Verdicts: w.Verdicts}, covered: covered, found: &o}
+		p := pairing{Inputs: &steer.Inputs{LiveProgram: z.Steering, Verdicts: snap.Verdicts}, covered: covered, found: &o}
 		p.planned, _ = z.Steering.DrainedBy(together)
 		for _, r := range p.Rules() {
 			if r.Kind() == steer.Addresses {

@@ -9,7 +9,7 @@ import (
 	"geodns/internal/control"
 	"geodns/internal/health"
 	"geodns/internal/steer"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 const (
@@ -25,7 +25,7 @@ func draining(names ...string) func(*Input) {
 			list = append(list, health.Drain{Name: name, From: onset()})
 			in.Status.Nodes.Drains = append(in.Status.Nodes.Drains, control.Drain{Name: name, From: onset(), Active: true})
 		}
-		b := in.World.Zones.Get([]byte(simApex)).Steering
+		b := in.Snapshot.Zones.Get([]byte(simApex)).Steering
 		b.Drained, _ = b.DrainedBy(steer.IndexDrains(list, onset()))
 	}
 }
@@ -101,7 +101,7 @@ func TestOtherFamilyIsFoundOnce(t *testing.T) {
 		in := scene{records: dualStack, edit: draining("10.0.1.7")}.input(t)
 		s := newSurvey(in)
 		want := s.drains.missedAddresses(&control.Drain{Name: "10.0.1.7", Zone: "example.", Primary: true}).text()
-		in.World = world.New() // a second visit would find nothing
+		in.Snapshot = snapshot.New() // a second visit would find nothing
 		if got := s.drains.missedAddresses(&control.Drain{Name: "10.0.1.7", Zone: "other.", Primary: true}).text(); got != want || got == "" {
 			t.Errorf("got %q for the second copy, want %q", got, want)
 		}

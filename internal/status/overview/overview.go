@@ -28,7 +28,7 @@ import (
 	"geodns/internal/status/cacheexpiry"
 	"geodns/internal/steer"
 	"geodns/internal/steer/report"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // Limits for the lists in an Overview.
@@ -44,20 +44,20 @@ const (
 
 // Input is the state of the server at one moment.
 type Input struct {
-	Now    time.Time
-	Server string
-	CLI    control.CLI
-	World  *world.World
-	Status *control.Status
-	Peers  control.Peers
-	Empty  []EmptyName
+	Now      time.Time
+	Server   string
+	CLI      control.CLI
+	Snapshot *snapshot.Snapshot
+	Status   *control.Status
+	Peers    control.Peers
+	Empty    []EmptyName
 	// Reports holds what the other servers of the fleet report about drains and outages, by key and server.
 	Reports map[string]map[string]DrainReport
 	// Reported holds the critical incidents of the other servers, sorted by server.
 	Reported []IncidentReport
 	// WasRetired, if set, reports whether it is on record that what a drain covered was removed.
 	WasRetired func(*control.Drain) bool
-	// Target returns the probe target in a slot of World.Verdicts.
+	// Target returns the probe target in a slot of Snapshot.Verdicts.
 	Target func(slot uint32) control.Target
 	// Zones returns the status of the named zones, and Versions the newest edits of one.
 	Zones    func(names map[string]bool) []control.Zone
@@ -81,7 +81,7 @@ type Input struct {
 	PrimaryOf func(apex wire.Domain) string
 	// Visit, if not nil, receives the census of each name, so that the caller need not repeat it. The targets in Status then
 	// get their standings too.
-	Visit func(zone string, z *world.Served, r *steer.Rule, census *report.Census, state control.NameState)
+	Visit func(zone string, z *snapshot.Served, r *steer.Rule, census *report.Census, state control.NameState)
 }
 
 // Incidents returns only Overview.Incidents. Like Build, it marks the retired drains in in.Status.
@@ -103,7 +103,7 @@ func Build(in *Input) control.Overview {
 		o.Sites, ids[x.key] = append(o.Sites, x.view()), x.ID
 	}
 	for _, n := range first(s.names, maxNames) {
-		n.TTL = n.inputs.CurrentTTL(n.rule, n.zoneSet().TTL, in.World.Clock)
+		n.TTL = n.inputs.CurrentTTL(n.rule, n.zoneSet().TTL, in.Snapshot.Clock)
 		o.Names = append(o.Names, n.NameView)
 	}
 	o.Traffic, o.Flows = in.Meter.report(ids)

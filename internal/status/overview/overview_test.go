@@ -29,7 +29,7 @@ import (
 	"geodns/internal/status/cacheexpiry"
 	"geodns/internal/steer"
 	"geodns/internal/steer/failoversync"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 var update = flag.Bool("update", false, "rewrite the golden file")
@@ -62,7 +62,7 @@ type scene struct {
 
 func onset() time.Time { return time.Date(2026, 11, 20, 2, 14, 0, 0, time.UTC) }
 
-func compile(t *testing.T, text string) *world.Served {
+func compile(t *testing.T, text string) *snapshot.Served {
 	b := zone.NewBuilder()
 	_, err := zonefile.Parse(strings.NewReader(text), zonefile.Options{}, func(rr *wire.RR, _ zonefile.Pos) error {
 		b.Add(rr)
@@ -75,7 +75,7 @@ func compile(t *testing.T, text string) *world.Served {
 	if err != nil || p == nil {
 		t.Fatalf("the test zone does not compile: %v, %v", err, problems)
 	}
-	return world.Steered(p)
+	return snapshot.Steered(p)
 }
 
 // input must be called in a synctest bubble.
@@ -83,7 +83,7 @@ func (sc scene) input(t *testing.T) *Input {
 	time.Sleep(time.Until(onset()))
 	served := compile(t, cluster+sc.records)
 	in := &Input{
-		Now: onset().Add(sc.after), Server: "ns1", CLI: control.CLI{Program: "geodns"}, World: world.New(),
+		Now: onset().Add(sc.after), Server: "ns1", CLI: control.CLI{Program: "geodns"}, Snapshot: snapshot.New(),
 		Status: &control.Status{}, Journal: &Journal{}, Meter: &Meter{Ledger: cacheexpiry.New(nil, inSync)},
 		Own:         func(a netip.Addr) bool { return a.String() == "10.0.1.53" },
 		Secondaries: func(wire.Domain) []netip.AddrPort { return nil },
@@ -105,12 +105,12 @@ func (sc scene) input(t *testing.T) *Input {
 		b.Drained = []uint64{1 << b.SiteUnit(i)}
 		in.Status.Nodes.Drains = []control.Drain{{Name: sc.drained, Active: true, From: onset(), Until: onset().Add(2 * time.Hour), Reason: "it's $new"}}
 	}
-	in.World.Verdicts = healthtest.Verdicts(states, nil)
+	in.Snapshot.Verdicts = healthtest.Verdicts(states, nil)
 	serve(in, served)
 	if sc.edit != nil {
 		sc.edit(in)
 	}
-	in.Meter.Ledger.Serve(in.World)
+	in.Meter.Ledger.Serve(in.Snapshot)
 	in.Meter.Ledger.Update()
 	time.Sleep(sc.after)
 	return in
@@ -124,8 +124,8 @@ func (sc scene) overview(t *testing.T) (o control.Overview) {
 	return o
 }
 
-func serve(in *Input, z *world.Served) {
-	in.World.Zones = in.World.Zones.With(world.Change{Put: []*world.Served{z}})
+func serve(in *Input, z *snapshot.Served) {
+	in.Snapshot.Zones = in.Snapshot.Zones.With(snapshot.Change{Put: []*snapshot.Served{z}})
 }
 
 func scenes(t *testing.T) []scene {
@@ -149,7 +149,7 @@ func scenes(t *testing.T) []scene {
 		}
 	}
 	secondary := func(in *Input) {
-		in.World.Zones.Get([]byte("\x07example\x00")).Steering.Copy, in.CLI.Socket = true, "/run/ns2.sock"
+		in.Snapshot.Zones.Get([]byte("\x07example\x00")).Steering.Copy, in.CLI.Socket = true, "/run/ns2.sock"
 		in.Copies = func() []*control.TransferStatus {
 			return []*control.TransferStatus{{Primary: "10.0.2.53:53", Confirmed: onset()}}
 		}
@@ -159,7 +159,7 @@ func scenes(t *testing.T) []scene {
 	}
 	stayAtLondon := func(in *Input) {
 		secondary(in)
-		b := in.World.Zones.Get([]byte("\x07example\x00")).Steering
+		b := in.Snapshot.Zones.Get([]byte("\x07example\x00")).Steering
 		states := make([]*steer.RuleState, len(b.Rules()))
 		now := make([]*steer.QueryState, len(states))
 		for i, r := range b.Rules() {
@@ -192,12 +192,12 @@ func scenes(t *testing.T) []scene {
 		{name: "hostile name", records: strings.ReplaceAll(shop, "shop", "a`id`"), down: "10.0.1.1", after: time.Hour},
 		{name: "drained, and the other site fails", drained: "lon", down: "10.0.2.", after: time.Hour},
 		{name: "site down, the other is not probed", down: "10.0.1.", after: time.Hour, edit: func(in *Input) {
-			in.World.Verdicts = healthtest.Verdicts([]health.State{health.Down, health.Down, health.Unknown, health.Unknown}, nil)
+			in.Snapshot.Verdicts = healthtest.Verdicts([]health.State{health.Down, health.Down, health.Unknown, health.Unknown}, nil)
 			down := in.Target(0)
 			in.Target = func(slot uint32) control.Target { return []control.Target{down, {Refused: "private"}}[slot/2] }
 		}},
 		{name: "site down, manual failover", records: db, down: "10.0.1.", after: time.Hour, edit: func(in *Input) {
-			b := in.World.Zones.Get([]byte("\x07example\x00")).Steering
+			b := in.Snapshot.Zones.Get([]byte("\x07example\x00")).Steering
 			state := &steer.RuleState{}
 			state.FailoverState = steer.FailoverState{Step: "nyc", Since: onset()}
 			b.States = paged.Of([]*steer.RuleState{state, nil})
@@ -237,7 +237,7 @@ func scenes(t *testing.T) []scene {
 		{name: "site down, only=yes", records: kept, down: "10.0.1.", after: time.Hour},
 		{name: "site down, only=yes, and a name without any node", records: kept + shop, down: "10.0.1.", after: time.Hour},
 		{name: "probes fail on this machine", after: time.Hour, edit: func(in *Input) {
-			in.World.Verdicts = healthtest.Verdicts([]health.State{health.Up, health.Up, health.Unknown, health.Unknown}, nil)
+			in.Snapshot.Verdicts = healthtest.Verdicts([]health.State{health.Up, health.Up, health.Unknown, health.Unknown}, nil)
 			in.Target = func(uint32) control.Target {
 				return control.Target{Verdict: "unknown", Local: true, Reason: "cannot look up the host: connection refused"}
 			}
@@ -259,7 +259,7 @@ func scenes(t *testing.T) []scene {
 			in.Meter.Record(Reading{At: in.Now.Add(-time.Second)}, nil)
 			in.Meter.Record(Reading{At: in.Now, Queries: 1000, Dropped: 1000}, maps.All(map[steer.Sample]int{}))
 		}},
-		{name: "zone unavailable", edit: func(in *Input) { serve(in, world.Unavailable("\x04lost\x00")) }},
+		{name: "zone unavailable", edit: func(in *Input) { serve(in, snapshot.Unavailable("\x04lost\x00")) }},
 		{name: "isolated", down: "10.0.2.", after: time.Hour, edit: func(in *Input) {
 			in.Status.Nodes.Isolation = &control.Isolation{Isolated: true, Since: onset(), Until: onset().Add(10 * time.Minute)}
 		}},
@@ -372,7 +372,7 @@ func TestTraffic(t *testing.T) { synctest.Test(t, testTraffic) }
 
 func testTraffic(t *testing.T) {
 	in := scene{}.input(t)
-	p := in.World.Zones.Get([]byte("\x07example\x00")).Steering.Program
+	p := in.Snapshot.Zones.Get([]byte("\x07example\x00")).Steering.Program
 	var total uint64
 	for second := range 7201 {
 		n := 5

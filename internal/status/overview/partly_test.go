@@ -30,7 +30,7 @@ shop._steer TXT "v=steer1; check=cart"
 		{map[string]bool{"10.0.1.1 cart": true, "10.0.2.1 web": true, "10.0.2.1 cart": true}, "web1 and 10.0.2.1 are down."},
 	} {
 		o := scene{records: shop, after: time.Hour, edit: func(in *Input) {
-			p := in.World.Zones.Get([]byte(simApex)).Steering
+			p := in.Snapshot.Zones.Get([]byte(simApex)).Steering
 			var states []health.State
 			for _, target := range p.Targets {
 				state := health.Up
@@ -39,7 +39,7 @@ shop._steer TXT "v=steer1; check=cart"
 				}
 				states = append(states, state)
 			}
-			in.World.Verdicts = healthtest.Verdicts(states, nil)
+			in.Snapshot.Verdicts = healthtest.Verdicts(states, nil)
 		}}.overview(t)
 		if got, want := o.Incidents[0].Headline, tt.want+" Other nodes serve the users."; got != want {
 			t.Errorf("with %v failing, the headline is %q, want %q", tt.failing, got, want)

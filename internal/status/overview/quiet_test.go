@@ -19,7 +19,7 @@ import (
 	"geodns/internal/health/healthtest"
 	"geodns/internal/status/notification"
 	"geodns/internal/steer"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 	"geodns/tests/harness/suite"
 )
 
@@ -88,7 +88,7 @@ func (w *workplace) after(pause time.Duration, change func(*siteState)) {
 		return control.Target{Verdict: "down", Since: s.downSince, Reason: "connection refused"}
 	}
 
-	served := *in.World.Zones.Get([]byte("\x07example\x00"))
+	served := *in.Snapshot.Zones.Get([]byte("\x07example\x00"))
 	live := *served.Steering
 	served.Steering, live.Drained = &live, nil
 	if i := slices.IndexFunc(live.Sites, func(x steer.Site) bool { return x.Name == s.drained }); i >= 0 {
@@ -101,11 +101,11 @@ func (w *workplace) after(pause time.Duration, change func(*siteState)) {
 			states[i] = health.Down
 		}
 	}
-	next := *in.World
+	next := *in.Snapshot
 	next.Verdicts = healthtest.Verdicts(states, nil)
-	next.Zones = next.Zones.With(world.Change{Put: []*world.Served{&served}})
-	in.World = &next
-	in.Meter.Ledger.Serve(in.World)
+	next.Zones = next.Zones.With(snapshot.Change{Put: []*snapshot.Served{&served}})
+	in.Snapshot = &next
+	in.Meter.Ledger.Serve(in.Snapshot)
 	in.Meter.Ledger.Update()
 }
 

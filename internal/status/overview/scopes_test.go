@@ -55,7 +55,7 @@ func (h hosting) addZones(t *testing.T, in *Input) {
 		}
 		serve(in, z)
 	}
-	in.World.Verdicts = table.Verdicts()
+	in.Snapshot.Verdicts = table.Verdicts()
 	in.Target = func(slot uint32) control.Target { return targets[slot] }
 	in.NonCritical = func(zone string) bool { return h.quiet && zone != "example." }
 	if h.edit != nil {

@@ -176,8 +176,8 @@ func findRemovedNames(s *survey) []control.Incident {
 	var last time.Time
 	for n, at := range s.Meter.demand.wanted(s.Now) {
 		name := []byte(n.owner + string(n.apex))
-		zoneRemains := s.World.Zones.Named(n.apex) != nil // a removed zone has its own warning
-		if zoneRemains && s.World.LacksAddress(name) && !empty[wire.NameString(name)] {
+		zoneRemains := s.Snapshot.Zones.Named(n.apex) != nil // a removed zone has its own warning
+		if zoneRemains && s.Snapshot.LacksAddress(name) && !empty[wire.NameString(name)] {
 			names = append(names, short(wire.NameString(name)))
 			last = due.Later(last, at)
 		}

@@ -5,7 +5,7 @@ import (
 
 	"geodns/internal/control"
 	"geodns/internal/steer"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // survey is one look at the server. Each of its parts answers one sort of question about the topology or the Input.
@@ -33,7 +33,7 @@ func newSurvey(in *Input) *survey {
 	s := assembleSurvey(&topology{
 		Input: in, chooser: steer.NewChooser(), byKey: map[siteKey]*site{},
 		byLabel: map[string][]*site{}, byAddr: map[netip.Addr]*node{}, targets: map[uint32]*control.Target{},
-		byHost: map[string]*node{}, nodeLabels: map[string]bool{}, byName: map[string]*world.Served{},
+		byHost: map[string]*node{}, nodeLabels: map[string]bool{}, byName: map[string]*snapshot.Served{},
 	})
 	bd := builder{s.topology, blame{s.topology, &s.recovery}, &s.drains, s.clock, map[string]declaration{}}
 	bd.build()

@@ -106,8 +106,8 @@ func (bl *blame) listWitnesses() map[service]witness {
 		n.rule.EachTarget(func(local uint32) {
 			at := n.serviceOf(local)
 			slot := n.inputs.Slots[local]
-			isOnlyBusy := n.census.Spread && bl.World.Verdicts.Has(health.Serving, slot)
-			w := witness{works: bl.World.Verdicts.State(slot) == health.Up || isOnlyBusy}
+			isOnlyBusy := n.census.Spread && bl.Snapshot.Verdicts.Has(health.Serving, slot)
+			w := witness{works: bl.Snapshot.Verdicts.State(slot) == health.Up || isOnlyBusy}
 			if t := bl.targets[slot]; t != nil {
 				w.since = t.Since
 			}

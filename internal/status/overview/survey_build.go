@@ -13,7 +13,7 @@ import (
 	"geodns/internal/health"
 	"geodns/internal/steer"
 	"geodns/internal/steer/report"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // builder makes the topology from the zones and the verdicts.
@@ -27,7 +27,7 @@ type builder struct {
 
 // build fills the topology.
 func (bd *builder) build() {
-	for z := range bd.World.Zones.Each {
+	for z := range bd.Snapshot.Zones.Each {
 		if z.Zone == nil && wire.NameString(z.Apex()) != bd.Catalog {
 			bd.unavailable = append(bd.unavailable, wire.NameString(z.Apex()))
 		} else if z.Zone != nil && z.Steering != nil {
@@ -62,8 +62,8 @@ func (bd *builder) build() {
 	}
 }
 
-func (bd *builder) addNames(z *world.Served) {
-	m := &steer.Inputs{LiveProgram: z.Steering, Verdicts: bd.World.Verdicts}
+func (bd *builder) addNames(z *snapshot.Served) {
+	m := &steer.Inputs{LiveProgram: z.Steering, Verdicts: bd.Snapshot.Verdicts}
 	for i := range m.Sites {
 		x := bd.site(&m.Sites[i]) // a site with only CNAMEs has no nodes
 		x.Secondary = x.Secondary || m.Copy
@@ -246,7 +246,7 @@ func (bd *builder) addUse(of *name, n *node, u *steer.Member) {
 
 // target returns the details of a probe target, or nil if it has been up for a while.
 func (bd *builder) target(slot uint32) *control.Target {
-	if v := bd.World.Verdicts; v.State(slot) == health.Up && !v.Troubled(slot) {
+	if v := bd.Snapshot.Verdicts; v.State(slot) == health.Up && !v.Troubled(slot) {
 		return nil
 	}
 	if bd.targets[slot] == nil {

@@ -91,7 +91,7 @@ func (dl *drainList) drained(d *control.Drain) ([]*node, []*site) {
 func (dl *drainList) missedAddresses(d *control.Drain) *OtherFamily {
 	scope := drainTarget{name: d.Name, zone: dl.zoneFlag(d)}
 	if dl.otherFamily[scope] == nil {
-		dl.otherFamily[scope] = new(OtherFamilyOf(dl.World, health.Drain{Name: scope.name, Zone: scope.zone, From: d.From}, nil))
+		dl.otherFamily[scope] = new(OtherFamilyOf(dl.Snapshot, health.Drain{Name: scope.name, Zone: scope.zone, From: d.From}, nil))
 	}
 	return dl.otherFamily[scope]
 }

@@ -13,7 +13,7 @@ import (
 // findZone returns the served zone that a name belongs to, or "".
 func (tp *topology) findZone(name string) string {
 	for apex := []byte(zonefile.Apex(name)); len(apex) > 1; apex = wire.Parent(apex) {
-		if tp.World.Zones.Get(apex) != nil {
+		if tp.Snapshot.Zones.Get(apex) != nil {
 			return wire.NameString(apex)
 		}
 	}
@@ -28,7 +28,7 @@ func (tp *topology) isEmpty(n *name) bool {
 // sourcesOf returns the zones in which a change can have emptied a name, the likeliest first.
 func (tp *topology) sourcesOf(n EmptyName) (zones []string) {
 	for _, host := range n.hosts {
-		if _, z := tp.World.Addresses(host); z != nil {
+		if _, z := tp.Snapshot.Addresses(host); z != nil {
 			zones = append(zones, wire.NameString(z.Apex()))
 		}
 	}

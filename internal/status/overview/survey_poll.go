@@ -15,7 +15,7 @@ import (
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/status/cacheexpiry"
 	"geodns/internal/steer/report"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // askTimeout limits the time that one overview spends on queries to secondaries.
@@ -36,7 +36,7 @@ func (sp *serverPoll) ownNameServers(zones map[string]bool) (own []netip.Addr) {
 		if z := sp.byName[zone]; z != nil {
 			set, _ := z.Zone.ApexNode().Set(wire.TypeNS)
 			for host := range wire.Records(set.Records) {
-				addrs, _ := sp.World.Addresses(wire.AppendLower(nil, host))
+				addrs, _ := sp.Snapshot.Addresses(wire.AppendLower(nil, host))
 				own = append(own, where(addrs, sp.Own)...)
 			}
 		}
@@ -97,7 +97,7 @@ func (sp *serverPoll) askFleet(e *exposure, expires *time.Time, key, missing str
 	// The reports stand in for monitoring, but only at the addresses that they list.
 	e.doubts = where(e.doubts, func(d doubt) bool { return d.rank != serverUnmonitored })
 	unlisted := where(e.unmonitored, func(host string) bool {
-		addrs, _ := sp.World.Addresses([]byte(zonefile.Apex(host)))
+		addrs, _ := sp.Snapshot.Addresses([]byte(zonefile.Apex(host)))
 		return !slices.ContainsFunc(addrs, func(a netip.Addr) bool { return slices.Contains(served, a) })
 	})
 	if len(unlisted) > 0 {
@@ -185,7 +185,7 @@ func (sp *serverPoll) isAlias(n *name, host string, sites []*site) bool {
 }
 
 // unmonitored lists the hosts in a zone's NS set that are neither this server nor a monitored secondary.
-func (sp *serverPoll) unmonitored(z *world.Served) (hosts []string) {
+func (sp *serverPoll) unmonitored(z *snapshot.Served) (hosts []string) {
 	if z == nil || z.Zone == nil {
 		return nil
 	}
@@ -194,7 +194,7 @@ func (sp *serverPoll) unmonitored(z *world.Served) (hosts []string) {
 	listed := false
 	for host := range wire.Records(set.Records) {
 		host = wire.AppendLower(nil, host)
-		addrs, _ := sp.World.Addresses(host)
+		addrs, _ := sp.Snapshot.Addresses(host)
 		if len(addrs) == 0 && sp.LookedUp != nil {
 			addrs = sp.LookedUp(host)
 		}

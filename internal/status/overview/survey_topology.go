@@ -12,7 +12,7 @@ import (
 	"geodns/internal/dns/zone"
 	"geodns/internal/steer"
 	"geodns/internal/steer/report"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // topology is the state of all steered names, and of the sites and nodes that they use.
@@ -36,7 +36,7 @@ type topology struct {
 	byHost     map[string]*node
 	targets    map[uint32]*control.Target
 	chooser    *steer.Chooser
-	byName     map[string]*world.Served // the steered zones
+	byName     map[string]*snapshot.Served // the steered zones
 }
 
 // siteKey identifies a data centre. Zones that declare it alike mean the same one.
@@ -121,7 +121,7 @@ type name struct {
 	census *report.Census
 	inputs *steer.Inputs
 	rule   *steer.Rule
-	served *world.Served
+	served *snapshot.Served
 	nodes  []*node
 	// probed and refused are set if that is true of any of its nodes.
 	probed, refused bool

@@ -221,7 +221,7 @@ func (tr *tracer) hasOtherMX(o *cacheexpiry.Offer, gone func(cacheexpiry.Key) bo
 	if err != nil || !name.Set(owner) {
 		return false
 	}
-	z, _ := tr.World.Zones.Find(&name, false)
+	z, _ := tr.Snapshot.Zones.Find(&name, false)
 	if z == nil || z.Zone == nil {
 		return false
 	}
@@ -239,7 +239,7 @@ func (tr *tracer) canReplace(host []byte, o *cacheexpiry.Offer, gone func(cachee
 	if gone(cacheexpiry.Key{Host: name}) || tr.byHost[name].outOfService() {
 		return false
 	}
-	addrs, z := tr.World.Addresses(host)
+	addrs, z := tr.Snapshot.Addresses(host)
 	if z == nil {
 		return true // its zone is served elsewhere
 	}

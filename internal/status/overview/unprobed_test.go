@@ -18,14 +18,14 @@ func TestUnprobedMentionsEveryNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		in := scene{records: mail}.input(t)
 		var states []health.State
-		for _, target := range in.World.Zones.Get([]byte("\x07example\x00")).Steering.Targets {
+		for _, target := range in.Snapshot.Zones.Get([]byte("\x07example\x00")).Steering.Targets {
 			state := health.Up
 			if strings.HasPrefix(target.Name(), "10.0.2.2") {
 				state = health.Unknown
 			}
 			states = append(states, state)
 		}
-		in.World.Verdicts = healthtest.Verdicts(states, nil)
+		in.Snapshot.Verdicts = healthtest.Verdicts(states, nil)
 		in.Target = func(slot uint32) control.Target {
 			if states[slot] == health.Unknown {
 				return control.Target{Refused: "private"}
@@ -46,7 +46,7 @@ func TestUnprobedMentionsEveryNode(t *testing.T) {
 
 func TestProbeThatAwaitsThePeersIsNoIncident(t *testing.T) {
 	sc := scene{after: time.Hour, edit: func(in *Input) {
-		in.World.Verdicts = healthtest.Verdicts([]health.State{health.Up, health.Up, health.Unknown, health.Unknown}, nil)
+		in.Snapshot.Verdicts = healthtest.Verdicts([]health.State{health.Up, health.Up, health.Unknown, health.Unknown}, nil)
 		in.Target = func(uint32) control.Target {
 			return control.Target{Verdict: "unknown", Local: true, AwaitsPeers: true, Reason: "no route for IPv6"}
 		}

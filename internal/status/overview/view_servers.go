@@ -27,7 +27,7 @@ func nameServers(s *survey) control.NameServers {
 	}
 	var unmonitored []string
 	copies := s.Copies()
-	for z := range s.World.Zones.Each {
+	for z := range s.Snapshot.Zones.Each {
 		if len(copies) > 0 || len(s.Peers.Peers) == 0 || len(unmonitored) > maxEvents {
 			break
 		}

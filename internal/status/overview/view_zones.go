@@ -11,7 +11,7 @@ import (
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // listedZones chooses the zones to show: those with problems, recently changed ones, then any.
@@ -35,7 +35,7 @@ func listedZones(s *survey) map[string]bool {
 	// The fleet's catalog is not counted as a zone, so it is listed only if it has a problem.
 	isCatalog := func(name string) bool { return name == s.Catalog }
 	add(slices.DeleteFunc(s.Journal.recentZones(), isCatalog)...)
-	for z := range s.World.Zones.Each {
+	for z := range s.Snapshot.Zones.Each {
 		if name := wire.NameString(z.Apex()); !isCatalog(name) && !add(name) {
 			break
 		}
@@ -45,7 +45,7 @@ func listedZones(s *survey) map[string]bool {
 
 // zoneCount returns the number of zones. Like the status, it leaves out the fleet's catalog.
 func zoneCount(in *Input) int {
-	zones := in.World.Zones
+	zones := in.Snapshot.Zones
 	if in.Catalog != "" && zones.Named(zonefile.Apex(in.Catalog)) != nil {
 		return zones.Len() - 1
 	}
@@ -59,7 +59,7 @@ func addZones(s *survey, o *control.Overview) {
 	for _, z := range zones {
 		v := control.ZoneView{Name: cmp.Or(short(z.Name), z.File), Serial: z.Serial, Records: z.Records, Changed: z.Loaded}
 		v.Level, v.State = zoneState(s, &z)
-		v.State += signing(s.World, z.Name)
+		v.State += signing(s.Snapshot, z.Name)
 		for i, version := range s.Versions(z.Name) {
 			by := strings.TrimSpace(version.Origin + " " + version.By)
 			if version.Origin == "file" {
@@ -123,9 +123,9 @@ func zoneState(s *survey, z *control.Zone) (control.Level, string) {
 }
 
 // signing returns what to add to a zone's state if it is signed.
-func signing(w *world.World, name string) string {
+func signing(snap *snapshot.Snapshot, name string) string {
 	if name != "" {
-		if z := w.Zones.Named(zonefile.Apex(name)); z != nil && z.Zone != nil && z.Zone.Signed() {
+		if z := snap.Zones.Named(zonefile.Apex(name)); z != nil && z.Zone != nil && z.Zone.Signed() {
 			return "; signed"
 		}
 	}

@@ -135,7 +135,7 @@ func SourcesOf(ad *admin.Admin) Sources {
 		Allow:  func() []netip.Prefix { return ad.Settings.Config().PageAllow },
 	}
 	return Sources{
-		Metrics: metrics.NewRegistry(ad), World: ad.World, Page: page.New(from), Health: ad.Readiness.Health,
+		Metrics: metrics.NewRegistry(ad), Snapshot: ad.Snapshot, Page: page.New(from), Health: ad.Readiness.Health,
 		Ready: ad.Readiness.Reasons, Route: ad.Routing.Unroutable, Notes: ad.Readiness.Notes, Reached: ad.Reached, Log: ad.Log,
 		Trusted: func(r *http.Request) bool { return from.Refusal(r) == "" },
 		Hosts:   func() []string { return ad.Settings.Config().HTTPHosts },

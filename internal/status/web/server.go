@@ -22,7 +22,7 @@ import (
 	"geodns/internal/base/handover"
 	"geodns/internal/base/limit"
 	"geodns/internal/status/metrics"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // The HTTP server has only a few monitoring clients, and must not starve DNS of file descriptors or
@@ -41,8 +41,8 @@ const (
 // Sources supplies the data that the HTTP server exposes.
 type Sources struct {
 	Metrics prometheus.Gatherer
-	// World has the zones for /metrics/zones.
-	World *world.Current
+	// Snapshot has the zones for /metrics/zones.
+	Snapshot *snapshot.Current
 	// Health returns an error if the process should be restarted.
 	Health func() error
 	// Ready returns the reasons the server is degraded, one sentence each.
@@ -246,7 +246,7 @@ func (src *Sources) allZones(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
-	metrics.WriteAllZones(w, src.World.Load().Zones)
+	metrics.WriteAllZones(w, src.Snapshot.Load().Zones)
 }
 
 // healthz responds with 200 unless the process needs a restart.

@@ -21,7 +21,7 @@ import (
 	"geodns/internal/base/limit"
 	"geodns/internal/base/limit/limittest"
 	"geodns/internal/dns/zonefile"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 	"geodns/tests/harness/suite"
 )
 
@@ -249,10 +249,10 @@ func TestInvalidMetric(t *testing.T) {
 }
 
 func TestAllZones(t *testing.T) {
-	live, z := world.NewCurrent(), world.Unavailable(zonefile.Apex("a.example."))
+	live, z := snapshot.NewCurrent(), snapshot.Unavailable(zonefile.Apex("a.example."))
 	z.CountAfter(nil)
-	live.Store(&world.World{Zones: world.NewTable().With(world.Change{Put: []*world.Served{z}})})
-	s := start(t, Sources{World: live, Trusted: func(r *http.Request) bool { return r.UserAgent() != "stranger" }})
+	live.Store(&snapshot.Snapshot{Zones: snapshot.NewTable().With(snapshot.Change{Put: []*snapshot.Served{z}})})
+	s := start(t, Sources{Snapshot: live, Trusted: func(r *http.Request) bool { return r.UserAgent() != "stranger" }})
 	if _, body, _ := get(t, s, "/metrics/zones"); !strings.Contains(body, `geodns_zone_queries_total{zone="a.example."} 0`) {
 		t.Errorf("/metrics/zones lacks a.example.:\n%s", body)
 	}

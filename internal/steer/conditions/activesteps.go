@@ -56,7 +56,7 @@ func urgency(s *steer.FailoverState) int {
 
 // UrgentSteps returns the active steps of up to limit failovers, most urgent first, and the number
 // of all served failovers.
-func (k *WorldKeeper) UrgentSteps(limit int) (list []ActiveStep, all int) {
+func (k *SnapshotKeeper) UrgentSteps(limit int) (list []ActiveStep, all int) {
 	var last ActiveStep // once the list is full, failovers that sort after this one are skipped
 	trim := func() {
 		slices.SortFunc(list, func(a, b ActiveStep) int {
@@ -68,8 +68,8 @@ func (k *WorldKeeper) UrgentSteps(limit int) (list []ActiveStep, all int) {
 			list = list[:limit]
 		}
 	}
-	w := k.served.Load()
-	for s := range w.Zones.Each {
+	snap := k.served.Load()
+	for s := range snap.Zones.Each {
 		if s.Steering == nil {
 			continue
 		}
@@ -91,7 +91,7 @@ func (k *WorldKeeper) UrgentSteps(limit int) (list []ActiveStep, all int) {
 	trim()
 	c := steer.NewChooser()
 	for i := range list {
-		list[i].findStandIns(w.Verdicts, c)
+		list[i].findStandIns(snap.Verdicts, c)
 	}
 	return list, all
 }
@@ -109,8 +109,8 @@ func ownerOf(apex wire.Domain, r *steer.Rule) string { return fullName(apex, r.O
 
 // PreviousPolicies returns a function that looks up the previous policies of an owner (relative to the
 // apex). They come from the most recently served version or from the store.
-func (k *WorldKeeper) PreviousPolicies(apex wire.Domain) func(owner []byte) []steer.FallbackPolicy {
-	x := k.snapshot(apex)
+func (k *SnapshotKeeper) PreviousPolicies(apex wire.Domain) func(owner []byte) []steer.FallbackPolicy {
+	x := k.readZoneState(apex)
 	stored := map[string][]steer.FallbackPolicy{}
 	for _, state := range x.states {
 		if owner, f := state.Former(); f.Text != "" {
@@ -123,7 +123,7 @@ func (k *WorldKeeper) PreviousPolicies(apex wire.Domain) func(owner []byte) []st
 }
 
 // ForgetSteps drops the state of a zone that was permanently removed.
-func (k *WorldKeeper) ForgetSteps(apex wire.Domain) {
+func (k *SnapshotKeeper) ForgetSteps(apex wire.Domain) {
 	k.replace(func(n *change) bool {
 		k.dropAway(apex)
 		k.Pending.set(true)
@@ -145,7 +145,7 @@ type ruleID struct {
 }
 
 // noteTurn queues a change for logging and reports whether other servers need to know about it.
-func (k *WorldKeeper) noteTurn(t turn) bool {
+func (k *SnapshotKeeper) noteTurn(t turn) bool {
 	was, is := t.was.Serves(), t.is.Serves()
 	if was == is {
 		return false
@@ -160,7 +160,7 @@ func (k *WorldKeeper) noteTurn(t turn) bool {
 }
 
 // logTurn logs a move to another step, and any change of the writer alarm.
-func (k *WorldKeeper) logTurn(id ruleID, t turn) {
+func (k *SnapshotKeeper) logTurn(id ruleID, t turn) {
 	was, s := t.was.Serves(), t.is.Serves()
 	log := k.o.Log
 	name := fullName(t.apex, []byte(id.owner))

@@ -12,19 +12,19 @@ import (
 	"geodns/internal/health"
 	"geodns/internal/health/healthtest"
 	"geodns/internal/steer"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // waiting is a failover with failback=manual and three targets, in slots 0 to 2, whose health the
 // test controls.
 type waiting struct {
-	*WorldKeeper
+	*SnapshotKeeper
 	states []health.State
 	heard  []time.Time
 	silent map[uint32]bool // slots that don't answer at all
 	rising map[uint32]bool // slots that are down, but pass their probes
 	asked  int
-	turns  atomic.Int64 // shows the race detector that the test and the WorldKeeper's timers take turns
+	turns  atomic.Int64 // shows the race detector that the test and the SnapshotKeeper's timers take turns
 }
 
 func wait(t *testing.T) *waiting { return waitFor(t, "db") }
@@ -34,7 +34,7 @@ func wait(t *testing.T) *waiting { return waitFor(t, "db") }
 func waitFor(t *testing.T, checks string) *waiting {
 	slots := 3 * len(strings.Split(checks, ","))
 	w := &waiting{states: slices.Repeat([]health.State{health.Up}, slots), heard: make([]time.Time, slots), silent: map[uint32]bool{}}
-	w.WorldKeeper = New(world.NewCurrent(), Options{
+	w.SnapshotKeeper = New(snapshot.NewCurrent(), Options{
 		Health: fakeHealth{verdicts: func() *health.Verdicts { return healthtest.Verdicts(w.states, nil) }, ask: func([]uint32) { w.asked++ }},
 		Probes: &steer.ProbeResults{Last: func(slot uint32) (time.Time, health.Outcome) {
 			w.turns.Add(1)
@@ -44,7 +44,7 @@ func waitFor(t *testing.T, checks string) *waiting {
 			return w.heard[slot], health.Passed
 		}, Wait: time.Second},
 	})
-	s := world.Steered(programOf(t, "a.example.", `db A 192.0.2.1
+	s := snapshot.Steered(programOf(t, "a.example.", `db A 192.0.2.1
 db A 192.0.2.2
 db A 192.0.2.3
 db._check TXT "v=check1; type=tcp; port=3306"
@@ -55,7 +55,7 @@ db._steer TXT "v=steer1; policy=failover; order=192.0.2.1,192.0.2.2,192.0.2.3; c
 		s.Steering.Slots = append(s.Steering.Slots, uint32(local))
 	}
 	w.answer()
-	w.Serve(world.Change{Put: []*world.Served{s}})
+	w.Serve(snapshot.Change{Put: []*snapshot.Served{s}})
 	w.started = true // as if the first verdicts had arrived
 	return w
 }

@@ -10,14 +10,14 @@ import (
 	"geodns/internal/health/healthtest"
 	"geodns/internal/steer"
 	"geodns/internal/steer/report"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 const manualApex = "\x01a\x07example\x00"
 
 // mailboxes is a primary with a failover among the nodes 1 and 2 in London, and 129 in New York.
 type mailboxes struct {
-	*WorldKeeper
+	*SnapshotKeeper
 	t      *testing.T
 	states []health.State
 	// published is a record below _state, which makes the server a secondary.
@@ -26,7 +26,7 @@ type mailboxes struct {
 
 func newMailboxes(t *testing.T, tags string, down ...int) *mailboxes {
 	m := &mailboxes{t: t}
-	m.WorldKeeper = New(world.NewCurrent(), Options{
+	m.SnapshotKeeper = New(snapshot.NewCurrent(), Options{
 		Health: fakeHealth{verdicts: func() *health.Verdicts { return healthtest.Verdicts(m.states, nil) }, ask: func([]uint32) {}},
 	})
 	m.setDown(down...)
@@ -36,7 +36,7 @@ func newMailboxes(t *testing.T, tags string, down ...int) *mailboxes {
 }
 
 func (m *mailboxes) load(tags string) {
-	s := world.Steered(programOf(m.t, "a.example.", `db A 192.0.2.1
+	s := snapshot.Steered(programOf(m.t, "a.example.", `db A 192.0.2.1
 db A 192.0.2.2
 db A 192.0.2.129
 lon._site TXT "v=site1; net=192.0.2.0/25"
@@ -45,7 +45,7 @@ db._check TXT "v=check1; type=tcp; port=143"
 db._steer TXT "v=steer1; policy=failover; check=db; `+tags+"\"\n"+m.published+"\n"))
 	s.Steering.Copy = m.published != ""
 	s.Steering.Slots = []uint32{0, 1, 2}
-	m.Serve(world.Change{Put: []*world.Served{s}})
+	m.Serve(snapshot.Change{Put: []*snapshot.Served{s}})
 }
 
 func (m *mailboxes) setDown(slots ...int) {
@@ -58,9 +58,9 @@ func (m *mailboxes) setDown(slots ...int) {
 
 func (m *mailboxes) expect(when, want string) {
 	m.t.Helper()
-	w := m.served.Load()
-	p := w.Zones.Get([]byte(manualApex)).Steering
-	if _, got := report.Answers(p, p.Rule(0), steer.V4, w.Verdicts, steer.NewChooser()); fmt.Sprint(got) != "["+want+"]" {
+	snap := m.served.Load()
+	p := snap.Zones.Get([]byte(manualApex)).Steering
+	if _, got := report.Answers(p, p.Rule(0), steer.V4, snap.Verdicts, steer.NewChooser()); fmt.Sprint(got) != "["+want+"]" {
 		m.t.Errorf("%s, the answer is %v, want %s", when, got, want)
 	}
 }
@@ -108,7 +108,7 @@ func TestSecondaryKeepsUnpublishedCommand(t *testing.T) {
 	m := newMailboxes(t, tags)
 	m.published = `db._state TXT "v=state1; active=lon; turns=1"`
 	m.load(tags)
-	if err := (&waiting{WorldKeeper: m.WorldKeeper}).report("active=nyc; commands=1"); err != nil {
+	if err := (&waiting{SnapshotKeeper: m.SnapshotKeeper}).report("active=nyc; commands=1"); err != nil {
 		t.Fatal(err)
 	}
 	sent := m.Unreported()[manualApex]
@@ -122,7 +122,7 @@ func TestSecondaryKeepsUnpublishedCommand(t *testing.T) {
 func TestCommandOutranksFastClock(t *testing.T) {
 	m := newMailboxes(t, "order=lon,nyc; failover=manual")
 	hearPeer := func() {
-		if err := (&waiting{WorldKeeper: m.WorldKeeper}).report("active=nyc; commands=1; since=2090-01-01T00:00:00Z"); err != nil {
+		if err := (&waiting{SnapshotKeeper: m.SnapshotKeeper}).report("active=nyc; commands=1; since=2090-01-01T00:00:00Z"); err != nil {
 			t.Fatal(err)
 		}
 	}

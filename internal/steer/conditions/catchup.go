@@ -9,7 +9,7 @@ import (
 )
 
 // CatchUp merges another server's failback delays and ramps for a zone; see steer.LiveProgram.CaughtUp.
-func (k *WorldKeeper) CatchUp(apex wire.Domain, timers []steer.SavedRule) {
+func (k *SnapshotKeeper) CatchUp(apex wire.Domain, timers []steer.SavedRule) {
 	k.replace(func(n *change) bool {
 		z := k.zones[apex]
 		if z == nil || len(timers) == 0 {
@@ -25,7 +25,7 @@ func (k *WorldKeeper) CatchUp(apex wire.Domain, timers []steer.SavedRule) {
 
 // RecoverDrains corrects the local drains after the store was lost or restored from a backup.
 // Commands given since startup take precedence.
-func (k *WorldKeeper) RecoverDrains(cancelled, missing health.Drains) {
+func (k *SnapshotKeeper) RecoverDrains(cancelled, missing health.Drains) {
 	k.replace(func(n *change) bool {
 		outdated := func(d health.Drain) bool { return d.Over(n.clock) || k.commanded[d.Name] }
 		cancelled, missing = slices.DeleteFunc(cancelled, outdated), slices.DeleteFunc(missing, outdated)

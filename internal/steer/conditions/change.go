@@ -9,7 +9,7 @@ import (
 	"geodns/internal/base/due"
 	"geodns/internal/dns/wire"
 	"geodns/internal/steer"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // steered tracks a served zone that has steering, from one full compilation through its incremental
@@ -30,7 +30,7 @@ type ruleRef struct {
 	rule int
 }
 
-// user is a rule that depends on a probe target's health; see WorldKeeper.users.
+// user is a rule that depends on a probe target's health; see SnapshotKeeper.users.
 type user struct {
 	ruleRef
 	replaced int // the rule's count in steered.replaced when this entry was added
@@ -39,7 +39,7 @@ type user struct {
 func (u user) stale() bool { return u.zone.ended || u.zone.replaced[u.rule] != u.replaced }
 
 // watch starts tracking a new rule and the state that it has inherited. k.mu is held.
-func (k *WorldKeeper) watch(z *steered, b *steer.LiveProgram, r *steer.Rule) {
+func (k *SnapshotKeeper) watch(z *steered, b *steer.LiveProgram, r *steer.Rule) {
 	if r.Remembers() {
 		u := user{ruleRef{z, r.Number}, z.replaced[r.Number]}
 		r.EachTarget(func(local uint32) { k.use(b, local, u) })
@@ -49,7 +49,7 @@ func (k *WorldKeeper) watch(z *steered, b *steer.LiveProgram, r *steer.Rule) {
 
 // noteState queues a zone for saving, or for reporting to its primary, if a rule's state requires
 // it. k.mu is held.
-func (k *WorldKeeper) noteState(apex wire.Domain, state *steer.RuleState) {
+func (k *SnapshotKeeper) noteState(apex wire.Domain, state *steer.RuleState) {
 	if state.Stored() {
 		k.markUnsaved(apex)
 	}
@@ -60,7 +60,7 @@ func (k *WorldKeeper) noteState(apex wire.Domain, state *steer.RuleState) {
 
 // use records that a rule depends on a verdict slot. Rules that have been replaced are pruned
 // when the list is full. k.mu is held.
-func (k *WorldKeeper) use(b *steer.LiveProgram, local uint32, u user) {
+func (k *SnapshotKeeper) use(b *steer.LiveProgram, local uint32, u user) {
 	if b.Slots == nil {
 		return
 	}
@@ -80,7 +80,7 @@ func (k *WorldKeeper) use(b *steer.LiveProgram, local uint32, u user) {
 }
 
 // plan schedules an update of a rule. k.mu is held.
-func (k *WorldKeeper) plan(u ruleRef, at time.Time) {
+func (k *SnapshotKeeper) plan(u ruleRef, at time.Time) {
 	it := u.zone.due[u.rule]
 	if it == nil {
 		it = &due.Item{Value: u}
@@ -92,19 +92,19 @@ func (k *WorldKeeper) plan(u ruleRef, at time.Time) {
 	k.due.Set(it, at)
 }
 
-// change is a pending update to the served World and related state. It has no effect until enforce
+// change is a pending update to the served Snapshot and related state. It has no effect until enforce
 // is called.
 type change struct {
-	k *WorldKeeper
-	w world.World
+	k *SnapshotKeeper
+	w snapshot.Snapshot
 	// now is the time of the change, and clock is the same without the monotonic reading. Scheduled
 	// commands follow the wall clock, even if it is adjusted.
 	now, clock time.Time
 	drains
 	// put holds the modified steered zones; plain holds all other zone changes. own marks the zones
 	// whose rule state has been copied and is safe to modify.
-	put   map[*steered]*world.Served
-	plain world.Change
+	put   map[*steered]*snapshot.Served
+	plain snapshot.Change
 	own   map[*steered]bool
 	// turns lists the rule state changes; again maps each rule to its next update time.
 	turns []turn
@@ -118,28 +118,28 @@ type change struct {
 }
 
 // begin starts a change. k.mu is held.
-func (k *WorldKeeper) begin() *change {
+func (k *SnapshotKeeper) begin() *change {
 	now := time.Now()
 	return &change{
 		k: k, w: *k.served.Load(), now: now, clock: now.Round(0), drains: k.drains,
-		put: map[*steered]*world.Served{}, own: map[*steered]bool{}, ramps: map[*steered]int{},
+		put: map[*steered]*snapshot.Served{}, own: map[*steered]bool{}, ramps: map[*steered]int{},
 		waits: map[ruleRef]bool{}, again: map[ruleRef]time.Time{},
 	}
 }
 
 // replace calls do on a new change and applies the change if do returns true. It returns do's
 // result.
-func (k *WorldKeeper) replace(do func(n *change) bool) bool {
-	done, turns := k.replaceWorld(do)
+func (k *SnapshotKeeper) replace(do func(n *change) bool) bool {
+	done, turns := k.replaceSnapshot(do)
 	for id, t := range turns {
 		k.logTurn(id, t)
 	}
 	return done
 }
 
-// replaceWorld runs do and applies the change under k.mu. It returns the failover changes, so that
+// replaceSnapshot runs do and applies the change under k.mu. It returns the failover changes, so that
 // they can be logged without the lock.
-func (k *WorldKeeper) replaceWorld(do func(n *change) bool) (done bool, turns map[ruleID]turn) {
+func (k *SnapshotKeeper) replaceSnapshot(do func(n *change) bool) (done bool, turns map[ruleID]turn) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.frozen {
@@ -159,8 +159,8 @@ func (k *WorldKeeper) replaceWorld(do func(n *change) bool) (done bool, turns ma
 	return done, turns
 }
 
-// enforce applies a change and publishes the new World. k.mu is held.
-func (k *WorldKeeper) enforce(n *change) {
+// enforce applies a change and publishes the new Snapshot. k.mu is held.
+func (k *SnapshotKeeper) enforce(n *change) {
 	for it := k.due.Take(n.now); it != nil; it = k.due.Take(n.now) {
 		u := it.Value.(ruleRef)
 		n.refreshLink(u.zone)
@@ -181,13 +181,13 @@ func (k *WorldKeeper) enforce(n *change) {
 	statesToSave, decisionsToPublish := k.noteTurns(n.turns)
 
 	was := k.served.Load()
-	w := n.world()
-	w.Clock = 0
+	snap := n.snapshot()
+	snap.Clock = 0
 	if k.ramping > 0 || !k.next.IsZero() { // TTLs are counting down; see tickEvery
-		w.Clock = n.clock.Add(tickEvery + tickSlack).UnixMilli()
+		snap.Clock = n.clock.Add(tickEvery + tickSlack).UnixMilli()
 	}
-	if *w != *was {
-		k.served.Store(w)
+	if *snap != *was {
+		k.served.Store(snap)
 	}
 	k.reportUnsettled(n.turns)
 	publish := localDrainsChanged || decisionsToPublish
@@ -202,7 +202,7 @@ func (k *WorldKeeper) enforce(n *change) {
 
 // noteTurns queues the changes of rule state for logging, saving and publishing. It reports whether there
 // is anything to save, and anything to publish. k.mu is held.
-func (k *WorldKeeper) noteTurns(turns []turn) (save, publish bool) {
+func (k *SnapshotKeeper) noteTurns(turns []turn) (save, publish bool) {
 	for _, t := range turns {
 		k.noteState(t.apex, t.is)
 		stored := t.was.Stored() || t.is.Stored()
@@ -220,7 +220,7 @@ func (k *WorldKeeper) noteTurns(turns []turn) (save, publish bool) {
 }
 
 // probeResults returns Options.Probes, with Starting set until EndStartup is called. k.mu is held.
-func (k *WorldKeeper) probeResults() *steer.ProbeResults {
+func (k *SnapshotKeeper) probeResults() *steer.ProbeResults {
 	if k.o.Probes == nil || k.started {
 		return k.o.Probes
 	}
@@ -230,7 +230,7 @@ func (k *WorldKeeper) probeResults() *steer.ProbeResults {
 }
 
 // ask requests probes for the rules that have just started waiting for results. k.mu is held.
-func (k *WorldKeeper) ask(n *change) {
+func (k *SnapshotKeeper) ask(n *change) {
 	var slots []uint32
 	for u, waits := range n.waits {
 		if !waits {
@@ -248,19 +248,19 @@ func (k *WorldKeeper) ask(n *change) {
 	}
 }
 
-// world returns the World that results from the change.
-func (n *change) world() *world.World {
+// snapshot returns the Snapshot that results from the change.
+func (n *change) snapshot() *snapshot.Snapshot {
 	if len(n.put)+len(n.plain.Put)+len(n.plain.Remove) > 0 {
 		n.plain.Put = slices.AppendSeq(n.plain.Put, maps.Values(n.put))
 		n.w.Zones = n.w.Zones.With(n.plain)
-		n.plain = world.Change{}
+		n.plain = snapshot.Change{}
 		clear(n.put)
 		clear(n.own)
 	}
 	return new(n.w)
 }
 
-// While TTLs count down to a scheduled drain change or the end of a ramp, the World is refreshed
+// While TTLs count down to a scheduled drain change or the end of a ramp, the Snapshot is refreshed
 // every tickEvery. tickSlack allows for timer delay.
 const (
 	tickEvery = time.Second
@@ -268,7 +268,7 @@ const (
 )
 
 // wake sets the timer for the next scheduled update. k.mu is held.
-func (k *WorldKeeper) wake(now time.Time) {
+func (k *SnapshotKeeper) wake(now time.Time) {
 	if k.stopped || k.o.Offline {
 		return
 	}
@@ -286,7 +286,7 @@ func (k *WorldKeeper) wake(now time.Time) {
 	}
 }
 
-// applyVerdicts stores the current health verdicts in the World and updates the affected rules. It
+// applyVerdicts stores the current health verdicts in the Snapshot and updates the affected rules. It
 // first refreshes the primary's reachability for both the affected and the given zones.
 func (n *change) applyVerdicts(zones ...*steered) {
 	k := n.k
@@ -318,15 +318,15 @@ func (n *change) applyVerdicts(zones ...*steered) {
 	}
 }
 
-// served returns a zone in the pending World.
-func (n *change) served(z *steered) *world.Served {
+// served returns a zone in the pending Snapshot.
+func (n *change) served(z *steered) *snapshot.Served {
 	if s := n.put[z]; s != nil {
 		return s
 	}
 	return n.w.Zones.Named(z.apex)
 }
 
-// writable returns a modifiable copy of a zone's steering in the pending World.
+// writable returns a modifiable copy of a zone's steering in the pending Snapshot.
 func (n *change) writable(z *steered) *steer.LiveProgram {
 	if n.put[z] == nil {
 		n.put[z] = n.w.Zones.Named(z.apex).With(func(*steer.LiveProgram) {})
@@ -351,7 +351,7 @@ func (n *change) updateAll(z *steered) {
 	}
 }
 
-// update recomputes a rule's state in the pending World.
+// update recomputes a rule's state in the pending Snapshot.
 func (n *change) update(z *steered, rule int) {
 	if z.ended {
 		return
@@ -412,8 +412,8 @@ func ramps(now *steer.QueryState) int {
 	return 1
 }
 
-// stop cancels the timer, so that the WorldKeeper and its server can be garbage collected.
-func (k *WorldKeeper) stop() {
+// stop cancels the timer, so that the SnapshotKeeper and its server can be garbage collected.
+func (k *SnapshotKeeper) stop() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.stopped = true

@@ -11,14 +11,14 @@ import (
 	"geodns/internal/dns/zone"
 	"geodns/internal/health/probe"
 	"geodns/internal/steer"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // reviseZone changes a.example as a dynamic update does.
 func (f *farm) reviseZone(records string) {
 	f.t.Helper()
 	wanted := programOf(f.t, "a.example.", records+"unused._check TXT \"v=check2; type=http\"\n").Zone()
-	old := f.World().Zones.Get(wanted.Apex())
+	old := f.Snapshot().Zones.Get(wanted.Apex())
 	change := zone.Diff(old.Zone, wanted)
 	z, err := old.Zone.Apply(change)
 	if err != nil {
@@ -28,9 +28,9 @@ func (f *farm) reviseZone(records string) {
 	if p == nil {
 		f.t.Fatal("the change needs a full compilation, want a revision")
 	}
-	s := world.Steered(p)
+	s := snapshot.Steered(p)
 	s.Steering.Slots = f.mon.Extend(old.Steering.Slots, p, f.findArrivals(s))
-	f.Serve(world.Change{Put: []*world.Served{s}})
+	f.Serve(snapshot.Change{Put: []*snapshot.Served{s}})
 	f.mon.Retire(s.Steering.Slots, p.RevisionOf(old.Program()).Retired)
 }
 
@@ -62,8 +62,8 @@ func TestComparisonsFollowRevisions(t *testing.T) {
 		f.reviseZone(web + fourth)
 		f.wantNodes(5*time.Minute, "lb", "1 2 3")
 
-		last := f.World().Zones.Get([]byte("\x01a\x07example\x00"))
-		f.Serve(world.Change{Remove: []wire.Domain{last.Domain()}})
+		last := f.Snapshot().Zones.Get([]byte("\x01a\x07example\x00"))
+		f.Serve(snapshot.Change{Remove: []wire.Domain{last.Domain()}})
 		f.mon.Unbind(last.Steering.Slots)
 		sleep(time.Minute)
 		f.setFaults(nil)

@@ -19,12 +19,12 @@ import (
 	"geodns/internal/steer/monitor"
 	"geodns/internal/steer/monitor/monitortest"
 	"geodns/internal/steer/report"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
-// farm is a real monitor and WorldKeeper for the simulated nodes 192.0.2.1 to 192.0.2.3.
+// farm is a real monitor and SnapshotKeeper for the simulated nodes 192.0.2.1 to 192.0.2.3.
 type farm struct {
-	*WorldKeeper
+	*SnapshotKeeper
 	t   *testing.T
 	mon *monitor.Monitor
 
@@ -50,12 +50,12 @@ func chainOf(certificate byte) *probe.Chain {
 
 func startFarm(t *testing.T) *farm {
 	f := &farm{t: t}
-	served := world.NewCurrent()
+	served := snapshot.NewCurrent()
 	f.mon = monitor.New(monitor.Options{
 		Prober: monitortest.Prober(f.answerProbe), Changed: func() { f.ApplyVerdicts() },
 		Hosts: monitor.NewHosts(served, netip.AddrPort{}), MaxInFlight: 64, Log: slog.New(slog.DiscardHandler),
 	})
-	f.WorldKeeper = New(served, Options{Health: fakeHealth{verdicts: f.mon.Verdicts, ask: f.mon.Ask}, Probes: f.mon.Results(3 * time.Second)})
+	f.SnapshotKeeper = New(served, Options{Health: fakeHealth{verdicts: f.mon.Verdicts, ask: f.mon.Ask}, Probes: f.mon.Results(3 * time.Second)})
 	f.EndStartup()
 	go f.mon.Run(t.Context())
 	go f.Run(t.Context())
@@ -102,23 +102,23 @@ func (f *farm) setFaults(list faults) (probes int) {
 }
 
 func (f *farm) serveZone(origin, records string) {
-	s := world.Steered(programOf(f.t, origin, records+"unused._check TXT \"v=check2; type=http\"\n"))
-	old := f.World().Zones.Get(s.Apex())
+	s := snapshot.Steered(programOf(f.t, origin, records+"unused._check TXT \"v=check2; type=http\"\n"))
+	old := f.Snapshot().Zones.Get(s.Apex())
 	s.Steering.Slots = f.mon.Bind(s.Steering.Program, f.findArrivals(s))
-	f.Serve(world.Change{Put: []*world.Served{s}})
+	f.Serve(snapshot.Change{Put: []*snapshot.Served{s}})
 	if old != nil {
 		f.mon.Unbind(old.Steering.Slots)
 	}
 }
 
-func (f *farm) findArrivals(s *world.Served) func() []steer.Arrival {
-	w := f.World()
-	old := w.Zones.Get(s.Apex())
+func (f *farm) findArrivals(s *snapshot.Served) func() []steer.Arrival {
+	snap := f.Snapshot()
+	old := snap.Zones.Get(s.Apex())
 	if old == nil {
 		return nil
 	}
 	return func() []steer.Arrival {
-		return s.Program().Arrivals(old.Zone, &steer.Inputs{LiveProgram: old.Steering, Verdicts: w.Verdicts})
+		return s.Program().Arrivals(old.Zone, &steer.Inputs{LiveProgram: old.Steering, Verdicts: snap.Verdicts})
 	}
 }
 
@@ -126,9 +126,9 @@ func (f *farm) findArrivals(s *world.Served) func() []steer.Arrival {
 func (f *farm) wantNodes(wait time.Duration, label, want string) {
 	f.t.Helper()
 	sleep(wait)
-	w := f.World()
-	p, rules := w.Rules(fmt.Appendf(nil, "%c%s\x01a\x07example\x00", len(label), label))
-	_, list := report.Answers(p, rules[0], steer.V4, w.Verdicts, steer.NewChooser())
+	snap := f.Snapshot()
+	p, rules := snap.Rules(fmt.Appendf(nil, "%c%s\x01a\x07example\x00", len(label), label))
+	_, list := report.Answers(p, rules[0], steer.V4, snap.Verdicts, steer.NewChooser())
 	slices.SortFunc(list, netip.Addr.Compare)
 	if got := strings.Trim(strings.ReplaceAll(fmt.Sprint(list), "192.0.2.", ""), "[]"); got != want {
 		f.t.Fatalf("%s gets the nodes %q, want %q", label, got, want)
@@ -241,7 +241,7 @@ func TestMXHostsAreCompared(t *testing.T) {
 		if list, counts := f.mon.Targets(1); counts.Down != 1 || !strings.Contains(list[0].Last.Reason, "matches no TLSA record") {
 			t.Errorf("got %d hosts down and the reason %q, want one for its TLSA record", counts.Down, list[0].Last.Reason)
 		}
-		if got := f.mon.TLSAProblems(f.World()); len(got) != 1 {
+		if got := f.mon.TLSAProblems(f.Snapshot()); len(got) != 1 {
 			t.Errorf("got the warnings %v, want one", got)
 		}
 	})
@@ -329,7 +329,7 @@ func TestInferiorNodeAmongFewNames(t *testing.T) {
 		f.wantNodes(2*time.Second, "n1", "1 3")
 		for range 30 {
 			f.wantNodes(time.Second, "n2", "1 2 3")
-			if !f.World().Verdicts.Reached(0) {
+			if !f.Snapshot().Verdicts.Reached(0) {
 				t.Fatal("the self-signed node ranks with dead nodes, want above them")
 			}
 		}

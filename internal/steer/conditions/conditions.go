@@ -1,20 +1,20 @@
 // Package conditions owns the runtime state that is not zone data: the verdicts in use, drains,
 // active failover steps, held answers, ramps and spill.
 //
-// Invariant: only a WorldKeeper replaces the served World, one change at a time. The state that queries
+// Invariant: only a SnapshotKeeper replaces the served Snapshot, one change at a time. The state that queries
 // and rules use is stored and replaced together with the zone's steering, so every answer sees one
 // consistent snapshot. A change has no effect until it is applied; a dry run builds the same change
 // and discards it. SavedState is the state that survives a restart.
 //
 // A rule is evaluated only when one of its verdicts changes or it is due, so even among 100,000
-// rules only the affected ones cost anything. WorldKeeper.away keeps the state of zones that have
+// rules only the affected ones cost anything. SnapshotKeeper.away keeps the state of zones that have
 // expired, were removed or are not served yet.
 //
 // A drain reaches the secondaries as a record below _state:
 //
-//   - WorldKeeper.Drain applies it locally, and sets Pending.Publish.
+//   - SnapshotKeeper.Drain applies it locally, and sets Pending.Publish.
 //   - publish.StateSync makes a version of each zone with the record.
-//   - A secondary transfers the zone, and passes publish.DrainsOf to WorldKeeper.SetForeign. The drain
+//   - A secondary transfers the zone, and passes publish.DrainsOf to SnapshotKeeper.SetForeign. The drain
 //     ends on time even if the primary is gone.
 //
 // A drain stays local if it was set on a secondary, or while the server was isolated. The active
@@ -38,7 +38,7 @@ import (
 	"geodns/internal/health"
 	"geodns/internal/steer"
 	"geodns/internal/steer/failoversync"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // Health is what the server knows of its nodes.
@@ -60,7 +60,7 @@ type Links interface {
 	Verify(apex wire.Domain)
 }
 
-// Options configures a WorldKeeper. Any field may be zero. Health and Links are called while the World
+// Options configures a SnapshotKeeper. Any field may be zero. Health and Links are called while the Snapshot
 // is being replaced, and must not block.
 type Options struct {
 	Health Health
@@ -92,14 +92,14 @@ func (p *Pending) set(commands bool) {
 	p.Save.Wake()
 }
 
-// WorldKeeper manages the runtime state. It is safe for concurrent use.
-type WorldKeeper struct {
+// SnapshotKeeper manages the runtime state. It is safe for concurrent use.
+type SnapshotKeeper struct {
 	Pending Pending
 
 	o      Options
-	served *world.Current
+	served *snapshot.Current
 
-	mu sync.Mutex // held while the World is replaced
+	mu sync.Mutex // held while the Snapshot is replaced
 	// zones holds the served zones that have steering, by apex.
 	zones map[wire.Domain]*steered
 	// away holds the state of zones that are not currently served, by name. For served zones, it
@@ -150,10 +150,10 @@ type zoneState struct {
 	program *steer.Program
 }
 
-// New returns a WorldKeeper for the World in h.
-func New(h *world.Current, o Options) *WorldKeeper {
+// New returns a SnapshotKeeper for the Snapshot in h.
+func New(h *snapshot.Current, o Options) *SnapshotKeeper {
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
-	return &WorldKeeper{
+	return &SnapshotKeeper{
 		o: o, served: h, Pending: Pending{due.NewSignal(), due.NewSignal(), due.NewSignal(), due.NewSignal(), due.NewSignal()},
 		zones: map[wire.Domain]*steered{}, away: map[string]zoneState{}, copies: map[*steered]struct{}{},
 		early:  map[wire.Domain]steer.Decisions{},
@@ -165,7 +165,7 @@ func New(h *world.Current, o Options) *WorldKeeper {
 
 // EndStartup enables logging of failover changes and starts measuring load. Call it once the first
 // verdicts are available, before any query is answered.
-func (k *WorldKeeper) EndStartup() {
+func (k *SnapshotKeeper) EndStartup() {
 	k.replace(func(*change) bool {
 		k.started = true
 		return true
@@ -174,7 +174,7 @@ func (k *WorldKeeper) EndStartup() {
 }
 
 // Run evaluates site and node load until ctx is done. Call it after EndStartup.
-func (k *WorldKeeper) Run(ctx context.Context) {
+func (k *SnapshotKeeper) Run(ctx context.Context) {
 	defer k.stop()
 	tick := time.NewTicker(loadsEvery)
 	defer tick.Stop()
@@ -188,11 +188,11 @@ func (k *WorldKeeper) Run(ctx context.Context) {
 	}
 }
 
-// World returns the currently served World.
-func (k *WorldKeeper) World() *world.World { return k.served.Load() }
+// Snapshot returns the currently served Snapshot.
+func (k *SnapshotKeeper) Snapshot() *snapshot.Snapshot { return k.served.Load() }
 
 // Serve applies zone changes and carries each zone's state over to its new version.
-func (k *WorldKeeper) Serve(c world.Change) {
+func (k *SnapshotKeeper) Serve(c snapshot.Change) {
 	k.replace(func(n *change) bool {
 		n.publishes = true
 		n.plain.Remove = c.Remove
@@ -208,7 +208,7 @@ func (k *WorldKeeper) Serve(c world.Change) {
 }
 
 // putAll adds new versions of zones to the change and evaluates their new rules.
-func (n *change) putAll(list []*world.Served) {
+func (n *change) putAll(list []*snapshot.Served) {
 	fresh := map[*steered]*steer.Revision{} // a nil Revision means that all of the zone's rules are new
 	for _, s := range list {
 		z, v := n.revise(s)
@@ -236,7 +236,7 @@ func (n *change) putAll(list []*world.Served) {
 }
 
 // ApplyVerdicts publishes the current verdicts and runs any updates that are due.
-func (k *WorldKeeper) ApplyVerdicts() {
+func (k *SnapshotKeeper) ApplyVerdicts() {
 	k.replace(func(n *change) bool {
 		n.applyVerdicts()
 		return true
@@ -245,7 +245,7 @@ func (k *WorldKeeper) ApplyVerdicts() {
 
 // ApplyLinks re-evaluates the given secondary zones after their primary's reachability
 // (Options.Links) has changed.
-func (k *WorldKeeper) ApplyLinks(apexes ...wire.Domain) {
+func (k *SnapshotKeeper) ApplyLinks(apexes ...wire.Domain) {
 	k.replace(func(n *change) bool {
 		var zones []*steered
 		for _, apex := range apexes {
@@ -259,7 +259,7 @@ func (k *WorldKeeper) ApplyLinks(apexes ...wire.Domain) {
 }
 
 // known returns the state of a zone, whether or not it is served. k.mu is held.
-func (k *WorldKeeper) known(apex wire.Domain) zoneState {
+func (k *SnapshotKeeper) known(apex wire.Domain) zoneState {
 	x := k.awayState(apex)
 	if s := k.served.Load().Zones.Named(apex); s != nil && s.Steering != nil {
 		return zoneState{append(s.Steering.States.Slice(), x.states...), s.Steering.Program}
@@ -267,8 +267,8 @@ func (k *WorldKeeper) known(apex wire.Domain) zoneState {
 	return x
 }
 
-// snapshot locks k.mu and returns the result of known.
-func (k *WorldKeeper) snapshot(apex wire.Domain) zoneState {
+// readZoneState locks k.mu and returns the result of known.
+func (k *SnapshotKeeper) readZoneState(apex wire.Domain) zoneState {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.known(apex)
@@ -276,7 +276,7 @@ func (k *WorldKeeper) snapshot(apex wire.Domain) zoneState {
 
 // awayState returns the state retained for a zone in k.away, excluding expired failover decisions.
 // k.mu is held.
-func (k *WorldKeeper) awayState(apex wire.Domain) zoneState {
+func (k *SnapshotKeeper) awayState(apex wire.Domain) zoneState {
 	x := k.away[apex.String()]
 	x.states = unexpired(x.states)
 	return x
@@ -287,7 +287,7 @@ func unexpired(states []*steer.RuleState) []*steer.RuleState {
 }
 
 // setAway keeps the state of a zone that is not served.
-func (k *WorldKeeper) setAway(apex wire.Domain, x zoneState) {
+func (k *SnapshotKeeper) setAway(apex wire.Domain, x zoneState) {
 	if x.states != nil || x.program != nil {
 		k.away[apex.String()] = x
 		k.markUnsaved(apex)
@@ -295,7 +295,7 @@ func (k *WorldKeeper) setAway(apex wire.Domain, x zoneState) {
 }
 
 // dropAway discards the state kept by setAway.
-func (k *WorldKeeper) dropAway(apex wire.Domain) {
+func (k *SnapshotKeeper) dropAway(apex wire.Domain) {
 	name := apex.String()
 	if _, ok := k.away[name]; ok {
 		delete(k.away, name)
@@ -343,7 +343,7 @@ func (n *change) carryOver(apex wire.Domain, states, next []*steer.RuleState) {
 }
 
 // follow starts tracking a new version of a zone. It returns nil if the zone has no steering.
-func (n *change) follow(s *world.Served) *steered {
+func (n *change) follow(s *snapshot.Served) *steered {
 	k := n.k
 	b := s.Steering
 	apex := s.Domain()

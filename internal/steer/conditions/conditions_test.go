@@ -8,23 +8,23 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/health"
 	"geodns/internal/health/healthtest"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // A verdict slot must not keep a zone's data in memory after the zone is removed.
 func TestZonesAreLetGo(t *testing.T) {
-	k := New(world.NewCurrent(), Options{Health: fakeHealth{verdicts: func() *health.Verdicts { return healthtest.Verdicts(make([]health.State, 4), nil) }}})
-	serve := func() *world.Served {
-		s := world.Steered(manyFailovers(t, 0, 2))
+	k := New(snapshot.NewCurrent(), Options{Health: fakeHealth{verdicts: func() *health.Verdicts { return healthtest.Verdicts(make([]health.State, 4), nil) }}})
+	serve := func() *snapshot.Served {
+		s := snapshot.Steered(manyFailovers(t, 0, 2))
 		for local := range s.Steering.Targets {
 			s.Steering.Slots = append(s.Steering.Slots, uint32(local))
 		}
-		k.Serve(world.Change{Put: []*world.Served{s}})
+		k.Serve(snapshot.Change{Put: []*snapshot.Served{s}})
 		return s
 	}
 	first := serve()
 	serve()
-	k.Serve(world.Change{Remove: []wire.Domain{first.Domain()}})
+	k.Serve(snapshot.Change{Remove: []wire.Domain{first.Domain()}})
 	for _, x := range k.away {
 		if x.program != nil {
 			t.Error("a zone that is served no more is still there")
@@ -35,12 +35,12 @@ func TestZonesAreLetGo(t *testing.T) {
 // Regression: each version of a zone leaked its scheduled failback until it was due.
 func TestDueTimesAreLetGo(t *testing.T) {
 	states := make([]health.State, 2)
-	k := New(world.NewCurrent(), Options{Health: fakeHealth{verdicts: func() *health.Verdicts { return healthtest.Verdicts(states, nil) }}})
+	k := New(snapshot.NewCurrent(), Options{Health: fakeHealth{verdicts: func() *health.Verdicts { return healthtest.Verdicts(states, nil) }}})
 	serve := func(origin string, hours int) {
-		s := world.Steered(programOf(t, origin, "db A 192.0.2.1\ndb A 192.0.2.2\ndb._check TXT \"v=check1; type=tcp; port=3306\"\n"+
+		s := snapshot.Steered(programOf(t, origin, "db A 192.0.2.1\ndb A 192.0.2.2\ndb._check TXT \"v=check1; type=tcp; port=3306\"\n"+
 			fmt.Sprintf("db._steer TXT \"v=steer1; policy=failover; order=192.0.2.1,192.0.2.2; check=db; failback=%dh\"\n", hours)))
 		s.Steering.Slots = []uint32{0, 1}
-		k.Serve(world.Change{Put: []*world.Served{s}})
+		k.Serve(snapshot.Change{Put: []*snapshot.Served{s}})
 	}
 	states[0] = health.Down
 	serve("a.example.", 1)
@@ -55,7 +55,7 @@ func TestDueTimesAreLetGo(t *testing.T) {
 }
 
 func TestTimerStopsWithRun(t *testing.T) {
-	k := New(world.NewCurrent(), Options{})
+	k := New(snapshot.NewCurrent(), Options{})
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	k.EndStartup()

@@ -11,7 +11,7 @@ import (
 	"geodns/internal/health"
 	"geodns/internal/health/healthtest"
 	"geodns/internal/steer"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // BenchmarkVerdict measures one verdict change with 100,000 failovers, either in zones of 100 or
@@ -24,10 +24,10 @@ func BenchmarkVerdict(b *testing.B) {
 			up := healthtest.Verdicts(states, nil)
 			states[0] = health.Down
 			now, next := up, healthtest.Verdicts(states, nil)
-			k := New(world.NewCurrent(), Options{Health: fakeHealth{verdicts: func() *health.Verdicts { return now }}})
-			var c world.Change
+			k := New(snapshot.NewCurrent(), Options{Health: fakeHealth{verdicts: func() *health.Verdicts { return now }}})
+			var c snapshot.Change
 			for i := range rules / each {
-				s := world.Steered(manyFailovers(b, i, each))
+				s := snapshot.Steered(manyFailovers(b, i, each))
 				for local := range s.Steering.Targets {
 					s.Steering.Slots = append(s.Steering.Slots, uint32(2*i*each+local))
 				}

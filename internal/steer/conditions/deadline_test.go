@@ -17,16 +17,16 @@ import (
 	"geodns/internal/steer/monitor"
 	"geodns/internal/steer/monitor/monitortest"
 	"geodns/internal/steer/report"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 	"geodns/tests/harness/suite"
 )
 
 // roundTrip is the response time of the simulated nodes and anchors.
 const roundTrip = 10 * time.Millisecond
 
-// cluster is a real schedule, monitor and WorldKeeper for a name with two simulated nodes.
+// cluster is a real schedule, monitor and SnapshotKeeper for a name with two simulated nodes.
 type cluster struct {
-	*WorldKeeper
+	*SnapshotKeeper
 	first netip.Addr
 	// dead makes the first node refuse connections, or hang if hangs is set.
 	dead  atomic.Bool
@@ -69,7 +69,7 @@ func (c *cluster) start(t *testing.T, anchors int, log *slog.Logger) {
 		Prober: monitortest.Prober(c.probe), Changed: func() { c.ApplyVerdicts() },
 		MaxInFlight: 16, Anchors: slices.Repeat([]monitor.Anchor{anchor}, anchors), Log: log,
 	})
-	c.WorldKeeper = New(world.NewCurrent(), Options{
+	c.SnapshotKeeper = New(snapshot.NewCurrent(), Options{
 		Health: fakeHealth{verdicts: c.mon.Verdicts, ask: c.mon.Ask}, Probes: c.mon.Results(3 * time.Second), Log: log,
 	})
 	c.EndStartup()
@@ -79,16 +79,16 @@ func (c *cluster) start(t *testing.T, anchors int, log *slog.Logger) {
 }
 
 func (c *cluster) serve(t *testing.T, records string) {
-	s := world.Steered(programOf(t, "a.example.", "www A 192.0.2.1\nwww A 192.0.2.2\n"+records))
+	s := snapshot.Steered(programOf(t, "a.example.", "www A 192.0.2.1\nwww A 192.0.2.2\n"+records))
 	s.Steering.Slots = c.mon.Bind(s.Steering.Program, nil)
-	c.Serve(world.Change{Put: []*world.Served{s}})
+	c.Serve(snapshot.Change{Put: []*snapshot.Served{s}})
 }
 
-// answers returns the addresses that a query would get from the current World.
+// answers returns the addresses that a query would get from the current Snapshot.
 func (c *cluster) answers() []netip.Addr {
-	w := c.World()
-	b := w.Zones.Get([]byte("\x01a\x07example\x00")).Steering
-	_, list := report.Answers(b, b.Rule(0), steer.V4, w.Verdicts, steer.NewChooser())
+	snap := c.Snapshot()
+	b := snap.Zones.Get([]byte("\x01a\x07example\x00")).Steering
+	_, list := report.Answers(b, b.Rule(0), steer.V4, snap.Verdicts, steer.NewChooser())
 	return list
 }
 
@@ -138,14 +138,14 @@ func TestWriterAlarmAwaitsVerdicts(t *testing.T) {
 			c := &cluster{firstDelay: time.Second}
 			c.dead.Store(dead)
 			c.start(t, 0, slog.New(slog.DiscardHandler))
-			s := world.Steered(programOf(t, "a.example.", `www A 192.0.2.1
+			s := snapshot.Steered(programOf(t, "a.example.", `www A 192.0.2.1
 www A 192.0.2.2
 sql._check TXT "v=check1; type=mysql; use=db; role=writable; every=5s; timeout=4s"
 www._steer TXT "v=steer1; policy=failover; order=192.0.2.1,192.0.2.2; failback=manual; check=sql"
 www._state TXT "v=state1; active=192.0.2.1; turns=1"
 `))
 			s.Steering.Copy, s.Steering.Slots = true, c.mon.Bind(s.Steering.Program, nil)
-			c.Serve(world.Change{Put: []*world.Served{s}})
+			c.Serve(snapshot.Change{Put: []*snapshot.Served{s}})
 			for _, want := range []bool{false, dead} {
 				sleep(900 * time.Millisecond)
 				if side := activeSteps(c)[0]; side.Step != "192.0.2.1" || side.Alarm.IsZero() == want {

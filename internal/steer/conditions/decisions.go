@@ -34,7 +34,7 @@ func (n *change) setLink(z *steered, link failoversync.Link) {
 
 // reportUnsettled calls Links.Verify for each failover that has just come to depend on the
 // primary's reachability. k.mu is held.
-func (k *WorldKeeper) reportUnsettled(turns []turn) {
+func (k *SnapshotKeeper) reportUnsettled(turns []turn) {
 	for _, t := range turns {
 		if k.o.Links != nil && t.is.Unsettled() && !t.was.Unsettled() {
 			k.o.Links.Verify(t.apex)
@@ -44,7 +44,7 @@ func (k *WorldKeeper) reportUnsettled(turns []turn) {
 
 // Gathered unfreezes shared failovers once the secondaries have been asked for their decisions: see
 // Options.Gathering.
-func (k *WorldKeeper) Gathered() {
+func (k *SnapshotKeeper) Gathered() {
 	k.replace(func(n *change) bool {
 		k.o.Gathering = false
 		for _, z := range k.zones {
@@ -58,12 +58,12 @@ func (k *WorldKeeper) Gathered() {
 
 // ToPublish returns the decision records that a primary adds to the program's zone. That version of
 // the zone need not be served yet.
-func (k *WorldKeeper) ToPublish(program *steer.Program) (records []wire.RR) {
+func (k *SnapshotKeeper) ToPublish(program *steer.Program) (records []wire.RR) {
 	if program == nil || !slices.ContainsFunc(program.Rules(), (*steer.Rule).Shared) {
 		return nil
 	}
 	apex := program.Zone().Domain()
-	x := k.snapshot(apex)
+	x := k.readZoneState(apex)
 	if x.program != program {
 		x.states = program.Inherit(x.states)
 	}
@@ -91,7 +91,7 @@ func (k *WorldKeeper) ToPublish(program *steer.Program) (records []wire.RR) {
 
 // TakeUnpublished returns the apexes of the steered zones whose records or decisions have changed
 // since the last call. all is true if local drains have changed, which can affect any zone.
-func (k *WorldKeeper) TakeUnpublished() (apexes map[wire.Domain]bool, all bool) {
+func (k *SnapshotKeeper) TakeUnpublished() (apexes map[wire.Domain]bool, all bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	apexes, all = k.toPublish, k.publishAll
@@ -100,14 +100,14 @@ func (k *WorldKeeper) TakeUnpublished() (apexes map[wire.Domain]bool, all bool) 
 }
 
 // Decisions returns a zone's current failover decisions, even if the zone has expired.
-func (k *WorldKeeper) Decisions(apex wire.Domain) []wire.RR {
-	x := k.snapshot(apex)
+func (k *SnapshotKeeper) Decisions(apex wire.Domain) []wire.RR {
+	x := k.readZoneState(apex)
 	return k.records(apex, x.states, func(s *steer.FailoverState) bool { return s.Step != "" })
 }
 
 // Unreported returns, by apex, the local failover decisions that supersede those published by a
 // reachable primary.
-func (k *WorldKeeper) Unreported() map[wire.Domain][]wire.RR {
+func (k *SnapshotKeeper) Unreported() map[wire.Domain][]wire.RR {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	all := map[wire.Domain][]wire.RR{}
@@ -128,7 +128,7 @@ func (k *WorldKeeper) Unreported() map[wire.Domain][]wire.RR {
 
 func unreported(s *steer.FailoverState) bool { return s.Ahead && s.Link == failoversync.Connected }
 
-func (k *WorldKeeper) records(apex wire.Domain, states []*steer.RuleState, wanted func(*steer.FailoverState) bool) (list []wire.RR) {
+func (k *SnapshotKeeper) records(apex wire.Domain, states []*steer.RuleState, wanted func(*steer.FailoverState) bool) (list []wire.RR) {
 	for _, state := range states {
 		if state == nil || state.IsDormant() || !wanted(&state.FailoverState) {
 			continue
@@ -143,7 +143,7 @@ func (k *WorldKeeper) records(apex wire.Domain, states []*steer.RuleState, wante
 
 // Adopt merges the decisions that another server reports for a zone. It ignores those for
 // failovers or steps that the zone no longer has.
-func (k *WorldKeeper) Adopt(apex wire.Domain, records []wire.RR, from string) error {
+func (k *SnapshotKeeper) Adopt(apex wire.Domain, records []wire.RR, from string) error {
 	all, err := readDecisions(apex, records)
 	if err != nil {
 		return err
@@ -178,7 +178,7 @@ func (n *change) adopt(z *steered, r *steer.Rule, reported steer.FailoverState) 
 
 // AdoptEarly is like Adopt for a zone that is about to be served, so that even its first answers obey the decisions.
 // It applies only to failover=manual.
-func (k *WorldKeeper) AdoptEarly(apex wire.Domain, records []wire.RR) error {
+func (k *SnapshotKeeper) AdoptEarly(apex wire.Domain, records []wire.RR) error {
 	all, err := readDecisions(apex, records)
 	if err != nil {
 		return err
@@ -208,7 +208,7 @@ func (n *change) mergeEarly(p *steer.LiveProgram, states []*steer.RuleState) {
 
 // SetAnnounced replaces the decisions that a copy's primary has sent outside the zone. They count as published. Once
 // they are withdrawn, a failover keeps its step, and reports it to the primary unless the zone has it by then.
-func (k *WorldKeeper) SetAnnounced(apex wire.Domain, records []wire.RR) error {
+func (k *SnapshotKeeper) SetAnnounced(apex wire.Domain, records []wire.RR) error {
 	all, err := readDecisions(apex, records)
 	if err != nil {
 		return err
@@ -227,7 +227,7 @@ func (k *WorldKeeper) SetAnnounced(apex wire.Domain, records []wire.RR) error {
 
 // Yield discards the decisions from Unreported that the zone's primary did not accept. It returns
 // the commands that would restore them. A command for failover=manual is kept, and reported again.
-func (k *WorldKeeper) Yield(apex wire.Domain, records []wire.RR) (commands []string) {
+func (k *SnapshotKeeper) Yield(apex wire.Domain, records []wire.RR) (commands []string) {
 	sent, _ := readDecisions(apex, records) // generated locally, so always valid
 	k.replace(func(n *change) bool {
 		z := k.zones[apex]
@@ -252,7 +252,7 @@ func (k *WorldKeeper) Yield(apex wire.Domain, records []wire.RR) (commands []str
 	return commands
 }
 
-func (k *WorldKeeper) logOverruled(zone, name string, lost, won *steer.FailoverState) {
+func (k *SnapshotKeeper) logOverruled(zone, name string, lost, won *steer.FailoverState) {
 	text := func(s *steer.FailoverState) string {
 		return fmt.Sprintf("%s (after %d operator commands, then %d automatic switches), %s", s.Step, s.Commands, s.Turns, report.Why(s))
 	}

@@ -8,7 +8,7 @@ import (
 
 // GiveUpDrains cancels the drains that were issued here, when this server stops being the primary, and
 // returns them. Call SetForeign first, so that the published ones stay in force. The drains in kept remain, or are added.
-func (k *WorldKeeper) GiveUpDrains(kept health.Drains) (given health.Drains) {
+func (k *SnapshotKeeper) GiveUpDrains(kept health.Drains) (given health.Drains) {
 	k.replace(func(n *change) bool {
 		given = slices.DeleteFunc(n.local.Without(kept), func(d health.Drain) bool { return d.Isolated })
 		local := n.local.Without(given)

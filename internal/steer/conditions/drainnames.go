@@ -9,7 +9,7 @@ import (
 	"geodns/internal/health"
 	"geodns/internal/steer"
 	"geodns/internal/steer/report"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // maxOwners limits the names in one drain command.
@@ -31,14 +31,14 @@ func parseOwners(list []string) (names []string, err error) {
 }
 
 // limitTo returns a copy of d for each steered name, or d itself if there are none.
-func limitTo(w *world.World, d health.Drain, owners []string) (list health.Drains, err error) {
+func limitTo(snap *snapshot.Snapshot, d health.Drain, owners []string) (list health.Drains, err error) {
 	names, err := parseOwners(owners)
 	if len(names) == 0 {
 		return health.Drains{d}, err
 	}
 	for _, name := range names {
 		d.Owner = name
-		some, err := ForOwner(w, d)
+		some, err := ForOwner(snap, d)
 		if err != nil {
 			return nil, err
 		}
@@ -49,9 +49,9 @@ func limitTo(w *world.World, d health.Drain, owners []string) (list health.Drain
 
 // ForOwner returns d with the zone that declares its site or node for d.Owner, so that no other zone
 // publishes it. It fails if that name does not use the site or node.
-func ForOwner(w *world.World, d health.Drain) (list health.Drains, err error) {
+func ForOwner(snap *snapshot.Snapshot, d health.Drain) (list health.Drains, err error) {
 	owner, _ := zonefile.ParseName(d.Owner, []byte{0})
-	p, rules := w.Rules(owner)
+	p, rules := snap.Rules(owner)
 	var zones []string
 	for _, r := range rules {
 		zones = append(zones, declaring(p, r, d.Name)...)
@@ -74,10 +74,10 @@ func ForOwner(w *world.World, d health.Drain) (list health.Drains, err error) {
 }
 
 // MatchesNothing reports whether the served zones lack the site, node or name that d is for.
-func (k *WorldKeeper) MatchesNothing(d health.Drain) bool {
+func (k *SnapshotKeeper) MatchesNothing(d health.Drain) bool {
 	_, err := k.find(d.Zone, d.Name)
 	if err == nil && d.Owner != "" {
-		_, err = ForOwner(k.World(), d)
+		_, err = ForOwner(k.Snapshot(), d)
 	}
 	return err != nil
 }

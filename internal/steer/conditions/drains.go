@@ -95,11 +95,11 @@ func (n *change) advanceDrains() bool {
 	return true
 }
 
-func (k *WorldKeeper) isolated() bool { return k.o.Health != nil && k.o.Health.Isolated() }
+func (k *SnapshotKeeper) isolated() bool { return k.o.Health != nil && k.o.Health.Isolated() }
 
 // SetForeign replaces the drains transferred with a zone. They end on time even if the primary
 // becomes unreachable.
-func (k *WorldKeeper) SetForeign(zone string, list health.Drains) {
+func (k *SnapshotKeeper) SetForeign(zone string, list health.Drains) {
 	k.replace(func(n *change) bool {
 		if slices.Equal(n.transferred[zone], list) {
 			return false
@@ -120,7 +120,7 @@ func (k *WorldKeeper) SetForeign(zone string, list health.Drains) {
 }
 
 // TakeOver converts a zone's transferred drains to local ones when this server becomes its primary.
-func (k *WorldKeeper) TakeOver(zone string) {
+func (k *SnapshotKeeper) TakeOver(zone string) {
 	k.replace(func(n *change) bool {
 		list := n.transferred[zone]
 		if len(list) == 0 {
@@ -140,7 +140,7 @@ func (k *WorldKeeper) TakeOver(zone string) {
 }
 
 // Drains returns the local and the transferred drains, both active and scheduled.
-func (k *WorldKeeper) Drains() (local, foreign health.Drains) {
+func (k *SnapshotKeeper) Drains() (local, foreign health.Drains) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return slices.Clone(k.local), k.foreign(time.Now())
@@ -207,7 +207,7 @@ type Drained struct {
 }
 
 // Drain drains a site or node. It returns an error if the command is invalid.
-func (k *WorldKeeper) Drain(o DrainOrder) (out Drained, err error) {
+func (k *SnapshotKeeper) Drain(o DrainOrder) (out Drained, err error) {
 	done := k.replace(func(n *change) bool {
 		var d health.Drain
 		if d, err = o.drain(n.clock); err != nil {
@@ -238,9 +238,9 @@ func (k *WorldKeeper) Drain(o DrainOrder) (out Drained, err error) {
 			then.clock = d.From
 			then.setDrains(n.local)
 		}
-		before := then.world()
+		before := then.snapshot()
 		then.setDrains(list)
-		out.Effects = effects(before, then.world())
+		out.Effects = effects(before, then.snapshot())
 		out.Refused = !o.Force && slices.ContainsFunc(out.Effects, func(e Effect) bool { return e.Lost })
 		if out.Refused || o.DryRun {
 			return false
@@ -285,7 +285,7 @@ func (o *DrainOrder) drain(now time.Time) (d health.Drain, err error) {
 
 // UndrainAs cancels drains of a site or node, in one zone or in all: see toCancel. If owners are
 // given, it cancels only drains that are limited to them.
-func (k *WorldKeeper) UndrainAs(by Caller, zone, name string, dryRun bool, owners ...string) (out Drained, err error) {
+func (k *SnapshotKeeper) UndrainAs(by Caller, zone, name string, dryRun bool, owners ...string) (out Drained, err error) {
 	name, zone = unitName(name), absolute(zone)
 	done := k.replace(func(n *change) bool {
 		k.commanded[name] = k.commanded[name] || !dryRun // even if the drain has yet to be recovered
@@ -303,9 +303,9 @@ func (k *WorldKeeper) UndrainAs(by Caller, zone, name string, dryRun bool, owner
 		}
 		// Ignore an unknown name: its zone may have been removed since the drain was set.
 		out.Places, _ = k.find(zone, name)
-		before := n.world()
+		before := n.snapshot()
 		n.setDrains(list)
-		out.Effects = effects(before, n.world())
+		out.Effects = effects(before, n.snapshot())
 		if dryRun {
 			return false
 		}

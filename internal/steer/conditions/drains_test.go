@@ -13,7 +13,7 @@ import (
 
 	"geodns/internal/dns/wire"
 	"geodns/internal/health"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 	"geodns/tests/harness/suite"
 )
 
@@ -37,30 +37,30 @@ func (s *store) Save(known SavedState) error {
 }
 
 type bench struct {
-	*WorldKeeper
+	*SnapshotKeeper
 	log *bytes.Buffer
 	cut atomic.Bool // this server is isolated
 }
 
 // sites returns the test zones. Draining nyc removes the last live node of a name in a.example.
-func sites(t *testing.T) world.Change {
+func sites(t *testing.T) snapshot.Change {
 	const lon = "lon._site TXT \"v=site1; net=192.0.2.0/24\"\nwww A 192.0.2.10\nwww A 203.0.113.8\nwww._steer TXT v=steer1\n"
-	return world.Change{Put: []*world.Served{
-		world.Steered(programOf(t, "a.example.", lon+`www A 203.0.113.9
+	return snapshot.Change{Put: []*snapshot.Served{
+		snapshot.Steered(programOf(t, "a.example.", lon+`www A 203.0.113.9
 web1._node TXT "v=node1; addr=203.0.113.9; drain=yes"
 nyc._site TXT "v=site1; net=198.51.100.0/24"
 ny A 198.51.100.1
 ny._steer TXT v=steer1
 `)),
-		world.Steered(programOf(t, "b.example.", strings.ReplaceAll(lon, "192.0.2.10", "192.0.2.20"))),
+		snapshot.Steered(programOf(t, "b.example.", strings.ReplaceAll(lon, "192.0.2.10", "192.0.2.20"))),
 	}}
 }
 
-// start returns a WorldKeeper that serves the test zones.
+// start returns a SnapshotKeeper that serves the test zones.
 func start(t *testing.T, s Store) *bench {
 	t.Helper()
 	b := &bench{log: &bytes.Buffer{}}
-	b.WorldKeeper = New(world.NewCurrent(), Options{Store: s, Health: fakeHealth{isolated: b.cut.Load}, Log: slog.New(slog.NewTextHandler(b.log, nil))})
+	b.SnapshotKeeper = New(snapshot.NewCurrent(), Options{Store: s, Health: fakeHealth{isolated: b.cut.Load}, Log: slog.New(slog.NewTextHandler(b.log, nil))})
 	if err := b.Start(); err != nil {
 		b.log.WriteString(err.Error())
 	}
@@ -70,7 +70,7 @@ func start(t *testing.T, s Store) *bench {
 
 // vanish removes all zones.
 func (b *bench) vanish() {
-	b.Serve(world.Change{Remove: []wire.Domain{wire.Domain("\x01a\x07example\x00"), "\x01b\x07example\x00"}})
+	b.Serve(snapshot.Change{Remove: []wire.Domain{wire.Domain("\x01a\x07example\x00"), "\x01b\x07example\x00"}})
 }
 
 // drained reports whether a site or node is currently drained.
@@ -113,7 +113,7 @@ func TestSpan(t *testing.T) {
 		if b.drained("a.example.", "lon") {
 			t.Error("lon is drained a second before the drain starts")
 		}
-		if left := b.World().Clock - clock().UnixMilli(); left < 1000 || left > 1100 {
+		if left := b.Snapshot().Clock - clock().UnixMilli(); left < 1000 || left > 1100 {
 			t.Errorf("answers count down from %d ms later", left)
 		}
 		sleep(time.Second)
@@ -128,10 +128,10 @@ func TestSpan(t *testing.T) {
 		if b.Save(); len(b.list()) != 0 || b.drained("a.example.", "lon") || len(s.known.Drains) != 0 {
 			t.Errorf("after the drain's end, %v are listed and %v stored; want none, and lon in service", b.list(), s.known.Drains)
 		}
-		before := b.World()
+		before := b.Snapshot()
 		sleep(10 * time.Hour)
-		if b.World() != before {
-			t.Error("the World was replaced although no drain is scheduled")
+		if b.Snapshot() != before {
+			t.Error("the Snapshot was replaced although no drain is scheduled")
 		}
 		for _, text := range []string{"drain set", "drain started", "drain ended", `reason="new switch"`} {
 			if strings.Count(b.log.String(), text) != 1+strings.Count(text, "reason")*2 {
@@ -175,13 +175,13 @@ func TestRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var s store
 		b := start(t, &s)
-		before := b.World()
+		before := b.Snapshot()
 		for _, o := range []DrainOrder{{Name: "nyc"}, {Name: "nyc", Force: true, DryRun: true}, {Name: "lon", DryRun: true}} {
 			out, err := b.Drain(o)
 			if err != nil || out.Refused != (o.Name == "nyc" && !o.Force) || len(out.Effects) == 0 {
 				t.Errorf("Drain(%+v) = %+v, %v; want effects, and a refusal only for nyc without Force", o, out, err)
 			}
-			if len(b.list()) != 0 || b.World() != before || s.saves != 0 {
+			if len(b.list()) != 0 || b.Snapshot() != before || s.saves != 0 {
 				t.Errorf("%+v changed something: %v", o, b.list())
 			}
 		}
@@ -329,9 +329,9 @@ func TestForeign(t *testing.T) {
 		if _, err := b.UndrainAs(Caller{}, "", "lon", false); err == nil || !strings.Contains(err.Error(), "primary") {
 			t.Errorf("Undrain of a transferred drain = %v, want a referral to the primary", err)
 		}
-		before := b.World()
-		if b.SetForeign("a.example.", slices.Clone(theirs)); b.World() != before {
-			t.Error("SetForeign with the same drains made a new World")
+		before := b.Snapshot()
+		if b.SetForeign("a.example.", slices.Clone(theirs)); b.Snapshot() != before {
+			t.Error("SetForeign with the same drains made a new Snapshot")
 		}
 		sleep(time.Hour)
 		if b.drained("a.example.", "lon") || !b.drained("a.example.", "web1") || len(b.foreign()) != 0 {

@@ -24,14 +24,14 @@ type extentPart struct {
 }
 
 // FindExtent returns the extent of a command's arguments. It is empty if they are invalid.
-func (k *WorldKeeper) FindExtent(zone, name string, owners []string) *Extent {
+func (k *SnapshotKeeper) FindExtent(zone, name string, owners []string) *Extent {
 	e := &Extent{parts: map[string][]extentPart{}, declared: map[Place]bool{}}
 	names, _ := parseOwners(owners) // the command itself reports the error
 	if len(owners) == 0 {
 		names = []string{""}
 	}
-	w := k.World()
-	for z := range w.Zones.Each {
+	snap := k.Snapshot()
+	for z := range snap.Zones.Each {
 		if z.Steering == nil {
 			continue
 		}
@@ -41,7 +41,7 @@ func (k *WorldKeeper) FindExtent(zone, name string, owners []string) *Extent {
 			z.Steering.Covered(&d, func(unit uint32) { named[unit] = true })
 		}
 		if len(named) > 0 {
-			in := &steer.Inputs{LiveProgram: z.Steering, Verdicts: w.Verdicts}
+			in := &steer.Inputs{LiveProgram: z.Steering, Verdicts: snap.Verdicts}
 			e.addMembers(in.Program, findMembers(in, named))
 		}
 	}

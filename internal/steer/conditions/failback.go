@@ -11,7 +11,7 @@ import (
 	"geodns/internal/health"
 	"geodns/internal/steer"
 	"geodns/internal/steer/report"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // FailbackOrder is a command to change the active step of a failover.
@@ -70,7 +70,7 @@ type Outcome struct {
 
 // Failback applies a command to all failovers of a name, or to none if it is refused for any. It
 // returns an error if the command is invalid. See splitByStep for the exception.
-func (k *WorldKeeper) Failback(o FailbackOrder) (out Outcome, err error) {
+func (k *SnapshotKeeper) Failback(o FailbackOrder) (out Outcome, err error) {
 	if err := checkReason(o.Reason); err != nil {
 		return out, err
 	}
@@ -120,7 +120,7 @@ func (k *WorldKeeper) Failback(o FailbackOrder) (out Outcome, err error) {
 func (n *change) failback(f failover, o *FailbackOrder) (*Failback, error) {
 	z, r := n.k.zones[f.served.Domain()], f.rule
 	n.refreshLink(z)
-	before := n.world().Zones.Named(z.apex).Steering
+	before := n.snapshot().Zones.Named(z.apex).Steering
 	next, refused, err := before.Failback(n.w.Verdicts, r, strings.ToLower(o.To), o.Force)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", ownerOf(z.apex, r), err)
@@ -191,7 +191,7 @@ func failbackOf(apex wire.Domain, r *steer.Rule, before, after *steer.LiveProgra
 
 // CopiesWith returns the apexes of the secondary zones that have a failover with the given name. A
 // command's effect there depends on whether the primary is reachable.
-func (k *WorldKeeper) CopiesWith(zone, name string) (list []wire.Domain) {
+func (k *SnapshotKeeper) CopiesWith(zone, name string) (list []wire.Domain) {
 	found, _ := failovers(k.served.Load(), zone, name)
 	for _, s := range found {
 		if apex := s.served.Domain(); s.served.Steering.Copy &&
@@ -203,7 +203,7 @@ func (k *WorldKeeper) CopiesWith(zone, name string) (list []wire.Domain) {
 }
 
 type failover struct {
-	served *world.Served
+	served *snapshot.Served
 	rule   *steer.Rule
 }
 
@@ -213,10 +213,10 @@ func isRelativeName(name, zone, owner string) bool {
 }
 
 // failovers finds a name's failovers, limited to one zone if zoneName is set.
-func failovers(w *world.World, zoneName, name string) (found []failover, o suggestions) {
+func failovers(snap *snapshot.Snapshot, zoneName, name string) (found []failover, o suggestions) {
 	zoneName, name = absolute(zoneName), strings.ToLower(name)
 	full := absolute(name)
-	for s := range w.Zones.Each {
+	for s := range snap.Zones.Each {
 		apex := wire.NameString(s.Apex())
 		if zoneName != "" && apex != zoneName {
 			continue

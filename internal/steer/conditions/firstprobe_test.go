@@ -12,7 +12,7 @@ import (
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/health/probe"
 	"geodns/internal/steer/monitor"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // Two zones are added to a running server. The second comes after the first probe of their node has timed out.
@@ -31,13 +31,13 @@ func TestFirstProbeOfAddedZonesMovesNothing(t *testing.T) {
 			c.start(t, 0, slog.New(slog.DiscardHandler))
 			c.mon.AwaitFirstResults(t.Context(), 0)
 			for _, apex := range []string{"a.example.", "b.example."} {
-				s := world.Steered(programOf(t, apex, `www A 192.0.2.1
+				s := snapshot.Steered(programOf(t, apex, `www A 192.0.2.1
 www A 192.0.2.2
 web._check TXT "v=check1; type=tcp; port=80; every=5s; timeout=2s; fall=4"
 www._steer TXT "v=steer1; policy=failover; order=192.0.2.1,192.0.2.2; check=web; failback=`+failback+`"
 `))
 				s.Steering.Slots = c.mon.Bind(s.Steering.Program, nil)
-				c.Serve(world.Change{Put: []*world.Served{s}})
+				c.Serve(snapshot.Change{Put: []*snapshot.Served{s}})
 				sleep(2500 * time.Millisecond)
 				c.wantAnswer(t, "failback="+failback+", while the first node fails", "[192.0.2.2]")
 			}

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"geodns/internal/steer"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // LeftBehind is a failover that an operator may expect a command to move, but that stays at its step.
@@ -40,9 +40,9 @@ func splitByStep(all []failover, step string) (moving []failover, staying []Left
 }
 
 // findStayingAliases returns the aliases that have copied a shared failover, and are not at the given step.
-func findStayingAliases(w *world.World, target failover, step string) (list []LeftBehind) {
+func findStayingAliases(snap *snapshot.Snapshot, target failover, step string) (list []LeftBehind) {
 	name := slices.Concat(target.rule.Owner, target.served.Apex())
-	for s := range w.Zones.Each {
+	for s := range snap.Zones.Each {
 		if s.Steering == nil || s.Zone == nil {
 			continue
 		}

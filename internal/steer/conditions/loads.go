@@ -43,7 +43,7 @@ type Fleet interface {
 }
 
 // ShareLoads makes fleet-capacity= count the demand of other name servers.
-func (k *WorldKeeper) ShareLoads(f Fleet) {
+func (k *SnapshotKeeper) ShareLoads(f Fleet) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.fleet = f
@@ -85,7 +85,7 @@ func (l *loads) share() {
 
 // JudgeLoads updates the shares of sites and nodes from the answers counted since the last call.
 // The first call only sets a baseline.
-func (k *WorldKeeper) JudgeLoads(now time.Time) {
+func (k *SnapshotKeeper) JudgeLoads(now time.Time) {
 	k.replace(func(n *change) bool {
 		seen := map[steer.Unit]bool{} // several zones can share a site or node
 		seconds := now.Sub(k.judged).Seconds()
@@ -135,7 +135,7 @@ func (l *loads) peerLoads() map[uint64][]spill.Demand {
 
 // count updates the load of a site or node after an interval, and returns this server's demand for
 // it. If seconds is 0, it only sets a baseline.
-func (k *WorldKeeper) count(
+func (k *SnapshotKeeper) count(
 	u steer.Unit, limits steer.Limits, answers uint64, seconds float64, peers []spill.Demand,
 ) (own spill.Demand, measured bool) {
 	askers := k.meters.TopNetworks(u)
@@ -178,7 +178,7 @@ func (p *load) judge(own spill.Demand, peers []spill.Demand, share, seconds floa
 }
 
 // logSpill logs that a site or node has started or stopped diverting clients.
-func (k *WorldKeeper) logSpill(u steer.Unit, p *load, spilled bool) {
+func (k *SnapshotKeeper) logSpill(u steer.Unit, p *load, spilled bool) {
 	kind := "site"
 	if u.Node {
 		kind = "node"
@@ -225,7 +225,7 @@ func (l *Load) Utilisation() (full float64) {
 }
 
 // Loads returns the load of each site and node with a capacity, sorted by zone and name.
-func (k *WorldKeeper) Loads() []Load {
+func (k *SnapshotKeeper) Loads() []Load {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	list := make([]Load, 0, len(k.places))
@@ -250,7 +250,7 @@ type Ramping struct {
 }
 
 // Ramping returns the ramps in progress, sorted by zone and name.
-func (k *WorldKeeper) Ramping() (list []Ramping) {
+func (k *SnapshotKeeper) Ramping() (list []Ramping) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.ramping == 0 {

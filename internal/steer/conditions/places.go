@@ -10,7 +10,7 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/steer"
 	"geodns/internal/steer/report"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // Effect describes how drains change one record type of a steered name.
@@ -29,8 +29,8 @@ type Effect struct {
 	Standby string
 }
 
-// effects returns the changes to steered names between two Worlds, sorted by zone and name.
-func effects(before, after *world.World) (list []Effect) {
+// effects returns the changes to steered names between two Snapshots, sorted by zone and name.
+func effects(before, after *snapshot.Snapshot) (list []Effect) {
 	c := steer.NewChooser()
 	for is := range after.Zones.Each {
 		was := before.Zones.Get(is.Apex())
@@ -106,13 +106,13 @@ type Place struct {
 
 // NodesOf returns a Place for address a in each zone that steers it, using the address as the node
 // name.
-func (k *WorldKeeper) NodesOf(a netip.Addr) (list []Place) {
-	w := k.served.Load()
-	for s := range w.Zones.Each {
+func (k *SnapshotKeeper) NodesOf(a netip.Addr) (list []Place) {
+	snap := k.served.Load()
+	for s := range snap.Zones.Each {
 		if s.Steering == nil {
 			continue
 		}
-		if c, declared := report.AddressCount(s.Steering, a, w.Verdicts); c.All > 0 {
+		if c, declared := report.AddressCount(s.Steering, a, snap.Verdicts); c.All > 0 {
 			list = append(list, Place{Zone: wire.NameString(s.Apex()), Name: a.String(), Node: true, Declared: declared, Count: c})
 		}
 	}
@@ -122,12 +122,12 @@ func (k *WorldKeeper) NodesOf(a netip.Addr) (list []Place) {
 
 // Places returns the sites and nodes that any policy uses, sorted by name, with record counts
 // summed across zones.
-func (k *WorldKeeper) Places() []Place {
+func (k *SnapshotKeeper) Places() []Place {
 	type key struct {
 		node       bool
 		zone, name string
 	}
-	w := k.served.Load()
+	snap := k.served.Load()
 	at := map[key]int{}
 	var list []Place
 	add := func(k key, drained, commanded bool, c report.Count) {
@@ -143,11 +143,11 @@ func (k *WorldKeeper) Places() []Place {
 		x.Add(c)
 	}
 	chooser := steer.NewChooser()
-	for s := range w.Zones.Each {
+	for s := range snap.Zones.Each {
 		if s.Steering == nil {
 			continue
 		}
-		counts := report.UnitCounts(s.Steering, w.Verdicts, chooser)
+		counts := report.UnitCounts(s.Steering, snap.Verdicts, chooser)
 		for i := range s.Steering.Nodes {
 			n := &s.Steering.Nodes[i]
 			unit := s.Steering.NodeUnit(i)

@@ -4,12 +4,12 @@ import (
 	"time"
 
 	"geodns/internal/steer"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // revise starts tracking an incrementally compiled zone version, visiting only the replaced rules.
 // It returns nil if s is not a revision of the served version.
-func (n *change) revise(s *world.Served) (*steered, *steer.Revision) {
+func (n *change) revise(s *snapshot.Served) (*steered, *steer.Revision) {
 	k := n.k
 	b := s.Steering
 	z := k.zones[s.Domain()]

@@ -10,14 +10,14 @@ import (
 
 	"geodns/internal/dns/wire"
 	"geodns/internal/steer"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // Each switch and alarm is logged once. The initial state is not logged as a change.
 func TestTold(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		out := &bytes.Buffer{}
-		k := New(world.NewCurrent(), Options{Log: slog.New(slog.NewTextHandler(out, nil))})
+		k := New(snapshot.NewCurrent(), Options{Log: slog.New(slog.NewTextHandler(out, nil))})
 		now := map[wire.Domain]*steer.RuleState{}
 		side := func(step string, alarm bool, writers string) *steer.RuleState {
 			x := &steer.RuleState{}

@@ -10,7 +10,7 @@ import (
 
 // ManualSteps returns the active step of each failover with failback=manual, by relative owner name.
 // The program need not be served yet; a failover without a stored step is on its first.
-func (k *WorldKeeper) ManualSteps(program *steer.Program) map[string]string {
+func (k *SnapshotKeeper) ManualSteps(program *steer.Program) map[string]string {
 	states := program.Inherit(k.RuleStates(program.Zone().Domain()))
 	steps := map[string]string{}
 	for _, r := range program.Rules() {
@@ -23,4 +23,6 @@ func (k *WorldKeeper) ManualSteps(program *steer.Program) map[string]string {
 }
 
 // RuleStates returns the states that the next version of a zone inherits. The zone need not be served.
-func (k *WorldKeeper) RuleStates(apex wire.Domain) []*steer.RuleState { return k.snapshot(apex).states }
+func (k *SnapshotKeeper) RuleStates(apex wire.Domain) []*steer.RuleState {
+	return k.readZoneState(apex).states
+}

@@ -47,7 +47,7 @@ func (all *SavedState) Apply(changed SavedState) {
 }
 
 // Start restores as much stored state as it can read. Call it before serving any zone.
-func (k *WorldKeeper) Start() error {
+func (k *SnapshotKeeper) Start() error {
 	if k.o.Store == nil {
 		k.unstored = "no store is available"
 		return nil
@@ -77,7 +77,7 @@ func (k *WorldKeeper) Start() error {
 
 // takeUnsaved returns the drains, the spill, and the apexes of the zones that have changed since
 // the last call. k.mu is held.
-func (k *WorldKeeper) takeUnsaved() (s SavedState, apexes map[wire.Domain]bool) {
+func (k *SnapshotKeeper) takeUnsaved() (s SavedState, apexes map[wire.Domain]bool) {
 	s.Spill = k.spilling()
 	s.Drains = slices.DeleteFunc(slices.Clone(k.local), func(d health.Drain) bool { return d.Isolated })
 	apexes, k.toSave = k.toSave, map[wire.Domain]bool{}
@@ -85,7 +85,7 @@ func (k *WorldKeeper) takeUnsaved() (s SavedState, apexes map[wire.Domain]bool) 
 }
 
 // changedState returns the argument for Store.Amend.
-func (k *WorldKeeper) changedState() SavedState {
+func (k *SnapshotKeeper) changedState() SavedState {
 	k.mu.Lock()
 	s, apexes := k.takeUnsaved()
 	zones := k.statesOf(apexes)
@@ -95,7 +95,7 @@ func (k *WorldKeeper) changedState() SavedState {
 }
 
 // statesOf returns the state of some zones, by name. k.mu is held.
-func (k *WorldKeeper) statesOf(apexes map[wire.Domain]bool) map[string][]*steer.RuleState {
+func (k *SnapshotKeeper) statesOf(apexes map[wire.Domain]bool) map[string][]*steer.RuleState {
 	zones := map[string][]*steer.RuleState{}
 	for apex := range apexes {
 		zones[apex.String()] = k.known(apex).states
@@ -115,16 +115,16 @@ func remembered(zones map[string][]*steer.RuleState) steer.Remembered {
 }
 
 // wholeState returns the argument for Store.Save.
-func (k *WorldKeeper) wholeState() SavedState {
+func (k *SnapshotKeeper) wholeState() SavedState {
 	zones := map[string][]*steer.RuleState{}
 	k.mu.Lock()
 	s, _ := k.takeUnsaved()
-	w := k.served.Load()
+	snap := k.served.Load()
 	for name, x := range k.away {
 		zones[name] = unexpired(x.states)
 	}
 	k.mu.Unlock()
-	for z := range w.Zones.Each {
+	for z := range snap.Zones.Each {
 		if z.Steering == nil {
 			continue
 		}
@@ -141,7 +141,7 @@ func (k *WorldKeeper) wholeState() SavedState {
 }
 
 // markUnsaved records that the stored state of a zone may have changed. k.mu is held.
-func (k *WorldKeeper) markUnsaved(apex wire.Domain) {
+func (k *SnapshotKeeper) markUnsaved(apex wire.Domain) {
 	if k.o.Store != nil {
 		k.toSave[apex] = true
 	}
@@ -149,7 +149,7 @@ func (k *WorldKeeper) markUnsaved(apex wire.Domain) {
 
 // stored saves the state if a command was applied. It returns the reason the state is not saved, or
 // "" if it is.
-func (k *WorldKeeper) stored(applied bool) string {
+func (k *SnapshotKeeper) stored(applied bool) string {
 	if applied {
 		k.Save()
 	}
@@ -157,12 +157,12 @@ func (k *WorldKeeper) stored(applied bool) string {
 }
 
 // Save writes what has changed to the store, if there is one. Failures are reported by Unstored.
-func (k *WorldKeeper) Save() { k.save(false) }
+func (k *SnapshotKeeper) Save() { k.save(false) }
 
 // SaveAll is like Save, but rewrites the whole state.
-func (k *WorldKeeper) SaveAll() { k.save(true) }
+func (k *SnapshotKeeper) SaveAll() { k.save(true) }
 
-func (k *WorldKeeper) save(all bool) {
+func (k *SnapshotKeeper) save(all bool) {
 	if k.o.Store == nil {
 		return
 	}
@@ -186,7 +186,7 @@ func (k *WorldKeeper) save(all bool) {
 }
 
 // Unstored returns the reason that the state will not survive a restart, or "" if it will.
-func (k *WorldKeeper) Unstored() string {
+func (k *SnapshotKeeper) Unstored() string {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.unstored

@@ -54,14 +54,14 @@ func (n *change) checkScheduled(c Caller, list health.Drains) error {
 }
 
 // LastToken returns the API token that made the last change to the drains of a site or node, or "".
-func (k *WorldKeeper) LastToken(name string) string {
+func (k *SnapshotKeeper) LastToken(name string) string {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.lastToken[name]
 }
 
 // Declaring returns the zones in which a drain of a site or node would apply. zone may be empty.
-func (k *WorldKeeper) Declaring(zone, name string) (zones []string) {
+func (k *SnapshotKeeper) Declaring(zone, name string) (zones []string) {
 	places, _ := k.find(zone, unitName(name))
 	for i := range places {
 		zones = append(zones, places[i].Zone)

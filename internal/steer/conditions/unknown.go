@@ -24,7 +24,7 @@ func appendUnique(names []string, name string) []string {
 }
 
 // find resolves a label to sites and nodes, or an address to nodes.
-func (k *WorldKeeper) find(zone, name string) ([]Place, error) {
+func (k *SnapshotKeeper) find(zone, name string) ([]Place, error) {
 	zone = absolute(zone)
 	a, err := netip.ParseAddr(name)
 	if err != nil {

@@ -7,7 +7,7 @@ import "geodns/internal/steer"
 
 // Freeze stops all changes until Thaw. It returns the rule state of the zones that have changed since the
 // last save.
-func (k *WorldKeeper) Freeze() steer.Remembered {
+func (k *SnapshotKeeper) Freeze() steer.Remembered {
 	k.mu.Lock()
 	k.frozen = true
 	zones := k.statesOf(k.toSave)
@@ -16,7 +16,7 @@ func (k *WorldKeeper) Freeze() steer.Remembered {
 }
 
 // Thaw undoes Freeze.
-func (k *WorldKeeper) Thaw() {
+func (k *SnapshotKeeper) Thaw() {
 	k.mu.Lock()
 	k.frozen = false
 	k.mu.Unlock()
@@ -25,7 +25,7 @@ func (k *WorldKeeper) Thaw() {
 
 // Continue applies the current verdicts together with the result of another process's Freeze. A shared
 // decision stays if it outranks the other's, since it may have come from a secondary.
-func (k *WorldKeeper) Continue(latest steer.Remembered) {
+func (k *SnapshotKeeper) Continue(latest steer.Remembered) {
 	states := latest.Recall()
 	k.replace(func(n *change) bool {
 		n.applyVerdicts()

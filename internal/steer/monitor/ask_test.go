@@ -36,7 +36,7 @@ func TestAskDuringProbe(t *testing.T) {
 	})
 }
 
-// A request that stayed open would make a new World after every probe of its target.
+// A request that stayed open would make a new Snapshot after every probe of its target.
 func TestAskEnds(t *testing.T) {
 	node := addr(1)
 	for name, prepare := range map[string]func(*bench){

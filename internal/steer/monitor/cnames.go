@@ -11,7 +11,7 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/steer"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 const (
@@ -26,10 +26,10 @@ type cnameIndex map[string][]cnameRecord
 type cnameRecord struct{ owner, apex string }
 
 // applyChanges updates the index, and returns the names to which a changed record leads or led.
-func (x cnameIndex) applyChanges(old, w *world.World) (affected map[string]bool) {
+func (x cnameIndex) applyChanges(old, snap *snapshot.Snapshot) (affected map[string]bool) {
 	affected = map[string]bool{}
 	removed := map[string]map[cnameRecord]bool{} // by target, so that each list is searched only once
-	w.Zones.EachChanged(old.Zones, func(was, is *world.Served) {
+	snap.Zones.EachChanged(old.Zones, func(was, is *snapshot.Served) {
 		apex := string(is.Apex())
 		var owner []byte
 		zone.EachChanged(was.Zone, is.Zone, func(rel []byte) {
@@ -49,8 +49,8 @@ func (x cnameIndex) applyChanges(old, w *world.World) (affected map[string]bool)
 			if after != "" {
 				x[after] = append(x[after], record)
 			}
-			markChain(w, before, affected)
-			markChain(w, after, affected)
+			markChain(snap, before, affected)
+			markChain(snap, after, affected)
 		})
 	})
 	for target, gone := range removed {
@@ -63,10 +63,10 @@ func (x cnameIndex) applyChanges(old, w *world.World) (affected map[string]bool)
 }
 
 // markChain marks a name, and the names to which its CNAMEs lead.
-func markChain(w *world.World, name string, marked map[string]bool) {
+func markChain(snap *snapshot.Snapshot, name string, marked map[string]bool) {
 	for name != "" && !marked[name] {
 		marked[name] = true
-		name = readCNAME(findZone(w, []byte(name)), []byte(name))
+		name = readCNAME(findZone(snap, []byte(name)), []byte(name))
 	}
 }
 
@@ -79,12 +79,12 @@ func readCNAME(z *zone.Zone, owner []byte) string {
 }
 
 // findZone returns the served zone that answers for a name, or nil.
-func findZone(w *world.World, owner []byte) *zone.Zone {
+func findZone(snap *snapshot.Snapshot, owner []byte) *zone.Zone {
 	var name wire.Name
 	if !name.Set(owner) {
 		return nil
 	}
-	if s, _ := w.Zones.Find(&name, false); s != nil {
+	if s, _ := snap.Zones.Find(&name, false); s != nil {
 		return s.Zone
 	}
 	return nil

@@ -11,24 +11,24 @@ import (
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/steer"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
-// comparisons owns the cohorts. It derives them from the World, and not from each program as it is bound, because the
+// comparisons owns the cohorts. It derives them from the Snapshot, and not from each program as it is bound, because the
 // CNAMEs and TLSA records of a name may be in any zone. compare.go has the rules.
 //
 // Invariant: a cohort is in byKey, and in the standing of its targets, exactly while some policy uses it.
 type comparisons struct {
 	hosts *Hosts
 	tours *tours
-	stale due.Signal // wakes followWorld
+	stale due.Signal // wakes followSnapshot
 
-	// Only followWorld uses these, so they need no lock.
-	world   *world.World
-	byKey   map[string]*cohort
-	byOwner map[steeredName][]*cohort
-	visited map[*cohort]bool // the cohorts with cnamesOf
-	cnames  cnameIndex       // nil while visited is empty
+	// Only followSnapshot uses these, so they need no lock.
+	snapshot *snapshot.Snapshot
+	byKey    map[string]*cohort
+	byOwner  map[steeredName][]*cohort
+	visited  map[*cohort]bool // the cohorts with cnamesOf
+	cnames   cnameIndex       // nil while visited is empty
 }
 
 // steeredName is the owner of some policies, in wire form.
@@ -39,22 +39,22 @@ type steeredName struct {
 
 func newComparisons(hosts *Hosts, tours *tours) *comparisons {
 	return &comparisons{
-		hosts: hosts, tours: tours, stale: due.NewSignal(), world: world.New(),
+		hosts: hosts, tours: tours, stale: due.NewSignal(), snapshot: snapshot.New(),
 		byKey: map[string]*cohort{}, byOwner: map[steeredName][]*cohort{}, visited: map[*cohort]bool{},
 	}
 }
 
-// followWorld keeps the cohorts up to date. It has a goroutine of its own, so that a large zone delays no verdict.
-func (m *Monitor) followWorld(ctx context.Context) {
+// followSnapshot keeps the cohorts up to date. It has a goroutine of its own, so that a large zone delays no verdict.
+func (m *Monitor) followSnapshot(ctx context.Context) {
 	if m.o.Hosts == nil {
 		return
 	}
 	cs := m.comparisons
 	for {
-		if w := cs.hosts.served.Load(); w.Zones != cs.world.Zones {
-			regrouped := m.updateCohorts(w)
-			m.updateVisits(w, regrouped)
-			cs.world = w
+		if snap := cs.hosts.served.Load(); snap.Zones != cs.snapshot.Zones {
+			regrouped := m.updateCohorts(snap)
+			m.updateVisits(snap, regrouped)
+			cs.snapshot = snap
 		}
 		select {
 		case <-ctx.Done():
@@ -65,10 +65,10 @@ func (m *Monitor) followWorld(ctx context.Context) {
 }
 
 // updateCohorts replaces the cohorts of the policies that have changed, and returns the new cohorts.
-func (m *Monitor) updateCohorts(w *world.World) (added map[*cohort]bool) {
+func (m *Monitor) updateCohorts(snap *snapshot.Snapshot) (added map[*cohort]bool) {
 	cs := m.comparisons
 	added = map[*cohort]bool{}
-	w.Zones.EachChanged(cs.world.Zones, func(was, is *world.Served) {
+	snap.Zones.EachChanged(cs.snapshot.Zones, func(was, is *snapshot.Served) {
 		if !comparesNodes(was) && !comparesNodes(is) {
 			return
 		}
@@ -85,24 +85,24 @@ func (m *Monitor) updateCohorts(w *world.World) (added map[*cohort]bool) {
 }
 
 // comparesNodes reports whether a zone can have cohorts.
-func comparesNodes(s *world.Served) bool {
+func comparesNodes(s *snapshot.Served) bool {
 	compares := func(c steer.Check) bool { return c.ComparesSites() || c.ComparesTLSA() }
 	return s.Program() != nil && slices.ContainsFunc(s.Program().Checks, compares)
 }
 
 // updateVisits chooses the CNAMEs to probe for the added cohorts, and for those whose CNAMEs have changed.
-func (m *Monitor) updateVisits(w *world.World, added map[*cohort]bool) {
+func (m *Monitor) updateVisits(snap *snapshot.Snapshot, added map[*cohort]bool) {
 	cs := m.comparisons
 	if len(cs.visited) == 0 {
 		cs.cnames = nil
 		return
 	}
-	indexed := cs.world
+	indexed := cs.snapshot
 	if cs.cnames == nil {
 		cs.cnames = cnameIndex{}
-		indexed = world.New()
+		indexed = snapshot.New()
 	}
-	affected := cs.cnames.applyChanges(indexed, w)
+	affected := cs.cnames.applyChanges(indexed, snap)
 	if len(added)+len(affected) == 0 {
 		return
 	}
@@ -245,7 +245,7 @@ func (b *cohortBuilder) addTarget(local uint32, host string) {
 	if !check.ComparesSites() && !check.ComparesTLSA() {
 		return
 	}
-	// If the World has been replaced meanwhile, the slot may be free or reused. The next pass corrects the cohort.
+	// If the Snapshot has been replaced meanwhile, the slot may be free or reused. The next pass corrects the cohort.
 	t := b.targets.bySlot[b.program.Slots[local]]
 	if t == nil || t.task == nil || t.key.Node() != spec.Name() || t.check.Type != check.Type {
 		return

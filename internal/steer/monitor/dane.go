@@ -7,7 +7,7 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/health/probe"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // This file compares mail servers by their TLSA records. It reads the records for each probe, because any zone may hold them.
@@ -17,27 +17,27 @@ func tlsaNameOf(host string, port uint16) []byte {
 }
 
 // findSignedTLSA returns the TLSA records of a host, unless senders ignore them for lack of signatures (RFC 7672 2.2).
-func findSignedTLSA(w *world.World, host string, port uint16) [][]byte {
+func findSignedTLSA(snap *snapshot.Snapshot, host string, port uint16) [][]byte {
 	name := tlsaNameOf(host, port)
-	records, owner := w.Records(name, wire.TypeTLSA)
-	if len(records) == 0 || !isSigned(w, name) || !isSigned(w, owner) {
+	records, owner := snap.Records(name, wire.TypeTLSA)
+	if len(records) == 0 || !isSigned(snap, name) || !isSigned(snap, owner) {
 		return nil
 	}
 	return records
 }
 
-func isSigned(w *world.World, name []byte) bool {
-	z := findZone(w, name)
+func isSigned(snap *snapshot.Snapshot, name []byte) bool {
+	z := findZone(snap, name)
 	return z != nil && z.Signed()
 }
 
 // gradeByTLSA returns what senders that use DANE make of the target.
-func (t *target) gradeByTLSA(w *world.World, host string) probe.Grade {
+func (t *target) gradeByTLSA(snap *snapshot.Snapshot, host string) probe.Grade {
 	s := &t.standing
 	if s.chain == nil && s.grade != probe.NoTLS {
 		return probe.Ungraded
 	}
-	switch records := findSignedTLSA(w, host, t.check.Port); {
+	switch records := findSignedTLSA(snap, host, t.check.Port); {
 	case records == nil:
 		return probe.Ungraded
 	case s.grade == probe.NoTLS:

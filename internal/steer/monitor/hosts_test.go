@@ -15,7 +15,7 @@ import (
 
 	"geodns/internal/health"
 	"geodns/internal/steer"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 const cdn = "shop.cdn.example."
@@ -38,7 +38,7 @@ func (u *upstream) set(a, aaaa int, addrs ...netip.Addr) {
 }
 
 func (u *upstream) use(_ *bench, o *options) {
-	o.Hosts = NewHosts(world.NewCurrent(), netip.AddrPort{})
+	o.Hosts = NewHosts(snapshot.NewCurrent(), netip.AddrPort{})
 	o.Hosts.dial = func(ctx context.Context, _, _ string) (net.Conn, error) {
 		ours, theirs := net.Pipe()
 		go u.answer(ctx, &dns.Conn{Conn: theirs})
@@ -146,19 +146,19 @@ func TestHostInServedZone(t *testing.T) {
 	hostTest(t, func(t *testing.T, u *upstream) {
 		u.set(dns.RcodeNameError, dns.RcodeNameError)
 		b := run(t, nil, u.use)
-		put := func(s *world.Served) {
-			b.m.o.Hosts.served.Store(&world.World{Zones: world.NewTable().With(world.Change{Put: []*world.Served{s}})})
+		put := func(s *snapshot.Served) {
+			b.m.o.Hosts.served.Store(&snapshot.Snapshot{Zones: snapshot.NewTable().With(snapshot.Change{Put: []*snapshot.Served{s}})})
 		}
-		put(world.Unavailable("\x07example\x00"))
+		put(snapshot.Unavailable("\x07example\x00"))
 		slot := b.m.Bind(hostProgram(t, cdn), nil)[0]
 		b.becomes(slot, health.Unknown, "not loaded")
 		const head = "$ORIGIN example.\n@ 60 SOA ns h 1 60 60 60 60\n@ 60 NS ns\nshop.cdn 60 CNAME a.edge\n"
-		put(world.Serve(parseZone(t, head+"*.edge 60 A 192.0.2.7\n")))
+		put(snapshot.Serve(parseZone(t, head+"*.edge 60 A 192.0.2.7\n")))
 		b.becomes(slot, health.Up, "192.0.2.7: fine")
-		put(world.Serve(parseZone(t, head+"a.edge 60 CNAME shop.cdn\n")))
+		put(snapshot.Serve(parseZone(t, head+"a.edge 60 CNAME shop.cdn\n")))
 		b.becomes(slot, health.Down, "has no address")
 		u.set(0, 0, addr(8))
-		put(world.Serve(parseZone(t, head+"edge 60 NS ns.elsewhere.\n")))
+		put(snapshot.Serve(parseZone(t, head+"edge 60 NS ns.elsewhere.\n")))
 		b.becomes(slot, health.Up, "192.0.2.8: fine")
 	})
 }

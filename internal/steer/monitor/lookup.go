@@ -11,7 +11,7 @@ import (
 
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/steer"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // lookupTimeout leaves time for a second name server in resolv.conf, after the first one's 5 s.
@@ -23,7 +23,7 @@ var grace = [2]time.Duration{time.Second, 250 * time.Millisecond}
 
 // Hosts looks up the nodes that are host names. It is safe for concurrent use.
 type Hosts struct {
-	served   *world.Current
+	served   *snapshot.Current
 	resolver atomic.Pointer[net.Resolver]
 	dial     func(ctx context.Context, network, address string) (net.Conn, error)
 	// worked is when the latest look-up began that the resolver answered, in Unix nanoseconds.
@@ -31,7 +31,7 @@ type Hosts struct {
 }
 
 // NewHosts returns a Hosts that searches the served zones first, and then asks a resolver.
-func NewHosts(served *world.Current, resolver netip.AddrPort) *Hosts {
+func NewHosts(served *snapshot.Current, resolver netip.AddrPort) *Hosts {
 	h := &Hosts{served: served, dial: new(net.Dialer).DialContext}
 	h.SetResolver(resolver)
 	return h

@@ -12,7 +12,7 @@ import (
 func (m *Monitor) Run(ctx context.Context) {
 	m.resumeTrials()
 	var probing sync.WaitGroup
-	probing.Go(func() { m.followWorld(ctx) })
+	probing.Go(func() { m.followSnapshot(ctx) })
 	probing.Go(func() { m.schedules.network.Run(ctx) })
 	probing.Go(func() { m.schedules.commands.Run(ctx) })
 	probing.Go(func() { m.isolation.anchors.schedule.Run(ctx) })

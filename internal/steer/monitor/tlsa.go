@@ -12,7 +12,7 @@ import (
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/health/probe"
 	"geodns/internal/steer"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // presented is a chain that a mail server showed to a probe.
@@ -23,19 +23,19 @@ type presented struct {
 }
 
 // TLSAProblems lists the mail servers whose last certificate matches none of their TLSA records in w.
-func (m *Monitor) TLSAProblems(w *world.World) (list []problem.Problem) {
+func (m *Monitor) TLSAProblems(snap *snapshot.Snapshot) (list []problem.Problem) {
 	chains := m.chains()
 	if len(chains) == 0 {
 		return nil
 	}
-	for _, host := range mailHosts(w) {
-		for _, a := range answerable(w, []byte(zonefile.Apex(host))) {
+	for _, host := range mailHosts(snap) {
+		for _, a := range answerable(snap, []byte(zonefile.Apex(host))) {
 			for _, c := range chains[a] {
 				if c.sni != "" && zonefile.Apex(c.sni) != zonefile.Apex(host) {
 					continue // senders ask for the host's name, and may get another certificate
 				}
 				// Unlike in gradeByTLSA, unsigned records count, so that a mistake shows before the zone is signed.
-				records, owner := w.Records(tlsaNameOf(host, c.port), wire.TypeTLSA)
+				records, owner := snap.Records(tlsaNameOf(host, c.port), wire.TypeTLSA)
 				if record := c.Mismatch(records); record != "" {
 					list = append(list, problem.Problem{
 						Code: problem.TLSAMismatch,
@@ -53,9 +53,9 @@ func (m *Monitor) TLSAProblems(w *world.World) (list []problem.Problem) {
 
 // answerable returns the addresses that a query for a host can lead to. Its TLSA records apply to its
 // last resort and to the hosts of its pool as well.
-func answerable(w *world.World, host []byte) (list []netip.Addr) {
+func answerable(snap *snapshot.Snapshot, host []byte) (list []netip.Addr) {
 	hosts := [][]byte{host}
-	p, rules := w.Rules(host)
+	p, rules := snap.Rules(host)
 	for _, r := range rules {
 		list = append(list, r.Spec.EmptyAddrs...)
 		if r.Spec.Empty == steertxt.EmptyHost {
@@ -66,7 +66,7 @@ func answerable(w *world.World, host []byte) (list []netip.Addr) {
 		}
 	}
 	for _, name := range hosts {
-		addrs, _, _ := w.HostAddresses(name)
+		addrs, _, _ := snap.HostAddresses(name)
 		list = slices.Concat(list, addrs[steer.V4], addrs[steer.V6])
 	}
 	slices.SortFunc(list, netip.Addr.Compare)
@@ -88,17 +88,17 @@ func (m *Monitor) chains() map[netip.Addr][]presented {
 }
 
 // mailHosts returns, for the zones with an SMTP check, the apex, the steered names, and their MX targets.
-func mailHosts(w *world.World) []string {
+func mailHosts(snap *snapshot.Snapshot) []string {
 	hosts := map[string]bool{}
 	add := func(name []byte) {
 		hosts[wire.NameString(name)] = true
-		records, _ := w.Records(name, wire.TypeMX)
+		records, _ := snap.Records(name, wire.TypeMX)
 		for _, mx := range records {
 			hosts[wire.NameString(wire.Target(wire.TypeMX, mx))] = true
 		}
 	}
 	smtp := func(c steer.Check) bool { return c.Type == steertxt.CheckSMTP }
-	for s := range w.Zones.Each {
+	for s := range snap.Zones.Each {
 		if s.Steering != nil && s.Steering.Program != nil && slices.ContainsFunc(s.Steering.Checks, smtp) {
 			add(s.Apex())
 			for _, r := range s.Steering.Rules() {

@@ -5,12 +5,12 @@ import (
 
 	"geodns/internal/dns/wire"
 	"geodns/internal/steer"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // ListSuspects returns the names whose routes may differ between two versions of a zone, sorted. changed lists the names
 // whose own records differ.
-func ListSuspects(before, after *world.Served, changed []string) []string {
+func ListSuspects(before, after *snapshot.Served, changed []string) []string {
 	names := slices.Concat(listUnmatched(before.Program(), after.Program()), listUnmatched(after.Program(), before.Program()))
 	for _, name := range changed {
 		isAlias := before.Zone.Set([]byte(name), wire.TypeCNAME).Records != nil
@@ -23,7 +23,7 @@ func ListSuspects(before, after *world.Served, changed []string) []string {
 }
 
 // gainsFamily reports whether a steered name gets its first addresses of a family, which its policy may not cover.
-func gainsFamily(before, after *world.Served, name []byte) bool {
+func gainsFamily(before, after *snapshot.Served, name []byte) bool {
 	gains := func(t wire.Type, other steer.Family) bool {
 		isSteered := findRule(before.Program(), before.Zone.Relative(name), other) != nil
 		return isSteered && before.Zone.Set(name, t).Records == nil && after.Zone.Set(name, t).Records != nil

@@ -7,12 +7,12 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/steer"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // Version is all zones before or after a change. It is not safe for concurrent use.
 type Version struct {
-	world    world.World
+	snapshot snapshot.Snapshot
 	statesOf func(apex wire.Domain) []*steer.RuleState
 	routers  map[*steer.Program]*steer.Router
 	chooser  func() *steer.Chooser
@@ -21,15 +21,15 @@ type Version struct {
 }
 
 // NewVersion returns a Version whose failovers inherit their active choices from statesOf.
-func NewVersion(zones *world.Table, statesOf func(apex wire.Domain) []*steer.RuleState) *Version {
+func NewVersion(zones *snapshot.Table, statesOf func(apex wire.Domain) []*steer.RuleState) *Version {
 	return &Version{
-		world: world.World{Zones: zones}, statesOf: statesOf, routers: map[*steer.Program]*steer.Router{},
+		snapshot: snapshot.Snapshot{Zones: zones}, statesOf: statesOf, routers: map[*steer.Program]*steer.Router{},
 		chooser: sync.OnceValue(steer.NewChooser),
 	}
 }
 
 // Zone returns the zone at an apex, or nil.
-func (v *Version) Zone(apex wire.Domain) *world.Served { return v.world.Zones.Named(apex) }
+func (v *Version) Zone(apex wire.Domain) *snapshot.Served { return v.snapshot.Zones.Named(apex) }
 
 // route is where the clients of a name end up. Hosts are replaced by their addresses, as far as those are known.
 type route struct {
@@ -60,7 +60,7 @@ func (v *Version) followBoth(name string) routes {
 func (v *Version) follow(owner string, f steer.Family) route {
 	var name wire.Name
 	for hops := 0; hops <= steer.ResolverAliases && name.Set([]byte(owner)); hops++ {
-		s, _ := v.world.Zones.Find(&name, false)
+		s, _ := v.snapshot.Zones.Find(&name, false)
 		if s == nil || s.Zone == nil {
 			return route{Route: steer.Route{Given: []steer.Destination{{Host: owner}}}}
 		}
@@ -85,7 +85,7 @@ func (v *Version) follow(owner string, f steer.Family) route {
 }
 
 // readNode returns the route of a node, without its ordinary CNAME.
-func (v *Version) readNode(s *world.Served, node zone.Node, f steer.Family) (to route) {
+func (v *Version) readNode(s *snapshot.Served, node zone.Node, f steer.Family) (to route) {
 	p := s.Program()
 	r := findRule(p, node.Rel(), f)
 	switch {
@@ -132,7 +132,7 @@ func findRule(p *steer.Program, owner []byte, f steer.Family) *steer.Rule {
 func (v *Version) resolveHosts(hosts []steer.Destination, f steer.Family) (list []steer.Destination) {
 	for _, d := range hosts {
 		host := wire.AppendLower(nil, []byte(d.Host))
-		found, _, _ := v.world.HostAddresses(host)
+		found, _, _ := v.snapshot.HostAddresses(host)
 		if found[f] == nil {
 			list = append(list, steer.Destination{Host: string(host)})
 		}
@@ -147,7 +147,7 @@ func (v *Version) resolveHosts(hosts []steer.Destination, f steer.Family) (list 
 func (v *Version) findSwitched(d steer.Destination) []route {
 	if v.switched == nil {
 		v.switched = map[steer.Destination][]route{}
-		for s := range v.world.Zones.Each {
+		for s := range v.snapshot.Zones.Each {
 			if s.Program() != nil {
 				v.indexSwitched(s)
 			}
@@ -156,7 +156,7 @@ func (v *Version) findSwitched(d steer.Destination) []route {
 	return v.switched[d]
 }
 
-func (v *Version) indexSwitched(s *world.Served) {
+func (v *Version) indexSwitched(s *snapshot.Served) {
 	for _, r := range s.Steering.Rules() {
 		if !r.Spec.ByHand {
 			continue

@@ -12,7 +12,7 @@ import (
 	"geodns/internal/geo/place"
 	"geodns/internal/steer"
 	"geodns/internal/steer/ranking"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 )
 
 // label names the learned map, or the subtree of learned records within another map.
@@ -37,14 +37,14 @@ type Today struct {
 
 // Find returns the policy that learned records will apply to: one that has all the sites, and uses the
 // map within, or else the learned map or none. name, in wire form, restricts the search if not nil.
-func Find(w *world.World, name []byte, within string, sites []string) (*Today, error) {
+func Find(snap *snapshot.Snapshot, name []byte, within string, sites []string) (*Today, error) {
 	var found []*Today
 	why := "no policy=nearest found; check the zones with geodns check, and do not redirect the output into a file that they include"
 	if within != "" {
 		why = fmt.Sprintf("no valid policy uses map %q; correct --within, or check the zones with geodns check", within)
 	}
 	closest := len(sites) + 1 // how many sites the policy that why is about lacks
-	for z := range w.Zones.Each {
+	for z := range snap.Zones.Each {
 		p := z.Program()
 		if p == nil {
 			continue

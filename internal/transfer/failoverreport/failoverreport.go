@@ -4,8 +4,8 @@
 // Invariant: a secondary and its primary converge quickly once they are in contact. Either the
 // primary publishes the secondary's decision or the secondary abandons it.
 //
-// Sender.Run takes a decision that is ahead of the copy from conditions.WorldKeeper.Unreported, and
-// sends it as an update. If the primary refuses, WorldKeeper.Yield abandons it. Otherwise WorldKeeper.Adopt
+// Sender.Run takes a decision that is ahead of the copy from conditions.SnapshotKeeper.Unreported, and
+// sends it as an update. If the primary refuses, SnapshotKeeper.Yield abandons it. Otherwise SnapshotKeeper.Adopt
 // keeps the higher one there, which is replicated like a drain. A starting primary fetches the
 // decisions with Gather.
 package failoverreport

@@ -18,7 +18,7 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/resolver"
 	"geodns/internal/steer/conditions"
-	"geodns/internal/steer/world"
+	"geodns/internal/steer/snapshot"
 	"geodns/tests/harness"
 	"geodns/tests/harness/suite"
 )
@@ -88,7 +88,7 @@ func TestWatch(t *testing.T) {
 	dir := zonedir.New(filepath.Join(r.tree, "zones"))
 	dir.Quiet = time.Millisecond
 	w := dir.Watch(zonedir.WatchOptions{Settle: time.Millisecond, Most: 2 * time.Millisecond})
-	holder := world.NewCurrent()
+	holder := snapshot.NewCurrent()
 	p := publish.New(conditions.New(holder, conditions.Options{}), publish.Options{})
 	follow := func(o zonedir.ScanOptions) {
 		results, err := dir.Scan(o)
@@ -172,7 +172,7 @@ func report(t *testing.T, r *repository, a *asker, took time.Duration) {
 }
 
 // resolving returns an exchange that calls the in-process resolver.
-func resolving(holder *world.Current) exchange {
+func resolving(holder *snapshot.Current) exchange {
 	var q wire.Query
 	var v resolver.Resolver
 	var e wire.Encoder
@@ -190,7 +190,7 @@ func resolving(holder *world.Current) exchange {
 }
 
 // inProcess queries the resolver directly.
-func (a *asker) inProcess(holder *world.Current) {
+func (a *asker) inProcess(holder *snapshot.Current) {
 	ask, o := resolving(holder), &observer{h: a.history}
 	rng := rand.New(rand.NewPCG(rand.Uint64(), 2))
 	for n := 0; !a.stopped(); n++ {

@@ -1,10 +1,10 @@
-// Package world owns the snapshot from which every query is answered: the zones and their
-// associated state. Answering is a pure function of a World, the question, the client and a
+// Package snapshot owns the snapshot from which every query is answered: the zones and their
+// associated state. Answering is a pure function of a Snapshot, the question, the client and a
 // random number.
 //
-// Invariant: World and Table are immutable. With returns a copy that shares the unchanged parts, so
+// Invariant: Snapshot and Table are immutable. With returns a copy that shares the unchanged parts, so
 // changing one zone among 100,000 costs a few pages of memory.
-package world
+package snapshot
 
 import (
 	"hash/maphash"
@@ -17,19 +17,19 @@ import (
 	"geodns/internal/steer"
 )
 
-// World is a snapshot of everything being served.
-type World struct {
+// Snapshot is a snapshot of everything being served.
+type Snapshot struct {
 	Zones *Table
 	// Verdicts is the health of the nodes, or nil if unknown.
 	Verdicts *health.Verdicts
-	// Clock is the time until which this World is used, in Unix milliseconds. It lets TTLs count
+	// Clock is the time until which this Snapshot is used, in Unix milliseconds. It lets TTLs count
 	// down to a scheduled change (steer.LiveProgram.Until) without reading a clock. It may be 0 if no
 	// change is scheduled.
 	Clock int64
 }
 
-// New returns a World without zones.
-func New() *World { return &World{Zones: NewTable()} }
+// New returns a Snapshot without zones.
+func New() *Snapshot { return &Snapshot{Zones: NewTable()} }
 
 // Served is a table entry: a zone and the state needed to answer from it.
 type Served struct {
@@ -339,8 +339,8 @@ func (t *Table) tally(apex []byte, by int) {
 }
 
 // Apexes yields the apex of each zone.
-func (w *World) Apexes(yield func(wire.Domain) bool) {
-	for s := range w.Zones.Each {
+func (snap *Snapshot) Apexes(yield func(wire.Domain) bool) {
+	for s := range snap.Zones.Each {
 		if !yield(s.Domain()) {
 			return
 		}

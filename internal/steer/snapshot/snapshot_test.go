@@ -1,4 +1,4 @@
-package world
+package snapshot
 
 import (
 	"maps"
@@ -184,7 +184,7 @@ func TestServed(t *testing.T) {
 		t.Errorf("Vacant: %v at %q", s.Zone, s.Apex())
 	}
 	if n := New().Zones.Len(); n != 0 {
-		t.Errorf("a new World has %d zones", n)
+		t.Errorf("a new Snapshot has %d zones", n)
 	}
 }
 

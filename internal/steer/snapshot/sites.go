@@ -1,4 +1,4 @@
-package world
+package snapshot
 
 import (
 	"fmt"
@@ -8,12 +8,12 @@ import (
 
 // SiteLabel returns the label of the site that has a display name (name=), limited to a zone unless
 // that is empty. Labels take precedence, and anything else is returned unchanged.
-func (w *World) SiteLabel(zone, name string) (string, error) {
+func (snap *Snapshot) SiteLabel(zone, name string) (string, error) {
 	var labels []string
 	in := func(declaring string) bool {
 		return zone == "" || strings.EqualFold(strings.TrimSuffix(zone, ".")+".", declaring)
 	}
-	for z := range w.Zones.Each {
+	for z := range snap.Zones.Each {
 		if z.Steering == nil {
 			continue
 		}

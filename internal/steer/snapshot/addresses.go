@@ -1,4 +1,4 @@
-package world
+package snapshot
 
 import (
 	"net/netip"
@@ -8,12 +8,12 @@ import (
 )
 
 // Addresses returns all addresses of a host, in lower case, and the served zone that has them.
-func (w *World) Addresses(host []byte) (list []netip.Addr, z *Served) {
+func (snap *Snapshot) Addresses(host []byte) (list []netip.Addr, z *Served) {
 	var name wire.Name
 	if !name.Set(host) {
 		return nil, nil
 	}
-	if z, _ = w.Zones.Find(&name, false); z == nil || z.Zone == nil {
+	if z, _ = snap.Zones.Find(&name, false); z == nil || z.Zone == nil {
 		return nil, nil
 	}
 	for _, t := range [...]wire.Type{wire.TypeA, wire.TypeAAAA} {

@@ -1,4 +1,4 @@
-package world
+package snapshot
 
 import (
 	"net/netip"
@@ -10,12 +10,12 @@ import (
 )
 
 // Rules returns the rules that steer a name, given in wire form, and their program.
-func (w *World) Rules(owner []byte) (p *steer.LiveProgram, rules []*steer.Rule) {
+func (snap *Snapshot) Rules(owner []byte) (p *steer.LiveProgram, rules []*steer.Rule) {
 	var name wire.Name
 	if !name.Set(owner) {
 		return nil, nil
 	}
-	s, _ := w.Zones.Find(&name, false)
+	s, _ := snap.Zones.Find(&name, false)
 	if s == nil || s.Steering == nil {
 		return nil, nil
 	}
@@ -31,8 +31,8 @@ func (w *World) Rules(owner []byte) (p *steer.LiveProgram, rules []*steer.Rule) 
 // HostAddresses returns all IPv4 and IPv6 addresses that the served zones have for a host, whatever
 // their steering. If the host or its CNAME is outside these zones, it returns that name instead.
 // ok is false if its zone is configured here, but not loaded.
-func (w *World) HostAddresses(host []byte) (found [2][]netip.Addr, outside string, ok bool) {
-	node, _, outside, ok := w.find(host)
+func (snap *Snapshot) HostAddresses(host []byte) (found [2][]netip.Addr, outside string, ok bool) {
+	node, _, outside, ok := snap.find(host)
 	for _, a := range node.Addresses() {
 		f := steer.FamilyOfAddr(a)
 		found[f] = append(found[f], a)
@@ -42,18 +42,18 @@ func (w *World) HostAddresses(host []byte) (found [2][]netip.Addr, outside strin
 
 // LacksAddress reports whether the served zones prove that a host has no address. They don't for an ALIAS that
 // awaits its first look-up.
-func (w *World) LacksAddress(host []byte) bool {
-	node, owner, outside, ok := w.find(host)
+func (snap *Snapshot) LacksAddress(host []byte) bool {
+	node, owner, outside, ok := snap.find(host)
 	if !ok || outside != "" || node.Addresses() != nil {
 		return false
 	}
-	_, z := w.Addresses(owner)
+	_, z := snap.Addresses(owner)
 	return !node.Valid() || z.Program() == nil || !z.Program().Unresolved(node.Rel())
 }
 
 // Records returns the RDATA that the served zones have for a name, and its owner after any CNAMEs.
-func (w *World) Records(name []byte, t wire.Type) (records [][]byte, owner []byte) {
-	node, owner, _, _ := w.find(name)
+func (snap *Snapshot) Records(name []byte, t wire.Type) (records [][]byte, owner []byte) {
+	node, owner, _, _ := snap.find(name)
 	if !node.Valid() {
 		return nil, owner
 	}
@@ -62,11 +62,11 @@ func (w *World) Records(name []byte, t wire.Type) (records [][]byte, owner []byt
 }
 
 // find follows CNAMEs to a host's node, which is invalid if there is none. See HostAddresses.
-func (w *World) find(host []byte) (node zone.Node, owner []byte, outside string, ok bool) {
+func (snap *Snapshot) find(host []byte) (node zone.Node, owner []byte, outside string, ok bool) {
 	next := host
 	var name wire.Name
 	for i := 0; i <= steer.ResolverAliases && name.Set(next); i++ {
-		s, _ := w.Zones.Find(&name, false)
+		s, _ := snap.Zones.Find(&name, false)
 		if s == nil || s.Zone == nil {
 			return node, next, wire.NameString(next), s == nil
 		}
