@@ -117,7 +117,7 @@ func changeSummary(d *review.Diff) string {
 			fallbacks[n.Name] = true
 		}
 	}
-	text := audienceSummary(d) + fmt.Sprintf("%s removed, %d added.", humanize.Count(removed, "record"), added)
+	text := summarizeACLChanges(d) + fmt.Sprintf("%s removed, %d added.", humanize.Count(removed, "record"), added)
 	readdressed := map[string]bool{}
 	for _, m := range d.Addresses {
 		readdressed[m.Name] = true
@@ -156,8 +156,8 @@ func changeSummary(d *review.Diff) string {
 // maxNamed limits the zones or hosts in a sentence of the summary.
 const maxNamed = 3
 
-// audienceSummary describes the changes of query-allow. Each sentence is followed by a space.
-func audienceSummary(d *review.Diff) (text string) {
+// summarizeACLChanges describes the changes of query-allow. Each sentence is followed by a space.
+func summarizeACLChanges(d *review.Diff) (text string) {
 	if zones := d.ZonesWith(review.Public); len(zones) == 1 {
 		text = fmt.Sprintf("1 private zone becomes public (%s). ", zones[0])
 	} else if len(zones) > 1 {
@@ -263,9 +263,9 @@ func (w *diffPrinter) defaults(list []review.DefaultDiff) {
 func (w *diffPrinter) name(n *review.NameDiff, weighedBy string) {
 	what := shareText(n.Percent) + " of " + weighedBy + " move"
 	switch {
-	case n.Audience == review.Public:
+	case n.ACLChange == review.Public:
 		what = "becomes public"
-	case n.Audience == review.Wider:
+	case n.ACLChange == review.Wider:
 		what = "admits more clients"
 	case n.New:
 		what = "new"

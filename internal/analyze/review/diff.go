@@ -69,8 +69,8 @@ type NameDiff struct {
 	Type string `json:"type"`
 	// New is set if the name had no records of the type, and nobody gets SERVFAIL now, so that nobody moves.
 	New bool `json:"new"`
-	// Audience is set if the name is a zone whose query-allow changes.
-	Audience Audience `json:"audience,omitempty"`
+	// ACLChange is set if the name is a zone whose query-allow changes.
+	ACLChange ACLChange `json:"audience,omitempty"`
 	// Percent is the share of the name's clients that move. Queries counts its logged queries.
 	Percent float64 `json:"moved-percent"`
 	Queries uint64  `json:"queries,omitempty"`
@@ -182,7 +182,7 @@ func Compare(old, now Version, by forecast.Weighting, log *querylog.Log) *Diff {
 	if log != nil && d.Log.Steered > 0 {
 		d.Percent = percent(movedQueries / float64(d.Log.Steered) / 100)
 	}
-	for _, n := range compareAudiences(old, now) {
+	for _, n := range compareQueryACLs(old, now) {
 		d.Names, d.Percent = append(d.Names, n), max(d.Percent, n.Percent)
 	}
 	slices.SortStableFunc(d.Names, func(a, b NameDiff) int {

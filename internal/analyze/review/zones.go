@@ -13,20 +13,20 @@ import (
 	"geodns/internal/steer/snapshot"
 )
 
-// Audience describes how a zone's query-allow changes.
-type Audience string
+// ACLChange describes how a zone's query-allow changes.
+type ACLChange string
 
-// Values of Audience.
+// Values of ACLChange.
 const (
-	Public   Audience = "public"   // a private zone is opened to everyone
-	Wider    Audience = "wider"    // more clients are admitted
-	Narrower Audience = "narrower" // some clients are cut off
+	Public   ACLChange = "public"   // a private zone is opened to everyone
+	Wider    ACLChange = "wider"    // more clients are admitted
+	Narrower ACLChange = "narrower" // some clients are cut off
 )
 
-// ZonesWith returns the zones whose audience changes in the given way, sorted.
-func (d *Diff) ZonesWith(change Audience) (zones []string) {
+// ZonesWith returns the zones whose query ACL changes in the given way, sorted.
+func (d *Diff) ZonesWith(change ACLChange) (zones []string) {
 	for i := range d.Names {
-		if d.Names[i].Audience == change {
+		if d.Names[i].ACLChange == change {
 			zones = append(zones, d.Names[i].Name)
 		}
 	}
@@ -39,9 +39,9 @@ func isPublic(a *snapshot.Access) bool {
 	return a.IsPublic() || slices.ContainsFunc(a.Networks, func(p netip.Prefix) bool { return p.Bits() == 0 })
 }
 
-// compareAudiences returns an entry for each zone that is removed, or whose query-allow changes. Nobody
-// knows which resolvers the clients use, so a zone that loses any part of its audience moves everybody.
-func compareAudiences(before, after Version) (list []NameDiff) {
+// compareQueryACLs returns an entry for each zone that is removed, or whose query-allow changes. Nobody
+// knows which resolvers the clients use, so a zone that loses any of its clients moves everybody.
+func compareQueryACLs(before, after Version) (list []NameDiff) {
 	for _, name := range slices.Sorted(maps.Keys(before.Zones)) {
 		z := before.Zones[name]
 		apex := string(wire.AppendLower(nil, z.Apex()))
@@ -49,7 +49,7 @@ func compareAudiences(before, after Version) (list []NameDiff) {
 		if old == nil {
 			continue
 		}
-		m := Move{From: audience(old.Access), To: "not served", Percent: 100, Everyone: true}
+		m := Move{From: aclChange(old.Access), To: "not served", Percent: 100, Everyone: true}
 		m.Countries, m.Networks = []CountryShare{}, []netip.Prefix{}
 		n := NameDiff{Name: name, Type: wire.TypeString(wire.TypeSOA), Percent: 100, Sites: []SiteDiff{}, Fallbacks: []Move{}}
 		if now != nil && (after.Zones[name] != nil || absorbs(after.Model, z)) {
@@ -57,15 +57,15 @@ func compareAudiences(before, after Version) (list []NameDiff) {
 			if keeps && old.Access.Covers(now.Access) {
 				continue
 			}
-			m.To = audience(now.Access)
-			n.Audience = Narrower
+			m.To = aclChange(now.Access)
+			n.ACLChange = Narrower
 			if keeps {
 				n.New = true
 				n.Percent = 0
-				n.Audience = Wider
+				n.ACLChange = Wider
 			}
 			if isPublic(now.Access) && !isPublic(old.Access) {
-				n.Audience = Public
+				n.ACLChange = Public
 			}
 		}
 		m.gains = m.To
@@ -75,7 +75,7 @@ func compareAudiences(before, after Version) (list []NameDiff) {
 	return list
 }
 
-func audience(a *snapshot.Access) string {
+func aclChange(a *snapshot.Access) string {
 	if a.IsPublic() {
 		return "served to everyone"
 	}

@@ -35,7 +35,7 @@ func (p *Publisher) begin(changes []Change) (drafts []*draft, contents map[wire.
 		if d.err = p.expandFile(d, contents); d.err == nil {
 			d.rebased, d.err = p.Signer.plan(d)
 		}
-		if d.err == nil && d.rebased { // another signer's signatures may have gone, and made room for the audience
+		if d.err == nil && d.rebased { // another signer's signatures may have gone, and made room for the query ACL
 			d.err = p.restrictFile(d)
 		}
 		contents[d.apex] = d.zone
@@ -62,7 +62,7 @@ func (d *draft) choose() choice {
 	switch {
 	case canMerge && !d.fileIsRolledBack():
 		return mergeBoth
-	case d.fileIsUnchanged() && (audienceOf(d.cur).pinned || !d.fileIsCurrent()):
+	case d.fileIsUnchanged() && (queryACLOf(d.cur).pinned || !d.fileIsCurrent()):
 		return keepCurrent
 	}
 	return useFile

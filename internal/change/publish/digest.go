@@ -58,12 +58,12 @@ func (d *draft) withoutDigests(z *zone.Zone) (*zone.Zone, error) {
 }
 
 // staleDigests returns the digests to remove: all of them if we generate our own or have added a
-// stamp or an audience, otherwise those for another serial. Some secondaries refuse a zone with a stale digest.
+// stamp or a query ACL, otherwise those for another serial. Some secondaries refuse a zone with a stale digest.
 func (d *draft) staleDigests(z *zone.Zone) []wire.RR {
 	switch {
 	case dnssec.Presigned(z):
 		return nil
-	case d.seals(z), lineage.Of(z).Term != 0, hashAudience(z) != 0:
+	case d.seals(z), lineage.Of(z).Term != 0, hashQueryACL(z) != 0:
 		return digests(z)
 	}
 	return slices.DeleteFunc(digests(z), func(rr wire.RR) bool {

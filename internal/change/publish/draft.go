@@ -36,8 +36,8 @@ type draft struct {
 	zone    *zone.Zone
 	program *steer.Program
 	source  Source
-	// audience is set only if origin is fromFile.
-	audience audience
+	// queryACL is set only if origin is fromFile.
+	queryACL queryACL
 	// startsAfresh is true if the file inherits no record from cur: see returnsPublic.
 	startsAfresh bool
 	// fresh is true for a new version. version is its metadata. steps holds the changes from cur;

@@ -142,7 +142,7 @@ func (p *Publisher) number(d *draft) (err error) {
 // loadPrevious sets d.cur for a zone that is not served, if the new version must be compared with the stored one.
 func (p *Publisher) loadPrevious(d *draft, readded bool) {
 	// The source of a private zone is the same inside and outside fleet.servers, although only one version has a stamp.
-	mayLoseStamp := d.source.Audience != 0 && d.rules.Term == 0
+	mayLoseStamp := d.source.QueryACL != 0 && d.rules.Term == 0
 	inputsChanged := d.kept.source != d.source || d.file.Respelled
 	mayDiffer := inputsChanged || readded || mayLoseStamp
 	switch {
@@ -194,7 +194,7 @@ func (d *draft) numberNext(next uint32, readded bool) (err error) {
 			return nil
 		}
 	}
-	if changesOnlyAudience(cur, changes) && !readded && !d.followsTakeover() {
+	if changesOnlyQueryACL(cur, changes) && !readded && !d.followsTakeover() {
 		next = cur.Serial() + 1 // these are the same records too
 	}
 	// A new version needs a newer serial. With strict serials, only a change of generated records gets one here.

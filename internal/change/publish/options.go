@@ -33,7 +33,7 @@ type ZoneSettings struct {
 	// Transferable is true if other servers may transfer the zone, and so need its _state records.
 	// Leaving is true for a former secondary zone that is about to be removed.
 	Transferable, Leaving bool
-	// Access is the configured query-allow. Audiences may restrict it further.
+	// Access is the configured query-allow. QueryACLs may restrict it further.
 	Access *snapshot.Access
 	Standing
 }

@@ -99,8 +99,8 @@ type Publisher struct {
 	Storage  *Storage
 	// Drifts knows how updates have changed the records of the files.
 	Drifts *Drifts
-	// Audiences knows who may query each zone.
-	Audiences *Audiences
+	// QueryACLs knows who may query each zone.
+	QueryACLs *QueryACLs
 
 	conditions *conditions.SnapshotKeeper
 	o          Options
@@ -129,9 +129,9 @@ func New(k *conditions.SnapshotKeeper, o Options) *Publisher {
 	p.Storage.behind = newWriteQueue(p.Storage)
 	p.Drifts = newDrifts(p.Storage)
 	p.Storage.baselineChanged = p.Drifts.outdate
-	p.Audiences = newAudiences(&p.o, p.Storage)
+	p.QueryACLs = newQueryACLs(&p.o, p.Storage)
 	p.Programs = &Programs{
-		conditions: k, o: &p.o, storage: p.Storage, rankings: o.Rankings, audiences: p.Audiences,
+		conditions: k, o: &p.o, storage: p.Storage, rankings: o.Rankings, queryACLs: p.QueryACLs,
 		recompiled: p.Signer.recompiled, swapped: p.Aliases.served,
 		dependents: zoneSets{}, withVersions: map[wire.Domain]*zone.Zone{},
 		charges: map[wire.Domain]charge{}, charged: map[netip.AddrPort]int64{},

@@ -10,11 +10,11 @@ import (
 	"geodns/internal/zonestore"
 )
 
-// This stage gives a version its audience. Only loading a file widens one, because only then are the records and the
+// This stage gives a version its query ACL. Only loading a file widens one, because only then are the records and the
 // configuration known to belong together.
 
-// carriesAudience reports whether the audience can be one of the version's records. Otherwise each server stores its own.
-func (d *draft) carriesAudience() bool {
+// carriesQueryACL reports whether the query ACL can be one of the version's records. Otherwise each server stores its own.
+func (d *draft) carriesQueryACL() bool {
 	switch a := d.rules.Access; {
 	case !canCarryStamp(d.zone), a != nil && a.Catalog:
 		return false
@@ -31,43 +31,43 @@ func (p *Publisher) restrictFile(d *draft) error {
 	if p.o.Offline {
 		return nil
 	}
-	d.audience = audience{list: d.rules.Access.Within(d.file.Awaited)}
-	was := p.Audiences.of(d.cur)
+	d.queryACL = queryACL{list: d.rules.Access.Within(d.file.Awaited)}
+	was := p.QueryACLs.of(d.cur)
 	switch {
-	case d.file.Reapply, d.startsAfresh && !p.Audiences.IsInherited(d.apex), was.list == nil:
-	case was.pinned && d.fileIsUnchanged(), d.fileIsRolledBack() && d.audience.list.IsPublic():
-		d.audience = was // the configuration is meant for the file, which does not have these records
+	case d.file.Reapply, d.startsAfresh && !p.QueryACLs.IsInherited(d.apex), was.list == nil:
+	case was.pinned && d.fileIsUnchanged(), d.fileIsRolledBack() && d.queryACL.list.IsPublic():
+		d.queryACL = was // the configuration is meant for the file, which does not have these records
 	case was.pinned && d.source.Modified && len(Difference(d.file.Zone, d.zone).Add) > 0:
 		// The rollback may have restored dynamic records, and they outlast an edit of the file.
-		d.audience = audience{list: was.list.Within(d.audience.list), pinned: true}
-	case p.Audiences.IsInherited(d.apex):
-		d.audience.list = was.list.Within(d.audience.list)
+		d.queryACL = queryACL{list: was.list.Within(d.queryACL.list), pinned: true}
+	case p.QueryACLs.IsInherited(d.apex):
+		d.queryACL.list = was.list.Within(d.queryACL.list)
 	}
-	var carried audience
-	if d.carriesAudience() {
-		carried = d.audience
+	var carried queryACL
+	if d.carriesQueryACL() {
+		carried = d.queryACL
 	}
-	return d.apply(setAudience(d.zone, carried))
+	return d.apply(setQueryACL(d.zone, carried))
 }
 
-// restrictEdit narrows the audience of an update, a rollback or a restored zone to the query-allow in force, which is newer
+// restrictEdit narrows the query ACL of an update, a rollback or a restored zone to the query-allow in force, which is newer
 // than the carried one while the file is refused.
 func (p *Publisher) restrictEdit(d *draft) error {
 	if d.origin != fromServer || !d.fresh || d.version.Origin == zonestore.FromTransfer {
 		return nil
 	}
-	foreign := p.Audiences.Memory(d.apex).Foreign // that list must not reach the members as ours
+	foreign := p.QueryACLs.Memory(d.apex).Foreign // that list must not reach the members as ours
 	addsRecords := d.edited || d.mode == storeBestEffort
 	needed := foreign || (addsRecords && !d.rules.Access.IsPublic())
-	if !needed || !d.carriesAudience() {
+	if !needed || !d.carriesQueryACL() {
 		return nil
 	}
-	a := p.Audiences.of(d.zone)
+	a := p.QueryACLs.of(d.zone)
 	a.list = a.list.Within(d.rules.Access)
-	return d.applyUnsteered(setAudience(d.zone, a))
+	return d.applyUnsteered(setQueryACL(d.zone, a))
 }
 
-// typeFileSerial is the record that holds the serial of a strict zone's file, while a new audience keeps the served serial
+// typeFileSerial is the record that holds the serial of a strict zone's file, while a new query ACL keeps the served serial
 // ahead of it. The operator cannot know that, so the file's next serial must still be accepted.
 const typeFileSerial wire.Type = 65305
 
@@ -76,7 +76,7 @@ func (d *draft) noteFileSerial() error {
 	var data []byte
 	if own := d.file.Zone.Serial(); d.rules.Strict && d.cur != nil && !wire.NewerSerial(own, d.cur.Serial()) && canCarryStamp(d.zone) {
 		data = besideStamp(d.cur, typeFileSerial)
-		usesUpSerial := data == nil && hashAudience(d.zone) != hashAudience(d.cur)
+		usesUpSerial := data == nil && hashQueryACL(d.zone) != hashQueryACL(d.cur)
 		if usesUpSerial || d.fileRaisesSerial() {
 			data = binary.BigEndian.AppendUint32(nil, own)
 		}
@@ -90,8 +90,8 @@ func (d *draft) fileRaisesSerial() bool {
 	return len(noted) == 4 && wire.NewerSerial(d.file.Zone.Serial(), binary.BigEndian.Uint32(noted))
 }
 
-// changesOnlyAudience reports whether c has no other effect on z.
-func changesOnlyAudience(z *zone.Zone, c *zone.Changeset) bool {
+// changesOnlyQueryACL reports whether c has no other effect on z.
+func changesOnlyQueryACL(z *zone.Zone, c *zone.Changeset) bool {
 	isOther := func(rr wire.RR) bool { return !lineage.IsOwner(z.Apex(), rr.Owner) || rr.Type == lineage.Type }
 	return !c.Empty() && !slices.ContainsFunc(c.Del, isOther) && !slices.ContainsFunc(c.Add, isOther)
 }

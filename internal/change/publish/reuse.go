@@ -11,11 +11,11 @@ import (
 // returnsPublic reports whether a draft's file gives a removed private zone to everyone. d.cur is the removed version.
 func (p *Publisher) returnsPublic(d *draft) bool {
 	isRemoved := d.file.WasMissing || (d.kept.removed && p.Serving(d.apex) == nil)
-	return isRemoved && p.Audiences.wasPrivate(d.cur) && d.rules.Access.Within(d.file.Awaited).IsPublic()
+	return isRemoved && p.QueryACLs.wasPrivate(d.cur) && d.rules.Access.Within(d.file.Awaited).IsPublic()
 }
 
 // wasPrivate reports whether the newest version of a zone, which may be nil, was last served as private.
-func (au *Audiences) wasPrivate(z *zone.Zone) bool {
+func (au *QueryACLs) wasPrivate(z *zone.Zone) bool {
 	return z != nil && (au.Memory(z.Domain()).Closed || !au.of(z).list.IsPublic())
 }
 
@@ -25,7 +25,7 @@ func (p *Publisher) MustStayRemoved(apex wire.Domain) bool {
 	if p.o.Store == nil || !p.Storage.last(apex).removed {
 		return false
 	}
-	return p.Audiences.wasPrivate(p.Storage.loadNewest(apex))
+	return p.QueryACLs.wasPrivate(p.Storage.loadNewest(apex))
 }
 
 // Opening says what becomes of the dynamic updates when a file makes a private zone public.
@@ -43,7 +43,7 @@ func (p *Publisher) findOpening(d *draft) *Opening {
 		return nil
 	case d.startsAfresh && p.Storage.HasLastingUpdates(d.cur):
 		return &Opening{Abandoned: d.cur}
-	case !p.Audiences.wasPrivate(d.cur) || !d.audience.list.IsPublic():
+	case !p.QueryACLs.wasPrivate(d.cur) || !d.queryACL.list.IsPublic():
 		return nil
 	case !d.source.Modified:
 		return &Opening{}

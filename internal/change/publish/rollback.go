@@ -30,7 +30,7 @@ func Rollback(cur *zone.Zone, undo *zone.Changeset) (*zone.Zone, *zone.Changeset
 	soa := cur.SOA()
 	oldSOA := soa // content replaces it if undo has one
 	c := &zone.Changeset{Del: content(cur, undo.Del, nil), Add: content(cur, undo.Add, &oldSOA)}
-	private := restoreAudience(cur, undo)
+	private := restoreQueryACL(cur, undo)
 	c.Del = append(c.Del, private.Del...)
 	c.Add = append(c.Add, private.Add...)
 	sameSOA := oldSOA.TTL == soa.TTL && bytes.Equal(oldSOA.WithSerial(cur.Serial()).Data, soa.Data) // apart from the serial

@@ -22,10 +22,10 @@ type Source struct {
 	// file, or 0 if unknown.
 	Signed  bool
 	Records uint32
-	// Stamped is true if the version was made in fleet.servers or carries an audience, so the file alone does not reproduce it.
+	// Stamped is true if the version was made in fleet.servers or carries a query ACL, so the file alone does not reproduce it.
 	Stamped bool
-	// Audience is a hash of that audience, or 0.
-	Audience uint64
+	// QueryACL is a hash of that query ACL, or 0.
+	QueryACL uint64
 }
 
 // Inherited reports whether no file on this server has contributed to the version.
@@ -34,8 +34,8 @@ func (s Source) Inherited() bool { return s.FileHash == 0 }
 // sourceOf returns the inputs of a draft. file is the hash of the zone file.
 func (d *draft) sourceOf(file uint64, modified bool) Source {
 	s := Source{FileHash: file, Commands: d.program.CommandsHash(), Sealed: d.seals(d.zone), Modified: modified, Signed: d.sign.on()}
-	s.Audience = hashAudience(d.zone)
-	s.Stamped = s.Audience != 0 || (d.rules.Term != 0 && !dnssec.Presigned(d.zone))
+	s.QueryACL = hashQueryACL(d.zone)
+	s.Stamped = s.QueryACL != 0 || (d.rules.Term != 0 && !dnssec.Presigned(d.zone))
 	switch {
 	case !s.Signed:
 	case d.origin == fromFile:
@@ -72,7 +72,7 @@ func (s Source) hash() (h zonestore.Hash) {
 	if s.Stamped {
 		h[23] = 1
 	}
-	binary.BigEndian.PutUint64(h[24:], s.Audience)
+	binary.BigEndian.PutUint64(h[24:], s.QueryACL)
 	h[17] = markerFileOnly
 	if s.Modified {
 		h[17] = markerModified
@@ -85,7 +85,7 @@ func SourceOf(z *zonestore.ZoneInfo) Source {
 	h := &z.Source
 	s := Source{
 		FileHash: binary.BigEndian.Uint64(h[:]), Commands: binary.BigEndian.Uint64(h[8:]), Sealed: h[16] != 0, Stamped: h[23] != 0,
-		Modified: h[17] == markerModified || (h[17] == 0 && z.Current != nil), Audience: binary.BigEndian.Uint64(h[24:]),
+		Modified: h[17] == markerModified || (h[17] == 0 && z.Current != nil), QueryACL: binary.BigEndian.Uint64(h[24:]),
 	}
 	if s.Signed = h[18] != 0; s.Signed {
 		s.Commands = ^s.Commands

@@ -15,7 +15,7 @@ import (
 // Programs owns the compiled steering of all zones: what each takes from another with with=, and its share of
 // its primary's budget. A version enters the Snapshot together with the programs that depend on it (swap.go).
 type Programs struct {
-	audiences  *Audiences
+	queryACLs  *QueryACLs
 	conditions *conditions.SnapshotKeeper
 	o          *Options
 	storage    *Storage // has the removed zones that with= still names

@@ -30,7 +30,7 @@ func (ps *Programs) swapLocked(list []*draft) {
 	dependents := map[wire.Domain]bool{}  // the zones that must be compiled again, because of with=
 	zones := ps.conditions.Snapshot().Zones
 	for _, d := range list {
-		ps.audiences.noteVersion(d)
+		ps.queryACLs.noteVersion(d)
 		version, unchanged := ps.updateWithVersion(d)
 		batch[d.apex] = version
 		// A zone that leaves service does not affect its dependents, because with= then resolves to its stored version.
@@ -121,8 +121,8 @@ func (ps *Programs) serve(c snapshot.Change) {
 	before := ps.conditions.Snapshot().Zones
 	for _, s := range c.Put {
 		s.CountAfter(before.Get(s.Apex()))
-		s.Access = ps.audiences.accessTo(s, before.Get(s.Apex()))
-		ps.audiences.noteServed(s)
+		s.Access = ps.queryACLs.accessTo(s, before.Get(s.Apex()))
+		ps.queryACLs.noteServed(s)
 	}
 	ps.conditions.Serve(c)
 	for _, s := range c.Put {
@@ -146,8 +146,8 @@ func (ps *Programs) ApplyAccess() {
 	var c snapshot.Change
 	for s := range ps.conditions.Snapshot().Zones.Each {
 		switch {
-		case s.Access.Equal(ps.audiences.accessTo(s, s)):
-			ps.audiences.noteServed(s) // it may have become a copy
+		case s.Access.Equal(ps.queryACLs.accessTo(s, s)):
+			ps.queryACLs.noteServed(s) // it may have become a copy
 		case s.Steering == nil:
 			c.Put = append(c.Put, new(*s))
 		default:

@@ -64,7 +64,7 @@ func (j *Judge) FindClosings(cfg *config.Config, zones []*snapshot.Served) (list
 		}
 		c := Closing{Zone: s.Domain(), Text: "the new configuration " + h.text, served: s, harm: h}
 		c.BecomesPrivate = h.id != removesZone && s.Access.IsPublic()
-		c.exempt = c.BecomesPrivate && !j.Publisher.Audiences.Memory(s.Domain()).Opened.IsZero()
+		c.exempt = c.BecomesPrivate && !j.Publisher.QueryACLs.Memory(s.Domain()).Opened.IsZero()
 		c.Held = refuses && !c.exempt
 		list = append(list, c)
 	}
@@ -124,7 +124,7 @@ func describeOpen(zones []string) string {
 const repairWindow = 24 * time.Hour
 
 func (j *Judge) wasJustOpened(apex wire.Domain) bool {
-	return time.Since(j.Publisher.Audiences.Memory(apex).Opened) < repairWindow
+	return time.Since(j.Publisher.QueryACLs.Memory(apex).Opened) < repairWindow
 }
 
 // restoresPrivacy reports whether a new query-allow only follows the served version, or undoes a recent opening.

@@ -28,7 +28,7 @@ func isClosed(s *snapshot.Served) bool {
 // ReviewStart warns about the public zones that this server's start has closed. Call it once the zones are loaded.
 func (j *Judge) ReviewStart() {
 	const text = "has applied a query-allow that closes this public zone"
-	for _, apex := range j.Publisher.Audiences.ClosedByStart {
+	for _, apex := range j.Publisher.QueryACLs.ClosedByStart {
 		if !isClosed(j.Snapshot.Load().Zones.Named(apex)) || j.wasJustOpened(apex) {
 			continue
 		}

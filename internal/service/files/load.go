@@ -234,7 +234,7 @@ func (ld *Loader) reloadAll(r *control.Reload, o control.ReloadRequest) ([]zoned
 		return nil, err
 	}
 	if !o.Stale && ld.Settings.Role().Phase.Writes() {
-		ld.Publisher.Audiences.TrustConfiguration()
+		ld.Publisher.QueryACLs.TrustConfiguration()
 	}
 	results, err := ld.loadChanged(zonedir.ScanOptions{Force: o.Force, Again: ld.affectedFiles(before)})
 	r.Warnings = append(r.Warnings, ld.updatesEnded(before)...)

@@ -113,9 +113,9 @@ func (ld *Loader) noteOpening(r *zonedir.Result, o *publish.Opening) {
 // privacyProblems lists the zones that have been opened, and those that stay more private than the configuration says.
 func (ld *Loader) privacyProblems() (list []problem.Problem) {
 	workflows := sync.OnceValue(ld.Settings.Workflows)
-	for _, apex := range ld.Publisher.Audiences.Remembered() {
+	for _, apex := range ld.Publisher.QueryACLs.Remembered() {
 		s := ld.Snapshot.Load().Zones.Named(apex)
-		opened := ld.Publisher.Audiences.Memory(apex).Opened
+		opened := ld.Publisher.QueryACLs.Memory(apex).Opened
 		switch {
 		case s == nil || s.Zone == nil:
 		case ld.isNarrowed(s):
@@ -146,7 +146,7 @@ func (ld *Loader) explainNarrowed(s *snapshot.Served, w problem.Workflow) []prob
 		p.Remedy = "if this lasts once all servers have the same configuration, see geodns status on the primary, or upgrade it"
 	case !ld.Settings.Role().Phase.Writes():
 		return nil
-	case ld.Publisher.Audiences.IsInherited(s.Domain()):
+	case ld.Publisher.QueryACLs.IsInherited(s.Domain()):
 		p.Code = problem.QueryAllowInherited
 		p.Text += "because the former primary may have had a newer geodns.yaml"
 		p.Remedy = w.Update("check that this server's geodns.yaml is up to date,")

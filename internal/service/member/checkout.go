@@ -133,7 +133,7 @@ func (c *checkout) compareFiles() {
 // matchedCopies returns the private copies whose files match. c.mu is held.
 func (c *checkout) matchedCopies(rules *settings.Zones) (list []publish.MatchedCopy) {
 	for _, f := range c.files {
-		if !f.matches || !c.Publisher.Audiences.Memory(f.apex).Closed {
+		if !f.matches || !c.Publisher.QueryACLs.Memory(f.apex).Closed {
 			continue
 		}
 		if z := c.Publisher.Serving(f.apex); z != nil && f.compared == identity(z) {
@@ -146,8 +146,8 @@ func (c *checkout) matchedCopies(rules *settings.Zones) (list []publish.MatchedC
 // Reloaded is called once the zones follow a new configuration. accepted is true for geodns reload --force.
 func (m *Member) Reloaded(accepted bool) {
 	m.Standby.Reloaded(accepted)
-	audiences := m.checkout.Publisher.Audiences
-	if slices.ContainsFunc(audiences.Remembered(), func(apex wire.Domain) bool { return audiences.Memory(apex).List != "" }) {
+	queryACLs := m.checkout.Publisher.QueryACLs
+	if slices.ContainsFunc(queryACLs.Remembered(), func(apex wire.Domain) bool { return queryACLs.Memory(apex).List != "" }) {
 		m.checkout.compareFiles() // a wider query-allow of those zones waits for it
 	}
 }

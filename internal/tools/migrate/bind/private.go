@@ -9,15 +9,15 @@ import (
 	"geodns/internal/tools/migrate"
 )
 
-// audience holds the clients that may query a zone that is not public.
-type audience struct {
+// queryACL holds the clients that may query a zone that is not public.
+type queryACL struct {
 	networks []netip.Prefix
 	// lost lists those that query-allow can't express.
 	lost []string
 }
 
-// audienceOf returns who may query a zone, or nil if that depends on the server's own address.
-func (r *zoneReader) audienceOf(apex string) *audience {
+// queryACLOf returns who may query a zone, or nil if that depends on the server's own address.
+func (r *zoneReader) queryACLOf(apex string) *queryACL {
 	var lists []*acl // each view's clients, and its allow-query for the zone
 	for _, v := range r.views.list {
 		query := &r.nobody
@@ -34,14 +34,14 @@ func (r *zoneReader) audienceOf(apex string) *audience {
 	for _, l := range lists {
 		key = fmt.Appendf(key, "%p", l)
 	}
-	if r.audiences[string(key)] == nil {
-		r.audiences[string(key)] = r.acls.audience(lists)
+	if r.queryACLs[string(key)] == nil {
+		r.queryACLs[string(key)] = r.acls.queryACL(lists)
 	}
-	return r.audiences[string(key)]
+	return r.queryACLs[string(key)]
 }
 
-// audience tries each client on the first view that matches it. lists is as in audienceOf.
-func (a *acls) audience(lists []*acl) *audience {
+// queryACL tries each client on the first view that matches it. lists is as in queryACLOf.
+func (a *acls) queryACL(lists []*acl) *queryACL {
 	admits := func(c *client) bool {
 		for pair := range slices.Chunk(lists, 2) {
 			if a.allows(pair[0], c) {
@@ -50,7 +50,7 @@ func (a *acls) audience(lists []*acl) *audience {
 		}
 		return false
 	}
-	out := &audience{}
+	out := &queryACL{}
 	var rules []networkRule
 	for _, c := range clients(lists...)[1:] {
 		ok := admits(c)
@@ -101,7 +101,7 @@ func appendAllowed(list []netip.Prefix, in networkRule, rules []networkRule) []n
 // restrict makes an imported zone private.
 func (r *zoneReader) restrict(z *zone) {
 	var list []string
-	for _, p := range z.audience.networks {
+	for _, p := range z.queryACL.networks {
 		list = append(list, (&client{prefix: p}).String())
 	}
 	r.im.Settings.Set(migrate.List(list...), "zone", z.name(), "query-allow")
@@ -110,14 +110,14 @@ func (r *zoneReader) restrict(z *zone) {
 	}
 	r.im.Note(z.at, "zone %s is private; others are answered as if it were not served here, so a parent zone here denies its names",
 		z.name())
-	if z.audience.lost != nil {
+	if z.queryACL.lost != nil {
 		r.im.Differs(z.at, "queries for %s are refused to %s: query-allow lists only networks; add theirs",
-			z.name(), humanize.List(z.audience.lost, 10))
+			z.name(), humanize.List(z.queryACL.lost, 10))
 	}
 }
 
-// statement returns an address match list of the audience.
-func (au *audience) statement(name string, at migrate.Pos) *statement {
+// statement returns an address match list of the query ACL.
+func (au *queryACL) statement(name string, at migrate.Pos) *statement {
 	s := &statement{at: at, words: []string{name}, hasBlock: true}
 	for _, p := range au.networks {
 		s.block = append(s.block, &statement{at: at, words: []string{p.String()}})

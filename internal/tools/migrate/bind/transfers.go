@@ -110,10 +110,10 @@ func (p *peers) allowTransfer(z *zone) *statement {
 	if s := z.scope.get("allow-transfer"); s != nil || z.stock() {
 		return s
 	}
-	if z.audience != nil {
+	if z.queryACL != nil {
 		p.im.Note(z.at, "without allow-transfer, those who may query a private zone may transfer it; "+
 			"list only your secondaries in its transfer.allow")
-		return z.audience.statement("allow-transfer", z.at)
+		return z.queryACL.statement("allow-transfer", z.at)
 	}
 	p.im.Note(z.at, "without allow-transfer, BIND up to 9.18 lets anyone transfer a zone, and so does the import; "+
 		"list only your secondaries in transfer.allow, or nobody if you run 9.20, which refuses by default")

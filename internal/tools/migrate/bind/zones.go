@@ -23,8 +23,8 @@ type zone struct {
 	secondary bool
 	// steered is set if its views became a map.
 	steered bool
-	// audience is nil unless the zone gets query-allow.
-	audience *audience
+	// queryACL is nil unless the zone gets query-allow.
+	queryACL *queryACL
 	// others holds the zone in the other views, if this one is served.
 	others []*zone
 }
@@ -52,13 +52,13 @@ func (z *zone) stock() bool {
 type zoneReader struct {
 	*config
 	views     *views
-	audiences map[string]*audience // by the lists that decide
+	queryACLs map[string]*queryACL // by the lists that decide
 	nobody    acl
 }
 
 // readZones imports each zone from one view, and returns those that are served.
 func readZones(c *config, vs *views) (served []*zone) {
-	r := &zoneReader{config: c, views: vs, audiences: map[string]*audience{}}
+	r := &zoneReader{config: c, views: vs, queryACLs: map[string]*queryACL{}}
 	public := func(apex string) bool {
 		if vs.fallback == nil || vs.fallback.zones[apex] == nil {
 			return false
@@ -73,9 +73,9 @@ func readZones(c *config, vs *views) (served []*zone) {
 		base := r.base(apex)
 		z := base.zones[apex]
 		if !public(apex) && (!mixed || !z.stock()) {
-			z.audience = r.audienceOf(apex)
+			z.queryACL = r.queryACLOf(apex)
 		}
-		withheld := mixed && !public(apex) && z.audience == nil
+		withheld := mixed && !public(apex) && z.queryACL == nil
 		switch {
 		case withheld && z.stock():
 			c.im.Note(z.at, "zone %s is not public, and was not imported", z.name())
@@ -90,7 +90,7 @@ func readZones(c *config, vs *views) (served []*zone) {
 		} else if !z.secondary && (kept || !z.stock()) {
 			kept = r.primary(base, z, withheld) && kept
 		}
-		if kept && z.audience != nil {
+		if kept && z.queryACL != nil {
 			served = append(served, z)
 			r.restrict(z)
 		} else if kept {

@@ -12,11 +12,11 @@ import (
 	"geodns/internal/zonestore"
 )
 
-// Audiences decides who may query each zone here, and owns what this server remembers about private zones.
+// QueryACLs decides who may query each zone here, and owns what this server remembers about private zones.
 //
-// Invariant: a client is answered only if both the configuration and the version's audience admit it. So either closes a zone,
+// Invariant: a client is answered only if both the configuration and the version's query ACL admit it. So either closes a zone,
 // but only both open it, in whichever order they arrive.
-type Audiences struct {
+type QueryACLs struct {
 	o  *Options
 	st *Storage
 	// ClosedByStart lists the zones that the previous run is known to have served to everyone, and that now have a query-allow.
@@ -26,8 +26,8 @@ type Audiences struct {
 	zones map[wire.Domain]zonestore.Privacy // by apex; only those that are or were private
 }
 
-func newAudiences(o *Options, st *Storage) *Audiences {
-	au := &Audiences{o: o, st: st, zones: map[wire.Domain]zonestore.Privacy{}}
+func newQueryACLs(o *Options, st *Storage) *QueryACLs {
+	au := &QueryACLs{o: o, st: st, zones: map[wire.Domain]zonestore.Privacy{}}
 	if o.Store == nil {
 		return au
 	}
@@ -50,20 +50,20 @@ func wasServedPublicly(z *zonestore.ZoneInfo) bool {
 }
 
 // Memory returns what is remembered about a zone.
-func (au *Audiences) Memory(apex wire.Domain) zonestore.Privacy {
+func (au *QueryACLs) Memory(apex wire.Domain) zonestore.Privacy {
 	au.mu.Lock()
 	defer au.mu.Unlock()
 	return au.zones[apex]
 }
 
 // Remembered returns the sorted apexes of the zones that are or were private.
-func (au *Audiences) Remembered() []wire.Domain {
+func (au *QueryACLs) Remembered() []wire.Domain {
 	au.mu.Lock()
 	defer au.mu.Unlock()
 	return slices.Sorted(maps.Keys(au.zones))
 }
 
-func (au *Audiences) editMemory(apex wire.Domain, edit func(*zonestore.Privacy)) {
+func (au *QueryACLs) editMemory(apex wire.Domain, edit func(*zonestore.Privacy)) {
 	au.mu.Lock()
 	defer au.mu.Unlock()
 	m, known := au.zones[apex]
@@ -77,48 +77,48 @@ func (au *Audiences) editMemory(apex wire.Domain, edit func(*zonestore.Privacy))
 	}
 }
 
-// of returns the audience of a version that is or was served. z may be nil.
-func (au *Audiences) of(z *zone.Zone) audience {
+// of returns the query ACL of a version that is or was served. z may be nil.
+func (au *QueryACLs) of(z *zone.Zone) queryACL {
 	if z == nil {
-		return audience{}
+		return queryACL{}
 	}
 	m := au.Memory(z.Domain())
-	if a := audienceOf(z); a.list != nil && !m.Foreign {
+	if a := queryACLOf(z); a.list != nil && !m.Foreign {
 		return a
 	}
-	return decodeAudience([]byte(m.List))
+	return decodeQueryACL([]byte(m.List))
 }
 
-// IsInherited reports whether a zone's audience comes from another primary, whose configuration may be newer than this server's.
-func (au *Audiences) IsInherited(apex wire.Domain) bool {
+// IsInherited reports whether a zone's query ACL comes from another primary, whose configuration may be newer than this server's.
+func (au *QueryACLs) IsInherited(apex wire.Domain) bool {
 	return au.Memory(apex).Inherited && au.o.Rules.ZoneSettings(apex).Member
 }
 
 // TrustConfiguration ends IsInherited for all zones. Their files must then be loaded again.
-func (au *Audiences) TrustConfiguration() {
+func (au *QueryACLs) TrustConfiguration() {
 	for _, apex := range au.Remembered() {
 		au.editMemory(apex, func(m *zonestore.Privacy) { m.Inherited = false })
 	}
 	au.st.SaveNotes()
 }
 
-// noteVersion remembers the audience of a version that is about to be served, unless the version carries it.
-func (au *Audiences) noteVersion(d *draft) {
+// noteVersion remembers the query ACL of a version that is about to be served, unless the version carries it.
+func (au *QueryACLs) noteVersion(d *draft) {
 	if d.zone == nil {
 		return
 	}
 	rules := au.o.Rules.ZoneSettings(d.apex)
-	hasRecord := audienceOf(d.zone).list != nil
+	hasRecord := queryACLOf(d.zone).list != nil
 	transferred := d.version.Origin == zonestore.FromTransfer
 	au.editMemory(d.apex, func(m *zonestore.Privacy) {
 		if outside := rules.Copy && !rules.FromMembers; outside || d.fresh || d.origin == fromFile {
 			m.Foreign = hasRecord && outside
 		}
 		carried := hasRecord && !m.Foreign
-		own := decodeAudience([]byte(m.List)).list
+		own := decodeQueryACL([]byte(m.List)).list
 		switch {
 		case d.origin == fromFile:
-			own = d.audience.list
+			own = d.queryACL.list
 			m.Inherited = m.Inherited && !own.Covers(rules.Access)
 		case transferred && rules.FromMembers && canCarryStamp(d.zone):
 			own = nil // the primary has decided
@@ -131,12 +131,12 @@ func (au *Audiences) noteVersion(d *draft) {
 		if carried {
 			own = nil
 		}
-		m.List = string(audience{list: own}.encode())
+		m.List = string(queryACL{list: own}.encode())
 	})
 }
 
 // accessTo returns who may query a zone. before is the entry that s replaces, or nil.
-func (au *Audiences) accessTo(s, before *snapshot.Served) *snapshot.Access {
+func (au *QueryACLs) accessTo(s, before *snapshot.Served) *snapshot.Access {
 	rules := au.o.Rules.ZoneSettings(s.Domain())
 	switch {
 	case rules.Leaving && before != nil: // its settings have gone before it
@@ -152,7 +152,7 @@ func (au *Audiences) accessTo(s, before *snapshot.Served) *snapshot.Access {
 }
 
 // noteServed remembers how a zone is served.
-func (au *Audiences) noteServed(s *snapshot.Served) {
+func (au *QueryACLs) noteServed(s *snapshot.Served) {
 	if s.Zone == nil {
 		return
 	}
@@ -169,7 +169,7 @@ func (au *Audiences) noteServed(s *snapshot.Served) {
 			}
 			m.Inherited = m.Closed
 		case rules.Copy: // a file may replace the copy, and be refused
-			m.List = string(audience{list: s.Access}.encode())
+			m.List = string(queryACL{list: s.Access}.encode())
 		}
 	})
 }
@@ -181,18 +181,18 @@ type MatchedCopy struct {
 	Access *snapshot.Access
 }
 
-// FollowCheckout does for the copies that cannot carry an audience what loading their files does on the primary.
+// FollowCheckout does for the copies that cannot carry a query ACL what loading their files does on the primary.
 func (p *Publisher) FollowCheckout(copies []MatchedCopy) {
 	changed := false
 	for _, c := range copies {
 		apex := c.Zone.Domain()
-		list := string(audience{list: c.Access}.encode())
-		if canCarryStamp(c.Zone) || p.Audiences.Memory(apex).List == list {
+		list := string(queryACL{list: c.Access}.encode())
+		if canCarryStamp(c.Zone) || p.QueryACLs.Memory(apex).List == list {
 			continue
 		}
 		unlock := p.locks.lock(apex)
 		if p.Serving(apex) == c.Zone {
-			p.Audiences.editMemory(apex, func(m *zonestore.Privacy) { m.List = list })
+			p.QueryACLs.editMemory(apex, func(m *zonestore.Privacy) { m.List = list })
 			changed = true
 		}
 		unlock()

@@ -13,9 +13,9 @@ import (
 	"geodns/internal/steer/snapshot"
 )
 
-// typeAudience is for private use (RFC 6895 3.1). The record shares the stamp's name, so that all releases hide it, and keep
+// typeQueryACL is for private use (RFC 6895 3.1). The record shares the stamp's name, so that all releases hide it, and keep
 // it out of exports and updates. Its RDATA is an octet of flags, and then each network as by netip, after its length.
-const typeAudience wire.Type = 65304
+const typeQueryACL wire.Type = 65304
 
 // RDATA that fills its record goes on in a record of the next of these types, because an RRset is limited to 64 KiB too.
 // They hold more networks than a configuration can list.
@@ -32,9 +32,9 @@ const (
 
 func nextPiece(t wire.Type) wire.Type { return max(t+1, typeSecondPiece) }
 
-// joinPieces returns an encoded audience. read returns the RDATA of one of its records, or nil.
+// joinPieces returns an encoded query ACL. read returns the RDATA of one of its records, or nil.
 func joinPieces(read func(wire.Type) []byte) (data []byte) {
-	for t := typeAudience; t <= typeLastPiece; t = nextPiece(t) {
+	for t := typeQueryACL; t <= typeLastPiece; t = nextPiece(t) {
 		piece := read(t)
 		data = append(data, piece...)
 		if len(piece) < maxPiece {
@@ -44,16 +44,16 @@ func joinPieces(read func(wire.Type) []byte) (data []byte) {
 	return data
 }
 
-// readAudience returns the encoded audience that z carries, or nil.
-func readAudience(z *zone.Zone) []byte {
+// readQueryACL returns the encoded query ACL that z carries, or nil.
+func readQueryACL(z *zone.Zone) []byte {
 	return joinPieces(func(t wire.Type) []byte { return besideStamp(z, t) })
 }
 
-// setAudience returns the changes after which z carries a.
-func setAudience(z *zone.Zone, a audience) *zone.Changeset {
+// setQueryACL returns the changes after which z carries a.
+func setQueryACL(z *zone.Zone, a queryACL) *zone.Changeset {
 	all := &zone.Changeset{}
 	rest := a.encode()
-	for t := typeAudience; t <= typeLastPiece; t = nextPiece(t) {
+	for t := typeQueryACL; t <= typeLastPiece; t = nextPiece(t) {
 		if len(rest) == 0 && besideStamp(z, t) == nil {
 			break
 		}
@@ -66,15 +66,15 @@ func setAudience(z *zone.Zone, a audience) *zone.Changeset {
 	return all
 }
 
-// audience is the query-allow under which a version's records were loaded.
-type audience struct {
+// queryACL is the query-allow under which a version's records were loaded.
+type queryACL struct {
 	list *snapshot.Access // nil for everyone
 	// pinned is true if a rollback has brought the list back. It then lasts as long as the rollback.
 	pinned bool
 }
 
 // encode returns nil for everyone.
-func (a audience) encode() []byte {
+func (a queryACL) encode() []byte {
 	if a.list.IsPublic() {
 		return nil
 	}
@@ -89,12 +89,12 @@ func (a audience) encode() []byte {
 	return data
 }
 
-// decodeAudience skips what it cannot read, so that damage admits nobody else.
-func decodeAudience(data []byte) audience {
+// decodeQueryACL skips what it cannot read, so that damage admits nobody else.
+func decodeQueryACL(data []byte) queryACL {
 	if len(data) == 0 {
-		return audience{}
+		return queryACL{}
 	}
-	a := audience{list: &snapshot.Access{Private: true}, pinned: data[0]&flagPinned != 0}
+	a := queryACL{list: &snapshot.Access{Private: true}, pinned: data[0]&flagPinned != 0}
 	for rest := data[1:]; len(rest) > 0 && len(rest) > int(rest[0]); rest = rest[1+int(rest[0]):] {
 		var n netip.Prefix
 		if n.UnmarshalBinary(rest[1:1+int(rest[0])]) == nil && n.IsValid() {
@@ -104,18 +104,18 @@ func decodeAudience(data []byte) audience {
 	return a
 }
 
-// audienceOf returns what z carries. z may be nil.
-func audienceOf(z *zone.Zone) audience { return decodeAudience(readAudience(z)) }
+// queryACLOf returns what z carries. z may be nil.
+func queryACLOf(z *zone.Zone) queryACL { return decodeQueryACL(readQueryACL(z)) }
 
 // CarriedList returns the query-allow that a version carries, or nil.
-func CarriedList(z *zone.Zone) *snapshot.Access { return audienceOf(z).list }
+func CarriedList(z *zone.Zone) *snapshot.Access { return queryACLOf(z).list }
 
 // HasRestoredList reports whether a rollback has brought back the query-allow that a version carries.
-func HasRestoredList(z *zone.Zone) bool { return audienceOf(z).pinned }
+func HasRestoredList(z *zone.Zone) bool { return queryACLOf(z).pinned }
 
-// hashAudience returns 0 for a version that carries no list.
-func hashAudience(z *zone.Zone) uint64 {
-	if data := readAudience(z); data != nil {
+// hashQueryACL returns 0 for a version that carries no list.
+func hashQueryACL(z *zone.Zone) uint64 {
+	if data := readQueryACL(z); data != nil {
 		return xxhash.Sum64(data)
 	}
 	return 0
@@ -145,18 +145,18 @@ func setBesideStamp(z *zone.Zone, t wire.Type, data []byte) *zone.Changeset {
 	return c
 }
 
-// restoreAudience returns the changes that keep the records of an earlier version as private as they were. undo leads there.
-func restoreAudience(cur *zone.Zone, undo *zone.Changeset) *zone.Changeset {
-	now := audienceOf(cur)
-	then := decodeAudience(joinPieces(func(t wire.Type) []byte { return besideStampAfter(cur, undo, t) }))
+// restoreQueryACL returns the changes that keep the records of an earlier version as private as they were. undo leads there.
+func restoreQueryACL(cur *zone.Zone, undo *zone.Changeset) *zone.Changeset {
+	now := queryACLOf(cur)
+	then := decodeQueryACL(joinPieces(func(t wire.Type) []byte { return besideStampAfter(cur, undo, t) }))
 	next := now
 	switch {
 	case now.pinned: // this rollback replaces an earlier one
-		next = audience{list: then.list, pinned: true}
+		next = queryACL{list: then.list, pinned: true}
 	case !then.list.Covers(now.list):
-		next = audience{list: then.list.Within(now.list), pinned: true}
+		next = queryACL{list: then.list.Within(now.list), pinned: true}
 	}
-	return setAudience(cur, next)
+	return setQueryACL(cur, next)
 }
 
 // besideStampAfter returns what besideStamp would return after some changes.

@@ -14,17 +14,17 @@ func FuzzAudience(f *testing.F) {
 		for _, n := range networks {
 			a.Networks = append(a.Networks, netip.MustParsePrefix(n))
 		}
-		return audience{list: a}.encode()
+		return queryACL{list: a}.encode()
 	}
 	f.Add(list("10.0.0.0/8", "fd00::/16"), list("10.1.0.0/16", "fd00::/8", "192.0.2.0/24"))
 	f.Add(list(), []byte(nil))
 	f.Add([]byte{1, 5, 10}, list("0.0.0.0/0"))
 	f.Fuzz(func(t *testing.T, first, second []byte) {
-		a, b := decodeAudience(first), decodeAudience(second)
+		a, b := decodeQueryACL(first), decodeQueryACL(second)
 		if len(first) > 0 && a.list.IsPublic() {
 			t.Fatalf("the record %x admits everyone, want a private zone", first)
 		}
-		if again := decodeAudience(a.encode()); !again.list.Equal(a.list) || again.pinned != a.pinned {
+		if again := decodeQueryACL(a.encode()); !again.list.Equal(a.list) || again.pinned != a.pinned {
 			t.Fatalf("%x reads %v after encoding it again, want %v", first, again.list, a.list)
 		}
 		both := a.list.Within(b.list)
@@ -64,7 +64,7 @@ func mustApply(t *testing.T, z *zone.Zone, c *zone.Changeset) *zone.Zone {
 func expectCarried(t *testing.T, z *zone.Zone, count int) {
 	t.Helper()
 	if got := CarriedList(z); !got.Equal(numberedNetworks(count)) {
-		t.Fatalf("the zone carries another list, of %d octets, want the first %d networks", len(readAudience(z)), count)
+		t.Fatalf("the zone carries another list, of %d octets, want the first %d networks", len(readQueryACL(z)), count)
 	}
 }
 
@@ -73,7 +73,7 @@ func TestListsOfAnyLengthAreCarried(t *testing.T) {
 	public := zoneOf(t, "a.example.", "")
 	z := public
 	for _, count := range []int{1, 3000, 3001, mostInConfiguration, 6001, 3000, 7000, 0} {
-		z = mustApply(t, z, setAudience(z, audience{list: numberedNetworks(count)}))
+		z = mustApply(t, z, setQueryACL(z, queryACL{list: numberedNetworks(count)}))
 		expectCarried(t, z, count)
 	}
 	if left := zone.Diff(public, z); !left.Empty() {
@@ -83,7 +83,7 @@ func TestListsOfAnyLengthAreCarried(t *testing.T) {
 
 func TestRollbackRestoresTheEndOfALongList(t *testing.T) {
 	z := zoneOf(t, "a.example.", "")
-	narrow := mustApply(t, z, setAudience(z, audience{list: numberedNetworks(3001)}))
-	wide := mustApply(t, narrow, setAudience(narrow, audience{list: numberedNetworks(6001)}))
-	expectCarried(t, mustApply(t, wide, restoreAudience(wide, zone.Diff(wide, narrow))), 3001)
+	narrow := mustApply(t, z, setQueryACL(z, queryACL{list: numberedNetworks(3001)}))
+	wide := mustApply(t, narrow, setQueryACL(narrow, queryACL{list: numberedNetworks(6001)}))
+	expectCarried(t, mustApply(t, wide, restoreQueryACL(wide, zone.Diff(wide, narrow))), 3001)
 }
