@@ -30,7 +30,7 @@ func TestPassedMarksAreCleared(t *testing.T) {
 		stays  bool
 	}{
 		{storelayout.Diverged, "15", false},
-		{storelayout.Diverged, "10", false}, // the ledger keeps the journal from a secondary with other records
+		{storelayout.Diverged, "10", false}, // the transfer log keeps the journal from a secondary with other records
 		{storelayout.Diverged, "20", true},
 		{storelayout.Diverged, "25", true},
 		{storelayout.Recovered, "10", false},

@@ -67,7 +67,7 @@ func (pr *Primary) raiseSerial(apex wire.Domain, peer netip.AddrPort, serial uin
 func (pr *Primary) copiesAhead(z *zone.Zone) (list []converge.Lead) {
 	leads := pr.watcher.Leads(z.Domain())
 	unpolled := func(c divergence.Copy) bool { return !c.Polled && wire.NewerSerial(c.Serial, z.Serial()) }
-	for _, c := range pr.ledger.selectCopies(z.Domain(), unpolled) {
+	for _, c := range pr.transferLogs.selectCopies(z.Domain(), unpolled) {
 		if pr.Settings.Zones().Zone(z.Domain()).Notifies(c.Peer) {
 			leads = append(leads, converge.Lead{Peer: c.Peer, Serial: c.Serial})
 		}
@@ -165,7 +165,7 @@ func (pr *Primary) aheadRemedy(peer netip.AddrPort, name string, theirs uint32) 
 			"geodns reload --force then raises the catalog's serial, and the secondaries delete all other zones"
 	}
 	raise := fmt.Sprintf("raise the serial in the zone file here to %d or more", pr.serialToWrite(apex, theirs))
-	if pr.ledger.selectCopies(apex, func(c divergence.Copy) bool { return c.Peer == peer && c.IsSafe() }) != nil {
+	if pr.transferLogs.selectCopies(apex, func(c divergence.Copy) bool { return c.Peer == peer && c.IsSafe() }) != nil {
 		return "no record of " + name + " is at risk, so wait for its next change, or " + raise
 	}
 	return "save its version with " + digCommand(peer, name) + ", then " + raise
@@ -241,5 +241,5 @@ func (pr *Primary) aheadWarnings(now time.Time) (list []problem.Problem) {
 func (pr *Primary) hasOnlySafeLeads(p *control.Peer) bool {
 	peer := netip.MustParseAddrPort(p.Address)
 	isSafe := func(c divergence.Copy) bool { return c.Peer == peer && c.Ahead && c.IsSafe() }
-	return len(collect(pr.ledger, func(x *divergence.Ledger) []divergence.Copy { return x.Select(isSafe) })) >= p.Ahead
+	return len(collect(pr.transferLogs, func(x *divergence.TransferLog) []divergence.Copy { return x.Select(isSafe) })) >= p.Ahead
 }

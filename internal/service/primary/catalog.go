@@ -69,7 +69,7 @@ func (ct *Catalog) passSecondaries() {
 		for _, l := range ct.pr.copiesAhead(z) {
 			ct.pr.raiseSerial(z.Domain(), l.Peer, l.Serial)
 		}
-		for _, c := range ct.pr.ledger.selectCopies(z.Domain(), isSuspect) {
+		for _, c := range ct.pr.transferLogs.selectCopies(z.Domain(), isSuspect) {
 			if c.Serial == z.Serial() && !ct.pr.isMember(c.Peer) {
 				ct.pr.raiseSerial(z.Domain(), c.Peer, c.Serial)
 			}

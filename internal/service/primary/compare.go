@@ -35,7 +35,7 @@ func (pr *Primary) readCopy(z *zone.Zone, c divergence.Copy) (*zone.Zone, diverg
 	}
 	var serials []uint32
 	var madeHere bool
-	pr.ledger.edit(z.Domain(), func(x *divergence.Ledger) {
+	pr.transferLogs.edit(z.Domain(), func(x *divergence.TransferLog) {
 		serials = x.References(c)
 		madeHere = x.IsMadeHere(c.Serial)
 	})

@@ -43,7 +43,7 @@ func differing(peers []control.Peer) (list []problem.Problem) {
 // abandonedWarnings lists the secondaries that got a version here which has lost to another primary's. That primary
 // sees only their serials, so it cannot tell.
 func (pr *Primary) abandonedWarnings() (list []problem.Problem) {
-	for apex, deliveries := range collect(pr.ledger, (*divergence.Ledger).Abandoned) {
+	for apex, deliveries := range collect(pr.transferLogs, (*divergence.TransferLog).Abandoned) {
 		z, name := pr.Publisher.Serving(apex), apex.String()
 		for _, d := range deliveries {
 			listed := slices.ContainsFunc(pr.outsidePeers(apex), func(p converge.Peer) bool { return p.Addr.Addr() == d.To })

@@ -51,7 +51,7 @@ func (pr *Primary) reviewDivergences() {
 func (pr *Primary) divergedRemedy(apex wire.Domain, serial uint32) string {
 	name := apex.String()
 	var peer netip.AddrPort
-	for _, c := range pr.ledger.selectCopies(apex, func(c divergence.Copy) bool { return c.Serial == serial }) {
+	for _, c := range pr.transferLogs.selectCopies(apex, func(c divergence.Copy) bool { return c.Serial == serial }) {
 		if c.Origin == divergence.Foreign || !peer.IsValid() {
 			peer = c.Peer
 		}
@@ -122,7 +122,7 @@ func (pr *Primary) divergedProblems() (list []problem.Problem) {
 // equalSerialWarnings lists the copies that may differ under our serial, and cause no divergence.
 func (pr *Primary) equalSerialWarnings() (list []problem.Problem) {
 	isStale := func(c divergence.Copy) bool { return c.Stale }
-	for apex, all := range collect(pr.ledger, func(x *divergence.Ledger) []divergence.Copy { return x.Select(isStale) }) {
+	for apex, all := range collect(pr.transferLogs, func(x *divergence.TransferLog) []divergence.Copy { return x.Select(isStale) }) {
 		z, name := pr.Publisher.Serving(apex), apex.String()
 		for _, c := range all {
 			if z == nil || c.Serial != z.Serial() || pr.diverged.serial(apex).ok || !pr.Settings.Zones().Zone(apex).Notifies(c.Peer) {

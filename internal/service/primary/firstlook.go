@@ -33,7 +33,7 @@ func (pr *Primary) BeforeTransfer(z *zone.Zone, to netip.Addr, key string, has *
 	peers := pr.outsidePeers(apex)
 	atAddress := slices.DeleteFunc(slices.Clone(peers), func(p notify.Peer) bool { return member || p.Addr.Addr() != to })
 	var madeHere, firstRelay bool
-	pr.ledger.edit(apex, func(x *divergence.Ledger) {
+	pr.transferLogs.edit(apex, func(x *divergence.TransferLog) {
 		madeHere = x.IsMadeHere(z.Serial())
 		firstRelay = x.Start == divergence.NewZone && !x.HasRelayed()
 	})
@@ -50,11 +50,11 @@ func (pr *Primary) BeforeTransfer(z *zone.Zone, to netip.Addr, key string, has *
 		return false // it gets only the SOA
 	}
 	shared := !member && (pr.Settings.Secondary(apex) || (pr.Members != nil && pr.Members.AllFollow()))
-	pr.ledger.edit(apex, func(x *divergence.Ledger) {
+	pr.transferLogs.edit(apex, func(x *divergence.TransferLog) {
 		x.Relay(z.Serial())
 		ours = member || x.RecordTransfer(z, to, has, shared)
 	})
-	if !member && pr.ledger.selectCopies(apex, func(c divergence.Copy) bool { return c.Origin == divergence.Foreign }) != nil {
+	if !member && pr.transferLogs.selectCopies(apex, func(c divergence.Copy) bool { return c.Origin == divergence.Foreign }) != nil {
 		pr.lookAgain(apex) // the operator may be repairing a secondary
 	}
 	return ours
@@ -64,7 +64,7 @@ func isSuspect(c divergence.Copy) bool { return c.Pending && c.Origin == diverge
 
 // WasSentWhole implements transfer.Zones.
 func (pr *Primary) WasSentWhole(z *zone.Zone, to netip.Addr, serial uint32) (sent bool) {
-	pr.ledger.edit(z.Domain(), func(x *divergence.Ledger) { sent = x.WasSentWhole(z, to, serial) })
+	pr.transferLogs.edit(z.Domain(), func(x *divergence.TransferLog) { sent = x.WasSentWhole(z, to, serial) })
 	return sent
 }
 
@@ -72,7 +72,7 @@ func (pr *Primary) WasSentWhole(z *zone.Zone, to netip.Addr, serial uint32) (sen
 // updates wait only for the verdicts on foreign serials.
 func (pr *Primary) lookBeforeUpdate(apex wire.Domain) {
 	first := !pr.zones.Edit(apex, func(z *zoneState) { z.updated = true }).updated
-	pr.ledger.edit(apex, func(x *divergence.Ledger) { first = first && x.Start != divergence.Inherited })
+	pr.transferLogs.edit(apex, func(x *divergence.TransferLog) { first = first && x.Start != divergence.Inherited })
 	peers := pr.peersUnless(apex, pr.outsidePeers(apex), func(c divergence.Copy) bool { return !first && !isSuspect(c) })
 	pr.askUnheard(apex, peers, netip.Addr{})
 }
@@ -102,7 +102,7 @@ func (pr *Primary) unheard(apex wire.Domain, peers []notify.Peer) []notify.Peer 
 }
 
 func (pr *Primary) peersUnless(apex wire.Domain, peers []notify.Peer, omit func(divergence.Copy) bool) (list []notify.Peer) {
-	pr.ledger.edit(apex, func(x *divergence.Ledger) {
+	pr.transferLogs.edit(apex, func(x *divergence.TransferLog) {
 		list = slices.DeleteFunc(slices.Clone(peers), func(p notify.Peer) bool { return omit(*x.CopyAt(p.Addr)) })
 	})
 	return list

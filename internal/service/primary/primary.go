@@ -64,7 +64,7 @@ type Primary struct {
 	recovered serialMarks
 	replaced  *persist.Marks // see reportReplaced
 
-	ledger       *ledgers
+	transferLogs *transferLogs
 	saved        savedCopies
 	reading      sync.Map // a semaphore for fetchCopy, by secondary
 	looks        sync.Map // the apexes for repeatLooks, whose additions looksDue signals
@@ -120,7 +120,7 @@ func New(parts *service.Parts, store *persist.Store, write func(io.Writer, *zone
 	}
 	pr.atStart = pr.Settings.Zones()
 	pr.notedSerials = sync.OnceValue(store.Serials)
-	pr.ledger = newLedgers(store.KeepSent(pr.encodeLedgers))
+	pr.transferLogs = newTransferLogs(store.KeepSent(pr.encodeTransferLogs))
 	pr.saved = savedCopies{log: pr.Log, write: write}
 	if path := pr.Settings.Start.Store; path != "" {
 		pr.saved.dir, _ = filepath.Abs(storelayout.SecondaryCopies.Path(path))
@@ -203,7 +203,7 @@ func (pr *Primary) Watcher() *converge.Watcher { return pr.watcher }
 func (pr *Primary) Served(z *zone.Zone) {
 	moves := pr.moves.Load()
 	behind := pr.recordVersion(z)
-	if pr.ledger.selectCopies(z.Domain(), func(c divergence.Copy) bool { return isSuspect(c) && !pr.isMember(c.Peer) }) != nil {
+	if pr.transferLogs.selectCopies(z.Domain(), func(c divergence.Copy) bool { return isSuspect(c) && !pr.isMember(c.Peer) }) != nil {
 		pr.lookAgain(z.Domain()) // this version may change the verdict
 	}
 	pr.announce(z)

@@ -29,11 +29,11 @@ func replacedRemedy(zone string, theirs uint32) string {
 
 // passCopies reports the copies that z replaces, and whether a secondary was ahead of the previous version.
 func (pr *Primary) passCopies(z *zone.Zone) (wasBehind bool) {
-	passing := &pr.ledger.find(z.Domain()).passing
+	passing := &pr.transferLogs.find(z.Domain()).passing
 	passing.Lock()
 	defer passing.Unlock()
 	var replaced []divergence.Copy
-	pr.ledger.edit(z.Domain(), func(x *divergence.Ledger) { replaced, wasBehind = x.Pass(z.Serial()) })
+	pr.transferLogs.edit(z.Domain(), func(x *divergence.TransferLog) { replaced, wasBehind = x.Pass(z.Serial()) })
 	for _, c := range replaced {
 		if c.Stale && c.Summary == (divergence.Summary{}) && !pr.store.StoresUpdates(z.Domain()) {
 			continue // it was not read and not ahead, and the files have all records
@@ -47,7 +47,7 @@ func (pr *Primary) passCopies(z *zone.Zone) (wasBehind bool) {
 
 // Overtook implements publish.Secondaries. It reports only a member's version, and leaves the others to passCopies.
 func (pr *Primary) Overtook(apex wire.Domain, theirs, ours uint32) {
-	if pr.ledger.selectCopies(apex, func(c divergence.Copy) bool { return c.Serial == theirs && pr.isMember(c.Peer) }) != nil {
+	if pr.transferLogs.selectCopies(apex, func(c divergence.Copy) bool { return c.Serial == theirs && pr.isMember(c.Peer) }) != nil {
 		pr.reportReplaced(apex, theirs, ours)
 	}
 }
@@ -73,12 +73,12 @@ func (pr *Primary) reportReplaced(apex wire.Domain, theirs, ours uint32) {
 // AcceptZone gives up the secondaries' other versions of a zone, and ends the refusal and the warnings about them. Only
 // the operator knows whether anything is still missing.
 func (pr *Primary) AcceptZone(apex wire.Domain) {
-	entry := pr.ledger.find(apex)
+	entry := pr.transferLogs.find(apex)
 	entry.judging.Lock()
 	defer entry.judging.Unlock()
 	var givenUp []divergence.Copy
 	entry.passing.Lock()
-	pr.ledger.edit(apex, func(x *divergence.Ledger) { givenUp = x.GiveUp() })
+	pr.transferLogs.edit(apex, func(x *divergence.TransferLog) { givenUp = x.GiveUp() })
 	pr.replaced.Clear(apex)
 	entry.passing.Unlock()
 	if theirs := pr.diverged.serial(apex); theirs.ok {

@@ -18,9 +18,9 @@ import (
 // Numbered implements publish.Secondaries. It notes what the store had before a zone's first version.
 func (pr *Primary) Numbered(z *zone.Zone) {
 	b := pr.findBeginning(z.Domain())
-	pr.ledger.edit(z.Domain(), func(x *divergence.Ledger) {
+	pr.transferLogs.edit(z.Domain(), func(x *divergence.TransferLog) {
 		if b.Start == divergence.NewZone {
-			*x = divergence.Ledger{}
+			*x = divergence.TransferLog{}
 		}
 		if x.Start == divergence.NotStarted {
 			x.Beginning = b
@@ -50,7 +50,7 @@ func (pr *Primary) findBeginning(apex wire.Domain) divergence.Beginning {
 	return b
 }
 
-// recordVersion updates the ledger and the marks for a version that is served. It reports whether a secondary was
+// recordVersion updates the transfer log and the marks for a version that is served. It reports whether a secondary was
 // ahead of the previous version.
 func (pr *Primary) recordVersion(z *zone.Zone) (wasBehind bool) {
 	apex := z.Domain()
@@ -61,10 +61,10 @@ func (pr *Primary) recordVersion(z *zone.Zone) (wasBehind bool) {
 	if self := pr.Settings.Config().Fleet.Self; self != "" && lineage.Of(z).Primary == self {
 		start = divergence.Stored
 	}
-	for _, c := range pr.ledger.selectCopies(apex, isAtRisk) {
+	for _, c := range pr.transferLogs.selectCopies(apex, isAtRisk) {
 		pr.saved.settleIfServed(z, c) // it was the successor's version
 	}
-	pr.ledger.edit(apex, func(x *divergence.Ledger) { x.Follow(z, start) })
+	pr.transferLogs.edit(apex, func(x *divergence.TransferLog) { x.Follow(z, start) })
 	if pr.diverged.serial(apex) == (optionalSerial{z.Serial(), true}) {
 		pr.diverged.Clear(apex) // another server had the missing version
 	}
@@ -85,7 +85,7 @@ func (pr *Primary) recordAnswer(apex wire.Domain, s divergence.Sighting, seen fe
 		s.SameDigest = seen.Match == fetch.Same
 		pr.judgeSighting(apex, s)
 	case hasAnswered(err):
-		pr.ledger.edit(apex, func(x *divergence.Ledger) { x.SeeEmpty(s.Peer) })
+		pr.transferLogs.edit(apex, func(x *divergence.TransferLog) { x.SeeEmpty(s.Peer) })
 	}
 }
 
@@ -96,7 +96,7 @@ func (pr *Primary) judgeSighting(apex wire.Domain, s divergence.Sighting) {
 		return
 	}
 	recoverDrains := func() {}
-	judging := &pr.ledger.find(apex).judging
+	judging := &pr.transferLogs.find(apex).judging
 	judging.Lock()
 	if z, c := pr.recordSighting(apex, s); c.Pending {
 		f := pr.gatherFacts(z, c)
@@ -117,7 +117,7 @@ func (pr *Primary) recordSighting(apex wire.Domain, s divergence.Sighting) (z *z
 		return nil, c // during an upgrade, a transfer can outlast the store
 	}
 	s.Diverged = pr.diverged.serial(apex) == optionalSerial{s.Serial, true}
-	pr.ledger.edit(apex, func(x *divergence.Ledger) { c = x.See(s, z.Serial(), pr.isAlone()) })
+	pr.transferLogs.edit(apex, func(x *divergence.TransferLog) { c = x.See(s, z.Serial(), pr.isAlone()) })
 	return z, c
 }
 
@@ -129,7 +129,7 @@ func (pr *Primary) gatherFacts(z *zone.Zone, c divergence.Copy) (f divergence.Fa
 		NewStore: pr.store.New, Fenced: pr.isFenced(z, c.Serial),
 		Granted: pr.store.DB != nil && pr.Settings.Zones().Zone(apex).Updates != nil,
 	}
-	pr.ledger.edit(apex, func(x *divergence.Ledger) { f = x.Facts(c, z.Serial(), s) })
+	pr.transferLogs.edit(apex, func(x *divergence.TransferLog) { f = x.Facts(c, z.Serial(), s) })
 	if marked := pr.passable.serial(apex); marked.ok && !wire.NewerSerial(c.Serial, marked.n) {
 		f.Standing = max(f.Standing, divergence.Following)
 	} else if !pr.atStart.Any.Notifies(c.Peer) {
@@ -180,7 +180,7 @@ func (pr *Primary) judgeCopy(z *zone.Zone, c divergence.Copy, f divergence.Facts
 		}
 	}
 	if z = pr.Publisher.Serving(apex); final && z != nil {
-		pr.ledger.edit(apex, func(x *divergence.Ledger) { x.Settle(c.Peer, f, summary) })
+		pr.transferLogs.edit(apex, func(x *divergence.TransferLog) { x.Settle(c.Peer, f, summary) })
 		if !wire.NewerSerial(c.Serial, z.Serial()) && pr.passCopies(z) {
 			pr.Publisher.State.Refresh()
 		}

@@ -5,8 +5,8 @@
 // of a version that the primary knows, nothing is lost. Otherwise the caller saves the copy. Only if the copy cannot be
 // read does its serial decide.
 //
-// For each serial that a secondary shows, the caller runs Ledger.See, Ledger.Facts, Compare if Facts.NeedsContents
-// says so, Decide and Ledger.Settle. Ledger.Pass then tells which copies a new version replaces.
+// For each serial that a secondary shows, the caller runs TransferLog.See, TransferLog.Facts, Compare if Facts.NeedsContents
+// says so, Decide and TransferLog.Settle. TransferLog.Pass then tells which copies a new version replaces.
 package divergence
 
 // Origin is what a copy's serial says about where the copy came from.
@@ -47,7 +47,7 @@ const (
 	NeverPass
 )
 
-// Setting has the facts that a Ledger cannot know.
+// Setting has the facts that a TransferLog cannot know.
 type Setting struct {
 	Dynamic     bool // the zone may have other updates than ACME challenges
 	Granted     bool // it accepts updates, if only challenges

@@ -35,7 +35,7 @@ func TestDecide(t *testing.T) {
 
 // Regression: a secondary that signs, and refuses transfers, froze the zone that it had just been sent.
 func TestEmptySecondaryFollows(t *testing.T) {
-	x := Ledger{Beginning: Beginning{Start: NewZone}}
+	x := TransferLog{Beginning: Beginning{Start: NewZone}}
 	x.SeeEmpty(peer())
 	x.RecordTransfer(parseZone(t, 1, ""), peer().Addr(), nil, false)
 	f := x.Facts(x.See(Sighting{Peer: peer(), Serial: 3}, 1, true), 1, Setting{Dynamic: true, NewStore: true})

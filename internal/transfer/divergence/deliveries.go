@@ -52,7 +52,7 @@ const maxDeliveries = 256
 
 // RecordTransfer notes that z goes to an address, and reports whether changes may build on the serial that it has.
 // That also holds if the transfer fails, because the secondary then asks with its old serial again.
-func (x *Ledger) RecordTransfer(z *zone.Zone, to netip.Addr, has *uint32, shared bool) (ours bool) {
+func (x *TransferLog) RecordTransfer(z *zone.Zone, to netip.Addr, has *uint32, shared bool) (ours bool) {
 	next := Delivery{To: to, Term: lineage.Of(z).Term, Digest: z.Digest(), Shared: shared}
 	if i := slices.IndexFunc(x.sent, func(d Delivery) bool { return d.To == to }); i >= 0 {
 		if last := x.sent[i]; last.Term == next.Term && !last.Abandoned {
@@ -86,14 +86,14 @@ func (d Delivery) ConflictsWith(z *zone.Zone) bool {
 	return !wire.NewerSerial(z.Serial(), d.Last()) && z.Digest() != d.Digest
 }
 
-func (x *Ledger) hasForeign(at netip.Addr, serial uint32) bool {
+func (x *TransferLog) hasForeign(at netip.Addr, serial uint32) bool {
 	return slices.ContainsFunc(x.seen, func(c Copy) bool {
 		return c.Peer.Addr() == at && c.Origin == Foreign && c.Serial == serial
 	})
 }
 
 // deliveryTo returns the zero value if nothing was sent to the address.
-func (x *Ledger) deliveryTo(to netip.Addr) (d Delivery) {
+func (x *TransferLog) deliveryTo(to netip.Addr) (d Delivery) {
 	if i := slices.IndexFunc(x.sent, func(d Delivery) bool { return d.To == to }); i >= 0 {
 		d = x.sent[i]
 	}
@@ -101,14 +101,14 @@ func (x *Ledger) deliveryTo(to netip.Addr) (d Delivery) {
 }
 
 // WasSentWhole reports whether an address has had the zone in the term of z, up to a serial.
-func (x *Ledger) WasSentWhole(z *zone.Zone, to netip.Addr, serial uint32) bool {
+func (x *TransferLog) WasSentWhole(z *zone.Zone, to netip.Addr, serial uint32) bool {
 	d := x.deliveryTo(to)
 	sentInTerm := d.To == to && d.Term == lineage.Of(z).Term && !d.Abandoned
 	return sentInTerm && !wire.NewerSerial(serial, d.Last()) && !x.hasForeign(to, serial)
 }
 
 // Abandoned returns the deliveries that are Abandoned.
-func (x *Ledger) Abandoned() (list []Delivery) {
+func (x *TransferLog) Abandoned() (list []Delivery) {
 	for _, d := range x.sent {
 		if d.Abandoned {
 			list = append(list, d)
@@ -118,7 +118,7 @@ func (x *Ledger) Abandoned() (list []Delivery) {
 }
 
 // Relay notes that a version leaves this server.
-func (x *Ledger) Relay(serial uint32) { x.relayed = x.relayed.extendedTo(serial) }
+func (x *TransferLog) Relay(serial uint32) { x.relayed = x.relayed.extendedTo(serial) }
 
 // HasRelayed reports whether any version has left this server.
-func (x *Ledger) HasRelayed() bool { return x.relayed.Count > 0 }
+func (x *TransferLog) HasRelayed() bool { return x.relayed.Count > 0 }

@@ -67,7 +67,7 @@ type world struct {
 	edits, hosts  int
 	store, backup store
 	kept          *Kept
-	ledger        Ledger
+	transferLog   TransferLog
 	newStore      bool
 	theirs        version
 	away          bool
@@ -111,8 +111,8 @@ func (w *world) explore(depth int) (histories int) {
 
 func (w world) fork(act string) *world {
 	w.acts += " " + act
-	w.ledger.seen = slices.Clone(w.ledger.seen)
-	w.ledger.sent = slices.Clone(w.ledger.sent)
+	w.transferLog.seen = slices.Clone(w.transferLog.seen)
+	w.transferLog.sent = slices.Clone(w.transferLog.sent)
 	return &w
 }
 
@@ -137,7 +137,7 @@ func (w *world) build(v version) *zone.Zone {
 
 // The primary.
 
-func (w *world) restart() { w.start(new(w.ledger.Keep(peer())), true) }
+func (w *world) restart() { w.start(new(w.transferLog.Keep(peer())), true) }
 
 func (w *world) replaceStore(s store) {
 	w.store = s
@@ -148,17 +148,17 @@ func (w *world) replaceStore(s store) {
 func (w *world) start(kept *Kept, untouched bool) {
 	w.lookedLate = w.forgotten && w.store.history != nil && w.theirs.serial <= w.ours().serial
 	w.kept = kept
-	w.ledger = Ledger{}
+	w.transferLog = TransferLog{}
 	if kept != nil {
-		w.ledger = Resume(*kept, untouched)
+		w.transferLog = Resume(*kept, untouched)
 	}
 	next := version{serial: 1}
 	if w.newStore = w.store.history == nil; w.newStore {
-		w.ledger.Start = NewZone
+		w.transferLog.Start = NewZone
 		w.atStart = records{edit: -1}
 	} else {
 		next = w.ours()
-		w.ledger.Beginning = Beginning{Start: Stored, Base: next.serial, HasBase: true}
+		w.transferLog.Beginning = Beginning{Start: Stored, Base: next.serial, HasBase: true}
 		w.atStart = next.records
 		next.serial++
 	}
@@ -180,23 +180,23 @@ func (w *world) challenge() { w.change(func(v *version) { v.challenge = !v.chall
 func (w *world) change(edit func(*version)) {
 	if next := w.ours(); !w.refuses() {
 		edit(&next)
-		next.serial = max(next.serial, w.ledger.CopyAt(peer()).Serial) + 1
+		next.serial = max(next.serial, w.transferLog.CopyAt(peer()).Serial) + 1
 		w.publish(next)
 	}
 }
 
 func (w *world) publish(v version) {
 	w.store.history = append(slices.Clip(w.store.history), v)
-	w.ledger.Pass(v.serial)
+	w.transferLog.Pass(v.serial)
 }
 
 func (w *world) look() {
 	ours := w.ours()
-	c := w.ledger.See(Sighting{Peer: peer(), Serial: w.theirs.serial, Diverged: w.store.diverged == w.theirs.serial}, ours.serial, true)
+	c := w.transferLog.See(Sighting{Peer: peer(), Serial: w.theirs.serial, Diverged: w.store.diverged == w.theirs.serial}, ours.serial, true)
 	if !c.Pending {
 		return
 	}
-	f := w.ledger.Facts(c, ours.serial, Setting{Dynamic: w.dynamic, Granted: true, NewStore: w.newStore})
+	f := w.transferLog.Facts(c, ours.serial, Setting{Dynamic: w.dynamic, Granted: true, NewStore: w.newStore})
 	if f.NeedsContents() {
 		f.Contents = w.read(c)
 	}
@@ -210,11 +210,11 @@ func (w *world) look() {
 		ours.serial = c.Serial + 1
 		w.publish(ours)
 	}
-	w.ledger.Settle(peer(), f, Summary{})
+	w.transferLog.Settle(peer(), f, Summary{})
 }
 
 func (w *world) read(c Copy) Contents {
-	if !w.dynamic && !w.forgotten && w.theirs.serial <= w.ledger.Base {
+	if !w.dynamic && !w.forgotten && w.theirs.serial <= w.transferLog.Base {
 		w.fail("got a transfer from a secondary that has merely followed, want none")
 	}
 	if !w.readable {
@@ -222,7 +222,7 @@ func (w *world) read(c Copy) Contents {
 	}
 	var earlier []*zone.Zone
 	for _, v := range w.store.history {
-		if slices.Contains(w.ledger.References(c), v.serial) {
+		if slices.Contains(w.transferLog.References(c), v.serial) {
 			earlier = append(earlier, w.build(v))
 		}
 	}
@@ -240,8 +240,8 @@ func (w *world) sync() {
 		w.checkTrace()
 	}
 	if ours := w.ours(); ours.serial > w.theirs.serial {
-		w.ledger.Relay(ours.serial)
-		if increment := w.ledger.RecordTransfer(w.build(ours), peer().Addr(), &w.theirs.serial, false); increment && w.forgotten {
+		w.transferLog.Relay(ours.serial)
+		if increment := w.transferLog.RecordTransfer(w.build(ours), peer().Addr(), &w.theirs.serial, false); increment && w.forgotten {
 			w.fail("got an increment on top of another history, want the whole zone")
 		}
 		w.theirs = ours
@@ -285,7 +285,7 @@ func (w *world) checkTrace() {
 func (w *world) finish() {
 	w.away = false
 	w.sync()
-	w.ledger.GiveUp()
+	w.transferLog.GiveUp()
 	w.store.diverged = 0
 	w.edit()
 	if w.sync(); w.theirs != w.ours() || w.theirs.edit != w.edits {

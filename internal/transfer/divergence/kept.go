@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// Kept is the part of a Ledger that a clean stop saves.
+// Kept is the part of a TransferLog that a clean stop saves.
 type Kept struct {
 	Sent []Delivery `json:"sent,omitempty"`
 	// Followers has the last serial of each secondary whose copy was safe.
@@ -16,7 +16,7 @@ type Kept struct {
 }
 
 // Keep returns what the next start needs. listed has the zone's secondaries from the start of this run.
-func (x *Ledger) Keep(listed ...netip.AddrPort) Kept {
+func (x *TransferLog) Keep(listed ...netip.AddrPort) Kept {
 	kept := Kept{Sent: slices.Clone(x.sent), Followers: map[netip.AddrPort]uint32{}}
 	if x.untouched {
 		maps.Copy(kept.Followers, x.past.Followers)
@@ -34,17 +34,17 @@ func (x *Ledger) Keep(listed ...netip.AddrPort) Kept {
 	return kept
 }
 
-// Resume returns the Ledger for a start. Unless the store is untouched, kept only says which secondaries it knows, and
+// Resume returns the TransferLog for a start. Unless the store is untouched, kept only says which secondaries it knows, and
 // the next transfer to each is whole.
-func Resume(kept Kept, untouched bool) Ledger {
-	x := Ledger{past: &kept, untouched: untouched}
+func Resume(kept Kept, untouched bool) TransferLog {
+	x := TransferLog{past: &kept, untouched: untouched}
 	if untouched {
 		x.sent = slices.Clone(kept.Sent)
 	}
 	return x
 }
 
-func (x *Ledger) recallStanding(peer netip.AddrPort) Standing {
+func (x *TransferLog) recallStanding(peer netip.AddrPort) Standing {
 	if x.Moved {
 		return MovedIn
 	} else if x.past == nil {

@@ -11,7 +11,7 @@ import (
 func TestVersionSentToAnotherAddress(t *testing.T) {
 	pr, apex := (&surroundings{}).startPrimary(t)
 	pr.Members = nil
-	pr.ledger.edit(apex, func(x *divergence.Ledger) {
+	pr.transferLogs.edit(apex, func(x *divergence.TransferLog) {
 		x.Beginning = divergence.Beginning{Start: divergence.Stored, Base: 9, HasBase: true}
 	})
 	for _, peer := range []netip.AddrPort{memberAddr, outsideAddr} {

@@ -9,9 +9,9 @@ import (
 	"geodns/internal/dns/zone"
 )
 
-// Ledger records which versions of a zone this server has sent, and which serials its secondaries have shown. It is
+// TransferLog records which versions of a zone this server has sent, and which serials its secondaries have shown. It is
 // not safe for concurrent use.
-type Ledger struct {
+type TransferLog struct {
 	Beginning
 	// relayed holds the serials that have left this server, and so may have reached any secondary.
 	relayed serialRange
@@ -84,7 +84,7 @@ func (c Copy) IsJudged() bool { return c.shown && !c.Pending }
 func (c Copy) IsSafe() bool { return c.IsJudged() && !c.AtRisk }
 
 // Select returns the wanted copies, of the secondaries that have shown a serial.
-func (x *Ledger) Select(wanted func(Copy) bool) (list []Copy) {
+func (x *TransferLog) Select(wanted func(Copy) bool) (list []Copy) {
 	for _, c := range x.seen {
 		if c.shown && wanted(c) {
 			list = append(list, c)
@@ -94,7 +94,7 @@ func (x *Ledger) Select(wanted func(Copy) bool) (list []Copy) {
 }
 
 // CopyAt returns a secondary's entry, and adds it if necessary. The pointer is valid until the next call.
-func (x *Ledger) CopyAt(peer netip.AddrPort) *Copy {
+func (x *TransferLog) CopyAt(peer netip.AddrPort) *Copy {
 	i := slices.IndexFunc(x.seen, func(c Copy) bool { return c.Peer == peer })
 	if i < 0 {
 		i = len(x.seen)
@@ -104,14 +104,14 @@ func (x *Ledger) CopyAt(peer netip.AddrPort) *Copy {
 }
 
 // SeeEmpty notes that a secondary has answered that it has no copy.
-func (x *Ledger) SeeEmpty(peer netip.AddrPort) {
+func (x *TransferLog) SeeEmpty(peer netip.AddrPort) {
 	c := x.CopyAt(peer)
 	c.wasEmpty = true
 	c.Polled = true
 }
 
 // See notes a secondary's serial while this server has the serial ours. alone is true if there is no other member.
-func (x *Ledger) See(s Sighting, ours uint32, alone bool) Copy {
+func (x *TransferLog) See(s Sighting, ours uint32, alone bool) Copy {
 	c := x.CopyAt(s.Peer)
 	if c.shown && c.Serial == s.Serial && !s.SameDigest {
 		return *c
@@ -135,7 +135,7 @@ func (x *Ledger) See(s Sighting, ours uint32, alone bool) Copy {
 }
 
 // findOrigin judges the first serial that a secondary shows.
-func (x *Ledger) findOrigin(c *Copy, serial uint32, alone bool) Origin {
+func (x *TransferLog) findOrigin(c *Copy, serial uint32, alone bool) Origin {
 	madeHere, relayed := x.IsMadeHere(serial), x.relayed.contains(serial)
 	switch {
 	case x.deliveryTo(c.Peer.Addr()).Serials.contains(serial), relayed && c.wasEmpty, !madeHere && c.standing == Trusted:
@@ -149,7 +149,7 @@ func (x *Ledger) findOrigin(c *Copy, serial uint32, alone bool) Origin {
 }
 
 // Facts returns what is known of a copy before it is read.
-func (x *Ledger) Facts(c Copy, ours uint32, s Setting) Facts {
+func (x *TransferLog) Facts(c Copy, ours uint32, s Setting) Facts {
 	f := Facts{Setting: s, Lead: int32(c.Serial - ours), Origin: c.Origin, Standing: c.standing, Start: x.Start, Changed: x.IsMadeHere(ours)}
 	if c.standing == Trusted && !s.Catalog && !c.Diverged {
 		if checked, ok := x.past.Followers[c.Peer]; ok && checked == c.Serial {
@@ -161,7 +161,7 @@ func (x *Ledger) Facts(c Copy, ours uint32, s Setting) Facts {
 
 // References returns the serials of our earlier versions that a copy may equal without any loss. A secondary that numbers
 // its own versions has the records that it was sent last, or those before while it is still signing.
-func (x *Ledger) References(c Copy) []uint32 {
+func (x *TransferLog) References(c Copy) []uint32 {
 	list := []uint32{c.Serial}
 	if x.HasBase {
 		list = append(list, x.Base)
@@ -173,7 +173,7 @@ func (x *Ledger) References(c Copy) []uint32 {
 }
 
 // Settle notes the outcome for a secondary's copy, once the verdict has been carried out.
-func (x *Ledger) Settle(peer netip.AddrPort, f Facts, summary Summary) {
+func (x *TransferLog) Settle(peer netip.AddrPort, f Facts, summary Summary) {
 	c, v := x.CopyAt(peer), Decide(f)
 	c.AtRisk = f.IsAtRisk()
 	c.Stale = f.Lead == 0 && (c.AtRisk || (f.Contents == Equivalent && f.isNews()))
@@ -196,7 +196,7 @@ func (x *Ledger) Settle(peer netip.AddrPort, f Facts, summary Summary) {
 
 // Pass notes a local version, and returns the copies at risk that it replaces. wasBehind is true if a secondary was
 // ahead of the previous version.
-func (x *Ledger) Pass(serial uint32) (replaced []Copy, wasBehind bool) {
+func (x *TransferLog) Pass(serial uint32) (replaced []Copy, wasBehind bool) {
 	if x.Start == NotStarted {
 		x.Beginning = Beginning{Start: Stored, Base: serial, HasBase: true}
 	}
@@ -217,7 +217,7 @@ func (x *Ledger) Pass(serial uint32) (replaced []Copy, wasBehind bool) {
 }
 
 // GiveUp ends the protection of the copies at risk, and returns them.
-func (x *Ledger) GiveUp() (list []Copy) {
+func (x *TransferLog) GiveUp() (list []Copy) {
 	for i := range x.seen {
 		if c := &x.seen[i]; c.AtRisk {
 			list = append(list, *c)
@@ -229,7 +229,7 @@ func (x *Ledger) GiveUp() (list []Copy) {
 }
 
 // Follow notes that z has become a copy here, so that its primary now looks after the secondaries.
-func (x *Ledger) Follow(z *zone.Zone, start Start) {
+func (x *TransferLog) Follow(z *zone.Zone, start Start) {
 	x.sent = slices.DeleteFunc(x.sent, func(d Delivery) bool { return d.Abandoned && !d.ConflictsWith(z) })
 	for i := range x.sent {
 		x.sent[i].Abandoned = x.sent[i].ConflictsWith(z)

@@ -9,25 +9,25 @@ import (
 	"geodns/internal/transfer/divergence"
 )
 
-// ledgers holds the divergence.Ledger of each zone.
-type ledgers struct {
+// transferLogs holds the divergence.TransferLog of each zone.
+type transferLogs struct {
 	mu    sync.Mutex
-	zones map[wire.Domain]*zoneLedger // by apex
+	zones map[wire.Domain]*zoneTransferLog // by apex
 	// kept is what the last clean stop has saved, by the zone's name, or nil. See persist.Store.KeepSent.
 	kept     map[string]divergence.Kept
 	complete bool
 }
 
-type zoneLedger struct {
-	divergence.Ledger
+type zoneTransferLog struct {
+	divergence.TransferLog
 	// judging is held while a copy is read and judged, so that transfers and updates can wait for the outcome.
 	judging sync.Mutex
 	// passing is held while replaced copies are reported, so that no such warning follows its confirmation.
 	passing sync.Mutex
 }
 
-func newLedgers(kept json.RawMessage, complete bool) *ledgers {
-	l := &ledgers{zones: map[wire.Domain]*zoneLedger{}, complete: complete}
+func newTransferLogs(kept json.RawMessage, complete bool) *transferLogs {
+	l := &transferLogs{zones: map[wire.Domain]*zoneTransferLog{}, complete: complete}
 	if json.Unmarshal(kept, &l.kept) != nil {
 		l.kept = nil
 		l.complete = false
@@ -35,49 +35,49 @@ func newLedgers(kept json.RawMessage, complete bool) *ledgers {
 	return l
 }
 
-func (l *ledgers) find(apex wire.Domain) *zoneLedger {
+func (l *transferLogs) find(apex wire.Domain) *zoneTransferLog {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	x := l.zones[apex]
 	if x == nil {
-		x = &zoneLedger{}
+		x = &zoneTransferLog{}
 		// An incomplete file may be older than the zone, and then says nothing about it.
 		if kept, ok := l.kept[apex.String()]; ok || l.complete {
-			x.Ledger = divergence.Resume(kept, l.complete)
+			x.TransferLog = divergence.Resume(kept, l.complete)
 		}
 		l.zones[apex] = x
 	}
 	return x
 }
 
-// edit calls f with a zone's ledger. f must not block.
-func (l *ledgers) edit(apex wire.Domain, f func(*divergence.Ledger)) {
+// edit calls f with a zone's transfer log. f must not block.
+func (l *transferLogs) edit(apex wire.Domain, f func(*divergence.TransferLog)) {
 	x := l.find(apex)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	f(&x.Ledger)
+	f(&x.TransferLog)
 }
 
-func (l *ledgers) selectCopies(apex wire.Domain, wanted func(divergence.Copy) bool) (list []divergence.Copy) {
-	l.edit(apex, func(x *divergence.Ledger) { list = x.Select(wanted) })
+func (l *transferLogs) selectCopies(apex wire.Domain, wanted func(divergence.Copy) bool) (list []divergence.Copy) {
+	l.edit(apex, func(x *divergence.TransferLog) { list = x.Select(wanted) })
 	return list
 }
 
 // collect returns the lists that are not empty, by apex.
-func collect[T any](l *ledgers, list func(*divergence.Ledger) []T) map[wire.Domain][]T {
+func collect[T any](l *transferLogs, list func(*divergence.TransferLog) []T) map[wire.Domain][]T {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	all := map[wire.Domain][]T{}
 	for apex, x := range l.zones {
-		if entries := list(&x.Ledger); entries != nil {
+		if entries := list(&x.TransferLog); entries != nil {
 			all[apex] = entries
 		}
 	}
 	return all
 }
 
-// encodeLedgers returns the argument of newLedgers for the next start.
-func (pr *Primary) encodeLedgers() json.RawMessage {
+// encodeTransferLogs returns the argument of newTransferLogs for the next start.
+func (pr *Primary) encodeTransferLogs() json.RawMessage {
 	all := map[string]divergence.Kept{}
 	for apex := range pr.Snapshot.Load().Apexes {
 		var listed []netip.AddrPort
@@ -86,7 +86,7 @@ func (pr *Primary) encodeLedgers() json.RawMessage {
 				listed = append(listed, p.Addr)
 			}
 		}
-		pr.ledger.edit(apex, func(x *divergence.Ledger) {
+		pr.transferLogs.edit(apex, func(x *divergence.TransferLog) {
 			if kept := x.Keep(listed...); len(kept.Sent)+len(kept.Followers)+len(kept.Known) > 0 {
 				all[apex.String()] = kept
 			}
