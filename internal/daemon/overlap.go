@@ -33,10 +33,10 @@ func (d *instance) pauseFleet() {
 // proceed lets a successor take over. If that fails, this instance applies verdicts again.
 func (d *instance) proceed(ctx context.Context, next *handover.Successor) error {
 	err := next.Proceed(ctx, d.upgrade.carried, func() any {
-		d.admin.Answers.FlushLedger() // most of the work, while failovers still happen
+		d.admin.Answers.FlushCacheTracker() // most of the work, while failovers still happen
 		d.pauseFleet()
 		rules := d.Conditions.Freeze()
-		d.admin.Answers.FlushLedger()
+		d.admin.Answers.FlushCacheTracker()
 		return latestState{Verdicts: d.probes.Latest(), Rules: rules, Fleet: d.upgrade.carried.Fleet}
 	})
 	if err != nil {

@@ -275,7 +275,7 @@ func (d *instance) serve(ctx context.Context) error {
 	})
 	d.announceServing()
 	if !d.o.Embedded {
-		d.work.Go(func() { process.ReleaseMemorySoon(alive, d.admin.Answers.LedgerStarted()) })
+		d.work.Go(func() { process.ReleaseMemorySoon(alive, d.admin.Answers.CacheTrackerStarted()) })
 	}
 	d.ending.register(d.announceShutdown)
 	loop := &process.Loop{

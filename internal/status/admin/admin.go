@@ -119,8 +119,8 @@ func Start(ctx context.Context, work *sync.WaitGroup, o Services) *Admin {
 	ad.connectCommands(&o)
 
 	ad.Routing.stillEmpty() // zones that were loaded at startup count, even if they are gone by the first request
-	ad.Answers.startLedger(ctx, work)
-	ad.meter.Ledger = ad.Answers.ledger
+	ad.Answers.startCacheTracker(ctx, work)
+	ad.meter.CacheTracker = ad.Answers.cacheTracker
 	work.Go(func() { ad.traffic.measureTraffic(ctx) })
 	if o.Fleet != nil {
 		reporter := &fleetReporter{

@@ -18,42 +18,44 @@ import (
 	"geodns/internal/steer/snapshot"
 )
 
-// AnswerRecorder owns the ledger of what resolvers may have cached, and its file.
+// AnswerRecorder owns the cache tracker of what resolvers may have cached, and its file.
 type AnswerRecorder struct {
 	Settings *settings.Current
 	Snapshot *snapshot.Current
 	Store    *persist.Store
 	Primary  *primary.Primary
 
-	ledger *cacheexpiry.Ledger // set by startLedger
+	cacheTracker *cacheexpiry.Tracker // set by startCacheTracker
 }
 
-// ledgerFile returns the path of the ledger's file, which is next to the store, or "" without a store.
-func (ar *AnswerRecorder) ledgerFile() string {
+// cacheTrackerFile returns the path of the cache tracker's file, which is next to the store, or "" without a store.
+func (ar *AnswerRecorder) cacheTrackerFile() string {
 	if ar.Store.DB == nil {
 		return ""
 	}
 	return storelayout.Answers.Path(ar.Settings.Start.Store)
 }
 
-// startLedger records what is answered from now on.
-func (ar *AnswerRecorder) startLedger(ctx context.Context, wg *sync.WaitGroup) {
-	path, store := ar.ledgerFile(), ar.Settings.Start.Store
-	data, _ := os.ReadFile(path) // the ledger can do without
-	ledger := cacheexpiry.New(data, ar.reachedSecondaries)
-	ar.ledger = ledger
-	ar.Snapshot.Observe(ledger.Serve)
-	wg.Go(func() { ledger.Run(ctx, path, store) })
+// startCacheTracker records what is answered from now on.
+func (ar *AnswerRecorder) startCacheTracker(ctx context.Context, wg *sync.WaitGroup) {
+	path, store := ar.cacheTrackerFile(), ar.Settings.Start.Store
+	data, _ := os.ReadFile(path) // the cache tracker can do without
+	cacheTracker := cacheexpiry.New(data, ar.reachedSecondaries)
+	ar.cacheTracker = cacheTracker
+	ar.Snapshot.Observe(cacheTracker.Serve)
+	wg.Go(func() { cacheTracker.Run(ctx, path, store) })
 }
 
-// WatchAnswers keeps the ledger in step with the answers until ctx is done, which may be after that of Start.
-func (ar *AnswerRecorder) WatchAnswers(ctx context.Context) { ar.ledger.Watch(ctx) }
+// WatchAnswers keeps the cache tracker in step with the answers until ctx is done, which may be after that of Start.
+func (ar *AnswerRecorder) WatchAnswers(ctx context.Context) { ar.cacheTracker.Watch(ctx) }
 
-// LedgerStarted is closed when the ledger has scanned all zones for the first time.
-func (ar *AnswerRecorder) LedgerStarted() <-chan struct{} { return ar.ledger.Started() }
+// CacheTrackerStarted is closed when the cache tracker has scanned all zones for the first time.
+func (ar *AnswerRecorder) CacheTrackerStarted() <-chan struct{} { return ar.cacheTracker.Started() }
 
-// FlushLedger records what was answered after the context of Start was done, for the next process.
-func (ar *AnswerRecorder) FlushLedger() { ar.ledger.Flush(ar.ledgerFile(), ar.Settings.Start.Store) }
+// FlushCacheTracker records what was answered after the context of Start was done, for the next process.
+func (ar *AnswerRecorder) FlushCacheTracker() {
+	ar.cacheTracker.Flush(ar.cacheTrackerFile(), ar.Settings.Start.Store)
+}
 
 // reachedSecondaries is like converge.Watcher.Reached. It includes the zones named in with=, which
 // carry the drains.

@@ -101,5 +101,5 @@ func (sv *Surveyor) Unsteered() []control.Unsteered {
 
 // EmptyNames lists the steered names and aliases of w that have lost their last address.
 func (sv *Surveyor) EmptyNames(snap *snapshot.Snapshot) []overview.EmptyName {
-	return sv.alarms.EmptyNames(snap, sv.meter.Ledger)
+	return sv.alarms.EmptyNames(snap, sv.meter.CacheTracker)
 }

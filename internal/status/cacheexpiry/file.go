@@ -33,35 +33,35 @@ type saved struct {
 
 // Save returns the state for New. It returns nil if that has not changed since the last call, or if
 // nothing has been steered.
-func (l *Ledger) Save() []byte {
-	l.mu.Lock()
-	snap := l.snapshot
-	s := saved{Since: l.since}
-	wanted := l.unsaved
-	l.unsaved = false
-	l.added = nil
-	l.room = max(l.room, 0)
-	for _, o := range l.past {
-		if wanted && l.worthSaving(&o) {
+func (tr *Tracker) Save() []byte {
+	tr.mu.Lock()
+	snap := tr.snapshot
+	s := saved{Since: tr.since}
+	wanted := tr.unsaved
+	tr.unsaved = false
+	tr.added = nil
+	tr.room = max(tr.room, 0)
+	for _, o := range tr.past {
+		if wanted && tr.worthSaving(&o) {
 			s.Offers = append(s.Offers, o)
 		}
 	}
-	if wanted = wanted && (l.rules > 0 || len(s.Offers) > 0); wanted {
-		l.room = math.MaxInt // what is added during the scan is kept
+	if wanted = wanted && (tr.rules > 0 || len(s.Offers) > 0); wanted {
+		tr.room = math.MaxInt // what is added during the scan is kept
 	}
-	l.mu.Unlock()
+	tr.mu.Unlock()
 	if !wanted {
 		return nil
 	}
-	all := l.scanOf(snap)
+	all := tr.scanOf(snap)
 	for key, t := range all.offers {
 		if !key.Plain || all.steered[key.Addr] > 0 {
 			s.Offers = append(s.Offers, t.offer(key))
 		}
 	}
-	l.mu.Lock()
-	l.room, l.scanned = min(l.room, len(s.Offers)+all.records/recordsPerOffer), nil
-	l.mu.Unlock()
+	tr.mu.Lock()
+	tr.room, tr.scanned = min(tr.room, len(s.Offers)+all.records/recordsPerOffer), nil
+	tr.mu.Unlock()
 	if len(s.Offers) == 0 {
 		return nil
 	}
@@ -69,50 +69,50 @@ func (l *Ledger) Save() []byte {
 	return data
 }
 
-func (l *Ledger) worthSaving(o *Offer) bool { return !o.Plain || l.steered[o.Addr] > 0 }
+func (tr *Tracker) worthSaving(o *Offer) bool { return !o.Plain || tr.steered[o.Addr] > 0 }
 
 // Run follows the secondaries and keeps the file up to date until ctx is done. It then writes the file whole.
 // The file gets the permissions of like. There is none if path is empty.
-func (l *Ledger) Run(ctx context.Context, path, like string) {
-	started := sync.OnceFunc(func() { close(l.started) })
+func (tr *Tracker) Run(ctx context.Context, path, like string) {
+	started := sync.OnceFunc(func() { close(tr.started) })
 	for tick := time.Tick(time.Second); ctx.Err() == nil; {
-		l.Update()
-		l.Flush(path, like)
+		tr.Update()
+		tr.Flush(path, like)
 		started()
 		select {
 		case <-ctx.Done():
 		case <-tick:
 		}
 	}
-	l.Update()
-	l.replace(path, like)
+	tr.Update()
+	tr.replace(path, like)
 }
 
 // Started is closed when Run has scanned all zones for the first time.
-func (l *Ledger) Started() <-chan struct{} { return l.started }
+func (tr *Tracker) Started() <-chan struct{} { return tr.started }
 
 // Flush writes what has changed. It must not be called while Run is running. It does not follow the
 // secondaries, which are not watched during an upgrade, so the next process finds their offers open.
-func (l *Ledger) Flush(path, like string) {
-	l.examine()
-	l.mu.Lock()
-	list := l.added
-	room := l.room
-	l.added = nil
-	l.room = room - len(list)
-	l.mu.Unlock()
+func (tr *Tracker) Flush(path, like string) {
+	tr.examine()
+	tr.mu.Lock()
+	list := tr.added
+	room := tr.room
+	tr.added = nil
+	tr.room = room - len(list)
+	tr.mu.Unlock()
 	switch {
 	case room < 0, len(list) > 0 && room-len(list) < smallFile:
-		l.replace(path, like)
+		tr.replace(path, like)
 	case len(list) > 0 && path != "":
 		if appendTo(path, list) != nil {
-			l.replace(path, like)
+			tr.replace(path, like)
 		}
 	}
 }
 
-func (l *Ledger) replace(path, like string) {
-	if data := l.Save(); data != nil && path != "" {
+func (tr *Tracker) replace(path, like string) {
+	if data := tr.Save(); data != nil && path != "" {
 		info, _ := os.Stat(like)
 		if info == nil || atomicfile.Replace(path, info, atomicfile.Bytes(data)) != nil {
 			_ = os.Remove(path) // an outdated record is worse than none

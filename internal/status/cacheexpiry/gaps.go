@@ -60,15 +60,15 @@ type Loss struct {
 }
 
 // Losses omits the gaps that are not known to have had a record.
-func (l *Ledger) Losses(gaps map[Gap]bool) map[Gap]Loss {
+func (tr *Tracker) Losses(gaps map[Gap]bool) map[Gap]Loss {
 	if len(gaps) == 0 {
 		return nil
 	}
-	l.examine()
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	tr.examine()
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
 	losses := map[Gap]Loss{}
-	for key, o := range l.past {
+	for key, o := range tr.past {
 		if g := key.gap(); gaps[g] {
 			x := losses[g]
 			x.At = due.Later(x.At, o.Left)
@@ -80,8 +80,8 @@ func (l *Ledger) Losses(gaps map[Gap]bool) map[Gap]Loss {
 }
 
 // currentGaps returns the gaps of all zones. The caller holds l.mu.
-func (l *Ledger) currentGaps() map[Gap]bool {
-	if l.snapshot == nil {
+func (tr *Tracker) currentGaps() map[Gap]bool {
+	if tr.snapshot == nil {
 		return nil
 	}
 	all := map[Gap]bool{}
@@ -90,7 +90,7 @@ func (l *Ledger) currentGaps() map[Gap]bool {
 			*list = append(*list, g)
 		}
 	}
-	for list := range l.gaps.Each(l.snapshot.Zones, add) {
+	for list := range tr.gaps.Each(tr.snapshot.Zones, add) {
 		for _, g := range *list {
 			all[g] = true
 		}

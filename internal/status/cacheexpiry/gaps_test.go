@@ -18,15 +18,15 @@ func TestLossLastsAsLongAsItsGap(t *testing.T) {
 	s.serve("a.example.", policies+mail)
 	gaps := GapsOf(s.keeper.Snapshot().Zones.Get([]byte("\x01a\x07example\x00")))
 	lostAfterAWeek := func() map[Gap]Loss {
-		s.ledger.Update()
-		s.ledger.follow(time.Now().Add(7 * 24 * time.Hour))
-		return s.ledger.Losses(gaps)
+		s.cacheTracker.Update()
+		s.cacheTracker.follow(time.Now().Add(7 * 24 * time.Hour))
+		return s.cacheTracker.Losses(gaps)
 	}
 	if got := lostAfterAWeek(); len(gaps) != 3 || len(got) != 1 || got[www].At.IsZero() {
 		t.Errorf("got the losses %v among the gaps %v, want only www among three", got, gaps)
 	}
 	s.serve("a.example.", mail)
-	s.ledger.forgot = time.Time{}
+	s.cacheTracker.forgot = time.Time{}
 	if got := lostAfterAWeek(); len(got) > 0 {
 		t.Errorf("after the policy's removal: got the losses %v, want none", got)
 	}
@@ -38,7 +38,7 @@ func TestLastResortIsNoLoss(t *testing.T) {
 	s := newStage(t)
 	for _, tags := range []string{"empty=10.0.3.1; ttl=60", "empty=10.0.3.1; ttl=30", "empty=10.0.3.2", "empty=sorry.a.example.", "answers=1"} {
 		s.serve("a.example.", policy(tags))
-		if got := s.ledger.Losses(gaps); len(got) > 0 {
+		if got := s.cacheTracker.Losses(gaps); len(got) > 0 {
 			t.Fatalf("with %s: got the losses %v, want none", tags, got)
 		}
 	}
@@ -54,7 +54,7 @@ func TestLastResortIsNoLoss(t *testing.T) {
 
 	s.serve("a.example.", policy("empty=10.0.3.1")+"new A 10.0.3.1\n")
 	s.serve("a.example.", policy("empty=10.0.3.1"))
-	if got := s.ledger.Losses(gaps); len(got) != 1 {
+	if got := s.cacheTracker.Losses(gaps); len(got) != 1 {
 		t.Errorf("after a record with the last resort's address has gone: got the losses %v, want one", got)
 	}
 }

@@ -199,11 +199,11 @@ func (s *situation) ask(t *rapid.T, client netip.Addr) {
 }
 
 func (s *situation) input() *overview.Input {
-	ledger := cacheexpiry.New(nil, func(string, time.Time) (at time.Time, late netip.AddrPort) { return at, late })
-	ledger.Serve(s.snapshot)
-	ledger.Update()
+	cacheTracker := cacheexpiry.New(nil, func(string, time.Time) (at time.Time, late netip.AddrPort) { return at, late })
+	cacheTracker.Serve(s.snapshot)
+	cacheTracker.Update()
 	return &overview.Input{
-		Now: time.Now(), Snapshot: s.snapshot, Status: &control.Status{}, Journal: &overview.Journal{}, Meter: &overview.Meter{Ledger: ledger},
+		Now: time.Now(), Snapshot: s.snapshot, Status: &control.Status{}, Journal: &overview.Journal{}, Meter: &overview.Meter{CacheTracker: cacheTracker},
 		Own:         func(netip.Addr) bool { return false },
 		Secondaries: func(wire.Domain) []netip.AddrPort { return nil },
 		Copies:      func() []*control.TransferStatus { return nil },

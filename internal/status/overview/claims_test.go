@@ -95,14 +95,14 @@ type simulation struct {
 	encoder  wire.Encoder
 	reply    *wire.Reply
 
-	watcher  *converge.Watcher
-	stop     func()
-	ledger   *cacheexpiry.Ledger
-	saved    []byte
-	snapshot *snapshot.Snapshot
+	watcher      *converge.Watcher
+	stop         func()
+	cacheTracker *cacheexpiry.Tracker
+	saved        []byte
+	snapshot     *snapshot.Snapshot
 
 	cache map[string]time.Time // by site: when the last answer that points there expires
-	// forgetful plants a false claim: the ledger loses its past with every new version.
+	// forgetful plants a false claim: the cache tracker loses its past with every new version.
 	forgetful bool
 }
 
@@ -212,7 +212,7 @@ func (m *simulation) start() {
 	ctx, cancel := context.WithCancel(m.t.Context())
 	go m.watcher.Run(ctx)
 	m.stop = func() { cancel(); synctest.Wait() }
-	m.ledger = cacheexpiry.New(m.saved, m.reached)
+	m.cacheTracker = cacheexpiry.New(m.saved, m.reached)
 	m.serve()
 	synctest.Wait()
 }
@@ -223,12 +223,12 @@ func (m *simulation) reached(_ string, t time.Time) (time.Time, netip.AddrPort) 
 
 func (m *simulation) serve() {
 	m.snapshot = m.snapshotOf(m.primary)
-	m.ledger.Serve(m.snapshot)
+	m.cacheTracker.Serve(m.snapshot)
 }
 
 func (m *simulation) publish() {
 	if m.primary.serial++; m.forgetful {
-		m.ledger = cacheexpiry.New(nil, m.reached)
+		m.cacheTracker = cacheexpiry.New(nil, m.reached)
 	}
 	m.serve()
 	m.watcher.Published(wire.Domain(simApex), m.primary.serial)
@@ -280,8 +280,8 @@ func (m *simulation) act() (what string) {
 		m.stuck = !m.stuck && m.rand.IntN(3) > 0
 		return fmt.Sprint("secondary stuck: ", m.stuck)
 	}
-	m.ledger.Update()
-	if data := m.ledger.Save(); data != nil {
+	m.cacheTracker.Update()
+	if data := m.cacheTracker.Save(); data != nil {
 		m.saved = data
 	}
 	m.stop()
@@ -318,14 +318,14 @@ func (m *simulation) pass(d time.Duration) {
 			m.serial.Store(m.secondary.serial)
 		}
 		m.serve()
-		m.ledger.Update()
+		m.cacheTracker.Update()
 	}
 }
 
 func (m *simulation) overview() control.Overview {
 	z := m.snapshot.Zones.Get([]byte(simApex))
 	in := &Input{
-		Now: time.Now(), Snapshot: m.snapshot, Status: &control.Status{}, Journal: &Journal{}, Meter: &Meter{Ledger: m.ledger},
+		Now: time.Now(), Snapshot: m.snapshot, Status: &control.Status{}, Journal: &Journal{}, Meter: &Meter{CacheTracker: m.cacheTracker},
 		Zones: func(map[string]bool) []control.Zone { return nil }, Copies: func() []*control.TransferStatus { return nil },
 		Own: func(a netip.Addr) bool { return a.String() == "10.9.0.1" },
 		Target: func(slot uint32) control.Target {
@@ -476,7 +476,7 @@ func TestClaimsFindPlantedError(t *testing.T) {
 			return
 		}
 	}
-	t.Error("no false claim was found, although the ledger forgets earlier versions")
+	t.Error("no false claim was found, although the cache tracker forgets earlier versions")
 }
 
 // fakePeers implements converge.Peers with functions.

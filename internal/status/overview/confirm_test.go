@@ -11,8 +11,8 @@ import (
 	"geodns/internal/status/cacheexpiry"
 )
 
-// lagging returns a ledger for which ns3 never confirms a version. silent is zero if ns3 still responds.
-func lagging(silent time.Time) *cacheexpiry.Ledger {
+// lagging returns a cache tracker for which ns3 never confirms a version. silent is zero if ns3 still responds.
+func lagging(silent time.Time) *cacheexpiry.Tracker {
 	return cacheexpiry.New(nil, func(string, time.Time) (time.Time, netip.AddrPort) {
 		return silent, netip.MustParseAddrPort("10.0.3.53:53")
 	})
@@ -23,9 +23,9 @@ func TestExpiryPassesWithSilentSecondary(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		in := scene{records: threeNameServers, down: "10.0.2.", after: time.Minute, edit: func(in *Input) {
 			reporting("ns1", "KKk")(in)
-			in.Meter.Ledger = lagging(onset())
+			in.Meter.CacheTracker = lagging(onset())
 		}}.input(t)
-		in.Meter.Ledger.Update()
+		in.Meter.CacheTracker.Update()
 		time.Sleep(time.Hour)
 		in.Now = time.Now()
 		x := Incidents(in)[0]
@@ -42,7 +42,7 @@ func TestExpiryPassesWithSilentSecondary(t *testing.T) {
 
 func TestReportNamesLateSecondary(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		in := scene{down: "10.0.2.", after: time.Hour, edit: func(in *Input) { in.Meter.Ledger = lagging(time.Time{}) }}.input(t)
+		in := scene{down: "10.0.2.", after: time.Hour, edit: func(in *Input) { in.Meter.CacheTracker = lagging(time.Time{}) }}.input(t)
 		for _, r := range OutageReports(in) {
 			if !r.Lagging {
 				t.Errorf("the report is %+v, want Lagging", r)

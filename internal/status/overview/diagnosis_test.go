@@ -143,10 +143,10 @@ func TestLoweredTTLBlamesNoSecondary(t *testing.T) {
 			in.Snapshot = new(*in.Snapshot)
 			in.Snapshot.Verdicts = healthtest.Verdicts(states, nil)
 			serve(in, z)
-			in.Meter.Ledger.Serve(in.Snapshot)
-			in.Meter.Ledger.Update()
+			in.Meter.CacheTracker.Serve(in.Snapshot)
+			in.Meter.CacheTracker.Update()
 			time.Sleep(time.Minute)
-			in.Meter.Ledger.Update()
+			in.Meter.CacheTracker.Update()
 			in.Now = time.Now()
 		}
 		advance("")

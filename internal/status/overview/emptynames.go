@@ -19,7 +19,7 @@ type EmptyName struct {
 	Pool []byte
 	// hosts lists the names that it had its addresses from, in wire form.
 	hosts [][]byte
-	// loss is zero if the ledger does not know it.
+	// loss is zero if the cache tracker does not know it.
 	loss cacheexpiry.Loss
 }
 
@@ -54,7 +54,7 @@ func (x *suspects) add(s *snapshot.Served) {
 }
 
 // EmptyNames lists the empty names, sorted. A policy that is not known to have had a record is not among them.
-func (a *Alarms) EmptyNames(snap *snapshot.Snapshot, ledger *cacheexpiry.Ledger) (list []EmptyName) {
+func (a *Alarms) EmptyNames(snap *snapshot.Snapshot, cacheTracker *cacheexpiry.Tracker) (list []EmptyName) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	mayHaveAddress := func(host []byte) bool { return !snap.LacksAddress(host) }
@@ -69,7 +69,7 @@ func (a *Alarms) EmptyNames(snap *snapshot.Snapshot, ledger *cacheexpiry.Ledger)
 	for _, n := range list {
 		gaps[n.Gap] = true
 	}
-	losses := ledger.Losses(gaps)
+	losses := cacheTracker.Losses(gaps)
 	for i, n := range list {
 		list[i].loss = losses[n.Gap]
 		delete(losses, n.Gap)

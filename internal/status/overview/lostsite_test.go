@@ -98,7 +98,7 @@ func TestAnswersOfALostSecondaryExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		in := scene{records: threeNameServers, down: "10.0.2.", edit: func(in *Input) {
 			reporting("ns1", "KkK")(in)
-			in.Meter.Ledger = cacheexpiry.New(nil, func(string, time.Time) (time.Time, netip.AddrPort) {
+			in.Meter.CacheTracker = cacheexpiry.New(nil, func(string, time.Time) (time.Time, netip.AddrPort) {
 				return onset(), netip.MustParseAddrPort("10.0.2.53:53")
 			})
 		}}.input(t)
@@ -118,7 +118,7 @@ func TestLostSecondaryIsNeverLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		in := scene{records: threeNameServers, down: "10.0.2.", after: time.Second, edit: func(in *Input) {
 			reporting("ns1", "KkK")(in)
-			in.Meter.Ledger = cacheexpiry.New(nil, func(string, time.Time) (time.Time, netip.AddrPort) {
+			in.Meter.CacheTracker = cacheexpiry.New(nil, func(string, time.Time) (time.Time, netip.AddrPort) {
 				return onset(), netip.MustParseAddrPort("10.0.2.53:53")
 			})
 		}}.input(t)

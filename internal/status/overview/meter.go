@@ -17,8 +17,8 @@ import (
 
 // Meter keeps an hour of traffic in bounded memory. Only one goroutine may call Record.
 type Meter struct {
-	// Ledger records what the answers pointed to. It must be set before an overview is built.
-	Ledger *cacheexpiry.Ledger
+	// CacheTracker records what the answers pointed to. It must be set before an overview is built.
+	CacheTracker *cacheexpiry.Tracker
 
 	previous Reading
 	chooser  *steer.Chooser

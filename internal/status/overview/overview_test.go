@@ -84,7 +84,7 @@ func (sc scene) input(t *testing.T) *Input {
 	served := compile(t, cluster+sc.records)
 	in := &Input{
 		Now: onset().Add(sc.after), Server: "ns1", CLI: control.CLI{Program: "geodns"}, Snapshot: snapshot.New(),
-		Status: &control.Status{}, Journal: &Journal{}, Meter: &Meter{Ledger: cacheexpiry.New(nil, inSync)},
+		Status: &control.Status{}, Journal: &Journal{}, Meter: &Meter{CacheTracker: cacheexpiry.New(nil, inSync)},
 		Own:         func(a netip.Addr) bool { return a.String() == "10.0.1.53" },
 		Secondaries: func(wire.Domain) []netip.AddrPort { return nil },
 		Copies:      func() []*control.TransferStatus { return nil },
@@ -110,8 +110,8 @@ func (sc scene) input(t *testing.T) *Input {
 	if sc.edit != nil {
 		sc.edit(in)
 	}
-	in.Meter.Ledger.Serve(in.Snapshot)
-	in.Meter.Ledger.Update()
+	in.Meter.CacheTracker.Serve(in.Snapshot)
+	in.Meter.CacheTracker.Update()
 	time.Sleep(sc.after)
 	return in
 }

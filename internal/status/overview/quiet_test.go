@@ -23,7 +23,7 @@ import (
 	"geodns/tests/harness/suite"
 )
 
-// workplace is the primary ns1 with its real ledger, incidents and notifications. The test sets what the other services report.
+// workplace is the primary ns1 with its real cache tracker, incidents and notifications. The test sets what the other services report.
 type workplace struct {
 	t        *testing.T
 	messages string // the file to which the receiver adds each subject
@@ -105,8 +105,8 @@ func (w *workplace) after(pause time.Duration, change func(*siteState)) {
 	next.Verdicts = healthtest.Verdicts(states, nil)
 	next.Zones = next.Zones.With(snapshot.Change{Put: []*snapshot.Served{&served}})
 	in.Snapshot = &next
-	in.Meter.Ledger.Serve(in.Snapshot)
-	in.Meter.Ledger.Update()
+	in.Meter.CacheTracker.Serve(in.Snapshot)
+	in.Meter.CacheTracker.Update()
 }
 
 func stopNodes(prefix string) func(*siteState) {

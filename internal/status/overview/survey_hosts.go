@@ -10,7 +10,7 @@ import (
 func (n *name) unfiltered() bool { return n.census.Unfiltered && n.census.Stage.HasOwnRecords() }
 
 // keptHosts returns the records that stay in a name's answers although they are down, drained or partly down.
-// The ledger counts them as gone.
+// The cache tracker counts them as gone.
 func (n *name) keptHosts() []steer.Member {
 	if n.census.Kept == nil && !n.unfiltered() {
 		return nil

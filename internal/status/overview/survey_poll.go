@@ -142,7 +142,7 @@ func (sp *serverPoll) askSecondaries(e *exposure, names []*name, addrs map[netip
 		n := about[i]
 		found := where(r.Addrs, func(a netip.Addr) bool { return addrs[a] })
 		for _, a := range found {
-			sp.Meter.Ledger.Seen(cacheexpiry.Offer{Key: cacheexpiry.Key{Addr: a, Zone: n.zone, Name: n.Name + ".", Type: n.census.Type}, TTL: r.TTL})
+			sp.Meter.CacheTracker.Seen(cacheexpiry.Offer{Key: cacheexpiry.Key{Addr: a, Zone: n.zone, Name: n.Name + ".", Type: n.census.Type}, TTL: r.TTL})
 		}
 		hasExtraRecords := r.Host == "" && !n.addresses() && r.Records > n.mostHosts()
 		if errs[i] != nil {

@@ -20,13 +20,13 @@ type tracer struct {
 	fleet    *fleetView
 	poll     *serverPoll
 	problems problemList
-	// offers and knownSince come from the Ledger, on first use.
+	// offers and knownSince come from the cache tracker, on first use.
 	offers     []cacheexpiry.Offer
 	knownSince time.Time
 	lagged     map[string]bool // see laggedNames
 }
 
-// otherNames stands for the names that the ledger leaves out. It sorts last.
+// otherNames stands for the names that the cache tracker leaves out. It sorts last.
 const otherNames = "\xff"
 
 // exposure holds the facts about how clients can reach some nodes. Every claim about users, or about
@@ -109,7 +109,7 @@ func (tr *tracer) exposure(nodes []*node, sites ...*site) (e exposure) {
 
 func (tr *tracer) readOffers() {
 	if tr.offers == nil {
-		tr.offers, tr.knownSince = tr.Meter.Ledger.Offers()
+		tr.offers, tr.knownSince = tr.Meter.CacheTracker.Offers()
 		tr.lagged = laggedNames(tr.offers, tr.Now)
 	}
 }

@@ -74,7 +74,7 @@ func describeLack(m *impact) string {
 	return needsIPv4Text(m.nodes)
 }
 
-// plainText names the unsteered names. The ledger keeps only the first few of an address.
+// plainText names the unsteered names. The cache tracker keeps only the first few of an address.
 func (e *exposure) plainText() string {
 	if len(e.plain) == 0 {
 		return ""

@@ -34,13 +34,13 @@ web._check 60 TXT "v=check1; type=tcp; port=80"
 // stage serves zones through a real SnapshotKeeper, and revises their programs as updates do.
 type stage struct {
 	*testing.T
-	keeper   *conditions.SnapshotKeeper
-	ledger   *Ledger
-	rankings *steer.Rankings
-	slots    map[string]uint32 // by target
-	states   []health.State
-	revised  int
-	file     string
+	keeper       *conditions.SnapshotKeeper
+	cacheTracker *Tracker
+	rankings     *steer.Rankings
+	slots        map[string]uint32 // by target
+	states       []health.State
+	revised      int
+	file         string
 }
 
 func (s *stage) Verdicts() *health.Verdicts { return healthtest.Verdicts(s.states, nil) }
@@ -52,18 +52,18 @@ func inSync(string, time.Time) (at time.Time, late netip.AddrPort) { return at, 
 func newStage(t *testing.T) *stage {
 	table := place.NewBlockBuilder().Table()
 	s := &stage{
-		T: t, ledger: New(nil, inSync), slots: map[string]uint32{}, file: filepath.Join(t.TempDir(), "answers"),
+		T: t, cacheTracker: New(nil, inSync), slots: map[string]uint32{}, file: filepath.Join(t.TempDir(), "answers"),
 		rankings: steer.NewRankings(func() *place.Table { return table }),
 	}
 	current := snapshot.NewCurrent()
 	s.keeper = conditions.New(current, conditions.Options{Health: s})
 	s.keeper.EndStartup()
 	go s.keeper.Run(t.Context())
-	current.Observe(s.ledger.Serve)
+	current.Observe(s.cacheTracker.Serve)
 	return s
 }
 
-func (s *stage) flush() { s.ledger.Flush(s.file, filepath.Dir(s.file)) }
+func (s *stage) flush() { s.cacheTracker.Flush(s.file, filepath.Dir(s.file)) }
 
 // serve makes a zone have these records, by a change if it is served already.
 func (s *stage) serve(origin, text string) {
@@ -141,7 +141,7 @@ func covers(got, want Offer, at time.Time) bool {
 	return same && !got.Left.IsZero() && !got.Expires.Before(want.expiry(at))
 }
 
-// The oracle scans all zones of every Snapshot. The ledger sees several Snapshots at a time, and must miss none.
+// The oracle scans all zones of every Snapshot. The tracker sees several Snapshots at a time, and must miss none.
 func TestChangesAgreeWithScans(t *testing.T) {
 	suite.Slow(t)
 	t.Parallel()
@@ -211,18 +211,18 @@ func TestChangesAgreeWithScans(t *testing.T) {
 					continue
 				}
 				s.flush()
-				list, _ := s.ledger.Offers()
+				list, _ := s.cacheTracker.Offers()
 				for _, o := range want {
 					if !slices.ContainsFunc(list, func(got Offer) bool { return covers(got, o.Offer, o.at) }) {
-						t.Fatalf("seed %d, step %d: the offer %+v was served, but the ledger lacks it", seed, step, o)
+						t.Fatalf("seed %d, step %d: the offer %+v was served, but the tracker lacks it", seed, step, o)
 					}
 				}
 				for _, o := range list {
 					if !o.Left.IsZero() && !o.Plain && !ever[o.Key] {
-						t.Fatalf("seed %d, step %d: the ledger has the offer %+v, which was never served", seed, step, o)
+						t.Fatalf("seed %d, step %d: the tracker has the offer %+v, which was never served", seed, step, o)
 					}
 				}
-				if fmt.Sprint(s.ledger.steered) != fmt.Sprint(was.steered) || s.ledger.rules != was.rules {
+				if fmt.Sprint(s.cacheTracker.steered) != fmt.Sprint(was.steered) || s.cacheTracker.rules != was.rules {
 					t.Fatalf("seed %d, step %d: the counts of steered addresses or rules are wrong", seed, step)
 				}
 				withdrawn, want = withdrawn+len(want), nil
@@ -275,7 +275,7 @@ func TestWorkFollowsTheChange(t *testing.T) {
 			{"a verdict", func() { s.judge("10.0.1.9", health.Down) }, 2000 / 250},
 			{"its end", func() { s.judge("10.0.1.9", health.Up) }, 2000 / 250},
 		} {
-			if c.do(); s.ledger.Update() != c.names {
+			if c.do(); s.cacheTracker.Update() != c.names {
 				t.Errorf("%s: the names examined are not the %d that changed", c.what, c.names)
 			}
 			s.flush()
@@ -303,14 +303,14 @@ func TestGap(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStage(t)
 		s.serve("a.example.", failovers(1))
-		s.ledger.Update()
+		s.cacheTracker.Update()
 		time.Sleep(time.Hour)
 		for range maxQueue + 1 {
 			s.keeper.ApplyVerdicts()
 		}
-		list, since := s.ledger.Offers()
+		list, since := s.cacheTracker.Offers()
 		if !since.Equal(time.Now()) || !slices.ContainsFunc(list, func(o Offer) bool { return o.Addr.String() == "10.0.2.1" && !o.Left.IsZero() }) {
-			t.Errorf("after a gap, the ledger starts at %v with %+v; want now, and 10.0.2.1 withdrawn", since, list)
+			t.Errorf("after a gap, the tracker starts at %v with %+v; want now, and 10.0.2.1 withdrawn", since, list)
 		}
 	})
 }
@@ -320,15 +320,15 @@ func TestWatchLeavesNoGap(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s, began := newStage(t), time.Now()
-		go s.ledger.Watch(t.Context())
+		go s.cacheTracker.Watch(t.Context())
 		s.serve("a.example.", failovers(1))
 		time.Sleep(time.Hour)
 		for range maxQueue + 1 {
 			s.keeper.ApplyVerdicts()
 			synctest.Wait()
 		}
-		if _, since := s.ledger.Offers(); !since.Equal(began) {
-			t.Errorf("the ledger starts at %v, want %v", since, began)
+		if _, since := s.cacheTracker.Offers(); !since.Equal(began) {
+			t.Errorf("the tracker starts at %v, want %v", since, began)
 		}
 	})
 }

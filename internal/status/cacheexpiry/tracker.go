@@ -97,8 +97,8 @@ func (o *Offer) Prolonged() bool { return !o.Inherited && o.Expires.After(o.time
 // timelyExpiry returns when a withdrawn offer expires if the secondaries follow in the normal time.
 func (o *Offer) timelyExpiry() time.Time { return o.expiry(o.Left.Add(publishDelay)) }
 
-// Ledger tracks offers. It is safe for concurrent use.
-type Ledger struct {
+// Tracker tracks offers. It is safe for concurrent use.
+type Tracker struct {
 	reached func(zone string, t time.Time) (time.Time, netip.AddrPort)
 	started chan struct{} // see Started
 
@@ -139,10 +139,10 @@ type served struct {
 	gap bool // Snapshots before it were dropped
 }
 
-// New returns a Ledger that continues from the result of Save. Without a valid one, it assumes that
+// New returns a Tracker that continues from the result of Save. Without a valid one, it assumes that
 // the first Snapshot was served before, with all nodes up. reached is like converge.Watcher.Reached.
-func New(data []byte, reached func(zone string, t time.Time) (time.Time, netip.AddrPort)) *Ledger {
-	return &Ledger{
+func New(data []byte, reached func(zone string, t time.Time) (time.Time, netip.AddrPort)) *Tracker {
+	return &Tracker{
 		reached: reached,
 		started: make(chan struct{}),
 		served:  due.NewSignal(),
@@ -159,66 +159,66 @@ func New(data []byte, reached func(zone string, t time.Time) (time.Time, netip.A
 }
 
 // Serve records that w is served from now on. It does not block.
-func (l *Ledger) Serve(snap *snapshot.Snapshot) {
-	l.queued.Lock()
-	defer l.queued.Unlock()
-	if snap.Zones == l.newest.Zones && snap.Verdicts == l.newest.Verdicts {
+func (tr *Tracker) Serve(snap *snapshot.Snapshot) {
+	tr.queued.Lock()
+	defer tr.queued.Unlock()
+	if snap.Zones == tr.newest.Zones && snap.Verdicts == tr.newest.Verdicts {
 		return
 	}
-	next := served{snap, time.Now(), len(l.queue) == maxQueue}
-	l.queue, l.newest = append(l.queue[:min(len(l.queue), maxQueue-1)], next), *snap
-	l.served.Wake()
+	next := served{snap, time.Now(), len(tr.queue) == maxQueue}
+	tr.queue, tr.newest = append(tr.queue[:min(len(tr.queue), maxQueue-1)], next), *snap
+	tr.served.Wake()
 }
 
 // Watch examines each Snapshot as it is served, until ctx is done. Without it, Snapshots stay in memory until
 // the next Update or Flush.
-func (l *Ledger) Watch(ctx context.Context) {
+func (tr *Tracker) Watch(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-l.served:
-			l.examine()
+		case <-tr.served:
+			tr.examine()
 		}
 	}
 }
 
 // Update examines the Snapshots that were served since the last call, and follows the secondaries. It
 // returns the number of changed names that it examined.
-func (l *Ledger) Update() (work int) {
-	work = l.examine()
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.follow(time.Now())
+func (tr *Tracker) Update() (work int) {
+	work = tr.examine()
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+	tr.follow(time.Now())
 	return work
 }
 
 // examine is the part of Update that depends only on what has changed.
-func (l *Ledger) examine() (work int) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.queued.Lock()
-	queue := l.queue
-	l.queue = nil
-	l.queued.Unlock()
+func (tr *Tracker) examine() (work int) {
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+	tr.queued.Lock()
+	queue := tr.queue
+	tr.queue = nil
+	tr.queued.Unlock()
 	for _, w := range queue {
-		if l.snapshot == nil {
-			l.begin(w)
+		if tr.snapshot == nil {
+			tr.begin(w)
 		} else {
-			work += l.advance(w)
+			work += tr.advance(w)
 		}
-		l.snapshot = w.Snapshot
+		tr.snapshot = w.Snapshot
 	}
 	return work
 }
 
 // begin compares the first Snapshot with what was served before the restart.
-func (l *Ledger) begin(w served) {
+func (tr *Tracker) begin(w served) {
 	var s saved
 	before := map[Key]terms{}
 	all := offersOf(w.Snapshot, false)
-	if json.Unmarshal(l.earlier, &s) != nil || s.Since.IsZero() {
-		s = saved{Since: l.since}
+	if json.Unmarshal(tr.earlier, &s) != nil || s.Since.IsZero() {
+		s = saved{Since: tr.since}
 		before = all.offers
 		if all.rules > 0 { // otherwise health changes nothing, and a second scan would only raise the peak memory
 			before = offersOf(w.Snapshot, true).offers
@@ -229,92 +229,92 @@ func (l *Ledger) begin(w served) {
 			before[currentKey(o.Key, all.offers)] = o.terms()
 			continue
 		}
-		l.keep(o)
+		tr.keep(o)
 	}
-	l.earlier = nil
-	l.begun = w.at
-	l.since = s.Since
-	l.scanned = all
-	l.unsaved = true
-	l.steered = maps.Clone(all.steered)
-	l.rules = all.rules
-	l.compare(before, all.offers, w.at)
+	tr.earlier = nil
+	tr.begun = w.at
+	tr.since = s.Since
+	tr.scanned = all
+	tr.unsaved = true
+	tr.steered = maps.Clone(all.steered)
+	tr.rules = all.rules
+	tr.compare(before, all.offers, w.at)
 	for z := range w.Zones.Each {
 		apex := z.Domain()
-		steer.EachChanged(nil, z.Steering, func(r *steer.Rule) { l.changes.follow(r, nil, z.Steering, apex) })
+		steer.EachChanged(nil, z.Steering, func(r *steer.Rule) { tr.changes.follow(r, nil, z.Steering, apex) })
 	}
 }
 
 // advance records what differs between the last Snapshot and w, and returns the number of names examined.
-func (l *Ledger) advance(w served) int {
-	names := l.changes.between(l.snapshot, w.Snapshot, len(l.steered) > 0)
+func (tr *Tracker) advance(w served) int {
+	names := tr.changes.between(tr.snapshot, w.Snapshot, len(tr.steered) > 0)
 	for n := range names {
-		l.was.scanName(l.snapshot, n)
-		l.is.scanName(w.Snapshot, n)
-		l.recount()
-		l.compare(l.was.offers, l.is.offers, w.at)
-		for key, t := range l.is.offers {
-			if old, ok := l.was.offers[key]; !ok || old != t {
-				l.note(t.offer(key))
-				l.inheritTerms(t.offer(key), w.at)
+		tr.was.scanName(tr.snapshot, n)
+		tr.is.scanName(w.Snapshot, n)
+		tr.recount()
+		tr.compare(tr.was.offers, tr.is.offers, w.at)
+		for key, t := range tr.is.offers {
+			if old, ok := tr.was.offers[key]; !ok || old != t {
+				tr.note(t.offer(key))
+				tr.inheritTerms(t.offer(key), w.at)
 			}
 		}
 	}
-	eachShadowed(l.snapshot, w.Snapshot, func(n name) {
-		l.was.scanName(l.snapshot, n)
-		l.compare(l.was.offers, nil, w.at)
+	eachShadowed(tr.snapshot, w.Snapshot, func(n name) {
+		tr.was.scanName(tr.snapshot, n)
+		tr.compare(tr.was.offers, nil, w.at)
 	})
 	if w.gap { // anything may have been answered
-		l.since = w.at
+		tr.since = w.at
 		for key, t := range offersOf(w.Snapshot, true).offers {
 			key.Spare = false
-			l.withdraw(t.offer(key), w.at)
+			tr.withdraw(t.offer(key), w.at)
 		}
-		l.room = -1
+		tr.room = -1
 	}
-	l.scanned, l.unsaved = nil, true
+	tr.scanned, tr.unsaved = nil, true
 	return len(names)
 }
 
 // inheritTerms allows for a node that recovers while a secondary has an older version. That secondary makes the new
 // offer on the terms of the spare one that it still has, which may last longer.
-func (l *Ledger) inheritTerms(made Offer, at time.Time) {
+func (tr *Tracker) inheritTerms(made Offer, at time.Time) {
 	key := made.Key
 	key.Spare = true
-	if earlier := l.past[key]; earlier.Open && earlier.expiry(at).After(made.expiry(at)) {
-		l.withdraw(earlier.terms().offer(made.Key), at)
+	if earlier := tr.past[key]; earlier.Open && earlier.expiry(at).After(made.expiry(at)) {
+		tr.withdraw(earlier.terms().offer(made.Key), at)
 	}
 }
 
 // recount replaces the share of l.was in the counts with that of l.is.
-func (l *Ledger) recount() {
-	l.rules += l.is.rules - l.was.rules
-	for a, n := range l.is.steered {
-		l.steered[a] += n
+func (tr *Tracker) recount() {
+	tr.rules += tr.is.rules - tr.was.rules
+	for a, n := range tr.is.steered {
+		tr.steered[a] += n
 	}
-	for a, n := range l.was.steered {
-		if l.steered[a] -= n; l.steered[a] == 0 {
-			delete(l.steered, a)
+	for a, n := range tr.was.steered {
+		if tr.steered[a] -= n; tr.steered[a] == 0 {
+			delete(tr.steered, a)
 		}
 	}
 }
 
 // compare withdraws the offers that have gone, or may now be cached for less long.
-func (l *Ledger) compare(was, is map[Key]terms, at time.Time) {
+func (tr *Tracker) compare(was, is map[Key]terms, at time.Time) {
 	for key, o := range was {
 		if n, ok := is[key]; !ok || n.TTL < o.TTL || !n.Until.Equal(o.Until) {
-			l.withdraw(o.offer(key), at)
+			tr.withdraw(o.offer(key), at)
 		}
 	}
 }
 
 // withdraw records that an offer was last made at a time.
-func (l *Ledger) withdraw(o Offer, at time.Time) {
+func (tr *Tracker) withdraw(o Offer, at time.Time) {
 	if o.Plain {
 		o.Name, o.Type = "", 0 // only the expiry matters, and there may be millions of names
 	}
-	old, known := l.past[o.Key]
-	if !known && len(l.past) >= maxPast && !l.worthSaving(&o) {
+	old, known := tr.past[o.Key]
+	if !known && len(tr.past) >= maxPast && !tr.worthSaving(&o) {
 		return
 	}
 	o.Expires = due.Later(old.Expires, o.expiry(at))
@@ -324,38 +324,38 @@ func (l *Ledger) withdraw(o Offer, at time.Time) {
 	if old.Open && old.expiry(at).After(o.expiry(at)) {
 		o.TTL, o.Until = max(o.TTL, old.TTL), time.Time{} // a secondary may still make the earlier offer
 	}
-	l.keep(o)
-	l.note(o)
+	tr.keep(o)
+	tr.note(o)
 }
 
 // keep stores a withdrawn offer.
-func (l *Ledger) keep(o Offer) {
-	if l.past[o.Key] = o; o.Open {
-		l.open[o.Key] = true
+func (tr *Tracker) keep(o Offer) {
+	if tr.past[o.Key] = o; o.Open {
+		tr.open[o.Key] = true
 	} else {
-		delete(l.open, o.Key)
+		delete(tr.open, o.Key)
 	}
 }
 
 // note queues an offer for the file.
-func (l *Ledger) note(o Offer) {
-	if !l.worthSaving(&o) {
+func (tr *Tracker) note(o Offer) {
+	if !tr.worthSaving(&o) {
 		return
 	}
-	if l.unsaved = true; len(l.added) < l.room {
-		l.added = append(l.added, o)
+	if tr.unsaved = true; len(tr.added) < tr.room {
+		tr.added = append(tr.added, o)
 	} else {
-		l.room = -1
+		tr.room = -1
 	}
 }
 
 // follow extends the offers that secondaries may still make, and forgets old ones.
-func (l *Ledger) follow(now time.Time) {
-	for key := range l.open {
-		o := l.past[key]
+func (tr *Tracker) follow(now time.Time) {
+	for key := range tr.open {
+		o := tr.past[key]
 		// Secondaries are compared with the versions found at the start, and no earlier ones.
-		published := due.Later(o.Left, l.begun).Add(publishDelay)
-		at, late := l.reached(o.Zone, published)
+		published := due.Later(o.Left, tr.begun).Add(publishDelay)
+		at, late := tr.reached(o.Zone, published)
 		if !late.IsValid() || at.IsZero() {
 			o.ExpiresIfOff = time.Time{}
 		} else if o.ExpiresIfOff.Before(o.expiry(published)) {
@@ -369,62 +369,62 @@ func (l *Ledger) follow(now time.Time) {
 		o.Inherited = o.Inherited && !o.expiry(at).After(o.timelyExpiry())
 		o.Late = late
 		o.Open = late.IsValid() || now.Before(published)
-		if l.keep(o); !o.Open {
-			l.note(o)
+		if tr.keep(o); !o.Open {
+			tr.note(o)
 		}
 	}
-	if len(l.past) > l.kept+l.kept/8 || now.Sub(l.forgot) >= time.Minute {
-		l.forget(now)
+	if len(tr.past) > tr.kept+tr.kept/8 || now.Sub(tr.forgot) >= time.Minute {
+		tr.forget(now)
 	}
 }
 
 // forget drops old offers, except the evidence for Losses.
-func (l *Ledger) forget(now time.Time) {
-	gaps := sync.OnceValue(l.currentGaps)
-	maps.DeleteFunc(l.past, func(_ Key, o Offer) bool {
+func (tr *Tracker) forget(now time.Time) {
+	gaps := sync.OnceValue(tr.currentGaps)
+	maps.DeleteFunc(tr.past, func(_ Key, o Offer) bool {
 		longExpired := o.Expires.Add(keepExpired).Before(now)
-		crowded := len(l.past) > maxPlain
+		crowded := len(tr.past) > maxPlain
 		old := longExpired || (crowded && o.Expires.Before(now))
 		return !o.Open && old && !gaps()[o.gap()]
 	})
-	l.kept, l.forgot = len(l.past), now
+	tr.kept, tr.forgot = len(tr.past), now
 }
 
 // Seen records that another name server has just made an offer.
-func (l *Ledger) Seen(o Offer) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.withdraw(o, time.Now())
+func (tr *Tracker) Seen(o Offer) {
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+	tr.withdraw(o, time.Now())
 }
 
 // Offers returns the current and past offers, and the time from which they are known.
-func (l *Ledger) Offers() (list []Offer, since time.Time) {
-	l.Update()
-	l.mu.Lock()
-	snap := l.snapshot
-	list = slices.Collect(maps.Values(l.past))
-	since = l.since
-	l.mu.Unlock()
-	for key, t := range l.scanOf(snap).offers {
+func (tr *Tracker) Offers() (list []Offer, since time.Time) {
+	tr.Update()
+	tr.mu.Lock()
+	snap := tr.snapshot
+	list = slices.Collect(maps.Values(tr.past))
+	since = tr.since
+	tr.mu.Unlock()
+	for key, t := range tr.scanOf(snap).offers {
 		list = append(list, t.offer(key))
 	}
 	return list, since
 }
 
 // scanOf scans all zones of a Snapshot, which may be nil, without holding up Update.
-func (l *Ledger) scanOf(snap *snapshot.Snapshot) *scan {
-	l.mu.Lock()
-	all := l.scanned
-	l.mu.Unlock()
+func (tr *Tracker) scanOf(snap *snapshot.Snapshot) *scan {
+	tr.mu.Lock()
+	all := tr.scanned
+	tr.mu.Unlock()
 	if snap == nil {
 		return newScan()
 	} else if all == nil || all.snapshot != snap {
 		all = offersOf(snap, false)
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if snap == l.snapshot {
-		l.scanned = all
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+	if snap == tr.snapshot {
+		tr.scanned = all
 	}
 	return all
 }
