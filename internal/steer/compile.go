@@ -114,7 +114,7 @@ func Compile(z *zone.Zone, o Options) (*Program, []Problem) {
 
 func newCompiler(z *zone.Zone, o Options) *compiler {
 	return &compiler{
-		ledger:    ledger{delta: 1, readers: map[input]map[string]int{}},
+		refCounts: refCounts{delta: 1, readers: map[input]map[string]int{}},
 		z:         z,
 		o:         o,
 		p:         &Program{zone: z, origin: strings.ToLower(wire.NameString(z.Apex())), rankings: o.Rankings},
@@ -133,7 +133,7 @@ func newCompiler(z *zone.Zone, o Options) *compiler {
 
 // compiler compiles one zone.
 type compiler struct {
-	ledger
+	refCounts
 	z              *zone.Zone
 	o              Options
 	p              *Program
@@ -302,7 +302,7 @@ func (c *compiler) steer(s *steering) {
 	if c.exhausted() {
 		return
 	}
-	// ledger.affected cannot trace a change to the records of a hidden name, so Revise must not be used.
+	// refCounts.affected cannot trace a change to the records of a hidden name, so Revise must not be used.
 	c.irregular = c.irregular || Hidden(s.owner)
 	p := c.parse(s.data)
 	problemsBefore := len(c.problems)

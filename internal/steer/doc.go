@@ -14,7 +14,7 @@
 // # Files
 //
 // Compiling: compile, declare, builder, rule, probes, host, aliased, unresolved, families, layout, sitemap, mapping, ignored*,
-// unsteered, vacant, lenient, withcache, limit, ledger, revise, index, hidden, arrival and rules (the names of problems).
+// unsteered, vacant, lenient, withcache, limit, refcounts, revise, index, hidden, arrival and rules (the names of problems).
 //
 // Choosing: program, ladder, choose, quick, eligible, flaky, widen, pick, weights, span, spread, prefetch, ttl, trace, reason,
 // ranking, answersets and signed. nearest, failover, alias and mxsrv (with needs) each compile and choose one kind of policy.
@@ -59,9 +59,9 @@
 // # Revisions
 //
 // After an update or IXFR, Program.Revise recompiles only the names whose records, policies or
-// hosts changed. The compiler keeps a ledger of what the policies use, and retracts an old policy
-// by compiling it again within ledger.retract. Compiler code that reads another name, or adds
-// anything that rules share, must therefore record it in the ledger. A test compares revisions with
+// hosts changed. The compiler keeps reference counts of what the policies use, and retracts an old policy
+// by compiling it again within refCounts.retract. Compiler code that reads another name, or adds
+// anything that rules share, must therefore record it in refCounts. A test compares revisions with
 // full compilation after random changes. The whole zone is compiled in these cases:
 //
 //   - a file or AXFR, and the first change to a zone with fewer than 32 policies;

@@ -10,10 +10,10 @@ import (
 	"geodns/internal/dns/zone"
 )
 
-// ledger holds reference counts for the resources that policies use, so that Revise can replace
+// refCounts holds reference counts for the resources that policies use, so that Revise can replace
 // individual policies. Compiling a policy increments the counts; recompiling the same records
 // within retract decrements them.
-type ledger struct {
+type refCounts struct {
 	// delta is what each use adds to a count: 1, or -1 within retract.
 	delta int
 	// generation identifies the program revision that the counts are valid for.
@@ -44,42 +44,42 @@ type input struct {
 }
 
 // count updates a reference count, and reports whether that was the first or the last reference.
-func (l *ledger) count(n *int) bool {
-	*n += l.delta
-	return *n == 0 || *n == l.delta
+func (rc *refCounts) count(n *int) bool {
+	*n += rc.delta
+	return *n == 0 || *n == rc.delta
 }
 
 // countShared updates the reference count of a resource that affects the Program's or LiveProgram's
 // layout. The first or last reference forces a full compilation.
-func (l *ledger) countShared(n *int) { l.reshaped = l.count(n) || l.reshaped }
+func (rc *refCounts) countShared(n *int) { rc.reshaped = rc.count(n) || rc.reshaped }
 
 // countRule updates the reference counts for the runtime state that a compiled rule needs.
-func (l *ledger) countRule(r *Rule) {
+func (rc *refCounts) countRule(r *Rule) {
 	if r.Remembers() {
-		l.countShared(&l.stateful)
+		rc.countShared(&rc.stateful)
 	}
 	if r.ramped() {
-		l.countShared(&l.ramped)
+		rc.countShared(&rc.ramped)
 	}
 	if r.Metered() {
 		for _, unit := range r.spread.units {
-			l.countShared(&l.meterUses[unit])
+			rc.countShared(&rc.meterUses[unit])
 		}
 	}
 }
 
 // read records that an owner's policy depends on an input.
-func (l *ledger) read(owner []byte, in input) {
-	owners := l.readers[in]
+func (rc *refCounts) read(owner []byte, in input) {
+	owners := rc.readers[in]
 	if owners == nil {
 		owners = map[string]int{}
-		l.readers[in] = owners
+		rc.readers[in] = owners
 	}
-	if owners[string(owner)] += l.delta; owners[string(owner)] == 0 {
+	if owners[string(owner)] += rc.delta; owners[string(owner)] == 0 {
 		delete(owners, string(owner))
 	}
 	if len(owners) == 0 {
-		delete(l.readers, in)
+		delete(rc.readers, in)
 	}
 }
 
@@ -134,11 +134,11 @@ func Declares(z *zone.Zone, records []wire.RR) bool {
 
 // affected adds to owners the names whose rules may depend on the changed record rr. It returns
 // false if those names cannot be determined.
-func (l *ledger) affected(z *zone.Zone, rr *wire.RR, owners map[string]bool, seen map[input]bool) bool {
+func (rc *refCounts) affected(z *zone.Zone, rr *wire.RR, owners map[string]bool, seen map[input]bool) bool {
 	addReaders := func(in input) {
 		if !seen[in] {
 			seen[in] = true
-			for owner := range l.readers[in] {
+			for owner := range rc.readers[in] {
 				owners[owner] = true
 			}
 		}
@@ -179,8 +179,8 @@ func (l *ledger) affected(z *zone.Zone, rr *wire.RR, owners map[string]bool, see
 }
 
 // retract runs compile so that it releases whatever it would otherwise use.
-func (l *ledger) retract(compile func()) {
-	l.delta = -1
+func (rc *refCounts) retract(compile func()) {
+	rc.delta = -1
 	compile()
-	l.delta = 1
+	rc.delta = 1
 }
