@@ -52,14 +52,14 @@ type version struct {
 	Now time.Time
 
 	*workspace
-	members  map[memberKey][]steer.Member
-	shares   map[shareKey][]float64                          // see sharesOf
-	standIns map[*snapshot.Served]map[netip.Addr]wire.Domain // see withHost
-	rotas    map[rota]map[string]bool                        // see timeTurns
-	outages  outages
-	used     dependencies
-	located  bool                 // see Locates
-	meet     func(*steer.Ranking) // if not nil, gets the ranking of each policy that answers
+	members     map[memberKey][]steer.Member
+	shares      map[shareKey][]float64                          // see sharesOf
+	standIns    map[*snapshot.Served]map[netip.Addr]wire.Domain // see withHost
+	probeGroups map[probeGroup]map[string]bool                  // see timeTurns
+	outages     outages
+	used        dependencies
+	located     bool                 // see Locates
+	meet        func(*steer.Ranking) // if not nil, gets the ranking of each policy that answers
 }
 
 // workspace holds the buffers for answering, which take longer to allocate than a few questions take to answer.

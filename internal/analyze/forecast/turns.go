@@ -7,10 +7,12 @@ import (
 	"geodns/internal/steer"
 )
 
-// rota identifies the names that take turns at a node: their checks differ only in the name that they send.
-type rota struct{ node, check string }
+// probeGroup identifies the names that take turns at a node: their checks differ only in the name that they send.
+type probeGroup struct{ node, check string }
 
-func rotaOf(t *steer.Target, c *steer.Check) rota { return rota{t.Name(), c.Nameless()} }
+func probeGroupOf(t *steer.Target, c *steer.Check) probeGroup {
+	return probeGroup{t.Name(), c.Nameless()}
+}
 
 // timeTurns returns how long a verdict on a target can take while its name waits for turns, or 0 if that adds nothing.
 func (v *version) timeTurns(t *steer.Target, c *steer.Check) time.Duration {
@@ -19,10 +21,10 @@ func (v *version) timeTurns(t *steer.Target, c *steer.Check) time.Duration {
 	if !c.SendsName || overlaps {
 		return 0
 	}
-	if v.rotas == nil {
-		v.rotas = v.listRotas()
+	if v.probeGroups == nil {
+		v.probeGroups = v.listProbeGroups()
 	}
-	if len(v.rotas[rotaOf(t, c)]) <= health.Turns {
+	if len(v.probeGroups[probeGroupOf(t, c)]) <= health.Turns {
 		return 0
 	}
 	// After its own probe, a name borrows no result for one and a half intervals, and then waits for the next one.
@@ -30,9 +32,9 @@ func (v *version) timeTurns(t *steer.Target, c *steer.Check) time.Duration {
 	return time.Duration(c.Fall)*gap + c.Timeout
 }
 
-// listRotas returns the names that each rota sends, across all zones.
-func (v *version) listRotas() map[rota]map[string]bool {
-	rotas := map[rota]map[string]bool{}
+// listProbeGroups returns the names that each probe group sends, across all zones.
+func (v *version) listProbeGroups() map[probeGroup]map[string]bool {
+	probeGroups := map[probeGroup]map[string]bool{}
 	for z := range v.Snapshot.Zones.Each {
 		if z.Steering == nil {
 			continue
@@ -42,12 +44,12 @@ func (v *version) listRotas() map[rota]map[string]bool {
 			if !c.SendsName {
 				continue
 			}
-			key := rotaOf(&z.Steering.Targets[i], c)
-			if rotas[key] == nil {
-				rotas[key] = map[string]bool{}
+			key := probeGroupOf(&z.Steering.Targets[i], c)
+			if probeGroups[key] == nil {
+				probeGroups[key] = map[string]bool{}
 			}
-			rotas[key][c.SentName()] = true
+			probeGroups[key][c.SentName()] = true
 		}
 	}
-	return rotas
+	return probeGroups
 }

@@ -10,7 +10,7 @@ import (
 const (
 	// patience is about how long a visitor waits for a page. A probe listens for so long in all, or for twice its timeout.
 	patience = 10 * time.Second
-	// maxOvertime limits the probes of one task or rota that listen beyond their timeout.
+	// maxOvertime limits the probes of one task or probe group that listen beyond their timeout.
 	maxOvertime = 8
 	// overtimeShare limits them in all, to the schedule's slots divided by this number.
 	overtimeShare = 4
@@ -18,7 +18,7 @@ const (
 
 // flight is a probe that a Schedule has started. Only the probe's goroutine uses it.
 type flight struct {
-	limited  bool // the node still replies 429 to the task's rota
+	limited  bool // the node still replies 429 to the task's probe group
 	schedule *Schedule
 	task     *Task
 	began    time.Time
@@ -76,8 +76,8 @@ func (s *Schedule) reserveOvertime(t *Task) bool {
 
 // overtimeCount returns the count that maxOvertime limits. Schedule.mu guards it.
 func (t *Task) overtimeCount() *int {
-	if rota := t.paces[0]; rota != nil {
-		return &rota.overtime
+	if probeGroup := t.paces[0]; probeGroup != nil {
+		return &probeGroup.overtime
 	}
 	return &t.overtime
 }

@@ -23,8 +23,8 @@ const (
 // maxZones limits the zones tracked for a shared task. The oldest are dropped first.
 const maxZones = 8
 
-// pace rate-limits probes for a rota, an address, a network or the whole server. Above the limit, zones are
-// served round-robin, regardless of how many probes each has queued. A rota serves its lanes instead.
+// pace rate-limits probes for a probe group, an address, a network or the whole server. Above the limit, zones are
+// served round-robin, regardless of how many probes each has queued. A probe group serves its lanes instead.
 type pace struct {
 	at       paceKey
 	tasks    int                // reference count
@@ -36,21 +36,21 @@ type pace struct {
 	turns    []string           // zones or lanes with waiting tasks, in round-robin order
 	gate     due.Item           // timer that releases the next waiting task
 
-	// These are only for a rota.
+	// These are only for a probe group.
 	reservation reservation
 	refusedAt   time.Time // the last 429
 }
 
 // paceKey is what a pace limits. It is zero for the whole server.
 type paceKey struct {
-	prefix netip.Prefix
-	rota   string
+	prefix     netip.Prefix
+	probeGroup string
 }
 
 // join attaches a task to its rate limiters. s.mu must be held.
 func (s *Schedule) join(t *Task) {
-	if t.Rota != "" {
-		t.paces[0] = s.pace(paceKey{rota: t.Rota}, health.Turns, t.Every)
+	if t.ProbeGroup != "" {
+		t.paces[0] = s.pace(paceKey{probeGroup: t.ProbeGroup}, health.Turns, t.Every)
 	}
 	if !t.Addr.IsValid() {
 		return
@@ -96,7 +96,7 @@ func (s *Schedule) pass(t *Task, now time.Time) bool {
 		p := t.paces[t.passed]
 		switch {
 		case p == nil:
-		case p.at.rota != "" && p.tasks <= health.Turns:
+		case p.at.probeGroup != "" && p.tasks <= health.Turns:
 			p.next = now // each task has a turn in every interval, so none is saved up
 		case len(p.turns) == 0 && !p.next.After(now):
 			p.take(now)
@@ -114,7 +114,7 @@ func (s *Schedule) pass(t *Task, now time.Time) bool {
 // enqueue makes a task wait.
 func (p *pace) enqueue(t *Task) {
 	queue := t.lane()
-	if p.at.rota == "" {
+	if p.at.probeGroup == "" {
 		queue = t.lightest(func(a account) int { return len(p.waiting[a.zone]) }).zone
 	}
 	list := p.waiting[queue]
@@ -123,7 +123,7 @@ func (p *pace) enqueue(t *Task) {
 	}
 	place := len(list)
 	// Names that are added together often break together. If their turns were adjacent, the machine would seem to fail.
-	if p.at.rota != "" && !t.started {
+	if p.at.probeGroup != "" && !t.started {
 		place = rand.IntN(len(list) + 1)
 	}
 	p.waiting[queue] = slices.Insert(list, place, t)

@@ -7,7 +7,7 @@ import (
 
 // The names on a node share its rate limit. If each in turn spent the admitted request on its redirect, no probe would
 // reach a page for many seconds, and the node would seem to turn everybody away. So a task that is refused after a
-// redirect gets its rota's next probe. The tasks of CNAMEs, and of the previous check during a trial, have no rota, so
+// redirect gets its probe group's next probe. The tasks of CNAMEs, and of the previous check during a trial, have no probe group, so
 // they resume only at their next regular turn.
 
 const (
@@ -15,23 +15,23 @@ const (
 	resumeAfter = time.Second
 	// reservedFor limits how long a slow page delays the other names.
 	reservedFor = 3 * time.Second
-	// limitedFor is how long after its last 429 a rota counts as rate-limited.
+	// limitedFor is how long after its last 429 a probe group counts as rate-limited.
 	limitedFor = 5 * time.Second
 )
 
-// noteRefusal records a 429 for the task's rota. Schedule.mu must be held.
+// noteRefusal records a 429 for the task's probe group. Schedule.mu must be held.
 func (t *Task) noteRefusal(r *Result) {
-	if t.Rota != "" && r.Status == http.StatusTooManyRequests {
+	if t.ProbeGroup != "" && r.Status == http.StatusTooManyRequests {
 		t.paces[0].refusedAt = time.Now()
 	}
 }
 
-// isLimited reports whether the task's rota still gets 429s. Schedule.mu must be held.
+// isLimited reports whether the task's probe group still gets 429s. Schedule.mu must be held.
 func (t *Task) isLimited(now time.Time) bool {
-	return t.Rota != "" && now.Sub(t.paces[0].refusedAt) < limitedFor
+	return t.ProbeGroup != "" && now.Sub(t.paces[0].refusedAt) < limitedFor
 }
 
-// reservation keeps a rota's next probe for one task. Schedule.mu guards it.
+// reservation keeps a probe group's next probe for one task. Schedule.mu guards it.
 type reservation struct {
 	task        *Task
 	from, until time.Time
@@ -41,7 +41,7 @@ type reservation struct {
 // updateReservation begins, renews or ends a task's reservation after its probe. s.mu must be held.
 func (s *Schedule) updateReservation(t *Task, now time.Time) {
 	interrupted := t.interrupted.Swap(false)
-	if t.Rota == "" {
+	if t.ProbeGroup == "" {
 		return
 	}
 	r := &t.paces[0].reservation
@@ -58,20 +58,20 @@ func (s *Schedule) updateReservation(t *Task, now time.Time) {
 	if interrupted {
 		*r = reservation{task: t, from: now.Add(resumeAfter), until: now.Add(reservedFor)}
 		t.again = true
-		t.passed = 1 // it continues its turn in the rota
+		t.passed = 1 // it continues its turn in the probe group
 	}
 }
 
-// awaitReservation puts off a due task if its rota's reservation requires that, and reports whether it does.
+// awaitReservation puts off a due task if its probe group's reservation requires that, and reports whether it does.
 func (s *Schedule) awaitReservation(t *Task, now time.Time) bool {
-	rota := t.paces[0]
+	probeGroup := t.paces[0]
 	if t.YieldsTo != "" {
-		rota = s.paces[paceKey{rota: t.YieldsTo}]
+		probeGroup = s.paces[paceKey{probeGroup: t.YieldsTo}]
 	}
-	if rota == nil {
+	if probeGroup == nil {
 		return false
 	}
-	switch r := &rota.reservation; {
+	switch r := &probeGroup.reservation; {
 	case r.task == t && now.Before(r.from):
 		s.queue.Set(&t.next, r.from)
 	case r.task != t && now.Before(r.until):

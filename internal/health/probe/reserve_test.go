@@ -19,7 +19,7 @@ func TestRotaReachesPagesUnderRateLimit(t *testing.T) {
 			pageAt := time.Now()
 			s := NewSchedule(100)
 			for range names {
-				task := &Task{Every: time.Second, Timeout: time.Second, Rota: "node", Report: func(Result, time.Time) {}}
+				task := &Task{Every: time.Second, Timeout: time.Second, ProbeGroup: "node", Report: func(Result, time.Time) {}}
 				var redirectedAt time.Time
 				task.Probe = func(context.Context) Result {
 					mu.Lock()
@@ -48,12 +48,12 @@ func TestRotaReachesPagesUnderRateLimit(t *testing.T) {
 	}
 }
 
-// probeAfterRefusal runs a rota whose first probe gets 429 after a redirect, and adds another task just after that probe.
+// probeAfterRefusal runs a probe group whose first probe gets 429 after a redirect, and adds another task just after that probe.
 func probeAfterRefusal(t *testing.T, other *Task, observe func(f *flight, elapsed time.Duration)) {
 	synctest.Test(t, func(t *testing.T) {
 		s := NewSchedule(100)
 		start := time.Now()
-		refused := &Task{Every: time.Hour, Timeout: time.Second, Rota: "node", Report: func(Result, time.Time) {}}
+		refused := &Task{Every: time.Hour, Timeout: time.Second, ProbeGroup: "node", Report: func(Result, time.Time) {}}
 		refused.Probe = func(context.Context) Result {
 			if time.Since(start) > 0 {
 				return Result{OK: true}
@@ -86,12 +86,12 @@ func TestTaskOutsideRotaYieldsToReservation(t *testing.T) {
 
 func TestRotaForgetsRateLimit(t *testing.T) {
 	var last time.Duration
-	probeAfterRefusal(t, &Task{Rota: "node"}, func(f *flight, elapsed time.Duration) {
+	probeAfterRefusal(t, &Task{ProbeGroup: "node"}, func(f *flight, elapsed time.Duration) {
 		if f.limited {
 			last = elapsed
 		}
 	})
 	if last < 4*time.Second || last > 5*time.Second {
-		t.Errorf("the rota counted as limited until %v after one 429, want 4s to 5s", last)
+		t.Errorf("the probe group counted as limited until %v after one 429, want 4s to 5s", last)
 	}
 }

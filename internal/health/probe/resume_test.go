@@ -18,7 +18,7 @@ type limitedSite struct {
 	task   Task
 	tokens atomic.Int32
 	broken atomic.Bool // the first page fails
-	calm   bool        // the rota gets no more 429s
+	calm   bool        // the probe group gets no more 429s
 }
 
 func serveLimited(t *testing.T, path string) *limitedSite {

@@ -32,11 +32,11 @@ type Task struct {
 	Zone string
 	// Addr is the probed address, used for rate limiting. If it is zero, there is no rate limit.
 	Addr netip.Addr
-	// Rota, if not empty, names the tasks with which this one takes turns: only health.Turns of them start in each
+	// ProbeGroup, if not empty, names the tasks with which this one takes turns: only health.Turns of them start in each
 	// interval. They must have the same Every. The turns go to each Lane in rotation.
-	Rota string
-	Lane atomic.Uint32
-	// YieldsTo is for a task outside a rota. It names the rota whose reservations the task waits for: see reserve.go.
+	ProbeGroup string
+	Lane       atomic.Uint32
+	// YieldsTo is for a task outside a probe group. It names the probe group whose reservations the task waits for: see reserve.go.
 	YieldsTo string
 	// SkipsRedirects lets an HTTP probe start where the previous one was redirected to: see shortcut.go.
 	SkipsRedirects atomic.Bool
@@ -46,7 +46,7 @@ type Task struct {
 	next     due.Item  // the next probe
 	zones    []account // zones that use the task; see Share
 	charged  account   // account charged for the probe in flight
-	paces    [4]*pace  // rate limiters for the rota, address, network and server
+	paces    [4]*pace  // rate limiters for the probe group, address, network and server
 	passed   int       // number of rate limiters passed so far
 	queued   string    // the list in which it last waited at a rate limiter
 	started  bool      // a probe has been sent
@@ -122,7 +122,7 @@ func (s *Schedule) Remove(t *Task) {
 }
 
 // Soon starts the next probe immediately, or as soon as the one in flight finishes. A task that waits in
-// its rota moves to its current Lane.
+// its probe group moves to its current Lane.
 func (s *Schedule) Soon(t *Task) {
 	s.mu.Lock()
 	if !t.gone {
@@ -131,7 +131,7 @@ func (s *Schedule) Soon(t *Task) {
 		} else if t.next.Scheduled() || t.resting {
 			t.resting = false
 			s.queue.Set(&t.next, time.Now())
-		} else if t.passed == 0 && t.Rota != "" {
+		} else if t.passed == 0 && t.ProbeGroup != "" {
 			t.paces[0].changeLane(t)
 		}
 	}
@@ -203,7 +203,7 @@ func (s *Schedule) start(ctx context.Context) time.Duration {
 			continue
 		}
 		if !s.pass(t, now) { // the task waits at a rate limiter, which queues it again
-			if takesTurns := t.passed == 0; !takesTurns { // a rota is the first limiter, and no sign of overload
+			if takesTurns := t.passed == 0; !takesTurns { // a probe group is the first limiter, and no sign of overload
 				s.Reached.Add(limit.ProbeRate)
 			}
 			continue

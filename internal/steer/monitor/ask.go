@@ -15,7 +15,7 @@ func (m *Monitor) Ask(slots []uint32) {
 	for _, slot := range slots {
 		if t := m.targets.bySlot[slot]; t != nil && t.task != nil {
 			t.askedAt = now
-			m.rotas.ask(t)
+			m.probeGroups.ask(t)
 			m.schedules.probeSoon(t)
 		} else if t.watched() {
 			t.askedAt = now // the next sweep answers

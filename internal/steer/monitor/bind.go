@@ -152,7 +152,7 @@ func (m *Monitor) begin(t *target, zone string, arrival steer.Arrival) {
 	m.recorder.record(t, now)
 
 	m.setTask(t, zone)
-	m.rotas.join(t)
+	m.probeGroups.join(t)
 	m.schedules.of(&t.check).Add(t.task)
 }
 
@@ -190,7 +190,7 @@ func (m *Monitor) release(slots []uint32) {
 		m.kept.keep(t) // before it leaves its trial, which changes savedKey
 		m.trials.leave(t)
 		m.machines.leave(t)
-		m.rotas.leave(t)
+		m.probeGroups.leave(t)
 		m.isolation.clearPending(t)
 		m.startup.cancelWait(t)
 	}

@@ -47,7 +47,7 @@ func (m *Monitor) ProbeDrilled() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for t := range m.targets.all {
-		needsOwnProbe := !t.turn.rota.isLarge() || t.turn.blamed
+		needsOwnProbe := !t.turn.probeGroup.isLarge() || t.turn.blamed
 		if t.isDrilled() && t.task != nil && needsOwnProbe {
 			m.schedules.probeSoon(t)
 		}

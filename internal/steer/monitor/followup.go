@@ -36,7 +36,7 @@ func (t *target) needsQuickProbes() bool {
 // failsItself reports whether the target's last own probe has failed, and counted.
 func (t *target) failsItself() bool { return !t.seat.failingAt.IsZero() && t.fallback == nil }
 
-// siblings yields the targets that are likely to share a target's fault. Among many names, rotas.share finds the
+// siblings yields the targets that are likely to share a target's fault. Among many names, probeGroups.share finds the
 // faults of the whole machine, so they are only the name's other addresses.
 func (t *target) siblings(yield func(*target) bool) {
 	mc := t.seat.machine
@@ -160,7 +160,7 @@ func (ms *machines) examine(t *target, r *probe.Result, now time.Time) {
 		case other.flaky.own.Failed < found.Failed:
 			other.flaky.own = found
 			other.symptoms.strained = t.symptoms.strained
-			ms.rotas.recorder.record(other, now)
+			ms.probeGroups.recorder.record(other, now)
 		}
 	}
 }
@@ -221,7 +221,7 @@ func (ms *machines) callWitnesses(t *target, began, now time.Time) {
 func (ms *machines) lendSuccess(from *target, r *probe.Result, began, now time.Time) {
 	for t := range from.seat.machine.targets {
 		if t.isReturning() && !t.turn.asked && began.Sub(t.seat.countedTo) > t.rule.Every/2 {
-			ms.rotas.lendOwnCheck(t, t.borrowed(*r), began, now)
+			ms.probeGroups.lendOwnCheck(t, t.borrowed(*r), began, now)
 		}
 	}
 }
@@ -232,7 +232,7 @@ func (ms *machines) followPeers(t *target, was health.Count, now time.Time) {
 	if !t.seat.machine.takesTurns() {
 		return
 	}
-	failsThere := is.Down > was.Down && t.last.OK && t.turn.rota.streak == 0
+	failsThere := is.Down > was.Down && t.last.OK && t.turn.probeGroup.streak == 0
 	worksThere := is.Up > was.Up && !t.last.OK && t.failsItself()
 	// If a peer's verdict on many names changes at once, the whole machine is concerned, and the turns show that.
 	backlog := t.seat.machine.recalledTo.Sub(now)

@@ -28,14 +28,14 @@ func (m *Monitor) Listing(limit int, fold bool) (list []Listed, all Counts) {
 	defer m.mu.Unlock()
 	order, all := m.byUrgency(now)
 	type group struct {
-		rota   *rota
-		rank   int
-		voted  health.State
-		passes bool
+		probeGroup *probeGroup
+		rank       int
+		voted      health.State
+		passes     bool
 	}
 	listedAt := map[group]int{}
 	for _, t := range order {
-		g := group{t.turn.rota, t.rank(now), t.voted(), t.last.OK}
+		g := group{t.turn.probeGroup, t.rank(now), t.voted(), t.last.OK}
 		if i, listed := listedAt[g]; listed {
 			list[i].OtherNames++
 			continue
@@ -43,7 +43,7 @@ func (m *Monitor) Listing(limit int, fold bool) (list []Listed, all Counts) {
 		if len(list) == limit {
 			continue
 		}
-		if fold && g.rota.isLarge() {
+		if fold && g.probeGroup.isLarge() {
 			listedAt[g] = len(list)
 		}
 		list = append(list, Listed{Target: t.snapshot(m.schedules, now), Slot: t.slot, SentName: t.sentName})

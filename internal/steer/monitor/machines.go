@@ -25,8 +25,8 @@ const suspectsTurn = 4
 //
 // Invariant: a target's task is parked only while its machine is in the queue.
 type machines struct {
-	schedule *probe.Schedule
-	rotas    *rotas
+	schedule    *probe.Schedule
+	probeGroups *probeGroups
 
 	byKey map[machineKey]*machine
 	queue due.Queue // of machines, by their next turn
@@ -77,12 +77,12 @@ func (ms *machines) seatAll(p *steer.Program, slots []uint32, targets *targetSet
 	}
 	for _, slot := range slots {
 		t := targets.bySlot[slot]
-		if t.turn.rota == nil || !t.check.AsksForPage() {
+		if t.turn.probeGroup == nil || !t.check.AsksForPage() {
 			continue
 		}
-		t.seat.node = t.task.Rota
+		t.seat.node = t.task.ProbeGroup
 		if a, ok := first[t.key.Addr]; ok {
-			t.seat.node = a.String() + t.task.Rota[len(t.key.Node()):]
+			t.seat.node = a.String() + t.task.ProbeGroup[len(t.key.Node()):]
 		}
 		ms.reseat(t)
 	}
@@ -96,7 +96,7 @@ func (ms *machines) reseat(t *target) {
 	ownRate := t.written.every > 0
 	// An outdated shortcut fails one probe, which must not be enough for a verdict.
 	t.task.SkipsRedirects.Store(!ownRate && t.check.Fall > 1)
-	key := machineKey{node: t.seat.node, manyNames: t.turn.rota.isLarge()}
+	key := machineKey{node: t.seat.node, manyNames: t.turn.probeGroup.isLarge()}
 	switch mc := t.seat.machine; {
 	case ownRate:
 		ms.leave(t)
@@ -189,17 +189,17 @@ func (mc *machine) arrangeIfChanged() {
 // buildRing orders the targets so that the addresses alternate, and each name comes once before any comes again.
 func (mc *machine) buildRing() {
 	byName := map[uint64][]*target{}
-	rotas := map[*rota]bool{}
+	probeGroups := map[*probeGroup]bool{}
 	for t := range mc.targets {
 		byName[t.seat.name] = append(byName[t.seat.name], t)
-		rotas[t.turn.rota] = true
+		probeGroups[t.turn.probeGroup] = true
 	}
 	for _, same := range byName {
 		slices.SortFunc(same, func(a, b *target) int { return a.key.Addr.Compare(b.key.Addr) })
 	}
 	// Similar names often break together. If their turns were adjacent, the machine would seem to fail.
 	names := slices.Sorted(maps.Keys(byName))
-	mc.addresses = len(rotas)
+	mc.addresses = len(probeGroups)
 	mc.names = len(names)
 	for round := 0; len(mc.ring) < len(mc.targets); round++ {
 		for i, name := range names {

@@ -11,7 +11,7 @@
 //
 // Monitor has the API, the lock and the probes' callbacks. The state belongs to the owners that its
 // fields list. A result passes through Monitor.report, trials.excuse, judge.apply and recorder.record,
-// and then rotas.share may lend it to other targets, and machines.follow decides which probes come next.
+// and then probeGroups.share may lend it to other targets, and machines.follow decides which probes come next.
 package monitor
 
 import (
@@ -101,22 +101,22 @@ type Monitor struct {
 
 	// mu guards the owners below, and all targets. Only methods of Monitor take it, so the owners'
 	// methods run with it held. An owner calls only those above it.
-	mu        sync.Mutex
-	stats     *stats          // the counters for metrics
-	targets   *targetSet      // the targets, by slot and by name
-	bindings  *bindings       // the bound programs, and what they place at this server's site
-	startup   *startup        // the wait for first results
-	pauses    *pauseDetector  // when this process was last unable to probe
-	kept      *keptVerdicts   // verdicts for targets that are bound later
-	unsaved   *unsavedKeys    // verdicts that have changed since the last export
-	agents    *agents         // the drains and weights that agents request
-	election  *election       // the fleet's vote
-	recorder  *recorder       // the verdicts that answers use
-	isolation *isolationGuard // down verdicts that wait while this server may be cut off
-	judge     *judge          // the step from a result to this server's own verdict
-	trials    *trials         // edited checks that no node has passed yet
-	rotas     *rotas          // the names that take turns at a node
-	machines  *machines       // the turns of the servers, and of a node's addresses
+	mu          sync.Mutex
+	stats       *stats          // the counters for metrics
+	targets     *targetSet      // the targets, by slot and by name
+	bindings    *bindings       // the bound programs, and what they place at this server's site
+	startup     *startup        // the wait for first results
+	pauses      *pauseDetector  // when this process was last unable to probe
+	kept        *keptVerdicts   // verdicts for targets that are bound later
+	unsaved     *unsavedKeys    // verdicts that have changed since the last export
+	agents      *agents         // the drains and weights that agents request
+	election    *election       // the fleet's vote
+	recorder    *recorder       // the verdicts that answers use
+	isolation   *isolationGuard // down verdicts that wait while this server may be cut off
+	judge       *judge          // the step from a result to this server's own verdict
+	trials      *trials         // edited checks that no node has passed yet
+	probeGroups *probeGroups    // the names that take turns at a node
+	machines    *machines       // the turns of the servers, and of a node's addresses
 }
 
 // New returns a Monitor with no targets.
@@ -155,8 +155,8 @@ func New(o Options) *Monitor {
 		schedules: m.schedules, targets: m.targets, unsaved: m.unsaved,
 		byCheck: map[checkName]*trial{},
 	}
-	m.rotas = &rotas{judge: m.judge, trials: m.trials, recorder: m.recorder, byKey: map[string]*rota{}}
-	m.machines = &machines{schedule: m.schedules.network, rotas: m.rotas, byKey: map[machineKey]*machine{}, loop: due.NewLoop()}
+	m.probeGroups = &probeGroups{judge: m.judge, trials: m.trials, recorder: m.recorder, byKey: map[string]*probeGroup{}}
+	m.machines = &machines{schedule: m.schedules.network, probeGroups: m.probeGroups, byKey: map[machineKey]*machine{}, loop: due.NewLoop()}
 	m.isolation.setAnchors(o.Anchors)
 	return m
 }

@@ -63,7 +63,7 @@ type target struct {
 	request  agentRequest        // agents
 	poll     poll                // election
 	signs    [signCount]signPoll // election
-	turn     turn                // rotas
+	turn     turn                // probeGroups
 	seat     seat                // machines
 	fallback *fallback           // trials: nil unless the check is on trial
 

@@ -128,11 +128,11 @@ func (s *targetSet) predecessor(t *target) *target {
 // workingSibling returns a target that is up and has the same node and check name as t, or else t.
 func (t *target) workingSibling() *target {
 	best := t
-	if t.turn.rota == nil {
+	if t.turn.probeGroup == nil {
 		return best
 	}
-	for other := range t.turn.rota.targets {
-		// The target of the added host= is in the rota too, but has no sentName.
+	for other := range t.turn.probeGroup.targets {
+		// The target of the added host= is in the probe group too, but has no sentName.
 		isSibling := other.checkName() == t.checkName() && other.sentName != ""
 		works := isSibling && other.voted() == health.Up
 		if works && (best.voted() != health.Up || other.slot < best.slot) {

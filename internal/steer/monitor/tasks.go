@@ -86,7 +86,7 @@ func (m *Monitor) report(t *target, r probe.Result, began time.Time) {
 		t.adoptFailures(&r, began)
 		m.judge.apply(t, r, began, now)
 	}
-	m.rotas.share(t, r, began, now)
+	m.probeGroups.share(t, r, began, now)
 	m.machines.follow(t, &r, began, now)
 }
 
@@ -125,7 +125,7 @@ func (m *Monitor) reportFallback(t *target, f *fallback, r probe.Result, began t
 	r.Reason = "check before the edit: " + r.Reason
 	m.judge.apply(t, r, began, now)
 	m.recorder.record(t, now)
-	m.rotas.shareFallback(t, r, began, now)
+	m.probeGroups.shareFallback(t, r, began, now)
 }
 
 // reportAnchor receives a result of a connectivity check.

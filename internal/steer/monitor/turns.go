@@ -18,23 +18,23 @@ const (
 	// probationProbes is how many probes of its own a name must pass in a row after a failure, before it goes
 	// back to rare turns. Otherwise the successes that it borrows would hide that it is flaky.
 	probationProbes = 9
-	// fewNames is the size of a rota up to which every name on trial runs its previous check itself.
+	// fewNames is the size of a probe group up to which every name on trial runs its previous check itself.
 	fewNames = 16
 )
 
-// rotas owns the groups of targets that take turns.
+// probeGroups owns the groups of targets that take turns.
 //
-// Invariant: a target is in a rota exactly while its turn.rota is set, and no rota is empty.
-type rotas struct {
+// Invariant: a target is in a probe group exactly while its turn.probeGroup is set, and no probe group is empty.
+type probeGroups struct {
 	judge    *judge
 	trials   *trials
 	recorder *recorder
 
-	byKey map[string]*rota
+	byKey map[string]*probeGroup
 }
 
-// rota is the targets of one node that take turns.
-type rota struct {
+// probeGroup is the targets of one node that take turns.
+type probeGroup struct {
 	targets map[*target]bool
 	// streak counts the probes that have failed in a row, apart from those of names that were already suspect.
 	// fallbackStreak is the same for the checks before an edit.
@@ -46,11 +46,11 @@ type rota struct {
 	onProbation, asked, fallbacks int
 }
 
-// turn is a target's part in its rota.
+// turn is a target's part in its probe group.
 type turn struct {
-	rota   *rota
-	own    probe.Result // the last result of the target's own probe
-	probed bool         // there has been such a probe
+	probeGroup *probeGroup
+	own        probe.Result // the last result of the target's own probe
+	probed     bool         // there has been such a probe
 	// blamed is set if that probe failed for a reason that may be the name's. The target then borrows no success.
 	blamed    bool
 	proven    bool      // it has passed a probe of its own
@@ -68,38 +68,38 @@ const (
 	brokenLane
 )
 
-// join adds a target to its rota, if its check sends a name. The target's task must not be scheduled yet.
-func (rs *rotas) join(t *target) {
+// join adds a target to its probe group, if its check sends a name. The target's task must not be scheduled yet.
+func (rs *probeGroups) join(t *target) {
 	if !t.check.SendsName {
 		return
 	}
 	key := t.key.Node() + " " + t.check.Nameless()
 	if rs.byKey[key] == nil {
-		rs.byKey[key] = &rota{targets: map[*target]bool{}}
+		rs.byKey[key] = &probeGroup{targets: map[*target]bool{}}
 	}
-	t.task.Rota = key
+	t.task.ProbeGroup = key
 	verdict := t.saved() // a drill's failures are no fault of the name
-	t.turn = turn{rota: rs.byKey[key], blamed: verdict.Dead()}
+	t.turn = turn{probeGroup: rs.byKey[key], blamed: verdict.Dead()}
 	t.turn.own.CertDays = -1
-	t.turn.rota.targets[t] = true
+	t.turn.probeGroup.targets[t] = true
 }
 
 // leave undoes join.
-func (rs *rotas) leave(t *target) {
-	ro := t.turn.rota
+func (rs *probeGroups) leave(t *target) {
+	ro := t.turn.probeGroup
 	if ro == nil {
 		return
 	}
 	ro.release(&t.turn)
 	delete(ro.targets, t)
 	if len(ro.targets) == 0 {
-		delete(rs.byKey, t.task.Rota)
+		delete(rs.byKey, t.task.ProbeGroup)
 	}
-	t.turn.rota = nil
+	t.turn.probeGroup = nil
 }
 
 // release ends a target's probation, and the wait for its probe.
-func (ro *rota) release(tu *turn) {
+func (ro *probeGroup) release(tu *turn) {
 	if tu.probation > 0 {
 		tu.probation = 0
 		ro.onProbation--
@@ -108,7 +108,7 @@ func (ro *rota) release(tu *turn) {
 }
 
 // answer ends the wait for a target's own probe.
-func (ro *rota) answer(tu *turn) {
+func (ro *probeGroup) answer(tu *turn) {
 	if tu.asked {
 		tu.asked = false
 		ro.asked--
@@ -117,15 +117,15 @@ func (ro *rota) answer(tu *turn) {
 
 // countFallback counts a task that probes the target with its previous check.
 func (tu *turn) countFallback(n int) {
-	if tu.rota != nil {
-		tu.rota.fallbacks += n
+	if tu.probeGroup != nil {
+		tu.probeGroup.fallbacks += n
 	}
 }
 
 // ask makes a target prove itself with a probe of its own, because one name may be broken on all its nodes. If
 // more names are asked for at once than have a turn, a whole machine has failed, and lent results must do.
-func (rs *rotas) ask(t *target) {
-	ro := t.turn.rota
+func (rs *probeGroups) ask(t *target) {
+	ro := t.turn.probeGroup
 	if ro == nil || t.turn.asked || t.fallback != nil || ro.asked >= health.Turns {
 		return
 	}
@@ -136,15 +136,15 @@ func (rs *rotas) ask(t *target) {
 
 // share passes the result of a target's own probe on to the targets that wait for their turn. The target
 // must have judged the result already.
-func (rs *rotas) share(from *target, r probe.Result, began, now time.Time) {
-	ro := from.turn.rota
+func (rs *probeGroups) share(from *target, r probe.Result, began, now time.Time) {
+	ro := from.turn.probeGroup
 	if ro == nil {
 		return
 	}
 	from.turn.own = r
 	from.turn.probed = true
 	if counted := from.fallback == nil; counted {
-		from.turn.dueAt = now.Add(from.check.Every * 3 / 2) // in a small rota, its next turn comes before that
+		from.turn.dueAt = now.Add(from.check.Every * 3 / 2) // in a small probe group, its next turn comes before that
 	}
 	ro.answer(&from.turn)
 	aboutMachine := ro.weigh(&from.turn, &r)
@@ -162,8 +162,8 @@ func (rs *rotas) share(from *target, r probe.Result, began, now time.Time) {
 
 // shareFallback is like share for a result of the check before an edit. It concerns the targets that have failed
 // the edit, but are not probed with the previous check.
-func (rs *rotas) shareFallback(from *target, r probe.Result, began, now time.Time) {
-	ro := from.turn.rota
+func (rs *probeGroups) shareFallback(from *target, r probe.Result, began, now time.Time) {
+	ro := from.turn.probeGroup
 	if ro == nil {
 		return
 	}
@@ -187,10 +187,10 @@ func (rs *rotas) shareFallback(from *target, r probe.Result, began, now time.Tim
 	}
 }
 
-// mayRunFallback reports whether a target on trial is probed with its previous check. In a large rota, only a few
+// mayRunFallback reports whether a target on trial is probed with its previous check. In a large probe group, only a few
 // names are, and they lend the results to the others. They are names that worked, unless the whole machine was down.
 func (t *target) mayRunFallback() bool {
-	ro := t.turn.rota
+	ro := t.turn.probeGroup
 	if ro == nil || len(ro.targets) <= fewNames {
 		return true
 	}
@@ -198,7 +198,7 @@ func (t *target) mayRunFallback() bool {
 }
 
 // workedBeforeEdit reports whether some target on trial passed its previous check.
-func (ro *rota) workedBeforeEdit() bool {
+func (ro *probeGroup) workedBeforeEdit() bool {
 	for t := range ro.targets {
 		if t.fallback != nil && t.fallback.wasUp {
 			return true
@@ -208,10 +208,10 @@ func (ro *rota) workedBeforeEdit() bool {
 }
 
 // isLarge reports whether the names are too many for each to have a turn in every interval. ro may be nil.
-func (ro *rota) isLarge() bool { return ro != nil && len(ro.targets) > health.Turns }
+func (ro *probeGroup) isLarge() bool { return ro != nil && len(ro.targets) > health.Turns }
 
 // due yields the targets that need a result, because they have to wait for their turn. passed is true for a success.
-func (ro *rota) due(passed bool, now time.Time) iter.Seq[*target] {
+func (ro *probeGroup) due(passed bool, now time.Time) iter.Seq[*target] {
 	return func(yield func(*target) bool) {
 		if !ro.isLarge() {
 			return
@@ -228,7 +228,7 @@ func (ro *rota) due(passed bool, now time.Time) iter.Seq[*target] {
 
 // weigh decides whether the name may be to blame for a result, and reports whether the result holds for
 // the other names too.
-func (ro *rota) weigh(from *turn, r *probe.Result) (aboutMachine bool) {
+func (ro *probeGroup) weigh(from *turn, r *probe.Result) (aboutMachine bool) {
 	machineDown := ro.streak >= machineFails
 	// A suspect is probed more often than the others, so its results would give a false picture of the machine.
 	suspect := from.blamed || from.probation > 0
@@ -255,7 +255,7 @@ func (ro *rota) weigh(from *turn, r *probe.Result) (aboutMachine bool) {
 }
 
 // passed records that a name has passed a probe of its own.
-func (ro *rota) passed(from *turn) {
+func (ro *probeGroup) passed(from *turn) {
 	switch {
 	case from.probation == 1:
 		ro.release(from)
@@ -297,7 +297,7 @@ func (t *target) borrowed(r probe.Result) probe.Result {
 
 // lendOwnCheck lends a result of the target's own check, unless a trial keeps it from counting. Only a probe
 // of its own can show that an edit works, so a lent success does not end the trial.
-func (rs *rotas) lendOwnCheck(t *target, r probe.Result, began, now time.Time) {
+func (rs *probeGroups) lendOwnCheck(t *target, r probe.Result, began, now time.Time) {
 	previousDecides := t.fallback != nil && t.fallback.task != nil
 	if previousDecides || (!r.OK && rs.trials.excuse(t, &r)) {
 		return
@@ -306,7 +306,7 @@ func (rs *rotas) lendOwnCheck(t *target, r probe.Result, began, now time.Time) {
 }
 
 // lend lets a target judge a result that is not that of a probe of its own.
-func (rs *rotas) lend(t *target, r probe.Result, began, now time.Time) {
+func (rs *probeGroups) lend(t *target, r probe.Result, began, now time.Time) {
 	t.turn.dueAt = now.Add(t.rule.Every * 7 / 8) // a result that comes a moment early must not be missed
 	rs.judge.apply(t, r, began, now)
 	rs.recorder.record(t, now)

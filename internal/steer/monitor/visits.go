@@ -220,7 +220,7 @@ func (m *Monitor) newTourTask(to *tour, t *target) *probe.Task {
 	var host hostProbe
 	name := t.key.host()
 	return &probe.Task{
-		Every: t.check.Every, Timeout: t.check.Timeout, Zone: t.task.Zone, Addr: t.task.Addr, YieldsTo: t.task.Rota,
+		Every: t.check.Every, Timeout: t.check.Timeout, Zone: t.task.Zone, Addr: t.task.Addr, YieldsTo: t.task.ProbeGroup,
 		Prepare: func(ctx context.Context) {
 			m.mu.Lock()
 			if v = to.takeTurn(time.Now()); v != nil {
