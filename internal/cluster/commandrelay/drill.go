@@ -35,14 +35,14 @@ func (r *Relay) SendDrill(ctx context.Context, member string, order []byte) ([]b
 	x := exchange{member, role.NewID()}
 	replies, forget := r.expect(x)
 	defer forget()
-	reply, err := r.askForTicket(ctx, x, letter{Kind: kindAsk, ForDrill: true}, replies)
+	reply, err := r.askForTicket(ctx, x, message{Kind: kindAsk, ForDrill: true}, replies)
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("it cannot be reached: %w; see geodns status", err)
 	case !reply.ForDrill:
 		return nil, errors.New("its release is too old for a drill of the fleet; upgrade it to 1.5.0 or later")
 	case reply.Kind == kindTicket:
-		reply, err = r.sendCommand(ctx, x, letter{Ticket: reply.Ticket, ForDrill: true, Drill: order}, replies)
+		reply, err = r.sendCommand(ctx, x, message{Ticket: reply.Ticket, ForDrill: true, Drill: order}, replies)
 	}
 	switch {
 	case err != nil:

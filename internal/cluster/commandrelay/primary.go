@@ -21,7 +21,7 @@ type ticket struct {
 func (t ticket) expired() bool { return time.Since(t.issued) > patience }
 
 // refusal returns why this server does not take such a command from another now, or nil.
-func (r *Relay) refusal(l letter) error {
+func (r *Relay) refusal(l message) error {
 	switch phase := r.o.Settings.Role().Phase; {
 	case !r.fleet().RelayCommands:
 		return errors.New(`its configuration lacks "relay-commands: true" under "fleet"; bring it up to date, or run the command there`)
@@ -52,12 +52,12 @@ func (r *Relay) Reattach() {
 }
 
 // offerTicket answers a request for a ticket. The secondary asks again if the answer is lost.
-func (r *Relay) offerTicket(x exchange, ask letter) {
+func (r *Relay) offerTicket(x exchange, ask message) {
 	if err := r.refusal(ask); err != nil {
-		_ = r.send(x, letter{Kind: kindRefused, Why: err.Error(), ForDrill: ask.ForDrill})
+		_ = r.send(x, message{Kind: kindRefused, Why: err.Error(), ForDrill: ask.ForDrill})
 		return
 	}
-	_ = r.send(x, letter{Kind: kindTicket, Ticket: r.issue(x), ForDrill: ask.ForDrill})
+	_ = r.send(x, message{Kind: kindTicket, Ticket: r.issue(x), ForDrill: ask.ForDrill})
 }
 
 func (r *Relay) issue(x exchange) (number uint64) {
@@ -84,30 +84,30 @@ func (r *Relay) redeem(x exchange, number uint64) bool {
 }
 
 // serve carries out a command, and sends signs of life until it can send the result.
-func (r *Relay) serve(ctx context.Context, x exchange, command letter) {
+func (r *Relay) serve(ctx context.Context, x exchange, command message) {
 	if !r.redeem(x, command.Ticket) {
 		return // a refusal would say that nothing was done, but this may be a copy of a command that was
 	}
-	done := make(chan letter, 1)
+	done := make(chan message, 1)
 	go func() { done <- r.carryOut(ctx, x.server, command) }()
 	for tick := time.Tick(repeatEvery); ; {
 		select {
 		case <-tick:
-			_ = r.send(x, letter{Kind: kindWorking, Ticket: command.Ticket}) // the next one repairs a loss
+			_ = r.send(x, message{Kind: kindWorking, Ticket: command.Ticket}) // the next one repairs a loss
 		case result := <-done:
 			result.Ticket = command.Ticket
-			if errors.Is(r.send(x, result), fleet.ErrLetterTooLarge) { // after another error, the secondary reports the silence
-				_ = r.send(x, letter{Kind: kindTooLarge, Ticket: command.Ticket})
+			if errors.Is(r.send(x, result), fleet.ErrDirectMessageTooLarge) { // after another error, the secondary reports the silence
+				_ = r.send(x, message{Kind: kindTooLarge, Ticket: command.Ticket})
 			}
 			return
 		}
 	}
 }
 
-func (r *Relay) carryOut(ctx context.Context, from string, command letter) letter {
+func (r *Relay) carryOut(ctx context.Context, from string, command message) message {
 	r.inFlight.Add(1) // before the check, so that Detach misses no command
 	defer r.inFlight.Add(-1)
-	result := letter{Kind: kindResult}
+	result := message{Kind: kindResult}
 	err := r.refusal(command)
 	switch {
 	case err != nil:
@@ -117,7 +117,7 @@ func (r *Relay) carryOut(ctx context.Context, from string, command letter) lette
 		result.Response, err = r.o.Handlers.ServeRelayed(ctx, from, command.Request, r.reloadObstacle(from, command.Commit))
 	}
 	if err != nil {
-		return letter{Kind: kindRefused, Why: err.Error()}
+		return message{Kind: kindRefused, Why: err.Error()}
 	}
 	return result
 }

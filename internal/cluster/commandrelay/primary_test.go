@@ -23,7 +23,7 @@ func TestEveryLeadingPhaseTakesCommands(t *testing.T) {
 		role.Following: false, role.CatchingUp: false, role.Gathering: false,
 		role.Starting: true, role.Writing: true, role.HandingOver: true,
 	} {
-		if err := New(Options{Settings: inPhase(phase)}).refusal(letter{}); (err == nil) != want {
+		if err := New(Options{Settings: inPhase(phase)}).refusal(message{}); (err == nil) != want {
 			t.Errorf("%s: the refusal is %v, want the command accepted: %t", phase, err, want)
 		}
 	}
@@ -41,11 +41,11 @@ func TestOnlyAWritingPrimaryReloads(t *testing.T) {
 func TestDetachedRelayTakesNoCommand(t *testing.T) {
 	r := New(Options{Settings: inPhase(role.Writing)})
 	r.Detach(t.Context())
-	if got := r.carryOut(t.Context(), "ns2", letter{}); got.Kind != kindRefused || !strings.Contains(got.Why, "try again") {
+	if got := r.carryOut(t.Context(), "ns2", message{}); got.Kind != kindRefused || !strings.Contains(got.Why, "try again") {
 		t.Errorf("got %+v, want a refusal that says to try again", got)
 	}
 	r.Reattach()
-	if err := r.refusal(letter{}); err != nil {
+	if err := r.refusal(message{}); err != nil {
 		t.Errorf("after a failed upgrade: got %v, want no refusal", err)
 	}
 }
@@ -65,13 +65,13 @@ func TestTicketAdmitsOneCommand(t *testing.T) {
 		check("another server", exchange{"ns3", 1}, number, false)
 		check("the command", x, number, true)
 		r.issue(x)
-		check("a replay of both letters", x, number, false)
+		check("a replay of both messages", x, number, false)
 
 		late := exchange{"ns2", 2}
 		lateNumber := r.issue(late)
 		time.Sleep(patience + time.Second)
 		check("a delayed command", late, lateNumber, false)
 		r.issue(x)
-		check("a later replay of both letters", x, number, false)
+		check("a later replay of both messages", x, number, false)
 	})
 }

@@ -1,8 +1,8 @@
 // Package commandrelay carries commands from a secondary's control socket to the primary, for fleet.relay-commands,
 // and drills from any member to the others.
-// They travel as letters in the fleet's encrypted connections, which each sender opens to the listed address.
+// They travel as messages in the fleet's encrypted connections, which each sender opens to the listed address.
 //
-// A secondary first asks for a ticket, and then sends the command with it. The ticket shows that letters arrive in both
+// A secondary first asks for a ticket, and then sends the command with it. The ticket shows that messages arrive in both
 // directions, so most failures are known to have changed nothing. It is valid once and briefly, so a command that is
 // delayed or replayed on the network does nothing. A command is never sent twice.
 package commandrelay
@@ -28,15 +28,15 @@ import (
 const (
 	// repeatEvery is the interval between requests for a ticket, and between the primary's signs of life.
 	repeatEvery = 2 * time.Second
-	// patience is how long either side waits for the other's next letter.
+	// patience is how long either side waits for the other's next message.
 	patience = 10 * time.Second
 	// maxCommands keeps the commands in flight within the fleet's limit for the connections from one address.
 	maxCommands = 4
-	// maxUnpacked limits a letter after decompression.
+	// maxUnpacked limits a message after decompression.
 	maxUnpacked = 256 << 20
 )
 
-// kind says what a letter is for.
+// kind says what a message is for.
 type kind string
 
 const (
@@ -51,17 +51,17 @@ const (
 	kindTooLarge kind = "too-large"
 )
 
-// letter is one step of a command. Different releases exchange it as compressed JSON.
-type letter struct {
+// message is one step of a command. Different releases exchange it as compressed JSON.
+type message struct {
 	Kind kind `json:"kind"`
-	// ID is chosen by the secondary, and is the same in all letters about one command.
+	// ID is chosen by the secondary, and is the same in all messages about one command.
 	ID      uint64                 `json:"id"`
 	Ticket  uint64                 `json:"ticket,omitempty"`
 	Request control.RelayedRequest `json:"request,omitzero"`
 	// Commit is what the secondary has checked out.
 	Commit   string                  `json:"commit,omitempty"`
 	Response control.RelayedResponse `json:"response,omitzero"`
-	// ForDrill marks the letters of a drill. The reply to a request for a ticket repeats it, unless the release is too old.
+	// ForDrill marks the messages of a drill. The reply to a request for a ticket repeats it, unless the release is too old.
 	ForDrill bool `json:"for-drill,omitempty"`
 	// Drill is the order or the result, in place of Request or Response.
 	Drill []byte `json:"drill,omitempty"`
@@ -69,7 +69,7 @@ type letter struct {
 	Why string `json:"why,omitempty"`
 }
 
-func (l letter) encode() []byte {
+func (l message) encode() []byte {
 	var data bytes.Buffer // cannot fail
 	w := gzip.NewWriter(&data)
 	_ = json.NewEncoder(w).Encode(l)
@@ -77,7 +77,7 @@ func (l letter) encode() []byte {
 	return data.Bytes()
 }
 
-func decode(data []byte) (l letter, err error) {
+func decode(data []byte) (l message, err error) {
 	r, err := gzip.NewReader(bytes.NewReader(data))
 	if err == nil {
 		err = json.NewDecoder(io.LimitReader(r, maxUnpacked)).Decode(&l)
@@ -108,7 +108,7 @@ type Relay struct {
 	inFlight atomic.Int64 // the commands that this server is carrying out
 
 	mu      sync.Mutex
-	waiting map[exchange]chan letter
+	waiting map[exchange]chan message
 	tickets map[exchange]ticket
 }
 
@@ -122,11 +122,11 @@ type exchange struct {
 func New(o Options) *Relay {
 	return &Relay{
 		o: o, slots: make(chan struct{}, maxCommands), stopped: make(chan struct{}),
-		waiting: map[exchange]chan letter{}, tickets: map[exchange]ticket{},
+		waiting: map[exchange]chan message{}, tickets: map[exchange]ticket{},
 	}
 }
 
-// Run reads letters until ctx is done, and then waits for the commands that it has begun.
+// Run reads messages until ctx is done, and then waits for the commands that it has begun.
 func (r *Relay) Run(ctx context.Context) {
 	var serving sync.WaitGroup
 	defer serving.Wait()
@@ -157,7 +157,7 @@ func (r *Relay) fleet() *config.Fleet { return &r.o.Settings.Config().Fleet }
 
 func (r *Relay) commit() string { return gitdir.Read(r.o.Settings.Config().Zones).Commit }
 
-func (r *Relay) send(x exchange, l letter) error {
+func (r *Relay) send(x exchange, l message) error {
 	to := r.fleet().Member(x.server)
 	if to == nil {
 		return fmt.Errorf("%s is no longer in fleet.servers", x.server)

@@ -37,7 +37,7 @@ func (r *Relay) Pass(ctx context.Context, req control.RelayedRequest) (primary s
 	replies, forget := r.expect(x)
 	defer forget()
 
-	reply, err := r.askForTicket(ctx, x, letter{Kind: kindAsk}, replies)
+	reply, err := r.askForTicket(ctx, x, message{Kind: kindAsk}, replies)
 	if errors.Is(err, errSilent) {
 		return to.Name, res, notDone("cannot pass the command to the primary, %s%s: %v; "+
 			"it needs a release after 1.2.0, and TCP must reach the fleet's port in both directions",
@@ -48,7 +48,7 @@ func (r *Relay) Pass(ctx context.Context, req control.RelayedRequest) (primary s
 			"a new primary; otherwise open its fleet port for TCP", to.Name, err)
 	}
 	if reply.Kind == kindTicket {
-		reply, err = r.sendCommand(ctx, x, letter{Ticket: reply.Ticket, Request: req, Commit: r.commit()}, replies)
+		reply, err = r.sendCommand(ctx, x, message{Ticket: reply.Ticket, Request: req, Commit: r.commit()}, replies)
 	}
 	onlyReads := req.Method == http.MethodGet
 	switch {
@@ -88,11 +88,11 @@ func reachablePrimary(r *control.Role) (control.RoleServer, error) {
 	return r.Servers[i], nil
 }
 
-// expect returns the primary's letters about a command, until forget is called.
-func (r *Relay) expect(x exchange) (replies chan letter, forget func()) {
+// expect returns the primary's messages about a command, until forget is called.
+func (r *Relay) expect(x exchange) (replies chan message, forget func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	replies = make(chan letter, 2*patience/repeatEvery) // room for all that arrives while a letter is being sent
+	replies = make(chan message, 2*patience/repeatEvery) // room for all that arrives while a message is being sent
 	r.waiting[x] = replies
 	return replies, func() {
 		r.mu.Lock()
@@ -101,7 +101,7 @@ func (r *Relay) expect(x exchange) (replies chan letter, forget func()) {
 	}
 }
 
-func (r *Relay) deliver(x exchange, l letter) {
+func (r *Relay) deliver(x exchange, l message) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	select {
@@ -110,9 +110,9 @@ func (r *Relay) deliver(x exchange, l letter) {
 	}
 }
 
-// askForTicket returns a ticket or a refusal. It asks again, because a primary drops the letters of a process that it
+// askForTicket returns a ticket or a refusal. It asks again, because a primary drops the messages of a process that it
 // has not heard yet.
-func (r *Relay) askForTicket(ctx context.Context, x exchange, ask letter, replies <-chan letter) (reply letter, err error) {
+func (r *Relay) askForTicket(ctx context.Context, x exchange, ask message, replies <-chan message) (reply message, err error) {
 	for range patience / repeatEvery {
 		if err = r.send(x, ask); err != nil {
 			break
@@ -125,10 +125,10 @@ func (r *Relay) askForTicket(ctx context.Context, x exchange, ask letter, replie
 }
 
 // sendCommand returns the result of a command. It waits for as long as the other server shows that it is working.
-func (r *Relay) sendCommand(ctx context.Context, x exchange, command letter, replies <-chan letter) (letter, error) {
+func (r *Relay) sendCommand(ctx context.Context, x exchange, command message, replies <-chan message) (message, error) {
 	command.Kind = kindCommand
 	if err := r.send(x, command); err != nil {
-		return letter{}, err
+		return message{}, err
 	}
 	for {
 		reply, err := r.next(ctx, replies, patience)
@@ -140,15 +140,15 @@ func (r *Relay) sendCommand(ctx context.Context, x exchange, command letter, rep
 	}
 }
 
-func (r *Relay) next(ctx context.Context, replies <-chan letter, limit time.Duration) (letter, error) {
+func (r *Relay) next(ctx context.Context, replies <-chan message, limit time.Duration) (message, error) {
 	select {
 	case reply := <-replies:
 		return reply, nil
 	case <-time.After(limit):
-		return letter{}, errSilent
+		return message{}, errSilent
 	case <-r.stopped:
-		return letter{}, errStopping
+		return message{}, errStopping
 	case <-ctx.Done():
-		return letter{}, ctx.Err()
+		return message{}, ctx.Err()
 	}
 }

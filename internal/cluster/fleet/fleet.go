@@ -88,8 +88,8 @@ type Fleet struct {
 	reportNow due.Signal
 	countNow  due.Signal
 	joinNow   due.Signal
-	letters   chan Letter
-	commands  chan Letter
+	messages  chan DirectMessage
+	commands  chan DirectMessage
 	counting  sync.Mutex // keeps tallies in order on their way to the Voter
 
 	// mu is taken in the engine's callbacks, so the engine must not be called while it is held.
@@ -119,8 +119,8 @@ func Open(o Options, inherited *handover.Sockets) (*Fleet, error) {
 	}
 	f := &Fleet{
 		o: o, problems: problems{log: o.Log}, keyring: &memberlist.Keyring{}, stop: func() {}, lookUpHost: net.DefaultResolver.LookupNetIP,
-		reportNow: due.NewSignal(), countNow: due.NewSignal(), joinNow: due.NewSignal(), letters: make(chan Letter, maxLetters),
-		commands: make(chan Letter, maxCommandLetters), listeners: map[string]due.Signal{},
+		reportNow: due.NewSignal(), countNow: due.NewSignal(), joinNow: due.NewSignal(), messages: make(chan DirectMessage, maxDirectMessages),
+		commands: make(chan DirectMessage, maxCommandMessages), listeners: map[string]due.Signal{},
 		boot: rand.Uint64(), named: map[string]*peer{}, dirty: map[*roster][]bool{}, stops: map[string]Stop{},
 		renewals: renewals{sent: map[string]sentPacket{}},
 		joins:    joins{resolved: map[string][]netip.AddrPort{}, resolving: map[string]bool{}, conflicts: map[conflict]bool{}},

@@ -141,11 +141,11 @@ func (f *Fleet) receive(m *message, packet []byte) []parcel {
 	case m.topic == topicRelay || m.topic == topicRoster:
 		f.receiveAbout(p, m)
 		return nil
-	case m.topic == topicLetter:
-		p.receiveLetter(m, f.letters)
+	case m.topic == topicDirectMessage:
+		p.receiveDirectMessage(m, f.messages)
 		return nil
 	case m.topic == topicCommand:
-		p.receiveLetter(m, f.commands)
+		p.receiveDirectMessage(m, f.commands)
 		return nil
 	case m.topic == topicStopped:
 		f.receiveStop(p, m)

@@ -179,8 +179,8 @@ func (sg *signers) receiveLoop(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case letter := <-sg.Fleet.Inbox():
-			sg.receiveKeys(letter)
+		case message := <-sg.Fleet.Inbox():
+			sg.receiveKeys(message)
 		case <-due.After(time.Second):
 		}
 		sg.shareKeyReport()
@@ -227,35 +227,35 @@ func (sg *signers) editReport(edit func(*keyReport)) {
 }
 
 // receiveKeys stores a parcel, and acknowledges it in the report.
-func (sg *signers) receiveKeys(letter fleet.Letter) {
+func (sg *signers) receiveKeys(message fleet.DirectMessage) {
 	f := fleetOf(sg.Settings)
 	s := sg.Settings.Role()
-	if f.Member(letter.From) == nil || !f.Member(f.Self).Signer {
+	if f.Member(message.From) == nil || !f.Member(f.Self).Signer {
 		return
 	}
-	fromPrimary := letter.From == s.Primary
+	fromPrimary := message.From == s.Primary
 	if !fromPrimary && s.Phase != role.Writing { // only the primary accepts keys from a secondary
 		return
 	}
 	var p parcel
-	if json.Unmarshal(letter.Data, &p) != nil {
+	if json.Unmarshal(message.Data, &p) != nil {
 		return
 	}
-	if !fromPrimary && !f.Member(letter.From).Signer {
+	if !fromPrimary && !f.Member(message.From).Signer {
 		for i := range p.Zones {
 			p.Zones[i].State = nil
 		}
 	}
 	if err := sg.Keys.StoreCopies(p.Zones, fromPrimary); err != nil {
-		sg.Log.Error("cannot store the signing keys from another server", "event", "key-copy-failed", "from", letter.From, "error", err)
+		sg.Log.Error("cannot store the signing keys from another server", "event", "key-copy-failed", "from", message.From, "error", err)
 		return
 	}
 	sg.editReport(func(r *keyReport) {
 		if len(r.Stored) >= maxAcknowledged { // a sender that misses its acknowledgement sends the parcel again
 			clear(r.Stored)
 		}
-		r.Stored[letter.From] = p.ID
-		if sender := sg.peers[letter.From]; sender != nil && fromPrimary {
+		r.Stored[message.From] = p.ID
+		if sender := sg.peers[message.From]; sender != nil && fromPrimary {
 			sender.noteStored(p.Zones)
 		}
 	})
