@@ -112,7 +112,7 @@ func TestWithhold(t *testing.T) {
 		t.Errorf("Withhold of a third failure = %+v, want up, with the failure and its time recorded", held)
 	}
 	fell := Fall(held, start.Add(time.Second))
-	if fell.State != Down || !fell.Turned.Equal(start.Add(time.Second)) || !fell.Since.Equal(fell.Turned) {
+	if fell.State != Down || !fell.LastTransition.Equal(start.Add(time.Second)) || !fell.Since.Equal(fell.LastTransition) {
 		t.Errorf("Fall = %+v, want down since the time of the call", fell)
 	}
 	if _, states := run(ResetFailures(held), rule, "---"); states != "uud" {
@@ -126,7 +126,7 @@ func TestWithhold(t *testing.T) {
 	if fresh.State != Unknown || fresh.Fails != 1 {
 		t.Errorf("Withhold of a new target = %+v, want unknown with one failure", fresh)
 	}
-	if first := Fall(fresh, start); first.State != Down || !first.Turned.IsZero() {
+	if first := Fall(fresh, start); first.State != Down || !first.LastTransition.IsZero() {
 		t.Errorf("Fall of a new target = %+v, want down without Turned, which would start damping", first)
 	}
 	if _, states := run(ResetFailures(fresh), rule, "+"); states != "u" {

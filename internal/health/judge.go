@@ -28,9 +28,9 @@ type Target struct {
 	Fails, Successes int
 	// Damping is the flap penalty: recovery takes Rule.Rise << Damping consecutive successes.
 	Damping int
-	// Since is when the state began, Turned is the last change between up and down, and Seen is the
+	// Since is when the state began, LastTransition is the last change between up and down, and Seen is the
 	// time of the last result. Zero means never.
-	Since, Turned, Seen time.Time
+	Since, LastTransition, Seen time.Time
 	// Stale is true if no recent probe result confirms the state.
 	Stale bool
 	// Served is true if the target had clients before it was first probed, so one failure is not
@@ -52,13 +52,13 @@ func (t *Target) Verdict() string {
 // Dead reports whether the target is down because it failed, and not because of its role.
 func (t *Target) Dead() bool { return t.State == Down && !t.Demoted }
 
-// Judge applies one result and returns the updated target. turned reports whether the verdict
+// Judge applies one result and returns the updated target. changed reports whether the verdict
 // changed.
 //
 // The first result decides the state of a new target, so a healthy node is served without waiting
 // for Rise probes and a dead one is excluded immediately. However, a target that already has
 // clients needs Fall failures to go down.
-func Judge(t Target, ok bool, r Rule, at time.Time) (next Target, turned bool) {
+func Judge(t Target, ok bool, r Rule, at time.Time) (next Target, changed bool) {
 	t = t.count(ok, at)
 	switch {
 	case ok && t.Demoted:
@@ -75,8 +75,8 @@ func Judge(t Target, ok bool, r Rule, at time.Time) (next Target, turned bool) {
 
 // Demote marks a target down because it responded in the wrong database role. Role changes take
 // effect immediately in both directions, since flap damping is only meant for unreliable targets.
-func Demote(t Target, r Rule, at time.Time) (next Target, turned bool) {
-	turned = !t.Demoted
+func Demote(t Target, r Rule, at time.Time) (next Target, changed bool) {
+	changed = !t.Demoted
 	t = t.count(true, at)
 	switch {
 	case t.Demoted: // the verdict stays
@@ -91,7 +91,7 @@ func Demote(t Target, r Rule, at time.Time) (next Target, turned bool) {
 	}
 	t.Demoted = true
 	t.Successes = 0
-	return t, turned
+	return t, changed
 }
 
 // Withhold counts a failure like Judge, but leaves the state unchanged.
@@ -108,7 +108,7 @@ func Fall(t Target, at time.Time) Target {
 // Acquit counts a success, and marks a target up without damping, because its failures were this server's own.
 func Acquit(t Target, at time.Time) Target {
 	t = t.count(true, at).take(Up, at)
-	t.Turned = at
+	t.LastTransition = at
 	t.Damping = 0
 	return t
 }
@@ -139,7 +139,7 @@ func (t Target) count(ok bool, at time.Time) Target {
 
 // unjudged reports whether the target has never been up or down.
 func (t *Target) unjudged() bool {
-	return t.State == Unknown && t.Turned.IsZero() && t.Since.IsZero()
+	return t.State == Unknown && t.LastTransition.IsZero() && t.Since.IsZero()
 }
 
 // StateOf returns Up if ok is true, and otherwise Down.
@@ -160,21 +160,21 @@ func (t Target) take(s State, at time.Time) Target {
 // turn switches between up and down. Each change within the damping window doubles the successes
 // needed to recover. A full window without changes resets the damping.
 func (t Target) turn(s State, at time.Time) Target {
-	if !t.Turned.IsZero() && at.Sub(t.Turned) < DampingWindow {
+	if !t.LastTransition.IsZero() && at.Sub(t.LastTransition) < DampingWindow {
 		t.Damping = min(t.Damping+1, maxDamping)
 	} else {
 		t.Damping = 0
 	}
-	t.Turned = at
+	t.LastTransition = at
 	return t.take(s, at)
 }
 
 // switchRole switches between up and down after a role change, without adding damping.
 func (t Target) switchRole(s State, at time.Time) Target {
-	if at.Sub(t.Turned) >= DampingWindow {
+	if at.Sub(t.LastTransition) >= DampingWindow {
 		t.Damping = 0
 	}
-	t.Turned = at
+	t.LastTransition = at
 	return t.take(s, at)
 }
 
@@ -183,7 +183,7 @@ func (t *Target) SuccessesNeeded(r Rule, at time.Time) int {
 	if t.Demoted {
 		return 1
 	}
-	calm := !t.Turned.IsZero() && at.Sub(t.Turned) >= DampingWindow
+	calm := !t.LastTransition.IsZero() && at.Sub(t.LastTransition) >= DampingWindow
 	if calm || r.Writer {
 		return r.Rise
 	}
@@ -192,7 +192,7 @@ func (t *Target) SuccessesNeeded(r Rule, at time.Time) int {
 
 // Expire handles a target that has no recent probe results. If it was up, it becomes unknown; if it
 // was down, it is marked stale.
-func Expire(t Target, r Rule, at time.Time) (next Target, turned bool) {
+func Expire(t Target, r Rule, at time.Time) (next Target, changed bool) {
 	if t.Seen.IsZero() || at.Sub(t.Seen) <= r.Lifetime() {
 		return t, false
 	}
@@ -211,8 +211,8 @@ func Expire(t Target, r Rule, at time.Time) (next Target, turned bool) {
 // Troubled reports whether answers involving the target should have a short TTL. A target is
 // troubled while it is failing or dead, and for ten minutes after its last verdict change.
 func (t *Target) Troubled(at time.Time) bool {
-	recentlyTurned := !t.Turned.IsZero() && at.Sub(t.Turned) < DampingWindow
-	return t.Fails > 0 || t.Dead() || recentlyTurned
+	recentlyChanged := !t.LastTransition.IsZero() && at.Sub(t.LastTransition) < DampingWindow
+	return t.Fails > 0 || t.Dead() || recentlyChanged
 }
 
 // Outcome classifies the result of a single probe.

@@ -91,14 +91,14 @@ func TestExpire(t *testing.T) {
 		{"down, seen", Target{State: Down, Seen: old.Add(-rule.Every)}, Down, false},
 	}
 	for _, tt := range tests {
-		got, turned := Expire(tt.target, rule, old)
-		if got.State != tt.state || got.Stale != tt.stale || turned != (got.State != tt.target.State) {
-			t.Errorf("%s: %v, stale %t, turned %t", tt.name, got.State, got.Stale, turned)
+		got, changed := Expire(tt.target, rule, old)
+		if got.State != tt.state || got.Stale != tt.stale || changed != (got.State != tt.target.State) {
+			t.Errorf("%s: %v, stale %t, turned %t", tt.name, got.State, got.Stale, changed)
 		}
 	}
 	// An expired target needs Rise successes again, and its failures keep counting.
 	got, _ := Expire(Target{State: Up, Seen: start, Since: start}, rule, old)
-	if got, turned := Judge(got, true, rule, old); turned || got.State != Unknown {
+	if got, changed := Judge(got, true, rule, old); changed || got.State != Unknown {
 		t.Errorf("one success after expiry gives %v, want unknown", got.State)
 	}
 }
@@ -113,8 +113,8 @@ func TestTroubled(t *testing.T) {
 		{"up for long", Target{State: Up, Since: start}, false},
 		{"one failure", Target{State: Up, Fails: 1}, true},
 		{"down", Target{State: Down}, true},
-		{"turned nine minutes ago", Target{State: Up, Turned: start.Add(51 * time.Minute)}, true},
-		{"turned ten minutes ago", Target{State: Up, Turned: start.Add(50 * time.Minute)}, false},
+		{"turned nine minutes ago", Target{State: Up, LastTransition: start.Add(51 * time.Minute)}, true},
+		{"turned ten minutes ago", Target{State: Up, LastTransition: start.Add(50 * time.Minute)}, false},
 	}
 	for _, tt := range tests {
 		if got := tt.target.Troubled(start.Add(time.Hour)); got != tt.want {

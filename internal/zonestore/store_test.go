@@ -83,7 +83,7 @@ func sampleVerdicts() []Verdict {
 	const http, smtp = "v=check1; type=http; port=80", "v=check1; type=smtp"
 	return []Verdict{
 		{Addr: netip.MustParseAddr("192.0.2.10"), Check: http, State: 1, Since: day, Seen: day.Add(time.Hour)},
-		{Addr: netip.MustParseAddr("2001:db8::10"), Check: http, State: 2, Since: day, Seen: day, Turned: day, Damping: 3, Fails: 1, Successes: 300},
+		{Addr: netip.MustParseAddr("2001:db8::10"), Check: http, State: 2, Since: day, Seen: day, LastTransition: day, Damping: 3, Fails: 1, Successes: 300},
 		{Addr: netip.MustParseAddr("192.0.2.25"), Check: smtp},
 	}
 }

@@ -22,9 +22,9 @@ type Verdict struct {
 	Check string
 	// State is a health.State: 0 unknown, 1 up, 2 down.
 	State uint8
-	// Since is when the state was entered, Seen is when the last result arrived, and Turned is the
+	// Since is when the state was entered, Seen is when the last result arrived, and LastTransition is the
 	// last change between up and down. Zero means never. They are stored to the microsecond.
-	Since, Seen, Turned time.Time
+	Since, Seen, LastTransition time.Time
 	// Damping is the flap damping level. Each level doubles the number of successful probes needed
 	// to recover.
 	Damping uint8
@@ -155,7 +155,7 @@ func encodeVerdicts(all []Verdict) ([]byte, error) {
 		entry = append(entry, v.Addr.AsSlice()...)
 		entry = binary.AppendUvarint(entry, n)
 		entry = append(entry, v.State)
-		entry = appendTime(appendTime(appendTime(entry, v.Since), v.Seen), v.Turned)
+		entry = appendTime(appendTime(appendTime(entry, v.Since), v.Seen), v.LastTransition)
 		entry = append(entry, v.Damping)
 		entry = binary.AppendUvarint(binary.AppendUvarint(entry, uint64(v.Fails)), uint64(v.Successes))
 		verdicts = append(binary.AppendUvarint(verdicts, uint64(len(entry))), entry...)
@@ -194,7 +194,7 @@ func decodeVerdict(e *decoder, checks []string) (v Verdict, err error) {
 		return v, damagef("invalid health state: address is %d bytes long", n)
 	}
 	check := e.uvarint()
-	v = Verdict{Addr: addr, State: e.octet(), Since: e.time(), Seen: e.time(), Turned: e.time(), Damping: e.octet()}
+	v = Verdict{Addr: addr, State: e.octet(), Since: e.time(), Seen: e.time(), LastTransition: e.time(), Damping: e.octet()}
 	if len(e.rest) > 0 { // since layout 1.2
 		v.Fails, v.Successes = int(e.uvarint()), int(e.uvarint())
 	}

@@ -23,7 +23,7 @@ func TestFitVerdicts(t *testing.T) {
 	addr, late := netip.MustParseAddr("2001:db8::1"), time.UnixMicro(math.MaxInt64/2)
 	verdicts := func(n int, check func(i int) string) (all []Verdict) {
 		for i := range n {
-			all = append(all, Verdict{Addr: addr, Check: check(i), Since: late, Seen: late, Turned: late, Fails: math.MaxInt, Successes: math.MaxInt})
+			all = append(all, Verdict{Addr: addr, Check: check(i), Since: late, Seen: late, LastTransition: late, Fails: math.MaxInt, Successes: math.MaxInt})
 		}
 		return all
 	}

@@ -45,7 +45,7 @@ func (st *Store) State(m *monitor.Monitor) conditions.Store {
 			Key: monitor.Key{Addr: v.Addr, Check: v.Check},
 			Target: health.Target{
 				State: health.State(v.State), Fails: v.Fails, Successes: v.Successes,
-				Since: v.Since, Seen: v.Seen, Turned: v.Turned, Damping: int(v.Damping),
+				Since: v.Since, Seen: v.Seen, LastTransition: v.LastTransition, Damping: int(v.Damping),
 			},
 		}
 	}
@@ -220,7 +220,7 @@ func storable(kept []monitor.SavedVerdict) []zonestore.Verdict {
 		t := k.Target
 		verdicts[i] = zonestore.Verdict{
 			Addr: k.Addr, Check: k.Check, State: uint8(t.State),
-			Since: t.Since, Seen: t.Seen, Turned: t.Turned, Damping: uint8(t.Damping),
+			Since: t.Since, Seen: t.Seen, LastTransition: t.LastTransition, Damping: uint8(t.Damping),
 			Fails: t.Fails, Successes: t.Successes,
 		}
 	}

@@ -29,7 +29,7 @@ func TestDrillLeavesNothingBehind(t *testing.T) {
 		b.m.ProbeDrilled()
 		time.Sleep(time.Second)
 		b.want(slots[0], health.Up, "after the drill")
-		if got := b.m.Target(slots[0]); got.Troubled || !got.Judged.Turned.IsZero() {
+		if got := b.m.Target(slots[0]); got.Troubled || !got.Judged.LastTransition.IsZero() {
 			t.Errorf("after the drill, the verdict is %+v, want one that has never turned", got.Judged)
 		}
 		b.want(slots[1], health.Down, "after it has really died during the drill")

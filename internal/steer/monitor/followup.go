@@ -174,9 +174,9 @@ func (ms *machines) informSiblings(t *target, r *probe.Result, changed bool, beg
 		}
 	}
 	nextProbeDecides := t.judged.Fails == t.rule.Fall-1 && !t.judged.Dead()
-	justTurned := t.judged.Since.Equal(now)
+	justChanged := t.judged.Since.Equal(now)
 	switch {
-	case !r.OK && (nextProbeDecides || justTurned):
+	case !r.OK && (nextProbeDecides || justChanged):
 		ms.callWitnesses(t, began, now)
 	case r.OK && t.outHere() && changed && !t.symptoms.strained:
 		// Each one that passes calls the next two, so even many names are soon back, and a lucky probe costs little.
@@ -185,7 +185,7 @@ func (ms *machines) informSiblings(t *target, r *probe.Result, changed bool, beg
 		}
 		ms.recall(mc.longestWaiting(stillFailing), now)
 		ms.recall(mc.longestWaiting(stillFailing), now)
-	case r.OK && (t.outHere() || justTurned):
+	case r.OK && (t.outHere() || justChanged):
 		ms.lendSuccess(t, r, began, now)
 	}
 }

@@ -68,8 +68,8 @@ func (j *judge) apply(t *target, r probe.Result, began, now time.Time) {
 	t.catchUp(responded)
 	switch wasWrong := t.settleDoubt(r.OK, began); {
 	case wrongRole:
-		next, turned := health.Demote(t.judged, t.rule, now)
-		j.settle(t, next, turned, now)
+		next, changed := health.Demote(t.judged, t.rule, now)
+		j.settle(t, next, changed, now)
 	case wasWrong:
 		t.flaky.own = t.flaky.own.Excused()
 		j.settle(t, health.Acquit(t.judged, now), true, now)
@@ -130,8 +130,8 @@ func (j *judge) updateRefusal(t *target, r *probe.Result) {
 // takeResult applies a probe result, but defers marking the target down if this server may be
 // isolated, or if the failure needs confirmation.
 func (j *judge) takeResult(t *target, ok bool, began, now time.Time) {
-	next, turned := health.Judge(t.judged, ok, t.rule, now)
-	goesDown := turned && next.Dead()
+	next, changed := health.Judge(t.judged, ok, t.rule, now)
+	goesDown := changed && next.Dead()
 	unconfirmed := goesDown && t.needsConfirmation(next.Fails)
 	// The guard has let the first failure count, and is asked again only for the last one.
 	retried := unconfirmed && next.Fails > 1 && t.deferredSince.IsZero()
@@ -145,13 +145,13 @@ func (j *judge) takeResult(t *target, ok bool, began, now time.Time) {
 		j.dirty.Wake()
 		return
 	}
-	j.settle(t, next, turned, now)
+	j.settle(t, next, changed, now)
 }
 
 // settle stores a target's new state, which replaces any deferred verdict.
-func (j *judge) settle(t *target, next health.Target, turned bool, now time.Time) {
+func (j *judge) settle(t *target, next health.Target, changed bool, now time.Time) {
 	j.isolation.clearPending(t)
-	j.recorder.settle(t, next, turned, now)
+	j.recorder.settle(t, next, changed, now)
 }
 
 // age applies the timeouts that have expired for a target since the last sweep. Sweeps can be far
@@ -160,25 +160,25 @@ func (j *judge) age(t *target, before, now time.Time) {
 	if t.refused != "" {
 		j.abandonAsk(t) // no result will do that
 	}
-	next, turned := health.Expire(t.judged, t.rule, now)
-	expires := turned || next.Stale
+	next, changed := health.Expire(t.judged, t.rule, now)
+	expires := changed || next.Stale
 	// A process that was paused received no results, so their absence proves nothing yet.
 	justResumed := now.Sub(j.pauses.resumed) <= t.rule.Lifetime()
-	if (expires && justResumed) || (turned && j.isolation.defersExpiry(t, now)) {
+	if (expires && justResumed) || (changed && j.isolation.defersExpiry(t, now)) {
 		next = t.judged
-		turned = false
+		changed = false
 	}
 	joinTimedOut := !t.joining.IsZero() && !t.joining.After(now)
 	calmedDown := t.judged.Troubled(before) && !t.judged.Troubled(now)
 	was := t.judged.Verdict()
 	t.judged = next
-	if turned {
+	if changed {
 		j.recorder.logTurn(t, was, "no recent result; last result: "+t.last.Reason)
 	}
 	if joinTimedOut {
 		t.joining = time.Time{}
 	}
-	if turned || joinTimedOut || calmedDown {
+	if changed || joinTimedOut || calmedDown {
 		j.dirty.Wake()
 	}
 }

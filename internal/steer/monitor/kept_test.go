@@ -150,7 +150,7 @@ func TestRecallAfterLong(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := run(t, nil)
-				tt.before.Seen, tt.before.Turned = time.Now().Add(-tt.gap), time.Now().Add(-tt.gap)
+				tt.before.Seen, tt.before.LastTransition = time.Now().Add(-tt.gap), time.Now().Add(-tt.gap)
 				b.m.Restore([]SavedVerdict{{Key: Key{Addr: addr(1), Check: check}, Target: tt.before}})
 				b.set(!tt.first, addr(1))
 				b.m.o.Prober.(fakeProber).o.Probe = func(ctx context.Context, k Key, c *steertxt.Check) probe.Result {

@@ -25,17 +25,17 @@ type recorder struct {
 }
 
 // settle stores a target's new verdict, and has it published if answers can change.
-func (r *recorder) settle(t *target, next health.Target, turned bool, now time.Time) {
+func (r *recorder) settle(t *target, next health.Target, changed bool, now time.Time) {
 	was := t.judged.Verdict()
 	wasTroubled := t.judged.Troubled(now)
 	t.judged = next
-	if turned {
+	if changed {
 		r.logTurn(t, was, t.last.Reason)
 	}
 	// A target that has failed, but not often enough to be down, has no first verdict yet.
 	decided := next.Fails == 0 || next.Dead()
 	joined := decided && r.startup.endWait(t)
-	if joined || turned || wasTroubled != next.Troubled(now) {
+	if joined || changed || wasTroubled != next.Troubled(now) {
 		r.dirty.Wake()
 	}
 }

@@ -91,7 +91,7 @@ func TestRolesOutliveProcess(t *testing.T) {
 			var kept []SavedVerdict
 			for _, k := range b.m.Export() {
 				x := &k.Target // keep only the fields that the store saves
-				kept = append(kept, SavedVerdict{Key: k.Key, Target: health.Target{State: x.State, Fails: x.Fails, Successes: x.Successes, Since: x.Since, Seen: x.Seen, Turned: x.Turned, Damping: x.Damping}})
+				kept = append(kept, SavedVerdict{Key: k.Key, Target: health.Target{State: x.State, Fails: x.Fails, Successes: x.Successes, Since: x.Since, Seen: x.Seen, LastTransition: x.LastTransition, Damping: x.Damping}})
 			}
 			db.set(steertxt.RoleWritable, false)
 			b = run(t, nil, db.install)

@@ -39,18 +39,18 @@ func (m *Monitor) RestoreAgents(list []SavedAgent) {
 
 // LatestVerdict is a verdict in the form that an upgrade passes to another release.
 type LatestVerdict struct {
-	Addr      netip.Addr   `json:"addr"`
-	Check     string       `json:"check"`
-	Near      bool         `json:"near,omitzero"`
-	State     health.State `json:"state"`
-	Fails     int          `json:"fails,omitzero"`
-	Successes int          `json:"successes,omitzero"`
-	Damping   int          `json:"damping,omitzero"`
-	Since     time.Time    `json:"since,omitzero"`
-	Seen      time.Time    `json:"seen,omitzero"`
-	Turned    time.Time    `json:"turned,omitzero"`
-	Drain     bool         `json:"drain,omitzero"`
-	Reduction uint8        `json:"reduction,omitzero"`
+	Addr           netip.Addr   `json:"addr"`
+	Check          string       `json:"check"`
+	Near           bool         `json:"near,omitzero"`
+	State          health.State `json:"state"`
+	Fails          int          `json:"fails,omitzero"`
+	Successes      int          `json:"successes,omitzero"`
+	Damping        int          `json:"damping,omitzero"`
+	Since          time.Time    `json:"since,omitzero"`
+	Seen           time.Time    `json:"seen,omitzero"`
+	LastTransition time.Time    `json:"turned,omitzero"`
+	Drain          bool         `json:"drain,omitzero"`
+	Reduction      uint8        `json:"reduction,omitzero"`
 }
 
 // Latest returns the verdicts and agents' requests for Continue, except those that a drill may have caused.
@@ -63,7 +63,7 @@ func (m *Monitor) Latest() (list []LatestVerdict) {
 			j := t.saved()
 			list = append(list, LatestVerdict{
 				Addr: t.key.Addr, Check: t.key.Check, Near: t.key.Near, State: j.State, Fails: j.Fails, Successes: j.Successes,
-				Damping: j.Damping, Since: j.Since, Seen: j.Seen, Turned: j.Turned, Drain: t.request.drain, Reduction: t.request.reduction,
+				Damping: j.Damping, Since: j.Since, Seen: j.Seen, LastTransition: j.LastTransition, Drain: t.request.drain, Reduction: t.request.reduction,
 			})
 		}
 	}
@@ -98,7 +98,7 @@ func (t *target) adopt(v *LatestVerdict) {
 		t.request = agentRequest{v.Drain, v.Reduction}
 	}
 	t.judged = t.restored(health.Target{
-		State: v.State, Fails: v.Fails, Successes: v.Successes, Damping: v.Damping, Since: v.Since, Seen: v.Seen, Turned: v.Turned,
+		State: v.State, Fails: v.Fails, Successes: v.Successes, Damping: v.Damping, Since: v.Since, Seen: v.Seen, LastTransition: v.LastTransition,
 	})
 	t.poll.carried = true
 	t.missed = 0

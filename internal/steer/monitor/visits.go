@@ -149,7 +149,7 @@ func (to *tour) takeTurn(now time.Time) *visit {
 }
 
 // noteResult records a result, and reports whether a 5xx has begun or ended.
-func (v *visit) noteResult(r *probe.Result, began time.Time) (turned bool) {
+func (v *visit) noteResult(r *probe.Result, began time.Time) (changed bool) {
 	fall := v.target.check.Fall
 	v.triedAt = began
 	throttled := r.Status == http.StatusTooManyRequests
@@ -168,7 +168,7 @@ func (v *visit) noteResult(r *probe.Result, began time.Time) (turned bool) {
 	}
 	v.missed = 0
 	if outcome != v.outcome {
-		turned = outcome == serverError || v.outcome == serverError
+		changed = outcome == serverError || v.outcome == serverError
 		v.outcome = outcome
 		v.since = began
 		v.repeats = fall
@@ -178,7 +178,7 @@ func (v *visit) noteResult(r *probe.Result, began time.Time) (turned bool) {
 	v.seenAt = began
 	v.status = r.Status
 	v.grade = r.Grade
-	return turned
+	return changed
 }
 
 // hurryRelated brings forward the visits that show whether a change concerns one name, one node or all of them.
@@ -254,9 +254,9 @@ func (m *Monitor) reportVisit(to *tour, v *visit, r *probe.Result, began time.Ti
 	defer m.mu.Unlock()
 	v.target.noteThrottling(r, time.Now())
 	unconfirmed := v.outcome == serverError && v.repeats > 0
-	if turned := v.noteResult(r, began); turned && unconfirmed {
+	if changed := v.noteResult(r, began); changed && unconfirmed {
 		to.hurriesFrom = began.Add(restAfterScatter)
-	} else if turned && (v.isWWW() || !began.Before(to.hurriesFrom)) {
+	} else if changed && (v.isWWW() || !began.Before(to.hurriesFrom)) {
 		to.hurryRelated(v)
 	}
 	if to.inARow++; to.inARow < health.Turns && to.findUrgent(time.Now()) != nil {
