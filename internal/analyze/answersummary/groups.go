@@ -40,8 +40,8 @@ func (s *summariser) survey(t wire.Type, out *Type) {
 	var answers []forecast.Answer
 	var everyone []*forecast.Client
 	question := forecast.Question{Name: string(wire.AppendLower(nil, s.asked.Name)), Type: t}
-	s.Cells.Use(s.Model, func(crowds *forecast.Crowds) {
-		everyone = crowds.Cells
+	s.Cells.Use(s.Model, func(clientSets *forecast.ClientSetCache) {
+		everyone = clientSets.Cells
 		alike, answers = s.Model.Answers(forecast.NewPopulation(everyone, s.Model), question)
 	})
 	out.Notes = []string{}

@@ -18,21 +18,21 @@ type CellCache struct {
 
 type cachedCells struct {
 	// The pointers are weak, so that replaced geolocation data can be freed.
-	table    weak.Pointer[place.Table]
-	rankings map[weak.Pointer[steer.Ranking]]bool
-	crowds   Crowds
+	table      weak.Pointer[place.Table]
+	rankings   map[weak.Pointer[steer.Ranking]]bool
+	clientSets ClientSetCache
 }
 
 // Use calls ask, which asks m, with cells that are fine enough for the policies that it meets. If they turn out
 // too coarse, it calls ask again. That saves looking at every policy of every zone.
-func (c *CellCache) Use(m *Model, ask func(*Crowds)) {
+func (c *CellCache) Use(m *Model, ask func(*ClientSetCache)) {
 	defer func() { m.meet = nil }()
 	last := c.last.Load()
 	for {
 		if last != nil && last.table == weak.Make(m.Table()) {
 			covered := true
 			m.meet = func(k *steer.Ranking) { covered = covered && (k == nil || last.rankings[weak.Make(k.Original())]) }
-			ask(&last.crowds)
+			ask(&last.clientSets)
 			if covered {
 				return
 			}
@@ -49,7 +49,7 @@ func (c *CellCache) replace(stale *cachedCells, m *Model) *cachedCells {
 		return last
 	}
 	next := &cachedCells{table: weak.Make(m.Table()), rankings: map[weak.Pointer[steer.Ranking]]bool{}}
-	next.crowds.Cells = Cells(m, m, ByUsers)
+	next.clientSets.Cells = Cells(m, m, ByUsers)
 	for _, k := range rankingsOf(m) {
 		next.rankings[weak.Make(k.Original())] = true
 	}
@@ -58,39 +58,39 @@ func (c *CellCache) replace(stale *cachedCells, m *Model) *cachedCells {
 }
 
 const (
-	// maxCrowds and maxGrouped limit the memory of Crowds to a few tens of megabytes.
-	maxCrowds  = 1024
-	maxGrouped = 1 << 21
+	// maxClientSets and maxGrouped limit the memory of ClientSetCache to a few tens of megabytes.
+	maxClientSets = 1024
+	maxGrouped    = 1 << 21
 )
 
-// Crowds keeps the crowds that were chosen from some cells, because dividing a crowd into groups takes far longer
+// ClientSetCache keeps the client sets that were chosen from some cells, because dividing a client set into groups takes far longer
 // than asking the groups. It is safe for concurrent use.
-type Crowds struct {
+type ClientSetCache struct {
 	Cells []*Client
 
 	mu      sync.Mutex
-	byKey   map[string]*Crowd
+	byKey   map[string]*ClientSet
 	grouped atomic.Int64
 }
 
-// Get returns the Crowd of the clients that choose returns. Calls with the same key must choose the same clients.
-func (c *Crowds) Get(key string, choose func() ([]*Client, error)) (*Crowd, error) {
+// Get returns the ClientSet of the clients that choose returns. Calls with the same key must choose the same clients.
+func (c *ClientSetCache) Get(key string, choose func() ([]*Client, error)) (*ClientSet, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.byKey == nil || len(c.byKey) >= maxCrowds || c.grouped.Load() > maxGrouped {
-		c.byKey = map[string]*Crowd{}
+	if c.byKey == nil || len(c.byKey) >= maxClientSets || c.grouped.Load() > maxGrouped {
+		c.byKey = map[string]*ClientSet{}
 		c.grouped.Store(0)
 	}
-	if crowd := c.byKey[key]; crowd != nil {
-		return crowd, nil
+	if clientSet := c.byKey[key]; clientSet != nil {
+		return clientSet, nil
 	}
 	clients, err := choose()
 	if err != nil {
 		return nil, err
 	}
-	crowd := NewCrowd(clients)
-	crowd.stored = &c.grouped
-	c.byKey[key] = crowd
+	clientSet := NewClientSet(clients)
+	clientSet.stored = &c.grouped
+	c.byKey[key] = clientSet
 	c.grouped.Add(int64(len(clients)))
-	return crowd, nil
+	return clientSet, nil
 }

@@ -22,9 +22,9 @@ type Group struct {
 	Networks  []netip.Prefix
 }
 
-// Crowd is a set of clients, and the groups into which it has been divided. It depends on no version of the zones,
+// ClientSet is a set of clients, and the groups into which it has been divided. It depends on no version of the zones,
 // and is safe for concurrent use.
-type Crowd struct {
+type ClientSet struct {
 	Clients []*Client
 	// Countries holds the weight of the clients by country.
 	Countries map[string]float64
@@ -36,27 +36,27 @@ type Crowd struct {
 	stored *atomic.Int64
 }
 
-// NewCrowd returns a Crowd of the clients.
-func NewCrowd(clients []*Client) *Crowd {
+// NewClientSet returns a set of the clients.
+func NewClientSet(clients []*Client) *ClientSet {
 	countries := map[string]float64{}
 	for _, c := range clients {
 		countries[c.Country] += c.Weight
 	}
-	return &Crowd{Clients: clients, Countries: countries, numbers: map[weak.Pointer[steer.Ranking]]rune{}, groups: map[string][]*Group{}}
+	return &ClientSet{Clients: clients, Countries: countries, numbers: map[weak.Pointer[steer.Ranking]]rune{}, groups: map[string][]*Group{}}
 }
 
-// Population is a Crowd that asks some models.
+// Population is a ClientSet that asks some models.
 type Population struct {
-	*Crowd
+	*ClientSet
 	models []*Model
 }
 
 // Asking returns a Population that asks the given models, or those derived from them.
-func (c *Crowd) Asking(models ...*Model) *Population { return &Population{c, models} }
+func (c *ClientSet) Asking(models ...*Model) *Population { return &Population{c, models} }
 
-// NewPopulation is short for NewCrowd and Crowd.Asking.
+// NewPopulation is short for NewClientSet and ClientSet.Asking.
 func NewPopulation(clients []*Client, models ...*Model) *Population {
-	return NewCrowd(clients).Asking(models...)
+	return NewClientSet(clients).Asking(models...)
 }
 
 // dependencies lists what answers have depended on.

@@ -38,9 +38,9 @@ func (t *Tester) heldBefore(x *expectation, apex wire.Domain) (held bool) {
 	if t.former == nil {
 		return false
 	}
-	t.cells.former.Use(t.former, func(crowds *forecast.Crowds) {
+	t.cells.former.Use(t.former, func(clientSets *forecast.ClientSetCache) {
 		var then Result
-		err := (&Tester{m: t.former, crowds: crowds}).check(x, apex, &then)
+		err := (&Tester{m: t.former, clientSets: clientSets}).check(x, apex, &then)
 		held = err == nil && then.Failures == nil
 	})
 	return held

@@ -62,18 +62,18 @@ type Tester struct {
 	// Server, if not nil, answers instead of the files.
 	Server *Server
 
-	m      *forecast.Model
-	crowds *forecast.Crowds
-	cells  *Cells
-	former *forecast.Model             // see heldBefore
-	limits map[*steer.Ranking][]string // caches limitsOf
+	m          *forecast.Model
+	clientSets *forecast.ClientSetCache
+	cells      *Cells
+	former     *forecast.Model             // see heldBefore
+	limits     map[*steer.Ranking][]string // caches limitsOf
 }
 
 // NewTester returns a Tester for the zones of m.
 func NewTester(m *forecast.Model) *Tester {
 	m = m.WithQueryAllow()
-	crowds := &forecast.Crowds{Cells: forecast.Cells(m, m, forecast.ByUsers)}
-	return &Tester{m: m, crowds: crowds, cells: new(Cells), limits: map[*steer.Ranking][]string{}}
+	clientSets := &forecast.ClientSetCache{Cells: forecast.Cells(m, m, forecast.ByUsers)}
+	return &Tester{m: m, clientSets: clientSets, cells: new(Cells), limits: map[*steer.Ranking][]string{}}
 }
 
 // Test checks the expectations in data for the zone with the given apex. It fails if a line is
@@ -129,11 +129,11 @@ func (t *Tester) testLine(s Suite, x *expectation) Result {
 // check adds the failures of an expectation to r. It returns an error if the line names something
 // that does not exist, because a typing mistake must not pass.
 func (t *Tester) check(x *expectation, apex wire.Domain, r *Result) error {
-	crowd, err := t.crowds.Get(x.clients, func() ([]*forecast.Client, error) { return t.clients(x) })
+	clientSet, err := t.clientSets.Get(x.clients, func() ([]*forecast.Client, error) { return t.clients(x) })
 	if err != nil {
 		return err
 	}
-	zones := t.zonesOf(x.Question, crowd.Clients[0])
+	zones := t.zonesOf(x.Question, clientSet.Clients[0])
 	words, err := t.meanings(x.words, apex, zones)
 	if err != nil {
 		return err
@@ -142,7 +142,7 @@ func (t *Tester) check(x *expectation, apex wire.Domain, r *Result) error {
 	if err != nil {
 		return err
 	}
-	p := crowd.Asking(t.m)
+	p := clientSet.Asking(t.m)
 	named := unitsNamed(words, zones)
 	asked := false
 	for _, o := range outages {
@@ -306,7 +306,7 @@ func (t *Tester) clients(x *expectation) (list []*forecast.Client, err error) {
 		found := []*forecast.Client{}
 		if s.prefix.IsValid() {
 			found = append(found, forecast.ExactClient(t.m.Table(), s.prefix))
-		} else if found = slices.DeleteFunc(slices.Clone(t.crowds.Cells),
+		} else if found = slices.DeleteFunc(slices.Clone(t.clientSets.Cells),
 			func(c *forecast.Client) bool { return !s.matches(c) }); len(found) == 0 {
 			return nil, fmt.Errorf("the geolocation data has no network for %s; use an address instead", strings.ToUpper(s.text))
 		}

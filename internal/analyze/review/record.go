@@ -32,7 +32,7 @@ func (t *Tester) Record(old []byte, apex wire.Domain) []byte {
 		fmt.Fprintf(&b, "%s\n\n", kept)
 	}
 	b.WriteString(marker + "\n")
-	everyone := forecast.NewPopulation(t.crowds.Cells, t.m)
+	everyone := forecast.NewPopulation(t.clientSets.Cells, t.m)
 	for _, q := range questions {
 		name := cmp.Or(strings.TrimSuffix(wire.NameString([]byte(q.Name[:len(q.Name)-len(apex)]+"\x00")), "."), "@")
 		if again, _ := parseName(name, apex); string(again) != q.Name {

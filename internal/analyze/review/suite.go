@@ -35,8 +35,8 @@ func (s Suite) Select(wanted func(name string) bool) (Suite, bool) {
 // Flaws returns the lines that m fails. m must apply query-allow.
 func (s Suite) Flaws(m *forecast.Model, cells *Cells) []riskychange.Flaw {
 	var results []Result
-	cells.current.Use(m, func(crowds *forecast.Crowds) {
-		results, _ = (&Tester{m: m, crowds: crowds, cells: cells}).run(s) // only a server can cause an error
+	cells.current.Use(m, func(clientSets *forecast.ClientSetCache) {
+		results, _ = (&Tester{m: m, clientSets: clientSets, cells: cells}).run(s) // only a server can cause an error
 	})
 	return Flaws(results)
 }
