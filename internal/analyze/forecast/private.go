@@ -6,11 +6,11 @@ import (
 	"geodns/internal/steer/snapshot"
 )
 
-// strangers implements resolver.Permissions for clients that are no zone's secondary.
-type strangers struct{}
+// ordinaryClients implements resolver.Permissions for clients that are no zone's secondary.
+type ordinaryClients struct{}
 
-func (strangers) Knows([]byte, *snapshot.Access, netip.Addr, string) bool { return false }
-func (strangers) MayUpdate([]byte, string) bool                           { return false }
+func (ordinaryClients) Knows([]byte, *snapshot.Access, netip.Addr, string) bool { return false }
+func (ordinaryClients) MayUpdate([]byte, string) bool                           { return false }
 
 // WithQueryAllow returns a Model of the same zones, in which a private zone exists only for the clients in
 // its query-allow. Other models answer as if every client had a resolver there.
@@ -23,7 +23,7 @@ func (m *Model) WithQueryAllow() *Model {
 }
 
 // ApplyQueryAllow is like WithQueryAllow, but changes a Model that has not been asked yet.
-func (m *Model) ApplyQueryAllow() { m.resolver.Permissions = strangers{} }
+func (m *Model) ApplyQueryAllow() { m.resolver.Permissions = ordinaryClients{} }
 
 // noteAccess notes that an answer from a private zone depends on the client's own network.
 func (m *Model) noteAccess(q Question) {
