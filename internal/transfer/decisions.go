@@ -17,12 +17,12 @@ import (
 	"geodns/internal/transfer/send"
 )
 
-// sendDecisions answers an AXFR request for _state.ZONE or for a zone's briefing. It returns false
+// sendDecisions answers an AXFR request for _state.ZONE or for a zone's catch-up state. It returns false
 // for any other request.
 func (e *Exchanger) sendDecisions(x *server.Exchange, name wire.Domain) bool {
 	rest, ok := strings.CutPrefix(string(name), steer.StateLabel)
 	if !ok {
-		rest, ok = strings.CutPrefix(string(name), failoverreport.BriefingLabels)
+		rest, ok = strings.CutPrefix(string(name), failoverreport.CatchUpLabels)
 	}
 	if !ok || x.Query.Type != wire.TypeAXFR || !x.TCP {
 		return false
@@ -38,8 +38,8 @@ func (e *Exchanger) sendDecisions(x *server.Exchange, name wire.Domain) bool {
 		serial = s.Zone.Serial()
 	}
 	records := e.o.Conditions.Decisions
-	if strings.HasPrefix(string(name), failoverreport.BriefingLabels) {
-		records = func(wire.Domain) []wire.RR { return briefing(s).Records(apex) }
+	if strings.HasPrefix(string(name), failoverreport.CatchUpLabels) {
+		records = func(wire.Domain) []wire.RR { return catchUpState(s).Records(apex) }
 	}
 	if rules := e.o.Rules.Access(apex); !rules.mayReadDecisions(x.From.Addr(), signer(x)) {
 		e.deny(x, name, wire.RcodeRefused, "reading failover decisions requires the primary's key or an entry in transfer.allow")
@@ -83,12 +83,12 @@ func (e *Exchanger) handleReport(x *server.Exchange, apex wire.Domain, rules *Zo
 	e.reply(x, wire.RcodeNoError)
 }
 
-// briefing returns what this server tells others about a zone.
-func briefing(s *snapshot.Served) *failoverreport.Briefing {
+// catchUpState returns what this server tells others about a zone.
+func catchUpState(s *snapshot.Served) *failoverreport.CatchUpState {
 	if s == nil || s.Zone == nil || s.Steering == nil {
-		return &failoverreport.Briefing{}
+		return &failoverreport.CatchUpState{}
 	}
-	b := &failoverreport.Briefing{Copy: s.Steering.Copy, Timers: s.Steering.Timers()}
+	b := &failoverreport.CatchUpState{Copy: s.Steering.Copy, Timers: s.Steering.Timers()}
 	b.SetDrains(publish.DrainsOf(s.Steering.Program, ""))
 	return b
 }

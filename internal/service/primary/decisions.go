@@ -71,13 +71,13 @@ func gatherKeys(z *transfer.Zone, p notify.Peer) []string {
 
 // adoptGathered adopts a secondary's failover decisions.
 func (pr *Primary) adoptGathered(apex wire.Domain, serial uint32, records []wire.RR, from netip.AddrPort) error {
-	pr.judgeBriefedSerial(apex, from, serial)
+	pr.judgeCatchUpSerial(apex, from, serial)
 	return pr.Conditions.Adopt(apex, records, from.Addr().String())
 }
 
-// judgeBriefedSerial acts on a secondary's serial before its decisions and drains are published. Otherwise they might get
+// judgeCatchUpSerial acts on a secondary's serial before its decisions and drains are published. Otherwise they might get
 // a serial that the secondary already has, and never be transferred, or replace a version that is ahead.
-func (pr *Primary) judgeBriefedSerial(apex wire.Domain, from netip.AddrPort, serial uint32) {
+func (pr *Primary) judgeCatchUpSerial(apex wire.Domain, from netip.AddrPort, serial uint32) {
 	if z := pr.Publisher.Serving(apex); z != nil && serial != 0 && (pr.store.New || wire.NewerSerial(serial, z.Serial())) {
 		pr.judgeSighting(apex, divergence.Sighting{Peer: from, Serial: serial})
 	}

@@ -3,7 +3,7 @@
 //
 // Package divergence has the rules for a secondary whose copy may come from another history.
 //
-// A returning server fetches a failoverreport.Briefing from its peers, with failback timers, ramps and
+// A returning server fetches a failoverreport.CatchUpState from its peers, with failback timers, ramps and
 // drains. Drains count only from a copy that is newer than the stored version.
 package primary
 
@@ -55,7 +55,7 @@ type Primary struct {
 	watcher  *converge.Watcher
 	updater  *update.Updater
 	relay    *update.Relay
-	briefer  *briefer
+	catchUp  *catchUp
 	zones    service.Notes[zoneState]
 	diverged serialMarks
 	// passable holds a foreign serial that refuses no change, because the zone has moved here or the operator said so.
@@ -125,7 +125,7 @@ func New(parts *service.Parts, store *persist.Store, write func(io.Writer, *zone
 	if path := pr.Settings.Start.Store; path != "" {
 		pr.saved.dir, _ = filepath.Abs(storelayout.SecondaryCopies.Path(path))
 	}
-	pr.briefer = newBriefer(pr)
+	pr.catchUp = newCatchUp(pr)
 	pr.notifier = notify.New(notify.Options{Settings: pr.Settings, Log: pr.Log})
 	pr.watcher = converge.New(converge.Options{
 		Peers: pr, Notifier: pr.notifier, OnNoLongerAhead: func() { pr.Publisher.State.Refresh() }, Log: pr.Log,

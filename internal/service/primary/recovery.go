@@ -13,74 +13,74 @@ import (
 // A copy that is newer than the stored version of a primary zone has the drains that were in force
 // when the store was lost or replaced by a backup. Any other copy may have cancelled ones.
 
-func newBriefer(pr *Primary) *briefer {
-	b := &briefer{Parts: pr.Parts, pr: pr, known: map[wire.Domain]uint32{}, newZones: make(chan *snapshot.Served, 1024)}
+func newCatchUp(pr *Primary) *catchUp {
+	cu := &catchUp{Parts: pr.Parts, pr: pr, known: map[wire.Domain]uint32{}, newZones: make(chan *snapshot.Served, 1024)}
 	if pr.store.DB == nil {
-		return b
+		return cu
 	}
 	zones, _ := pr.store.DB.Zones() // errors are reported when the zones and drains are loaded
 	for i := range zones {
 		z := &zones[i]
-		b.known[z.Apex] = z.Newest.Serial
+		cu.known[z.Apex] = z.Newest.Serial
 		if pr.store.DB.Rebuilt() {
 			if records, _ := pr.store.DB.Records(z.Apex); records == 0 {
-				b.known[z.Apex]-- // only the serial of that version is left
+				cu.known[z.Apex]-- // only the serial of that version is left
 			}
 		}
 	}
 	for _, apex := range pr.recovered.apexes() {
-		if theirs := pr.recovered.serial(apex); theirs.ok && b.isNews(apex, theirs.n) {
-			b.known[apex] = theirs.n
+		if theirs := pr.recovered.serial(apex); theirs.ok && cu.isNews(apex, theirs.n) {
+			cu.known[apex] = theirs.n
 		}
 	}
-	return b
+	return cu
 }
 
-func (b *briefer) isNews(apex wire.Domain, serial uint32) bool {
-	known, ok := b.known[apex]
+func (cu *catchUp) isNews(apex wire.Domain, serial uint32) bool {
+	known, ok := cu.known[apex]
 	return !ok || wire.NewerSerial(serial, known)
 }
 
-// newest returns, by apex, the briefings with the newest serial that this server does not know.
+// newest returns, by apex, the catch-up states with the newest serial that this server does not know.
 // complete lists the zones whose stored drains they supersede.
-func (b *briefer) newest(list []failoverreport.Briefing) (best map[wire.Domain]*failoverreport.Briefing, complete map[wire.Domain]bool) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	best, complete = map[wire.Domain]*failoverreport.Briefing{}, map[wire.Domain]bool{}
+func (cu *catchUp) newest(list []failoverreport.CatchUpState) (best map[wire.Domain]*failoverreport.CatchUpState, complete map[wire.Domain]bool) {
+	cu.mu.Lock()
+	defer cu.mu.Unlock()
+	best, complete = map[wire.Domain]*failoverreport.CatchUpState{}, map[wire.Domain]bool{}
 	// Among equal serials the first wins, and an older release omits the drains of single names.
-	older := func(x failoverreport.Briefing) bool { return x.NameDrains == nil }
+	older := func(x failoverreport.CatchUpState) bool { return x.NameDrains == nil }
 	list = append(slices.DeleteFunc(slices.Clone(list), older),
-		slices.DeleteFunc(slices.Clone(list), func(x failoverreport.Briefing) bool { return !older(x) })...)
+		slices.DeleteFunc(slices.Clone(list), func(x failoverreport.CatchUpState) bool { return !older(x) })...)
 	for i := range list {
 		x, apex := &list[i], list[i].Apex
-		if x.Copy && b.decides(x.Apex, x.From) && !b.Settings.Secondary(x.Apex) && b.isNews(apex, x.Serial) {
+		if x.Copy && cu.decides(x.Apex, x.From) && !cu.Settings.Secondary(x.Apex) && cu.isNews(apex, x.Serial) {
 			if best[apex] == nil {
-				_, complete[apex] = b.known[apex]
+				_, complete[apex] = cu.known[apex]
 			}
-			best[apex], b.known[apex] = x, x.Serial
+			best[apex], cu.known[apex] = x, x.Serial
 		}
 	}
 	return best, complete
 }
 
 // recoverDrains makes the drains of the newest copies the local ones.
-func (b *briefer) recoverDrains(list []failoverreport.Briefing) {
-	b.recovering.Lock()
-	defer b.recovering.Unlock()
+func (cu *catchUp) recoverDrains(list []failoverreport.CatchUpState) {
+	cu.recovering.Lock()
+	defer cu.recovering.Unlock()
 	for i := range list {
-		b.asked.Store(list[i].From.String()+list[i].Apex.String(), nil)
+		cu.asked.Store(list[i].From.String()+list[i].Apex.String(), nil)
 	}
-	best, complete := b.newest(list)
+	best, complete := cu.newest(list)
 	if len(best) == 0 {
 		return
 	}
-	local, _ := b.Conditions.Drains()
+	local, _ := cu.Conditions.Drains()
 	var cancelled, missing health.Drains
-	var behind []*failoverreport.Briefing
+	var behind []*failoverreport.CatchUpState
 	theirs := map[*snapshot.Served]health.Drains{}
 	for apex, x := range best {
-		b.pr.judgeBriefedSerial(x.Apex, x.From, x.Serial)
-		s := b.Snapshot.Load().Zones.Named(x.Apex)
+		cu.pr.judgeCatchUpSerial(x.Apex, x.From, x.Serial)
+		s := cu.Snapshot.Load().Zones.Named(x.Apex)
 		name := x.Apex.String()
 		if s == nil || s.Zone == nil || s.Steering == nil {
 			continue
@@ -104,13 +104,13 @@ func (b *briefer) recoverDrains(list []failoverreport.Briefing) {
 	for s, drains := range theirs {
 		missing = append(missing, unpublished(s, drains, local)...)
 	}
-	b.Conditions.RecoverDrains(cancelled, missing)
-	b.Publisher.State.Changed() // before a secondary transfers a version without the drains
-	b.Conditions.Save()
+	cu.Conditions.RecoverDrains(cancelled, missing)
+	cu.Publisher.State.Changed() // before a secondary transfers a version without the drains
+	cu.Conditions.Save()
 	for _, x := range behind { // only now, because a mark claims that the drains are stored
-		b.pr.recovered.setSerial(x.Apex, x.Serial)
+		cu.pr.recovered.setSerial(x.Apex, x.Serial)
 	}
-	_ = b.pr.store.SaveMarks() // it logs a failure
+	_ = cu.pr.store.SaveMarks() // it logs a failure
 }
 
 // DrainsAhead returns the drains in force for a zone, if they were recovered from a copy that is newer than the served

@@ -101,7 +101,7 @@ func (pr *Primary) judgeSighting(apex wire.Domain, s divergence.Sighting) {
 	if z, c := pr.recordSighting(apex, s); c.Pending {
 		f := pr.gatherFacts(z, c)
 		if f.MayHoldLostDrains() { // they are fetched first, because a verdict can replace the copy
-			recoverDrains = pr.briefer.late(apex, s.Peer)
+			recoverDrains = pr.catchUp.late(apex, s.Peer)
 		}
 		pr.judgeCopy(z, c, f)
 	}

@@ -50,7 +50,7 @@ func fleetProblem(s *survey, p control.FleetProblem, names []string, one control
 		x.Headline = the + clause(names, "is", "are") + " silent."
 		x.Since = one.LastHeard
 		x.Detail = f.Summary() + "."
-		b := briefing{
+		b := draftAdvice{
 			Users: users("Unknown.", "A silent server may be down, or just unreachable from here. Resolvers try the other name servers."),
 			Done:  done("It carries on with the servers that it hears.", "It keeps trying to reach the others."),
 			Todo: todo("Check that geodns runs there.",
@@ -168,7 +168,7 @@ func findDisputes(s *survey) []control.Incident {
 		Kind: kindDispute, Subjects: nodes, Since: oldest.Since,
 		Headline: "The name servers disagree about " + which + ".", Detail: nodes[0] + " is " + oldest.String() + ".",
 	}
-	b := briefing{
+	b := draftAdvice{
 		Users: users("Possibly.", "Clients on the same network path as a failing probe may fail too."),
 		Done:  done("It follows the majority of sites.", ""),
 		Todo: todo("If this lasts, check the path from the servers that report down.",

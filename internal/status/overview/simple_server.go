@@ -21,7 +21,7 @@ func findIsolation(s *survey) []control.Incident {
 		Kind: kindIsolated, Since: i.Since,
 		Headline: "This name server is cut off. Other sites may be fine.", Detail: "No connectivity check and no remote node responds.",
 	}
-	b := briefing{
+	b := draftAdvice{
 		Users: users("Unknown from here.", "Look at another name server."),
 		Done:  done("Marked unreachable nodes down.", "It waited until "+s.clock.format(i.Until)+" for the network to return."),
 		Todo:  todo("Fix the network of "+s.Server+".", "Do not drain sites because of what this server reports."),
@@ -99,7 +99,7 @@ func keptZone(s *survey, z *control.Zone) control.Incident {
 	}
 }
 
-func adviseOnFile(s *survey, z *control.Zone) briefing {
+func adviseOnFile(s *survey, z *control.Zone) draftAdvice {
 	effect := "But the latest edit is not being served."
 	remedy := redirect(s.Status.Workflows.Zones, "Correct the file.")
 	if z.Missing {
@@ -113,7 +113,7 @@ func adviseOnFile(s *survey, z *control.Zone) briefing {
 	if !z.Missing && slices.Contains(zonesOfProblems(s.problems.listed(problem.QueryAllowKept)), z.Name) {
 		affected, effect = "Possibly.", "The clients that only the new query-allow admits are still refused."
 	}
-	return briefing{
+	return draftAdvice{
 		Users: users(affected, effect),
 		Done:  done("Kept the last good version.", fmt.Sprintf("Its serial is %d.", z.Serial)),
 		Todo:  todo(remedy, z.Findings[0].String()),

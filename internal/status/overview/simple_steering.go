@@ -102,7 +102,7 @@ func findWriterFaults(s *survey) (list []control.Incident) {
 			Kind: kindWriter, Subjects: []string{short(f.Name)}, Since: f.Alarm,
 			Headline: short(f.Name) + " has no writable node that this server can reach.",
 		}
-		b := briefing{
+		b := draftAdvice{
 			Users: users("Probably.", "Writes fail, unless only this server has lost the writer."),
 			Done:  done("It did not switch.", "geodns reports the writer, but never elects one."),
 			Todo: todo("Check the old writer first.",

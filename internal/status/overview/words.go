@@ -54,10 +54,10 @@ func because(text, reason string) string {
 // short removes the trailing dot from any name but the root.
 func short(name string) string { return cmp.Or(strings.TrimSuffix(name, "."), name) }
 
-// briefing is the advice of an incident while its answers can still change.
-type briefing struct{ Users, Done, Todo control.Advice }
+// draftAdvice is the advice of an incident while its answers can still change.
+type draftAdvice struct{ Users, Done, Todo control.Advice }
 
-func (b *briefing) list() []control.Advice { return []control.Advice{b.Users, b.Done, b.Todo} }
+func (b *draftAdvice) list() []control.Advice { return []control.Advice{b.Users, b.Done, b.Todo} }
 
 func users(short, long string) control.Advice {
 	return control.Advice{Question: control.UsersQuestion, Short: short, Long: long}

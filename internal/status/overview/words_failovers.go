@@ -17,7 +17,7 @@ func describeSplits(s *survey, x *control.Incident, splits []split, failed []*no
 		x.Headline = join(splits) + " send IPv4 clients and IPv6 clients to different choices."
 	}
 	x.Detail = describeFailures(failed)
-	b := briefing{
+	b := draftAdvice{
 		Users: users("Possibly.", "Two choices are in use at once, which matters if they do not share their data."),
 		Done:  done("It chose a choice for each address family.", "Each family gets a choice where it still works."),
 		Todo:  todo("Make one choice work over both IPv4 and IPv6.", "To keep all clients at one choice, add failback=manual to the policy."),

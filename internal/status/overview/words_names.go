@@ -69,7 +69,7 @@ func describeLoss(s *survey, x *control.Incident, why loss, names []*name, faile
 	if i := slices.IndexFunc(s.names, isLiveSibling); i >= 0 {
 		affected.Long += " " + n.Name + " still has live " + s.names[i].Type + " records."
 	}
-	b := briefing{Users: affected, Done: did, Todo: fix}
+	b := draftAdvice{Users: affected, Done: did, Todo: fix}
 	qualify(s, x, b, x.Headline, failed)
 }
 

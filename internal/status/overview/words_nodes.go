@@ -79,7 +79,7 @@ func describeLostSite(s *survey, x *control.Incident, at *site, m *impact) {
 	if slices.Contains(fix.Commands, drain) && s.fleet.needsPromotion(at) {
 		promoteFirst(s, &fix)
 	}
-	b := briefing{Users: describeImpact(s, m), Done: did, Todo: adviseOnResponding(fix, m)}
+	b := draftAdvice{Users: describeImpact(s, m), Done: did, Todo: adviseOnResponding(fix, m)}
 	qualify(s, x, b, claim, nodes)
 }
 
@@ -108,7 +108,7 @@ func describeFailedNodes(s *survey, x *control.Incident, m *impact) {
 		x.Headline += " Other nodes serve the users."
 	}
 	x.Headline = sentences(x.Headline, describeLack(m))
-	b := briefing{Users: describeImpact(s, m), Done: did, Todo: adviseOnResponding(fix, m)}
+	b := draftAdvice{Users: describeImpact(s, m), Done: did, Todo: adviseOnResponding(fix, m)}
 	qualify(s, x, b, claim, nodes)
 }
 
@@ -239,7 +239,7 @@ func describeFlakyNodes(s *survey, x *control.Incident, nodes []*node, oldest *n
 // qualify gives an incident about failed nodes its advice. It limits both to this server's view if others find one
 // of the nodes up and no majority decides, or if this server may be the one that is cut off. claim is the
 // headline's first sentence.
-func qualify(s *survey, x *control.Incident, b briefing, claim string, failed []*node) {
+func qualify(s *survey, x *control.Incident, b draftAdvice, claim string, failed []*node) {
 	if x.Kind != kindNameDown && s.recovery.returning(failed) {
 		describeRecovery(x, b, claim, failed)
 		return
@@ -279,7 +279,7 @@ func adviseOnNAT(s *survey, v control.Vote) control.Advice {
 }
 
 // describeRecovery rewords an incident about nodes that are returning. claim is the headline's first sentence.
-func describeRecovery(x *control.Incident, b briefing, claim string, nodes []*node) {
+func describeRecovery(x *control.Incident, b draftAdvice, claim string, nodes []*node) {
 	if allAre(nodes, func(n *node) bool { return n.Standing == control.StandingReturning }) {
 		claim = clause(nodes, "is", "are") + " returning."
 		if x.Kind == kindSiteDown {

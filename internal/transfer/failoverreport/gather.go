@@ -19,7 +19,7 @@ import (
 // maxOctets limits the size of the decisions fetched for one zone.
 const maxOctets = 32 << 20
 
-// Zone builds the zone that holds another zone's failover decisions or Briefing. serial is that
+// Zone builds the zone that holds another zone's failover decisions or CatchUpState. serial is that
 // zone's serial, or 0 if it is not served.
 func Zone(name []byte, serial uint32, records []wire.RR) *zone.Zone {
 	soa := make([]byte, 2+5*4) // minimal SOA RDATA: two root names and five 32-bit fields
@@ -34,7 +34,7 @@ func Zone(name []byte, serial uint32, records []wire.RR) *zone.Zone {
 	return z
 }
 
-// Peer is a server to fetch failover decisions or briefings from.
+// Peer is a server to fetch failover decisions or catch-up states from.
 type Peer struct {
 	Server fetch.Primary
 	// Keys names the keys to try, in order.

@@ -13,13 +13,13 @@ import (
 	"geodns/internal/steer"
 )
 
-// BriefingLabels name the zone that holds a Briefing. It is separate from the decisions, because
+// CatchUpLabels name the zone that holds a CatchUpState. It is separate from the decisions, because
 // older releases refuse those if they find other records among them.
-const BriefingLabels = "\x09_briefing" + steer.StateLabel
+const CatchUpLabels = "\x09_briefing" + steer.StateLabel
 
-// Briefing tells a returning server what it may have missed in one zone. Different releases exchange
+// CatchUpState tells a returning server what it may have missed in one zone. Different releases exchange
 // it as JSON.
-type Briefing struct {
+type CatchUpState struct {
 	// Copy is set if the sender is a secondary. Drains and NameDrains then list all drains in its copy.
 	Copy   bool    `json:"copy"`
 	Drains []Drain `json:"drains"`
@@ -41,7 +41,7 @@ type Drain struct {
 }
 
 // SetDrains fills in Drains and NameDrains.
-func (b *Briefing) SetDrains(list health.Drains) {
+func (b *CatchUpState) SetDrains(list health.Drains) {
 	b.NameDrains = []Drain{}
 	for _, d := range list {
 		to := &b.Drains
@@ -52,17 +52,17 @@ func (b *Briefing) SetDrains(list health.Drains) {
 	}
 }
 
-// Records returns the briefing in numbered TXT records.
-func (b *Briefing) Records(apex wire.Domain) []wire.RR {
+// Records returns the catch-up state in numbered TXT records.
+func (b *CatchUpState) Records(apex wire.Domain) []wire.RR {
 	text, _ := json.Marshal(b) // an empty text is refused by the receiver
-	return TextRecords(slices.Concat([]byte(BriefingLabels), []byte(apex)), text)
+	return TextRecords(slices.Concat([]byte(CatchUpLabels), []byte(apex)), text)
 }
 
-// Briefings fetches the briefings of all servers. It stops early if ctx is done.
-func Briefings(ctx context.Context, all []*Peer, keys *tsig.Keyring) (list []Briefing) {
+// FetchCatchUpStates fetches the catch-up states of all servers. It stops early if ctx is done.
+func FetchCatchUpStates(ctx context.Context, all []*Peer, keys *tsig.Keyring) (list []CatchUpState) {
 	var mu sync.Mutex
-	Gather(ctx, BriefingLabels, all, keys, func(apex wire.Domain, serial uint32, records []wire.RR, from netip.AddrPort) error {
-		b := Briefing{Apex: apex, Serial: serial, From: from}
+	Gather(ctx, CatchUpLabels, all, keys, func(apex wire.Domain, serial uint32, records []wire.RR, from netip.AddrPort) error {
+		b := CatchUpState{Apex: apex, Serial: serial, From: from}
 		if err := json.Unmarshal(TextOf(records), &b); err != nil {
 			return err
 		}
