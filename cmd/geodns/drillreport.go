@@ -41,7 +41,7 @@ func reportText(w *printer, r *drill.Report, brief bool) {
 	printWaiting(w, r, brief)
 }
 
-// printWaiting completes the verdict, because the name servers that moved a name in the drill may be lost with the site.
+// printWaiting completes the result, because the name servers that moved a name in the drill may be lost with the site.
 func printWaiting(w *printer, r *drill.Report, brief bool) {
 	lines := describeWaits(r.Waiting, r.Site)
 	if len(lines) == 0 {
@@ -58,7 +58,7 @@ func printWaiting(w *printer, r *drill.Report, brief bool) {
 	w.more(len(lines)-most, "names")
 }
 
-// measureWideTable returns how many columns the table needs with the sites' shares and the verdicts' reasons.
+// measureWideTable returns how many columns the table needs with the sites' shares and the results' reasons.
 func measureWideTable(rows []drill.Measured) (width int) {
 	var text strings.Builder
 	printMeasuredTable(newPrinter(&text), rows, true)
@@ -80,7 +80,7 @@ func printMeasuredTable(w *printer, rows []drill.Measured, isWide bool) {
 func printExcuses(w *printer, rows []drill.Measured) {
 	names := map[string][]string{}
 	for _, m := range rows {
-		if m.Verdict == drill.NotJudged {
+		if m.Result == drill.NotJudged {
 			names[m.Why] = append(names[m.Why], m.Name+" "+m.Type)
 		}
 	}
@@ -93,18 +93,18 @@ func printExcuses(w *printer, rows []drill.Measured) {
 }
 
 func printMeasured(w *printer, m *drill.Measured, isWide bool) {
-	verdict := w.paint(green, "in time")
-	switch m.Verdict {
+	result := w.paint(green, "in time")
+	switch m.Result {
 	case drill.Broken:
-		verdict = w.paint(red, m.Verdict)
+		result = w.paint(red, m.Result)
 	case drill.Waited:
-		verdict = w.paint(green, "waits for a person")
+		result = w.paint(green, "waits for a person")
 	case drill.NotJudged:
 		text := "not evaluated"
 		if isWide {
 			text += ": " + m.Why
 		}
-		verdict = w.paint(yellow, text)
+		result = w.paint(yellow, text)
 	}
 	promise := "-"
 	if m.Promise > 0 {
@@ -114,7 +114,7 @@ func printMeasured(w *printer, m *drill.Measured, isWide bool) {
 	if isWide {
 		w.printf("%s\t%s\t%s\t", shares(m.Before), shares(m.During), shares(m.After))
 	}
-	w.printf("%s\n", verdict)
+	w.printf("%s\n", result)
 }
 
 // printDrilledServers says which name servers the report covers.
@@ -152,7 +152,7 @@ func printManualFailovers(w *printer, s *drill.State) {
 
 // wasTooShort reports whether a drill did not pass although the servers that took part found no fault.
 func wasTooShort(r *drill.Report) bool {
-	isLate := func(m drill.Measured) bool { return m.Verdict == drill.Broken }
+	isLate := func(m drill.Measured) bool { return m.Result == drill.Broken }
 	return !r.Held && r.Harm == "" && !slices.ContainsFunc(r.Names, isLate)
 }
 
@@ -167,7 +167,7 @@ func printDrillResult(w *printer, r *drill.Report) {
 		w.line(red, "the drill was too short to see all names fail over")
 	case !r.Held:
 		w.line(red, "some names did not fail over in time")
-	case r.Back && slices.ContainsFunc(r.Names, func(m drill.Measured) bool { return m.Verdict == drill.Waited }):
+	case r.Back && slices.ContainsFunc(r.Names, func(m drill.Measured) bool { return m.Result == drill.Waited }):
 		w.line(green, "no automatic failover was late, and all sampled nodes recovered")
 	case r.Back && r.NamesAll > len(r.Names):
 		w.line(green, "all sampled names failed over in time and their nodes recovered")

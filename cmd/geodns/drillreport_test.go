@@ -9,8 +9,8 @@ import (
 )
 
 func TestReportFitsOneScreen(t *testing.T) {
-	r := &drill.Report{Names: slices.Repeat([]drill.Measured{{Verdict: drill.Held}}, drill.MaxWatched), NamesAll: 1800, LeftOut: 2}
-	r.Names[150] = drill.Measured{Name: "late.example.", Verdict: drill.Broken}
+	r := &drill.Report{Names: slices.Repeat([]drill.Measured{{Result: drill.Held}}, drill.MaxWatched), NamesAll: 1800, LeftOut: 2}
+	r.Names[150] = drill.Measured{Name: "late.example.", Result: drill.Broken}
 	var out strings.Builder
 	reportText(newPrinter(&out), r, true)
 	for line := range strings.Lines(out.String()) {
@@ -25,7 +25,7 @@ func TestReportFitsOneScreen(t *testing.T) {
 
 func TestShortDrillBlamesNoName(t *testing.T) {
 	var out strings.Builder
-	printDrillResult(newPrinter(&out), &drill.Report{Names: []drill.Measured{{Verdict: drill.NotJudged}}, Back: true})
+	printDrillResult(newPrinter(&out), &drill.Report{Names: []drill.Measured{{Result: drill.NotJudged}}, Back: true})
 	if got := out.String(); !strings.Contains(got, "too short") {
 		t.Errorf("the result is %q, want it to say that the drill was too short", got)
 	}
@@ -45,13 +45,13 @@ func TestSmallDrillIsShownWhole(t *testing.T) {
 }
 
 func TestStoppedDrillBlamesNoServer(t *testing.T) {
-	for verdict, want := range map[string]string{drill.NotJudged: ": ns1\n", drill.Broken: ": ns1 (did not pass)\n"} {
+	for result, want := range map[string]string{drill.NotJudged: ": ns1\n", drill.Broken: ": ns1 (did not pass)\n"} {
 		var out strings.Builder
 		printDrilledServers(newPrinter(&out), &drill.Report{
-			Early: true, Names: []drill.Measured{{Verdict: verdict}}, Members: []drill.Member{{Name: "ns1", Back: true}},
+			Early: true, Names: []drill.Measured{{Result: result}}, Members: []drill.Member{{Name: "ns1", Back: true}},
 		})
 		if got := out.String(); !strings.HasSuffix(got, want) {
-			t.Errorf("with a name that is %s, the servers are %q, want %q", verdict, got, want)
+			t.Errorf("with a name that is %s, the servers are %q, want %q", result, got, want)
 		}
 	}
 }
@@ -59,8 +59,8 @@ func TestStoppedDrillBlamesNoServer(t *testing.T) {
 func TestShortReportFitsTheWidth(t *testing.T) {
 	const why = "its hosts stay in the answer by design, and clients try the next"
 	r := &drill.Report{End: "the drill ended on schedule", Names: []drill.Measured{
-		{Name: "www.world.example.", Type: "AAAA", Verdict: drill.Held, Gone: new(16621.0), Before: []drill.Answers{{Site: "lon", N: 1}}},
-		{Name: "world.example.", Type: "MX", Verdict: drill.NotJudged, Why: why},
+		{Name: "www.world.example.", Type: "AAAA", Result: drill.Held, Gone: new(16621.0), Before: []drill.Answers{{Site: "lon", N: 1}}},
+		{Name: "world.example.", Type: "MX", Result: drill.NotJudged, Why: why},
 	}}
 	var terminal, pipe strings.Builder
 	reportText(newPrinter(&terminal), r, true)

@@ -68,12 +68,12 @@ func (g *guard) accepts(file string, networks int) bool {
 	var c riskychange.Change
 	c.Before.Sizes = []riskychange.Size{sizeOf(file, had)}
 	c.After.Sizes = []riskychange.Size{sizeOf(file, networks)}
-	verdict := riskychange.Decide(c, g.policy)
+	decision := riskychange.Decide(c, g.policy)
 	g.losses = slices.DeleteFunc(slices.Clone(g.losses), same)
-	for _, l := range verdict.Losses {
-		g.losses = append(g.losses, loss{Loss: l, held: verdict.Refused, at: time.Now(), force: g.policy.ForceHere()})
+	for _, l := range decision.Losses {
+		g.losses = append(g.losses, loss{Loss: l, held: decision.Refused, at: time.Now(), force: g.policy.ForceHere()})
 	}
-	if verdict.Refused {
+	if decision.Refused {
 		return false
 	}
 	if g.inUse == nil {

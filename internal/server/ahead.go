@@ -89,7 +89,7 @@ func (w *worker) lookAhead(req []byte, from *addr) {
 func (w *worker) prefetch() { w.answers.ahead.prefetcher.Run() }
 
 // parse sets a.query to the parsed request, and returns the Snapshot to answer it from.
-func (a *answerer) parse(req []byte, udp bool) (*snapshot.Snapshot, wire.Verdict) {
+func (a *answerer) parse(req []byte, udp bool) (*snapshot.Snapshot, wire.Action) {
 	if l := a.ahead; l != nil && l.next < l.count {
 		if p := &l.queries[l.next]; len(req) == len(p.req) && &req[0] == &p.req[0] {
 			l.next++

@@ -57,12 +57,12 @@ func newAnswerer(s *Server) *answerer {
 // allocates only for requests with a TSIG.
 func (w *worker) answer(req []byte, from addr, udp bool, out []byte) []byte {
 	a := w.answers
-	served, verdict := a.parse(req, udp)
+	served, action := a.parse(req, udp)
 	q := &a.query.Query
-	if verdict == wire.Drop {
+	if action == wire.Drop {
 		return nil
 	}
-	if verdict == wire.Reject && hasProxySignature(req) {
+	if action == wire.Reject && hasProxySignature(req) {
 		w.rejectProxy(ProxyUnlisted, &from)
 		return nil
 	}
@@ -80,7 +80,7 @@ func (w *worker) answer(req []byte, from addr, udp bool, out []byte) []byte {
 	switch {
 	case err != nil:
 		w.refuseSignature(req, from, err)
-	case verdict == wire.Reject:
+	case action == wire.Reject:
 		w.rejected()
 	case w.exchanges && (isExchange(q) || w.replaced):
 		w.deferExchange(req, from, session)

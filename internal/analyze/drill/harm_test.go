@@ -107,7 +107,7 @@ func TestHarmedNameIsNotLate(t *testing.T) {
 	d := drill{plan: &Plan{}}
 	d.watches = []*watch{{plan: &Name{}, promise: time.Second, gone: -1, lastGone: time.Second / 2}}
 	r := d.report(d.state.Since.Add(time.Minute), ending{harm: "www has lost its remaining nodes"}, 0)
-	if got := r.Names[0].Verdict; got != NotJudged || r.Held {
+	if got := r.Names[0].Result; got != NotJudged || r.Held {
 		t.Errorf("the verdict is %s (held: %t), want the name not judged, and the drill failed", got, r.Held)
 	}
 }

@@ -378,18 +378,18 @@ func (w *watch) result(lasted time.Duration, end ending) Measured {
 	}
 	switch {
 	case n.Waits == ForCommand && w.gone < 0:
-		m.Verdict = Waited
+		m.Result = Waited
 		m.Why = w.excuse
 	case !w.judged():
-		m.Verdict, m.Why = NotJudged, w.excuse
+		m.Result, m.Why = NotJudged, w.excuse
 	case w.gone >= 0 && w.gone <= w.promise:
-		m.Verdict = Held
+		m.Result = Held
 	case w.gone < 0 && end.harm != "" && !w.wasLateBeforeHarm(lasted):
-		m.Verdict, m.Why = NotJudged, "a real fault ended the drill"
+		m.Result, m.Why = NotJudged, "a real fault ended the drill"
 	case w.gone < 0 && lasted < w.promise:
-		m.Verdict, m.Why = NotJudged, "the drill ended before the failover deadline"
+		m.Result, m.Why = NotJudged, "the drill ended before the failover deadline"
 	default:
-		m.Verdict = Broken
+		m.Result = Broken
 	}
 	return m
 }

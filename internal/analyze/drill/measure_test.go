@@ -39,7 +39,7 @@ func TestHarmExcusesNoLateName(t *testing.T) {
 			th.loseSurvivors(tt.fault)
 			events, err := th.play(t.Context(), Order{For: time.Minute})
 			r := reportOf(t, events)
-			if got := of(t, r, "wide").Verdict; err != nil || got != tt.want || r.Harm == "" {
+			if got := of(t, r, "wide").Result; err != nil || got != tt.want || r.Harm == "" {
 				t.Errorf("a name that %s is %s (harm %q, %v), want %s and harm", tt.what, got, r.Harm, err, tt.want)
 			}
 		})
@@ -88,7 +88,7 @@ standby._steer TXT "v=steer1; policy=failover; order=nyc,lon; check=web"
 	synctest.Test(t, func(t *testing.T) {
 		events, err := open(t, stageZone+standby).play(t.Context(), Order{For: 2 * time.Second})
 		r := reportOf(t, events)
-		if got := of(t, r, "standby").Verdict; err != nil || got != Held || !r.OK() {
+		if got := of(t, r, "standby").Result; err != nil || got != Held || !r.OK() {
 			t.Errorf("the verdict is %s (OK %t, %v), want %s, and a pass", got, r.OK(), err, Held)
 		}
 	})

@@ -95,7 +95,7 @@ type Member struct {
 // OK reports whether both failover and recovery succeeded.
 func (r *Report) OK() bool { return r.Held && r.Back }
 
-// Values of Measured.Verdict.
+// Values of Measured.Result.
 const (
 	Held      = "held"       // the site was removed from answers in time
 	Broken    = "broken"     // the site was not removed in time
@@ -106,11 +106,11 @@ const (
 // Measured holds the results for one name and type. Times are in milliseconds, or null if the event
 // never happened.
 type Measured struct {
-	Zone    string `json:"zone"`
-	Name    string `json:"name"`
-	Type    string `json:"type"`
-	Verdict string `json:"verdict"`
-	Why     string `json:"why"`
+	Zone   string `json:"zone"`
+	Name   string `json:"name"`
+	Type   string `json:"type"`
+	Result string `json:"verdict"`
+	Why    string `json:"why"`
 	// Promise is the deadline for removing the site from answers, from the start of the drill.
 	Promise float64 `json:"promise-ms"`
 	// FirstOut is when the first record went down, and Gone is when answers stopped pointing to the
@@ -127,12 +127,12 @@ type Measured struct {
 	After  []Answers `json:"after"`
 }
 
-// WorstFirst orders results by their verdict, and then puts the slowest first.
+// WorstFirst orders names by their result, and then puts the slowest first.
 func WorstFirst(a, b Measured) int {
-	verdicts := []string{Broken, NotJudged, Waited, Held}
-	byVerdict := cmp.Compare(slices.Index(verdicts, a.Verdict), slices.Index(verdicts, b.Verdict))
-	if byVerdict != 0 || a.Gone == nil || b.Gone == nil {
-		return byVerdict
+	results := []string{Broken, NotJudged, Waited, Held}
+	byResult := cmp.Compare(slices.Index(results, a.Result), slices.Index(results, b.Result))
+	if byResult != 0 || a.Gone == nil || b.Gone == nil {
+		return byResult
 	}
 	return cmp.Compare(*b.Gone, *a.Gone)
 }

@@ -348,7 +348,7 @@ func (d *drill) report(ended time.Time, end ending, probes uint64) *Report {
 	for _, x := range d.watches {
 		m := x.result(lasted, end)
 		// An expected failover that couldn't be verified counts as a failure.
-		if x.judged() && m.Verdict != Held {
+		if x.judged() && m.Result != Held {
 			rep.Held = false
 		}
 		rep.Names = append(rep.Names, m)

@@ -203,7 +203,7 @@ func TestRun(t *testing.T) {
 		}
 		for _, name := range []string{"www", "order"} {
 			m := of(t, r, name)
-			if m.Verdict != Held || m.Promise != 650 || m.Gone == nil || *m.Gone < 500 || *m.Gone > 510 || *m.FirstOut != *m.Gone {
+			if m.Result != Held || m.Promise != 650 || m.Gone == nil || *m.Gone < 500 || *m.Gone > 510 || *m.FirstOut != *m.Gone {
 				t.Errorf("%s: measured %+v, want a failover after 500 to 510 ms, with a deadline of 650", name, m)
 			}
 			if m.Back == nil || *m.Back < 300 || *m.Back > 310 || m.FirstBack == nil || *m.FirstBack != *m.Back {
@@ -220,7 +220,7 @@ func TestRun(t *testing.T) {
 				t.Errorf("%s: measured %+v, want lon before and after the drill, and lon and nyc during it", name, m)
 			}
 		}
-		if m := of(t, r, "blind"); m.Verdict != NotJudged || !strings.Contains(m.Why, "no health check covers") {
+		if m := of(t, r, "blind"); m.Result != NotJudged || !strings.Contains(m.Why, "no health check covers") {
 			t.Errorf("measured %+v for a name without a check, want it not judged", m)
 		}
 		if _, on := th.runner.Now(); on || th.loss.Lost("192.0.2.10") {
@@ -253,8 +253,8 @@ func TestRunBroken(t *testing.T) {
 					t.Fatal(err)
 				}
 				r := reportOf(t, events)
-				if m := of(t, r, "www"); m.Verdict != tt.verdict || r.Held != tt.held || r.Back != tt.back || r.OK() != (tt.held && tt.back) {
-					t.Errorf("verdict %s, held %t, back %t; want %s, %t, %t; measured %+v", m.Verdict, r.Held, r.Back, tt.verdict, tt.held, tt.back, m)
+				if m := of(t, r, "www"); m.Result != tt.verdict || r.Held != tt.held || r.Back != tt.back || r.OK() != (tt.held && tt.back) {
+					t.Errorf("verdict %s, held %t, back %t; want %s, %t, %t; measured %+v", m.Result, r.Held, r.Back, tt.verdict, tt.held, tt.back, m)
 				}
 			})
 		})
@@ -295,7 +295,7 @@ func TestRunEnds(t *testing.T) {
 				begin := time.Now()
 				tt.end(th, gone)
 				r := <-done
-				if r.End != tt.why || r.Held || of(t, r, "www").Verdict != NotJudged || !strings.Contains(of(t, r, "www").Why, "ended before") {
+				if r.End != tt.why || r.Held || of(t, r, "www").Result != NotJudged || !strings.Contains(of(t, r, "www").Why, "ended before") {
 					t.Errorf("the report is %+v, want the end %q and www not judged", r, tt.why)
 				}
 				if took := time.Since(begin); took > time.Second || th.loss.Lost("192.0.2.10") {
@@ -355,7 +355,7 @@ func TestRunRefused(t *testing.T) {
 			t.Fatal(err)
 		}
 		r := reportOf(t, events)
-		if m := of(t, r, "solo"); m.Verdict != NotJudged || !strings.Contains(m.Why, "no other node is live: all records are served") || m.Gone != nil || !r.OK() {
+		if m := of(t, r, "solo"); m.Result != NotJudged || !strings.Contains(m.Why, "no other node is live: all records are served") || m.Gone != nil || !r.OK() {
 			t.Errorf("the forced drill measured %+v (OK %t), want success with solo not judged", m, r.OK())
 		}
 		for _, tt := range []struct {

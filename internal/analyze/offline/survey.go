@@ -104,11 +104,11 @@ func (s Survey) Judge(before Survey) (warnings []string, err error) {
 	gate := riskychange.Policy{Level: max(s.Policy.Level, riskychange.Refuse)} // without a shrink limit
 	change := riskychange.Change{Before: before.Version, After: s.Version}
 	change.Before.Sizes = zonedir.Guarded(before.Sizes)
-	if verdict := riskychange.Decide(change, gate); verdict.Refused {
-		return nil, errors.New(verdict.Flaws[0].Text)
+	if decision := riskychange.Decide(change, gate); decision.Refused {
+		return nil, errors.New(decision.Flaws[0].Text)
 	}
-	verdict := riskychange.Decide(change, s.Policy)
-	for _, loss := range s.recount(before, verdict.Losses) {
+	decision := riskychange.Decide(change, s.Policy)
+	for _, loss := range s.recount(before, decision.Losses) {
 		command := s.Policy.ForceHere()
 		if loss.Zone != "" {
 			command = publish.ConfirmCommand(loss.Zone)
@@ -119,7 +119,7 @@ func (s Survey) Judge(before Survey) (warnings []string, err error) {
 		}
 		warnings = append(warnings, fmt.Sprintf("%s loses %s, which exceeds shrink-limit; %s", loss.Name, loss, remedy))
 	}
-	for _, flaw := range verdict.Flaws {
+	for _, flaw := range decision.Flaws {
 		warnings = append(warnings, flaw.Text)
 	}
 	return warnings, nil

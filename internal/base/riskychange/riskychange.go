@@ -2,7 +2,7 @@
 //
 // The running server, geodns check and geodns pull measure the versions that they have, and all ask Decide.
 //
-// Invariant: Decide is pure. It reads no file, zone or clock, so every server reaches the same verdict.
+// Invariant: Decide is pure. It reads no file, zone or clock, so every server reaches the same decision.
 package riskychange
 
 import (
@@ -105,8 +105,8 @@ type Loss struct {
 // String returns a text such as "40 of 56 records".
 func (l Loss) String() string { return fmt.Sprintf("%d of %d %s", l.Had-l.Count, l.Had, l.Unit) }
 
-// Verdict is the decision about a change. A change without losses and flaws is no mistake.
-type Verdict struct {
+// Decision says what happens to a change. A change without losses and flaws is no mistake.
+type Decision struct {
 	Refused bool
 	// Losses and Flaws are what the change adds. Each list begins with the most serious entry.
 	Losses []Loss
@@ -114,8 +114,8 @@ type Verdict struct {
 }
 
 // Decide judges a change.
-func Decide(c Change, p Policy) Verdict {
-	v := Verdict{Losses: losses(c, p.ShrinkLimit), Flaws: newFlaws(c)}
+func Decide(c Change, p Policy) Decision {
+	v := Decision{Losses: losses(c, p.ShrinkLimit), Flaws: newFlaws(c)}
 	refusesLoss := len(v.Losses) > 0 && p.Refuses(v.Losses[0].RefusedFrom)
 	refusesFlaw := len(v.Flaws) > 0 && p.Refuses(v.Flaws[0].RefusedFrom)
 	v.Refused = refusesLoss || refusesFlaw

@@ -9,7 +9,7 @@ import (
 func (t *reconciler) postpone(name string) {
 	f := t.files[name]
 	f.stamps = nil
-	f.reported = verdict{what: postponed}
+	f.reported = readResult{what: postponed}
 	t.states.mu.Lock()
 	defer t.states.mu.Unlock()
 	if old := t.states.byFile[name]; old != nil && old.Missing {

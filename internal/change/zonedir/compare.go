@@ -64,7 +64,7 @@ func (t *reconciler) limit(away []string, readings []reading) (gone []string, re
 		if f.reported.what == missing {
 			continue
 		}
-		f.reported = verdict{what: missing}
+		f.reported = readResult{what: missing}
 		r := Result{File: filepath.Join(t.path, name), Name: name, Apex: f.apex, Kept: true, Held: true, Shrunk: true, Missing: true}
 		r.problem("shrink-limit", "the zone file for "+f.apex.String()+" is missing"+why, remedy)
 		t.states.note(name, &r)

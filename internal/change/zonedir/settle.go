@@ -124,7 +124,7 @@ func (t *reconciler) validate(r *reading) {
 	origin, err := t.places.named().Origin(name)
 	f.nameDiffers = err != nil || !bytes.Equal(origin, []byte(r.Apex))
 	t.places.set(name, r.deps)
-	if r.Zone != nil && f.loaded && r.Apex == f.apex && f.reported != (verdict{sum: r.sum, what: good}) {
+	if r.Zone != nil && f.loaded && r.Apex == f.apex && f.reported != (readResult{sum: r.sum, what: good}) {
 		t.compare(f, r)
 	} else if r.Zone != nil && !f.loaded && len(r.Stats.Included) > 0 { // a new primary may serve the zone already
 		r.Replaces = 0 // only the includes are judged
@@ -147,7 +147,7 @@ func (t *reconciler) validate(r *reading) {
 func (t *reconciler) take(r *reading) bool {
 	name := r.Name
 	f := t.files[name]
-	now := verdict{sum: r.sum, what: good}
+	now := readResult{sum: r.sum, what: good}
 	delete(t.waiting, name)
 	switch other, owned := t.owners[r.Apex]; {
 	case r.Apex == "":

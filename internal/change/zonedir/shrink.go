@@ -25,11 +25,11 @@ func (s *scan) compare(f *file, r *reading) {
 	if estimated {
 		included = s.EstimateIncluded(&r.Result)
 	}
-	verdict, names := s.JudgeSize(&r.Result, f.records, included)
-	if len(verdict.Losses) == 0 {
+	decision, names := s.JudgeSize(&r.Result, f.records, included)
+	if len(decision.Losses) == 0 {
 		return
 	}
-	loss := verdict.Losses[0]
+	loss := decision.Losses[0]
 	text := loss.String()
 	if loss.Name != r.File && estimated {
 		text += ", probably of the included file " + loss.Name
@@ -40,7 +40,7 @@ func (s *scan) compare(f *file, r *reading) {
 	if len(names) > 0 {
 		text += ", at " + humanize.List(names, 3)
 	}
-	if !verdict.Refused {
+	if !decision.Refused {
 		r.Warn("shrink-limit", "the new version removes "+text, "if that is not intended, undo the edit or revert the commit")
 		return
 	}
@@ -53,21 +53,21 @@ func (s *scan) compare(f *file, r *reading) {
 
 // JudgeSize compares a file with the accepted one, which had at most the given sizes (see zonefile.Stats). It also
 // returns the names that lose records, if it knows them.
-func (d *Dir) JudgeSize(r *Result, records int, included map[string]int) (verdict riskychange.Verdict, names []string) {
+func (d *Dir) JudgeSize(r *Result, records int, included map[string]int) (decision riskychange.Decision, names []string) {
 	zone := r.Apex.String()
 	var c riskychange.Change
 	c.Before.Sizes = Guarded(Sizes(zone, r.File, max(records, r.Replaces), included))
 	c.After.Sizes = Sizes(zone, r.File, r.Stats.Records, r.Stats.Included)
-	verdict = riskychange.Decide(c, d.policy())
-	if len(verdict.Losses) == 0 || d.CompareWithAccepted == nil {
-		return verdict, nil
+	decision = riskychange.Decide(c, d.policy())
+	if len(decision.Losses) == 0 || d.CompareWithAccepted == nil {
+		return decision, nil
 	}
 	loss, known := d.CompareWithAccepted(r.Change())
 	if !known {
 		loss.Had = records // without the records, an include's size proves no loss
 	}
 	loss.Had = max(loss.Had, r.Replaces)
-	return riskychange.Decide(Recount(verdict.Losses, loss), d.policy()), loss.Names
+	return riskychange.Decide(Recount(decision.Losses, loss), d.policy()), loss.Names
 }
 
 // Recount returns the change that remains of a zone's suspected losses, once its records have been compared.

@@ -115,13 +115,13 @@ type file struct {
 	measured    bool               // included is known
 	policy      riskychange.Policy // the settings with which its size was last judged
 	names       int                // names in the accepted version, or 0 if unknown
-	reported    verdict            // the last outcome reported
+	reported    readResult         // the last outcome reported
 	loaded      bool               // a valid version has been loaded
 	nameDiffers bool               // the file is not named after its zone
 }
 
-// verdict identifies the outcome of a read, so that it is reported only once.
-type verdict struct {
+// readResult identifies the outcome of a read, so that it is reported only once.
+type readResult struct {
 	sum      uint64 // hash of the input and the findings
 	what     outcome
 	conflict string // the other file that defines the same zone, if any

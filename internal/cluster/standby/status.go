@@ -36,11 +36,11 @@ func (t *Tracker) Describe(r *control.Role) {
 		}
 		s.Release = releases[s.Name]
 		s.Standby = report
-		s.Ready, s.Why = verdict(s, r, reported)
+		s.Ready, s.Why = judgeReadiness(s, r, reported)
 	}
 }
 
-func verdict(s *control.RoleServer, r *control.Role, reported bool) (ready, why string) {
+func judgeReadiness(s *control.RoleServer, r *control.Role, reported bool) (ready, why string) {
 	faults := s.Drift()
 	if s.Keys == control.KeysNone || s.Keys == control.KeysSome {
 		faults = append(faults, "it lacks signing keys")

@@ -142,8 +142,8 @@ func drawSample(t *rapid.T) *sample {
 		}
 		s.req = append(s.req, opt(0, 0, options)...)
 	}
-	if verdict := s.query.Parse(s.req, false); verdict != wire.Accept {
-		t.Fatalf("Parse(%x) gave verdict %d, want it accepted", s.req, verdict)
+	if action := s.query.Parse(s.req, false); action != wire.Accept {
+		t.Fatalf("Parse(%x) gave action %d, want it accepted", s.req, action)
 	}
 	r := s.reply
 	r.AA, r.Rcode = rapid.Bool().Draw(t, "aa"), wire.Rcode(rapid.SampledFrom([]int{0, 3, 16}).Draw(t, "rcode"))

@@ -25,11 +25,11 @@ func FuzzParse(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, msg []byte, tcp bool) {
 		before := bytes.Clone(msg)
-		q, verdict, res := reply(t, msg, tcp)
+		q, action, res := reply(t, msg, tcp)
 		if !bytes.Equal(msg, before) {
 			t.Fatal("the request was changed")
 		}
-		if verdict == wire.Drop {
+		if action == wire.Drop {
 			if len(msg) >= wire.HeaderLen && msg[2]&0x80 == 0 {
 				t.Fatal("a request was dropped")
 			}
@@ -49,7 +49,7 @@ func FuzzParse(f *testing.F) {
 			t.Fatalf("a reply of %d octets", len(res))
 		}
 		theirs := &dns.Msg{}
-		if verdict != wire.Accept || theirs.Unpack(msg) != nil {
+		if action != wire.Accept || theirs.Unpack(msg) != nil {
 			return
 		}
 		compareParsed(t, q, theirs)
@@ -119,7 +119,7 @@ func FuzzEDNS(f *testing.F) {
 		o := []byte(opt(0, byte(flags>>8), ""))
 		o[8], o[9], o[10] = byte(flags), byte(len(rdata)>>8), byte(len(rdata))
 		msg := append(append(append(header(0, 1, 0, 0, 1), askA...), o...), rdata...)
-		q, verdict, res := reply(t, msg, tcp)
+		q, action, res := reply(t, msg, tcp)
 		if unknownFamily(t, q, res) {
 			return
 		}
@@ -127,7 +127,7 @@ func FuzzEDNS(f *testing.F) {
 		if err := m.Unpack(res); err != nil {
 			t.Fatalf("the reply does not unpack: %v: %x", err, res)
 		}
-		if verdict != wire.Accept {
+		if action != wire.Accept {
 			if q.Rcode != wire.RcodeFormErr {
 				t.Fatalf("a rejected query got RCODE %d, want FORMERR", q.Rcode)
 			}

@@ -36,12 +36,12 @@ const (
 )
 
 // reply parses msg and encodes the response, if any, without a zone look-up.
-func reply(t testing.TB, msg []byte, tcp bool) (*wire.Query, wire.Verdict, []byte) {
+func reply(t testing.TB, msg []byte, tcp bool) (*wire.Query, wire.Action, []byte) {
 	t.Helper()
 	q := &wire.Query{}
-	verdict := q.Parse(msg, tcp)
-	if verdict == wire.Drop {
-		return q, verdict, nil
+	action := q.Parse(msg, tcp)
+	if action == wire.Drop {
+		return q, action, nil
 	}
 	r := wire.NewReply()
 	r.Reset()
@@ -50,7 +50,7 @@ func reply(t testing.TB, msg []byte, tcp bool) (*wire.Query, wire.Verdict, []byt
 	if !tcp {
 		x.Limit = wire.UDPLimit(q, 1232)
 	}
-	return q, verdict, new(wire.Encoder).Append(make([]byte, 0, 65535), msg, q, r, x)
+	return q, action, new(wire.Encoder).Append(make([]byte, 0, 65535), msg, q, r, x)
 }
 
 // TestParse covers malformed and unusual requests that servers often mishandle.
@@ -63,12 +63,12 @@ func TestParse(t *testing.T) {
 	withOption := func(o string) string { return msg(0, edns, askA, opt(0, 0, o)) }
 	deep := strings.Repeat("\x3f"+strings.Repeat("a", 63), 3)
 	tests := []struct {
-		name    string
-		msg     string
-		tcp     bool
-		verdict wire.Verdict
-		rcode   wire.Rcode
-		opt     bool // the reply has an OPT
+		name   string
+		msg    string
+		tcp    bool
+		action wire.Action
+		rcode  wire.Rcode
+		opt    bool // the reply has an OPT
 	}{
 		{"plain", msg(0x0100, one, askA), false, wire.Accept, 0, false},
 		{"empty", "", false, wire.Drop, 0, false},
@@ -161,12 +161,12 @@ func TestParse(t *testing.T) {
 		{"TSIG of class IN", msg(0, edns, askA, strings.Replace(tsig, "\xfa\x00\xff", "\xfa\x00\x01", 1)), false, wire.Reject, wire.RcodeFormErr, false},
 	}
 	for _, tt := range tests {
-		q, verdict, res := reply(t, []byte(tt.msg), tt.tcp)
-		if verdict != tt.verdict || verdict != wire.Drop && q.Rcode != tt.rcode {
-			t.Errorf("%s: verdict %d, RCODE %d; want %d, %d", tt.name, verdict, q.Rcode, tt.verdict, tt.rcode)
+		q, action, res := reply(t, []byte(tt.msg), tt.tcp)
+		if action != tt.action || action != wire.Drop && q.Rcode != tt.rcode {
+			t.Errorf("%s: action %d, RCODE %d; want %d, %d", tt.name, action, q.Rcode, tt.action, tt.rcode)
 			continue
 		}
-		if verdict != wire.Drop {
+		if action != wire.Drop {
 			checkReply(t, tt.name, tt.msg, res, tt.opt)
 		}
 	}
@@ -197,8 +197,8 @@ func checkReply(t *testing.T, name, req string, res []byte, opt bool) {
 func TestParsed(t *testing.T) {
 	msg := append(header(0x0100, 1, 0, 0, 1), askA+opt(0, 0x80, option(3, "")+option(9, "")+option(11, "")+option(19, "")+option(8, "\x00\x02\x14\x00\x20\x01\x10"))...)
 	for _, tcp := range []bool{false, true} {
-		q, verdict, _ := reply(t, msg, tcp)
-		if verdict != wire.Accept || q.ID != 0x1234 || !q.RD || q.Opcode != wire.OpcodeQuery || q.Type != 1 || q.Class != 1 ||
+		q, action, _ := reply(t, msg, tcp)
+		if action != wire.Accept || q.ID != 0x1234 || !q.RD || q.Opcode != wire.OpcodeQuery || q.Type != 1 || q.Class != 1 ||
 			q.QuestionLen != len(askA) || string(q.Name.Bytes()) != "\x03www\x07example\x00" || q.Name.NLabels != 2 {
 			t.Errorf("parsed %+v, want an accepted query 0x1234 for www.example A, with RD", q)
 		}

@@ -11,12 +11,12 @@ const (
 	flagRD = 1 << 8
 )
 
-// Verdict is the action to take on a parsed message.
-type Verdict uint8
+// Action is the action to take on a parsed message.
+type Action uint8
 
 const (
 	// Drop means that no response is sent.
-	Drop Verdict = iota
+	Drop Action = iota
 	// Reject means that the response carries Query.Rcode and echoes any question and EDNS. The name
 	// is not looked up.
 	Reject
@@ -63,7 +63,7 @@ func (q *Query) SetQuestion(name []byte, t Type, class uint16) bool {
 
 // Parse parses a request. tcp specifies the transport, because some EDNS options are ignored over
 // UDP. Parse returns Accept only if the whole message is well formed.
-func (q *Query) Parse(msg []byte, tcp bool) Verdict {
+func (q *Query) Parse(msg []byte, tcp bool) Action {
 	if len(msg) < HeaderLen {
 		return Drop
 	}
@@ -112,7 +112,7 @@ func (q *Query) Parse(msg []byte, tcp bool) Verdict {
 	return Accept
 }
 
-func (q *Query) reject(r Rcode) Verdict {
+func (q *Query) reject(r Rcode) Action {
 	q.Rcode = r
 	return Reject
 }

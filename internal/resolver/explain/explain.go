@@ -123,7 +123,7 @@ func (e *explainer) report() *Report {
 	}
 	r.Scope = e.scope()
 	r.nameStandIns(e.standIns)
-	r.Verdict = e.verdict(r)
+	r.Conclusion = e.conclude(r)
 	return r
 }
 

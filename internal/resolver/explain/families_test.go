@@ -80,8 +80,8 @@ func TestStepsOfAddressPairs(t *testing.T) {
 	} {
 		snap := serve(t, dualStack+policy, table, situation{probed: true, down: strings.Fields(tt.down), active: tt.active})
 		r := ask(t, snap, table, "www.f.example "+tt.typ+" 192.0.2.1")
-		if want := "This client gets " + tt.want + "."; r.Verdict != want {
-			t.Errorf("%s with %q down: the verdict is %q, want %q", tt.typ, tt.down, r.Verdict, want)
+		if want := "This client gets " + tt.want + "."; r.Conclusion != want {
+			t.Errorf("%s with %q down: the verdict is %q, want %q", tt.typ, tt.down, r.Conclusion, want)
 		}
 		for _, s := range r.Choices[0].Steps {
 			if s.Step == "sites" && (len(s.In) != 1 || len(s.Out) != 1) {

@@ -16,8 +16,8 @@ import (
 // Report explains one answer. JSON keys may be added but never changed; see docs/explain.md.
 type Report struct {
 	Question Question `json:"question"`
-	// Verdict says in one sentence what the client gets. Servers before release 1.2 do not send it.
-	Verdict string `json:"verdict"`
+	// Conclusion says in one sentence what the client gets. Servers before release 1.2 do not send it.
+	Conclusion string `json:"verdict"`
 	// Source is "server" for the running server or "files" for offline mode.
 	Source string `json:"source"`
 	// Draw is the random seed in hexadecimal. Reusing it reproduces the answer.

@@ -41,8 +41,8 @@ func cutAfter(lines []string, limit int) []string {
 
 // Short returns the verdict, the answer's records and the notes. It needs only the fields that JSON has.
 func (r *Report) Short() Paragraph {
-	g := Paragraph{Headline: cmp.Or(r.Verdict, Sentence(r.Why)), Lines: lists.Map(r.Answer.Answer, RR.String), Notes: r.Notes()}
-	if len(g.Lines) == 0 && len(r.Choices) == 0 && r.Verdict != "" {
+	g := Paragraph{Headline: cmp.Or(r.Conclusion, Sentence(r.Why)), Lines: lists.Map(r.Answer.Answer, RR.String), Notes: r.Notes()}
+	if len(g.Lines) == 0 && len(r.Choices) == 0 && r.Conclusion != "" {
 		g.Lines = []string{Sentence(r.Why)}
 	}
 	return g

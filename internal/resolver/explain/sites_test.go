@@ -45,8 +45,8 @@ func TestWhyASiteIsLeftOut(t *testing.T) {
 	} {
 		tt.situation.probed = true
 		r := ask(t, serve(t, twoSites+tt.tags+"\"\n", table, tt.situation), table, "www.s.example A 203.0.113.7")
-		if want := "This client gets " + tt.verdict + "."; r.Verdict != want {
-			t.Errorf("%s with %+v: the verdict is %q, want %q", tt.tags, tt.situation, r.Verdict, want)
+		if want := "This client gets " + tt.verdict + "."; r.Conclusion != want {
+			t.Errorf("%s with %+v: the verdict is %q, want %q", tt.tags, tt.situation, r.Conclusion, want)
 		}
 		var lines []string
 		for _, s := range r.Choices[0].Steps {

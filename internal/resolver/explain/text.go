@@ -40,8 +40,8 @@ func (r *Report) Text(w io.Writer, colour bool) error {
 	root.add(branch{key: "scope", text: cmp.Or(r.Scope.Prefix, "/"+strconv.Itoa(r.Scope.Length)) + ": " + r.Scope.Why})
 	root.add(r.Answer.branch())
 	p := painter{on: colour}
-	if r.Verdict != "" {
-		p.paint(bold, humanize.Text(r.Verdict))
+	if r.Conclusion != "" {
+		p.paint(bold, humanize.Text(r.Conclusion))
 		p.out.WriteString("\n\n")
 	}
 	p.tree(&root, "")

@@ -1,7 +1,7 @@
 // Package changeguard submits the changes of a running server to riskychange.Decide, and owns the warnings about them.
 //
 // A change is compared with the version that it replaces, so an old flaw blocks nothing. Nothing is stored:
-// a file's verdict depends only on the files, the configuration, the zone's last version and the active choices.
+// a file's decision depends only on the files, the configuration, the zone's last version and the active choices.
 package changeguard
 
 import (
@@ -88,29 +88,29 @@ func (j *Judge) Review(p *publish.Proposal) (served func(), err error) {
 		c.After.Sizes = records(size)
 	}
 	policy := j.Settings.Config().Mistakes()
-	verdict := riskychange.Decide(c, policy)
+	decision := riskychange.Decide(c, policy)
 	// Below the strict level, only a flaw in the direct scope refuses a change. That takes a second inspection, so it
 	// is looked for only after a refusal.
-	refusedForFlaws := verdict.Refused && len(verdict.Flaws) > 0
+	refusedForFlaws := decision.Refused && len(decision.Flaws) > 0
 	if refusedForFlaws && !policy.Refuses(riskychange.Strict) {
 		j.spareIndirect(p, t.directScope(p, names), c.After.Flaws)
-		verdict = riskychange.Decide(c, policy)
+		decision = riskychange.Decide(c, policy)
 	}
 	var harms []*harm
 	switch closing := j.rollbackHarm(p); {
 	case closing != nil:
 		harms = append(harms, closing)
-		verdict.Refused = verdict.Refused || policy.Refuses(riskychange.Refuse)
-	case len(verdict.Losses) > 0:
-		harms = append(harms, j.lossHarm(p, t, verdict.Losses[0]))
-	case len(verdict.Flaws) > 0:
-		harms = append(harms, j.flawHarm(p, scope, verdict.Flaws))
+		decision.Refused = decision.Refused || policy.Refuses(riskychange.Refuse)
+	case len(decision.Losses) > 0:
+		harms = append(harms, j.lossHarm(p, t, decision.Losses[0]))
+	case len(decision.Flaws) > 0:
+		harms = append(harms, j.flawHarm(p, scope, decision.Flaws))
 	}
 	moved := j.findMoves(p, scope)
 	if len(moved) > 0 {
 		harms = append(harms, j.moveHarm(moved, p.Before.Zone.Serial()))
 	}
-	if verdict.Refused || refusesMove(policy, moved) {
+	if decision.Refused || refusesMove(policy, moved) {
 		return nil, j.refuse(p, harms)
 	}
 	return func() {

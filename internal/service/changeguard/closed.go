@@ -18,7 +18,7 @@ import (
 )
 
 // A zone gets a warning when it closes if it has had queries, or is exempt from the gate. A refusal does not depend on
-// queries, because all servers must come to the same verdict, also after a restart.
+// queries, because all servers must come to the same decision, also after a restart.
 
 const removesZone = "removes the zone, so its clients get REFUSED"
 

@@ -15,7 +15,7 @@ import (
 
 const (
 	// maxPointers limits the records that are examined for one target, such as a provider's mail host. They
-	// all break in the same way, so a sample gives the same verdict unless only a few zones have expectations.
+	// all break in the same way, so a sample gives the same decision unless only a few zones have expectations.
 	maxPointers = 100
 	// spareLinks is by how many links the index may exceed twice its fresh size before it is built again.
 	spareLinks = 1000

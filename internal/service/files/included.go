@@ -43,6 +43,6 @@ func (ld *Loader) estimateIncluded(r *zonedir.Result) map[string]int {
 
 // exceedsShrinkLimit reports whether a held file would be refused for its size. had is that of the former primary's file.
 func (ld *Loader) exceedsShrinkLimit(r *zonedir.Result, had int) bool {
-	verdict, _ := ld.Dir.JudgeSize(r, had, ld.estimateIncluded(r))
-	return verdict.Refused
+	decision, _ := ld.Dir.JudgeSize(r, had, ld.estimateIncluded(r))
+	return decision.Refused
 }

@@ -112,7 +112,7 @@ func (ob *observer) localParent(ctx context.Context, z *zone.Zone, name string, 
 		p.ttl = seconds(z.Set([]byte(zonefile.Apex(name)), wire.TypeDS).TTL)
 	}
 	var mu sync.Mutex
-	p.others = ob.each(ctx, z, func(to netip.AddrPort) verdict {
+	p.others = ob.each(ctx, z, func(to netip.AddrPort) checkResult {
 		r, v := ob.askServer(ctx, to, name, dns.TypeDS)
 		if v.is != yes {
 			return v
@@ -133,7 +133,7 @@ func (ob *observer) localParent(ctx context.Context, z *zone.Zone, name string, 
 			}
 		}
 		if served && (shared != count || count != len(own)) {
-			return verdict{no, "answers other DS records than this server", "check its transfers of " + wire.NameString(z.Apex())}
+			return checkResult{no, "answers other DS records than this server", "check its transfers of " + wire.NameString(z.Apex())}
 		}
 		return v
 	})

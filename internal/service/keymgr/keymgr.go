@@ -308,7 +308,7 @@ func (k *KeyKeeper) set(e *entry, s state) {
 	}
 	e.value = nil
 	e.serial = nil
-	e.seen.servers = verdict{}
+	e.seen.servers = checkResult{}
 	k.files.revision++
 	k.zones.checkSoon(e)
 	dsChanged := !slices.Equal(s.offered(), was.offered()) || s.Withdrawn != was.Withdrawn

@@ -176,20 +176,20 @@ func (ob *observer) move(ctx context.Context, s *state, z *zone.Zone, o *observa
 		z = ob.resolvedCopy(ctx, s.Zone)
 	}
 	if z == nil {
-		o.servers = verdict{is: unknown, why: "the resolver does not show the zone's keys"}
+		o.servers = checkResult{is: unknown, why: "the resolver does not show the zone's keys"}
 		return
 	}
 	o.ttl = greatestTTL(z)
 	signed := slices.ContainsFunc(keysOf(z), func(p public) bool { return signedBy(z, wire.TypeDNSKEY, p) })
 	if s.behind(z) {
-		o.servers = verdict{no, "the other signer has changed its keys", "import them again with --other-signer"}
+		o.servers = checkResult{no, "the other signer has changed its keys", "import them again with --other-signer"}
 	} else if !signed && slices.ContainsFunc(keysOf(z), func(p public) bool { return !s.knows(p) }) {
-		o.servers = verdict{
+		o.servers = checkResult{
 			no, "the other signer has new keys, and the resolver omits signatures, so they may be in use",
 			"import them again with --other-signer",
 		}
 	} else if slices.Contains(keysOf(z), s.with(key.signs)[0].public) {
-		o.servers = verdict{is: yes}
+		o.servers = checkResult{is: yes}
 	}
 }
 

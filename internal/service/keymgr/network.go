@@ -117,7 +117,7 @@ func (ob *observer) resolvedParent(ctx context.Context, name string) (p delegati
 		}
 	}
 	p.known = true
-	p.others = verdict{is: yes}
+	p.others = checkResult{is: yes}
 	p.theirs = p.ds
 	return p
 }
@@ -126,10 +126,10 @@ func seconds(ttl uint32) time.Duration { return time.Duration(ttl) * time.Second
 
 // servers reports whether all name servers and notified servers answer the DNSKEY set of z. If serial
 // is not nil, they must also have that version or a newer one.
-func (ob *observer) servers(ctx context.Context, z *zone.Zone, serial *uint32) verdict {
-	return ob.each(ctx, z, func(to netip.AddrPort) verdict {
+func (ob *observer) servers(ctx context.Context, z *zone.Zone, serial *uint32) checkResult {
+	return ob.each(ctx, z, func(to netip.AddrPort) checkResult {
 		if ob.mirrors(to, z) {
-			return verdict{is: yes}
+			return checkResult{is: yes}
 		}
 		v := ob.server(ctx, z, serial, to)
 		if v.is == unknown && v.remedy == "" {
@@ -151,7 +151,7 @@ func (ob *observer) memberRemedy(to netip.AddrPort) string {
 
 // each runs a check on all other name servers of z and on the notified servers, and returns the worst
 // result. Resolvers follow the parent's NS records, so those count too if it is served here.
-func (ob *observer) each(ctx context.Context, z *zone.Zone, check func(netip.AddrPort) verdict) verdict {
+func (ob *observer) each(ctx context.Context, z *zone.Zone, check func(netip.AddrPort) checkResult) checkResult {
 	peers := ob.Settings.Zones().Zone(z.Domain()).Notify
 	sources := []*zone.Zone{z}
 	if above := ob.delegating(z.Domain()); above != nil {
@@ -159,9 +159,9 @@ func (ob *observer) each(ctx context.Context, z *zone.Zone, check func(netip.Add
 	}
 	hosts := outboundquery.NameServers(z.Domain(), sources...)
 	if len(hosts) == 0 || len(hosts) > outboundquery.MaxServers {
-		return verdict{is: unknown, why: fmt.Sprintf("the zone must have 1 to %d NS records", outboundquery.MaxServers)}
+		return checkResult{is: unknown, why: fmt.Sprintf("the zone must have 1 to %d NS records", outboundquery.MaxServers)}
 	}
-	results := make([]verdict, len(hosts)+len(peers))
+	results := make([]checkResult, len(hosts)+len(peers))
 	var queries sync.WaitGroup
 	for i, host := range hosts {
 		queries.Go(func() { results[i] = ob.host(ctx, sources, host, check) })
@@ -172,26 +172,26 @@ func (ob *observer) each(ctx context.Context, z *zone.Zone, check func(netip.Add
 			if v.is == declined {
 				v.is = yes // it does not answer resolvers for this zone
 			}
-			results[len(hosts)+i] = verdict{v.is, fmt.Sprint("secondary ", p.Addr, " ", v.why), v.remedy}
+			results[len(hosts)+i] = checkResult{v.is, fmt.Sprint("secondary ", p.Addr, " ", v.why), v.remedy}
 		})
 	}
 	queries.Wait()
 	return first(results, no, unknown, declined, yes)
 }
 
-// first returns the first verdict with the earliest of the given answers.
-func first(list []verdict, order ...answer) verdict {
+// first returns the first result with the earliest of the given answers.
+func first(list []checkResult, order ...answer) checkResult {
 	for _, is := range order {
-		if i := slices.IndexFunc(list, func(v verdict) bool { return v.is == is }); i >= 0 {
+		if i := slices.IndexFunc(list, func(v checkResult) bool { return v.is == is }); i >= 0 {
 			return list[i]
 		}
 	}
-	return verdict{}
+	return checkResult{}
 }
 
 // host checks one name server. One good address is enough if the others are silent, since this
 // machine may lack IPv4 or IPv6.
-func (ob *observer) host(ctx context.Context, sources []*zone.Zone, host []byte, check func(netip.AddrPort) verdict) verdict {
+func (ob *observer) host(ctx context.Context, sources []*zone.Zone, host []byte, check func(netip.AddrPort) checkResult) checkResult {
 	name := wire.NameString(host)
 	apex := sources[0].Domain()
 	// Addresses in the zones here, including glue, save asking the resolver.
@@ -207,10 +207,10 @@ func (ob *observer) host(ctx context.Context, sources []*zone.Zone, host []byte,
 	if len(addrs) == 0 {
 		var err error
 		if addrs, err = ob.LookUp(ctx, name); err != nil {
-			return verdict{is: unknown, why: fmt.Sprintf("cannot look up name server %s: %v", name, err)}
+			return checkResult{is: unknown, why: fmt.Sprintf("cannot look up name server %s: %v", name, err)}
 		}
 	}
-	results := make([]verdict, min(len(addrs), outboundquery.MaxAddrs))
+	results := make([]checkResult, min(len(addrs), outboundquery.MaxAddrs))
 	var queries sync.WaitGroup
 	for i := range results {
 		queries.Go(func() {
@@ -224,9 +224,9 @@ func (ob *observer) host(ctx context.Context, sources []*zone.Zone, host []byte,
 
 func rdataText(rr dns.RR) string { return strings.TrimPrefix(rr.String(), rr.Header().String()) }
 
-func (ob *observer) address(apex wire.Domain, a netip.Addr, check func(netip.AddrPort) verdict) verdict {
+func (ob *observer) address(apex wire.Domain, a netip.Addr, check func(netip.AddrPort) checkResult) checkResult {
 	if ob.Settings.OwnAddresses()(a) {
-		return verdict{is: yes}
+		return checkResult{is: yes}
 	}
 	if m := ob.Settings.Config().Fleet.MemberWith(a); m != nil {
 		a = m.Address.Addr() // this server may lack the member's other family
@@ -245,25 +245,25 @@ func (ob *observer) portOf(apex wire.Domain, a netip.Addr) (netip.AddrPort, bool
 	return netip.AddrPortFrom(a, 53), false
 }
 
-// askServer asks a name server. The verdict is yes if the answer is authoritative.
-func (ob *observer) askServer(ctx context.Context, to netip.AddrPort, name string, t uint16) (*dns.Msg, verdict) {
+// askServer asks a name server. The result is yes if the answer is authoritative.
+func (ob *observer) askServer(ctx context.Context, to netip.AddrPort, name string, t uint16) (*dns.Msg, checkResult) {
 	if refusal := ob.Settings.GuardFor(to).Check(to.Addr()); refusal != nil {
-		return nil, verdict{unknown, "is not asked: " + refusal.Error(), "add it to probe-allow"}
+		return nil, checkResult{unknown, "is not asked: " + refusal.Error(), "add it to probe-allow"}
 	}
 	r, err := ob.Ask(ctx, to, name, t, outboundquery.Guarded)
 	return r, served(r, err)
 }
 
-func served(r *dns.Msg, err error) verdict {
+func served(r *dns.Msg, err error) checkResult {
 	if r != nil && (r.Rcode == dns.RcodeRefused || (err == nil && !r.Authoritative)) {
-		return verdict{is: declined, why: "does not serve the zone"}
+		return checkResult{is: declined, why: "does not serve the zone"}
 	} else if err != nil {
-		return verdict{is: unknown, why: "does not answer: " + err.Error()}
+		return checkResult{is: unknown, why: "does not answer: " + err.Error()}
 	}
-	return verdict{is: yes}
+	return checkResult{is: yes}
 }
 
-func (ob *observer) server(ctx context.Context, z *zone.Zone, serial *uint32, to netip.AddrPort) verdict {
+func (ob *observer) server(ctx context.Context, z *zone.Zone, serial *uint32, to netip.AddrPort) checkResult {
 	r, v := ob.askServer(ctx, to, wire.NameString(z.Apex()), dns.TypeDNSKEY)
 	if v.is != yes {
 		return v
@@ -279,39 +279,39 @@ func (ob *observer) server(ctx context.Context, z *zone.Zone, serial *uint32, to
 	}
 	switch {
 	case len(theirs) > 0 && !slices.ContainsFunc(theirs, func(p public) bool { return slices.Contains(ours, p) }):
-		return verdict{no, "answers with other keys: " + tagsText(theirs), "if it is a second primary, make it a secondary of this one"}
+		return checkResult{no, "answers with other keys: " + tagsText(theirs), "if it is a second primary, make it a secondary of this one"}
 	case !sameSet(ours, theirs):
-		return verdict{no, "does not have the new keys", "check its zone transfers"}
+		return checkResult{no, "does not have the new keys", "check its zone transfers"}
 	case !signed:
-		return verdict{no, "answers without signatures", "enable DNSSEC on it"}
+		return checkResult{no, "answers without signatures", "enable DNSSEC on it"}
 	}
 	return ob.version(ctx, z, serial, to)
 }
 
 // version checks that a server follows this one. The DNSKEY set does not show that.
-func (ob *observer) version(ctx context.Context, z *zone.Zone, serial *uint32, to netip.AddrPort) verdict {
+func (ob *observer) version(ctx context.Context, z *zone.Zone, serial *uint32, to netip.AddrPort) checkResult {
 	r, err := ob.Ask(ctx, to, wire.NameString(z.Apex()), dns.TypeSOA, outboundquery.Guarded)
 	if err != nil {
-		return verdict{is: unknown, why: "does not answer: " + err.Error()}
+		return checkResult{is: unknown, why: "does not answer: " + err.Error()}
 	}
 	if s := ob.served.Load().Zones.Get(z.Apex()); s != nil && s.Zone != nil {
 		z = s.Zone // the server may have got a newer version meanwhile
 	}
-	v := verdict{is: unknown, why: "answers without a SOA record"}
+	v := checkResult{is: unknown, why: "answers without a SOA record"}
 	for _, rr := range r.Answer {
 		switch rr := rr.(type) {
 		case *dns.SOA:
-			v = verdict{is: yes}
+			v = checkResult{is: yes}
 			if wire.NewerSerial(rr.Serial, z.Serial()) {
-				return verdict{no, fmt.Sprintf("has serial %d, so it ignores this server's versions and its signatures will expire",
+				return checkResult{no, fmt.Sprintf("has serial %d, so it ignores this server's versions and its signatures will expire",
 					rr.Serial), "save its version with geodns zone export there, copy any dynamic records " +
 					"into the zone file, and raise the serial above that"}
 			} else if serial != nil && wire.NewerSerial(*serial, rr.Serial) {
-				return verdict{no, fmt.Sprintf("does not have serial %d", *serial), "check its zone transfers"}
+				return checkResult{no, fmt.Sprintf("does not have serial %d", *serial), "check its zone transfers"}
 			}
 		case *dns.RRSIG:
 			if !rr.ValidityPeriod(time.Now().Add(expiresSoon)) {
-				return verdict{
+				return checkResult{
 					no, "has signatures that expire on " + time.Unix(int64(rr.Expiration), 0).UTC().Format(time.DateOnly),
 					"check its zone transfers",
 				}

@@ -112,7 +112,7 @@ func (k *KeyKeeper) observe(ctx context.Context, e *entry, s *state, o *observat
 	}
 	o.parent = k.observer.parent(ctx, s.Zone)
 	if z == nil {
-		o.servers = verdict{is: no, why: notServed}
+		o.servers = checkResult{is: no, why: notServed}
 		return
 	}
 	if ds := o.parent.ds; len(ds) > 0 && s.matches(ds, key.signsKeys) == 0 {
@@ -125,14 +125,14 @@ func (k *KeyKeeper) observe(ctx context.Context, e *entry, s *state, o *observat
 	faults := k.faults.of(s.apex(), k.Snapshot.Load(), k.Settings.Config())
 	switch {
 	case uncopied != nil:
-		o.servers = verdict{
+		o.servers = checkResult{
 			unknown, "the new key is not published until it is stored on " + strings.Join(uncopied, ", "),
 			"bring that server back",
 		}
 	case value == nil || !s.publishedIn(z) || !signedOnlyBy(&survey, value):
-		o.servers = verdict{is: no, why: stillSigning}
+		o.servers = checkResult{is: no, why: stillSigning}
 	case len(faults) > 0 && s.Phase == control.KeysPublishing && !s.HasDS:
-		o.servers = verdict{is: no, why: faults[0]} // a DS would make resolvers reject that child
+		o.servers = checkResult{is: no, why: faults[0]} // a DS would make resolvers reject that child
 	default:
 		o.published = true
 		o.servers = k.observer.servers(ctx, z, k.neededSerial(e, s, value, z))

@@ -86,13 +86,13 @@ type state struct {
 
 func (s *state) apex() wire.Domain { return zonefile.Apex(s.Zone) }
 
-// verdict is the outcome of a check. why explains any but yes.
-type verdict struct {
+// checkResult is the outcome of a check. why explains any but yes.
+type checkResult struct {
 	is          answer
 	why, remedy string
 }
 
-func (v verdict) String() string { return problem.Problem{Text: v.why, Remedy: v.remedy}.String() }
+func (v checkResult) String() string { return problem.Problem{Text: v.why, Remedy: v.remedy}.String() }
 
 type answer uint8
 
@@ -110,7 +110,7 @@ type observation struct {
 	wanted  bool          // the zone has "dnssec: on"
 	ttl     time.Duration // the zone's greatest TTL
 	// servers tells whether all name servers answer what the state prescribes.
-	servers verdict
+	servers checkResult
 	// published is set if this server does.
 	published bool
 	parent    delegation
@@ -127,7 +127,7 @@ type delegation struct {
 	local bool // the parent zone is served here
 	// others tells whether the other name servers of such a parent answer the same records. ds has the
 	// records of all, and theirs those that do not come from this server.
-	others verdict
+	others checkResult
 	theirs []*dns.DS
 	// filed lists the records in the file of a parent that waits at the gate.
 	filed []*dns.DS

@@ -141,7 +141,7 @@ func (s *state) problems(o *observation, faults []string, setting config.Signing
 		} else if v.is == no && s.Phase != control.KeysMoveNS { // describeMove reports that case
 			list = append(list, v.String())
 		}
-		// The verdict may be one of the faults, which is listed only once.
+		// The result may be one of the faults, which is listed only once.
 		faults = slices.DeleteFunc(slices.Clone(faults), func(text string) bool { return text == v.why })
 	}
 	return append(list, faults...), bogus

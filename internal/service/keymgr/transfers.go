@@ -36,7 +36,7 @@ func (k *KeyKeeper) MayTransfer(apex wire.Domain, peer netip.Addr, key string, h
 	defer cancel()
 	k.awaitAnswers(ctx, e)
 	silent := false
-	theirs, v := copyAt(name, func(t uint16) (*dns.Msg, verdict) {
+	theirs, v := copyAt(name, func(t uint16) (*dns.Msg, checkResult) {
 		// The address is in transfer.allow, and not from a zone's data, so probe-allow does not apply.
 		r, err := k.observer.Ask(context.Background(), to, name, t, outboundquery.Trusted)
 		silent = errors.Is(err, dnsclient.ErrTimeout)
@@ -118,21 +118,21 @@ func (e *entry) inDoubt() bool {
 
 // members asks the other servers in fleet.servers whether their keys agree with s. Behind NAT or in a pod,
 // a member sends from an address that is not listed, so its request may come from any of them.
-func (ob *observer) members(s *state) verdict {
+func (ob *observer) members(s *state) checkResult {
 	for _, m := range ob.Settings.Config().Fleet.Others() {
-		theirs, v := copyAt(s.Zone, func(t uint16) (*dns.Msg, verdict) {
+		theirs, v := copyAt(s.Zone, func(t uint16) (*dns.Msg, checkResult) {
 			r, err := ob.Ask(context.Background(), m.Address, s.Zone, t, outboundquery.Trusted)
 			return r, served(r, err)
 		})
 		if theirs != nil && s.contradictedBy(theirs) {
-			v = verdict{is: no, why: "answers with other keys"}
+			v = checkResult{is: no, why: "answers with other keys"}
 		}
 		if v.is != yes {
 			v.why = fmt.Sprintf("sends from an unlisted address; it may be %s (%s), which %s", m.Name, m.Address, v.why)
 			return v
 		}
 	}
-	return verdict{is: yes}
+	return checkResult{is: yes}
 }
 
 // withheld lists why transfers are withheld.

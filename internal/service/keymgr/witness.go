@@ -132,10 +132,10 @@ func (ob *observer) gather(ctx context.Context, name string, z *zone.Zone) *evid
 	var mu sync.Mutex
 	if z != nil {
 		filed := sync.OnceValue(func() []netip.Addr { return ob.filedAddresses(ctx, z) })
-		worst := ob.each(ctx, z, func(to netip.AddrPort) verdict {
-			w, v := z, verdict{is: yes} // a server that is known to serve z need not be asked
+		worst := ob.each(ctx, z, func(to netip.AddrPort) checkResult {
+			w, v := z, checkResult{is: yes} // a server that is known to serve z need not be asked
 			if !z.Signed() || !ob.mirrors(to, z) {
-				w, v = copyAt(name, func(t uint16) (*dns.Msg, verdict) { return ob.askServer(ctx, to, name, t) })
+				w, v = copyAt(name, func(t uint16) (*dns.Msg, checkResult) { return ob.askServer(ctx, to, name, t) })
 			}
 			isMember := ob.Settings.Config().Fleet.MemberWith(to.Addr()) != nil
 			_, notified := ob.portOf(z.Domain(), to.Addr())
@@ -196,10 +196,10 @@ func (ob *observer) private(name string) bool {
 
 // resolvedCopy returns the apex of a signed zone as the resolver has it, or nil.
 func (ob *observer) resolvedCopy(ctx context.Context, name string) *zone.Zone {
-	z, _ := copyAt(name, func(t uint16) (*dns.Msg, verdict) {
+	z, _ := copyAt(name, func(t uint16) (*dns.Msg, checkResult) {
 		r, err := ob.Resolve(ctx, name, t, outboundquery.Recursive)
 		if err != nil {
-			return nil, verdict{}
+			return nil, checkResult{}
 		}
 		// Unless it validates, systemd-resolved passes signatures on only with CD. Other resolvers must still validate.
 		if len(r.Answer) > 0 && !slices.ContainsFunc(r.Answer, func(rr dns.RR) bool { return rr.Header().Rrtype == dns.TypeRRSIG }) {
@@ -207,14 +207,14 @@ func (ob *observer) resolvedCopy(ctx context.Context, name string) *zone.Zone {
 				r = signed
 			}
 		}
-		return r, verdict{is: yes}
+		return r, checkResult{is: yes}
 	})
 	return z
 }
 
-// copyAt returns the apex of a zone as one server answers it, or nil if that has no keys. The verdict is
+// copyAt returns the apex of a zone as one server answers it, or nil if that has no keys. The result is
 // yes if the server has the zone.
-func copyAt(name string, ask func(t uint16) (*dns.Msg, verdict)) (*zone.Zone, verdict) {
+func copyAt(name string, ask func(t uint16) (*dns.Msg, checkResult)) (*zone.Zone, checkResult) {
 	r, v := ask(dns.TypeDNSKEY)
 	if v.is != yes || !slices.ContainsFunc(r.Answer, func(rr dns.RR) bool { return rr.Header().Rrtype == dns.TypeDNSKEY }) {
 		return nil, v
@@ -227,7 +227,7 @@ func copyAt(name string, ask func(t uint16) (*dns.Msg, verdict)) (*zone.Zone, ve
 	}
 	z := apexZone(name, records)
 	if z == nil {
-		return nil, verdict{is: unknown, why: "answers with invalid records"}
+		return nil, checkResult{is: unknown, why: "answers with invalid records"}
 	}
 	return z, v
 }

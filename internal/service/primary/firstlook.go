@@ -69,7 +69,7 @@ func (pr *Primary) WasSentWhole(z *zone.Zone, to netip.Addr, serial uint32) (sen
 }
 
 // lookBeforeUpdate asks the secondaries before a zone's first update, unless it comes from another primary. Later
-// updates wait only for the verdicts on foreign serials.
+// updates wait only for the decisions on foreign serials.
 func (pr *Primary) lookBeforeUpdate(apex wire.Domain) {
 	first := !pr.zones.Edit(apex, func(z *zoneState) { z.updated = true }).updated
 	pr.transferLogs.edit(apex, func(x *divergence.TransferLog) { first = first && x.Start != divergence.Inherited })

@@ -204,7 +204,7 @@ func (pr *Primary) Served(z *zone.Zone) {
 	moves := pr.moves.Load()
 	behind := pr.recordVersion(z)
 	if pr.transferLogs.selectCopies(z.Domain(), func(c divergence.Copy) bool { return isSuspect(c) && !pr.isMember(c.Peer) }) != nil {
-		pr.lookAgain(z.Domain()) // this version may change the verdict
+		pr.lookAgain(z.Domain()) // this version may change the decision
 	}
 	pr.announce(z)
 	pr.clearPassedMarks(z.Domain())

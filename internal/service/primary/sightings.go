@@ -13,7 +13,7 @@ import (
 	"geodns/internal/transfer/notify"
 )
 
-// This file gathers the facts for package divergence, and carries out its verdicts.
+// This file gathers the facts for package divergence, and carries out its decisions.
 
 // Numbered implements publish.Secondaries. It notes what the store had before a zone's first version.
 func (pr *Primary) Numbered(z *zone.Zone) {
@@ -100,7 +100,7 @@ func (pr *Primary) judgeSighting(apex wire.Domain, s divergence.Sighting) {
 	judging.Lock()
 	if z, c := pr.recordSighting(apex, s); c.Pending {
 		f := pr.gatherFacts(z, c)
-		if f.MayHoldLostDrains() { // they are fetched first, because a verdict can replace the copy
+		if f.MayHoldLostDrains() { // they are fetched first, because a decision can replace the copy
 			recoverDrains = pr.catchUp.late(apex, s.Peer)
 		}
 		pr.judgeCopy(z, c, f)
@@ -141,7 +141,7 @@ func (pr *Primary) gatherFacts(z *zone.Zone, c divergence.Copy) (f divergence.Fa
 	return f
 }
 
-// judgeCopy reads a copy if necessary, and carries out the verdict.
+// judgeCopy reads a copy if necessary, and carries out the decision.
 func (pr *Primary) judgeCopy(z *zone.Zone, c divergence.Copy, f divergence.Facts) {
 	apex := z.Domain()
 	// Until this server writes, it may yet get the copy's version from a member. Only a refusal cannot wait for that.

@@ -96,7 +96,7 @@ func (h *Handler) explainPage(q control.Question, v *view) *response {
 
 func (e *explanation) describe(r *explain.Report) {
 	e.Report = r
-	e.Headline = strings.ReplaceAll(r.Verdict, " %", "\u00a0%") // keeps a percentage on one line
+	e.Headline = strings.ReplaceAll(r.Conclusion, " %", "\u00a0%") // keeps a percentage on one line
 	e.Detail = sentence(r.Why)
 	if len(r.Choices) == 0 {
 		return

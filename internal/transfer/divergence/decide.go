@@ -32,13 +32,13 @@ const (
 	Passed                     // like Following, after PassNow
 )
 
-// Verdict is what the primary does about a copy.
-type Verdict uint8
+// Action is what the primary does about a copy.
+type Action uint8
 
-// Values of Verdict.
+// Values of Action.
 const (
 	// PassByEdit leaves the copy to the next file, update or rollback. Generated versions stay below a higher serial.
-	PassByEdit Verdict = iota
+	PassByEdit Action = iota
 	// PassNow raises the serial above the copy's.
 	PassNow
 	// Diverge asks the operator. Meanwhile, a dynamic zone refuses changes.
@@ -70,7 +70,7 @@ type Facts struct {
 }
 
 // Decide returns what to do about a copy.
-func Decide(f Facts) Verdict {
+func Decide(f Facts) Action {
 	switch {
 	case f.Lead > 0:
 		return f.decideAhead()
@@ -80,7 +80,7 @@ func Decide(f Facts) Verdict {
 	return PassByEdit
 }
 
-func (f Facts) decideAhead() Verdict {
+func (f Facts) decideAhead() Action {
 	// A follower that jumps may have another primary. Passing it unasked would discard that server's changes.
 	fromBefore := f.Standing < Following
 	// A store without a history cannot be that of a replaced primary.
@@ -102,7 +102,7 @@ func (f Facts) decideAhead() Verdict {
 	return PassByEdit
 }
 
-func (f Facts) decideEqual() Verdict {
+func (f Facts) decideEqual() Action {
 	differs := f.Contents == Different
 	switch {
 	case f.Contents == Equivalent && f.FixedSerial:

@@ -7,7 +7,7 @@ func TestDecide(t *testing.T) {
 	dynamic, catalog, strict := Setting{Dynamic: true}, Setting{Catalog: true}, Setting{FixedSerial: true}
 	for name, c := range map[string]struct {
 		facts Facts
-		want  Verdict
+		want  Action
 	}{
 		"moved with its serial":      {Facts{Setting: dynamic, Start: NewZone, Standing: MovedIn, Contents: Different}, PassNow},
 		"the same, strict":           {Facts{Setting: strict, Start: NewZone, Contents: Different}, Diverge},
@@ -28,7 +28,7 @@ func TestDecide(t *testing.T) {
 	} {
 		c.facts.Origin = Foreign
 		if got := Decide(c.facts); got != c.want {
-			t.Errorf("%s: got the verdict %d, want %d", name, got, c.want)
+			t.Errorf("%s: got the action %d, want %d", name, got, c.want)
 		}
 	}
 }
@@ -41,6 +41,6 @@ func TestEmptySecondaryFollows(t *testing.T) {
 	f := x.Facts(x.See(Sighting{Peer: peer(), Serial: 3}, 1, true), 1, Setting{Dynamic: true, NewStore: true})
 	f.Contents = Unreadable
 	if got := Decide(f); got != PassByEdit {
-		t.Errorf("got the verdict %d, want %d", got, PassByEdit)
+		t.Errorf("got the action %d, want %d", got, PassByEdit)
 	}
 }

@@ -172,7 +172,7 @@ func (x *TransferLog) References(c Copy) []uint32 {
 	return slices.Compact(list)
 }
 
-// Settle notes the outcome for a secondary's copy, once the verdict has been carried out.
+// Settle notes the outcome for a secondary's copy, once the action has been carried out.
 func (x *TransferLog) Settle(peer netip.AddrPort, f Facts, summary Summary) {
 	c, v := x.CopyAt(peer), Decide(f)
 	c.AtRisk = f.IsAtRisk()

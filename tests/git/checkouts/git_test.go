@@ -179,8 +179,8 @@ func resolving(holder *snapshot.Current) exchange {
 	reply, x, out := wire.NewReply(), wire.Response{UDPSize: 1232}, make([]byte, 4096)
 	draw := uint64(0)
 	return func(query []byte) ([]byte, error) {
-		if verdict := q.Parse(query, false); verdict == wire.Drop || verdict == wire.Reject {
-			return nil, fmt.Errorf("the question is refused: %d", verdict)
+		if action := q.Parse(query, false); action == wire.Drop || action == wire.Reject {
+			return nil, fmt.Errorf("the question is refused: %d", action)
 		}
 		draw++
 		v.Resolve(holder.Load(), &q, resolver.Request{Draw: draw, Identity: &resolver.Identity{}}, reply)

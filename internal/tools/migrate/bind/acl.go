@@ -24,8 +24,8 @@ type acl struct {
 	others   []int
 	// result is the verdict for the last client, so that a list is tried once however often it is nested.
 	last   *client
-	result verdict
-	open   verdict // caches acls.open
+	result matchResult
+	open   matchResult // caches acls.open
 }
 
 // element is a prefix, a nested list, a selector, or else "any".
@@ -37,10 +37,10 @@ type element struct {
 	selector, comment string
 }
 
-type verdict int8
+type matchResult int8
 
 const (
-	noMatch verdict = iota
+	noMatch matchResult = iota
 	allowed
 	denied
 )
@@ -233,7 +233,7 @@ func places(field, value string) (selectors []string) {
 }
 
 // match returns a list's verdict on a client.
-func (a *acls) match(l *acl, c *client) verdict {
+func (a *acls) match(l *acl, c *client) matchResult {
 	if l.last == c {
 		return l.result
 	}

@@ -12,8 +12,8 @@ import (
 	"geodns/internal/resolver"
 )
 
-// verdict says in one sentence what the client gets. The rest of r must be complete.
-func (e *explainer) verdict(r *Report) string {
+// conclude says in one sentence what the client gets. The rest of r must be complete.
+func (e *explainer) conclude(r *Report) string {
 	name := nameInSentence(r.Question.Name)
 	switch {
 	case r.Zone == nil:
@@ -23,7 +23,7 @@ func (e *explainer) verdict(r *Report) string {
 	case e.trace.Omitted != nil:
 		return "This client gets only an alias, and its resolver then asks for " + nameInSentence(wire.NameString(e.trace.Omitted)) + "."
 	case len(r.Choices) > 0:
-		return e.steeredVerdict(r)
+		return e.steeredConclusion(r)
 	case e.outcome == resolver.Referral && e.asked.Sample:
 		return "Other name servers answer for " + name + ", so every client gets a referral."
 	case e.outcome == resolver.Referral:
@@ -43,9 +43,9 @@ func (e *explainer) admitted() bool {
 
 func nameInSentence(name string) string { return cmp.Or(strings.TrimSuffix(name, "."), "the root") }
 
-// steeredVerdict is the verdict on a response for which a policy made a choice. The response decides first, because a
+// steeredConclusion is the conclusion on a response for which a policy made a choice. The response decides first, because a
 // fallback, a later alias or a missing signature can overrule any choice.
-func (e *explainer) steeredVerdict(r *Report) string {
+func (e *explainer) steeredConclusion(r *Report) string {
 	const gets = "This client gets "
 	last := &e.trace.Choices[len(e.trace.Choices)-1]
 	end := e.trace.Path[len(e.trace.Path)-1].Name
@@ -84,11 +84,11 @@ func (e *explainer) steeredVerdict(r *Report) string {
 	if r.Answer.Rcode != "NOERROR" {
 		return gets + r.Answer.Rcode + "."
 	}
-	return e.recordsVerdict(r)
+	return e.recordsConclusion(r)
 }
 
-// recordsVerdict is the verdict on a steered response that has records.
-func (e *explainer) recordsVerdict(r *Report) string {
+// recordsConclusion is the conclusion on a steered response that has records.
+func (e *explainer) recordsConclusion(r *Report) string {
 	// The last policy in a chain of aliases chooses the records. Choices for its fallback or for hints come after it.
 	last := len(r.Choices) - 1
 	for last >= 0 && e.trace.Choices[last].Use != resolver.ForAnswer {
@@ -96,7 +96,7 @@ func (e *explainer) recordsVerdict(r *Report) string {
 	}
 	switch {
 	case last < 0 && r.Choices[0].Hint:
-		return e.hintsVerdict(r)
+		return e.hintsConclusion(r)
 	case last < 0:
 		return "This client gets the fallback, because the policy has no records."
 	case e.tableMissing:
@@ -115,8 +115,8 @@ func (e *explainer) unfiltered(c *resolver.Choice) bool {
 	return tables != nil && tables.Unfiltered(c.Rule)
 }
 
-// hintsVerdict is the verdict on HTTPS or SVCB records, which are returned whatever is chosen for their address hints.
-func (e *explainer) hintsVerdict(r *Report) string {
+// hintsConclusion is the conclusion on HTTPS or SVCB records, which are returned whatever is chosen for their address hints.
+func (e *explainer) hintsConclusion(r *Report) string {
 	gets := "This client gets the " + r.Question.Type + " records"
 	if e.asked.Type == wire.TypeANY {
 		gets = "This client gets the records"
@@ -191,7 +191,7 @@ func (d *Diagram) result() string {
 	return chosen + d.reason()
 }
 
-// reason returns the end of the verdict on a choice that needed no fallback. The choice must have a lane.
+// reason returns the end of the conclusion on a choice that needed no fallback. The choice must have a lane.
 func (d *Diagram) reason() string {
 	for _, l := range d.Lanes {
 		for _, it := range l.in["live"] {

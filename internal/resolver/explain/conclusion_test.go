@@ -90,7 +90,7 @@ _s._tcp._steer TXT "v=steer1; type=SRV; check=web; empty=none"
 func TestVerdictAgreesWithTheResponse(t *testing.T) {
 	table := networks(t)
 	snap := serve(t, verdictZone, table, situation{copy: true, probed: true, down: []string{"192.0.2.1", "2001:db8::1"}})
-	expectVerdicts(t, snap, table, []verdictCase{
+	expectVerdicts(t, snap, table, []conclusionCase{
 		{"none", "HTTPS", "NOERROR", 1, "gets the HTTPS records without address hints"},
 		{"db", "HTTPS", "NOERROR", 1, "gets the HTTPS records without address hints"},
 		{"live", "HTTPS", "NOERROR", 1, "gets the HTTPS records with address hints for 192.0.2.2"},
@@ -110,13 +110,13 @@ func TestVerdictAgreesWithTheResponse(t *testing.T) {
 	})
 }
 
-type verdictCase struct {
+type conclusionCase struct {
 	name, typ, rcode string
 	records          int
 	want             string // a part of the verdict
 }
 
-func expectVerdicts(t *testing.T, snap *snapshot.Snapshot, table *geo.Table, cases []verdictCase) {
+func expectVerdicts(t *testing.T, snap *snapshot.Snapshot, table *geo.Table, cases []conclusionCase) {
 	t.Helper()
 	for _, tt := range cases {
 		r := ask(t, snap, table, tt.name+".v.example "+tt.typ+" 203.0.113.7")
@@ -124,8 +124,8 @@ func expectVerdicts(t *testing.T, snap *snapshot.Snapshot, table *geo.Table, cas
 			t.Errorf("%s %s: got %s with %v, want %s with %d records",
 				tt.name, tt.typ, r.Answer.Rcode, r.Answer.Answer, tt.rcode, tt.records)
 		}
-		if !strings.Contains(r.Verdict, tt.want) {
-			t.Errorf("%s %s: the verdict is %q, want %q in it", tt.name, tt.typ, r.Verdict, tt.want)
+		if !strings.Contains(r.Conclusion, tt.want) {
+			t.Errorf("%s %s: the verdict is %q, want %q in it", tt.name, tt.typ, r.Conclusion, tt.want)
 		}
 	}
 }
@@ -162,7 +162,7 @@ func TestVerdictWithoutSignatureTables(t *testing.T) {
 	table := networks(t)
 	snap := serve(t, text, table, situation{copy: true})
 	signWithoutTables(t, snap, "\x01v\x07example\x00")
-	expectVerdicts(t, snap, table, []verdictCase{
+	expectVerdicts(t, snap, table, []conclusionCase{
 		{"live", "A", "NOERROR", 1, "gets records without steering"},
 		{"db", "A", "SERVFAIL", 0, "gets SERVFAIL"},
 		{"many", "MX", "NOERROR", dnssec.MaxGroup + 1, "gets all MX records"},
