@@ -36,7 +36,7 @@ func TestDiffKnowsQueryAllow(t *testing.T) {
 	reviewed(t, "diff --max-move 1% "+wide+" "+moved, exitFailure, "fra +nyc")
 }
 
-func TestDiffSummaryNamesChangedAudiences(t *testing.T) {
+func TestDiffSummaryNamesChangedQueryACLs(t *testing.T) {
 	const diff, opens = "diff --max-move 99% ", `1 private zone becomes public \(a\.example\.\)\. 0 records removed, 0 added\.`
 	private, public := privateDir(t, "10.0.0.0/8"), reviewDir(t)
 	misspelt := reviewDir(t, "geodns.yaml", "zones: zones\ngeo: {database: geo.mmdb}\nzone: {a.exmaple: {query-allow: [10.0.0.0/8]}}\n")

@@ -22,7 +22,7 @@
 // State: rulestate, failoverstate, decide, proof, shared, failback, renamed, timers, hold, ramp, cascade, drained,
 // command, changed, meter, savedrule and typeset.
 //
-// The read-only view: view, member, shares and draft. Packages report, advice and tables use nothing else, so a
+// The read-only view: view, member, shares and draft. Packages report, advice and sigtables use nothing else, so a
 // new report or warning needs no change here. Package ranking orders the sites.
 //
 // # Rules

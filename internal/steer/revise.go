@@ -112,9 +112,9 @@ func (p *Program) revisable(z *zone.Zone, o *Options) bool {
 
 // retain keeps the compiler state if the program is likely to be revised.
 func (c *compiler) retain() {
-	ledgerIsComplete := !c.irregular && !c.cutShort
+	countsAreComplete := !c.irregular && !c.cutShort
 	worthKeeping := c.o.Revisable || len(c.steers) >= manyPolicies
-	if !ledgerIsComplete || !worthKeeping || c.o.Advise != nil {
+	if !countsAreComplete || !worthKeeping || c.o.Advise != nil {
 		return
 	}
 	c.tied = map[netip.Addr]bool{}

@@ -12,7 +12,7 @@ import (
 )
 
 // This file and member.go are the read-only view of a program, on which packages report, advice and
-// tables build. It reuses the functions that serve queries, so reports always match the answers.
+// sigtables build. It reuses the functions that serve queries, so reports always match the answers.
 
 // AllUp returns the inputs with which nothing of the program is down, or drained by a command.
 func (p *Program) AllUp() *Inputs { return &Inputs{LiveProgram: &LiveProgram{Program: p}} }

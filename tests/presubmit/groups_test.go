@@ -45,9 +45,15 @@ func TestGroupChecker(t *testing.T) {
 	got := againstOrder(map[string]*pkg{
 		"a": {ImportPath: "geodns/internal/attic"},
 		"b": {ImportPath: "geodns/internal/dns/zone", Imports: []string{"fmt", "geodns/internal/base/humanize", "geodns/internal/steer/snapshot"}},
+		"d": {ImportPath: "geodns/internal/analyze/check", Imports: []string{"geodns/internal/status/overview"}},
 		"c": {ImportPath: "geodns/cmd/geodns", Imports: []string{"geodns/internal/daemon"}},
 	})
-	if want := []string{"internal/attic is in none of the groups", "internal/dns/zone imports the later group steer"}; !slices.Equal(got, want) {
+	want := []string{
+		"internal/analyze/check imports the later group status",
+		"internal/attic is in none of the groups",
+		"internal/dns/zone imports the later group steer",
+	}
+	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -8,7 +8,7 @@
 // alike and match the same net=. Cells with the same best sites form a group, and one question stands
 // for the whole group. While a site sheds clients, one network of each cell stands for that cell.
 //
-//	m := forecast.New(world, table)
+//	m := forecast.New(snap, table)
 //	everyone := forecast.NewPopulation(forecast.Cells(m, m, forecast.ByUsers), m)
 //	moves := forecast.Compare(m, m.With(forecast.Outage{Down: "fra"}), everyone, question)
 package forecast

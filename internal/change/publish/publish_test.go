@@ -377,7 +377,7 @@ func TestDrainsStay(t *testing.T) {
 		synctest.Wait()
 		s.want("example.", "www", "192.0.2.1")
 		if s.live.Load().Clock != 0 {
-			t.Error("World.Clock is set although no change is scheduled, want 0")
+			t.Error("Snapshot.Clock is set although no change is scheduled, want 0")
 		}
 		// The old Snapshot is unchanged.
 		if before.Zones.Get(z.Apex()).Steering.Drained == nil || before.Clock == 0 {

@@ -12,7 +12,7 @@ import (
 )
 
 // Transferred zones that wait together enter one Snapshot, and each is served when its call returns.
-func TestCopiesShareAWorld(t *testing.T) {
+func TestCopiesShareASnapshot(t *testing.T) {
 	const zones = 20
 	s := newServer(t)
 	snapshots := make([]*snapshot.Snapshot, zones)

@@ -10,7 +10,7 @@ import (
 )
 
 // The node admits one request a second, and each name begins with a redirect.
-func TestRotaReachesPagesUnderRateLimit(t *testing.T) {
+func TestProbeGroupReachesPagesUnderRateLimit(t *testing.T) {
 	for _, names := range []int{2, 8, 60} {
 		synctest.Test(t, func(t *testing.T) {
 			var mu sync.Mutex
@@ -76,7 +76,7 @@ func probeAfterRefusal(t *testing.T, other *Task, observe func(f *flight, elapse
 	})
 }
 
-func TestTaskOutsideRotaYieldsToReservation(t *testing.T) {
+func TestTaskOutsideProbeGroupYieldsToReservation(t *testing.T) {
 	first := time.Hour
 	probeAfterRefusal(t, &Task{YieldsTo: "node"}, func(_ *flight, elapsed time.Duration) { first = min(first, elapsed) })
 	if first != resumeAfter {
@@ -84,7 +84,7 @@ func TestTaskOutsideRotaYieldsToReservation(t *testing.T) {
 	}
 }
 
-func TestRotaForgetsRateLimit(t *testing.T) {
+func TestProbeGroupForgetsRateLimit(t *testing.T) {
 	var last time.Duration
 	probeAfterRefusal(t, &Task{ProbeGroup: "node"}, func(f *flight, elapsed time.Duration) {
 		if f.limited {

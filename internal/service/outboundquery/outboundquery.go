@@ -1,5 +1,5 @@
 // Package outboundquery asks the rest of the DNS about this server's zones: the resolver, parents and other name servers.
-// It keeps no state. Packages keys and delegation decide what to ask, and what the answers mean.
+// It keeps no state. Packages keymgr and delegation decide what to ask, and what the answers mean.
 package outboundquery
 
 import (

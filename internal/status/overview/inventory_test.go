@@ -66,10 +66,10 @@ func TestInventoryIsReused(t *testing.T) {
 		var a Alarms
 		up, down := scene{records: records.String()}.input(t), scene{records: records.String(), down: "10.0.1."}.input(t)
 		if n := testing.AllocsPerRun(2, func() { a.Inventory(up, 1) }); n > 100 {
-			t.Errorf("%v allocations for an unchanged World", n)
+			t.Errorf("%v allocations for an unchanged Snapshot", n)
 		}
 		if n := a.Inventory(down, 1).SitesDown; n != 1 {
-			t.Errorf("%d sites are down in the next World", n)
+			t.Errorf("%d sites are down in the next Snapshot", n)
 		}
 	})
 }

@@ -17,7 +17,7 @@ import (
 	"geodns/internal/steer"
 )
 
-// Snapshot is a snapshot of everything being served.
+// Snapshot is everything that is being served at one moment.
 type Snapshot struct {
 	Zones *Table
 	// Verdicts is the health of the nodes, or nil if unknown.
