@@ -23,16 +23,18 @@ LDFLAGS := -s -w -X main.version=$(VERSION) -X main.commit=$(COMMIT)
 COPY_MANUAL = GOOS= GOARCH= CGO_ENABLED=0 $(GO) run -trimpath -buildvcs=false ./internal/tools/mkmanual
 
 .DEFAULT_GOAL := build
-.PHONY: build go-version install laptops run samples site package release freeze generate vuln announce-build scenario test test-quick cover-quick test-race test-race-quick test-packages costs bench-restart bench-peers bench-half lint bench fuzz conformance remedies lab timings chaos pgo world land pictures clean help
+.PHONY: build go-version install laptops run samples site package release freeze generate vuln announce-build scenario test test-quick cover-quick test-race test-race-quick test-packages costs bench-restart bench-peers bench-half lint bench fuzz conformance remedies lab timings timings-nodes timings-takeover timings-protection chaos pgo world land pictures clean help
+
+TIMINGS := timings-nodes timings-takeover timings-protection
 
 # Tests, linters and the servers that tests build share one set of compiled packages. Each other
 # combination of flags compiles all dependencies again.
-SHARED := scenario test test-quick cover-quick test-packages lint conformance remedies lab timings chaos freeze generate
+SHARED := scenario test test-quick cover-quick test-packages lint conformance remedies lab $(TIMINGS) chaos freeze generate
 $(SHARED): export CGO_ENABLED = 0
 $(SHARED) test-race test-race-quick: export GOFLAGS += -trimpath -pgo=off
 
 # A test that lacks root or a program fails in these targets. A plain go test skips it.
-STRICT := scenario test test-race test-race-quick test-packages conformance remedies lab bench-half timings chaos pictures
+STRICT := scenario test test-race test-race-quick test-packages conformance remedies lab bench-half $(TIMINGS) chaos pictures
 $(STRICT): export GEODNS_TEST_STRICT = 1
 $(STRICT): export PATH := $(PATH):/usr/sbin:/sbin
 
@@ -109,13 +111,13 @@ clean: ## remove build output
 	rm -rf bin dist run
 
 help: ## show this list
-	@awk -F ':.*## ' '/^##@ / { printf "%s%s\n", gap, substr($$0, 5); gap = "\n" } /^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^##@ / { printf "%s%s\n", gap, substr($$0, 5); gap = "\n" } /^[a-z-]+:.*## / { printf "  make %-18s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 ##@ Long tests
 
 # The long tests get a new seed, unless SEED is given.
 GIVEN_SEED = $(if $(filter-out file,$(origin SEED)),$(SEED))
-timings chaos: export GEODNS_TEST_SEED := $(or $(GIVEN_SEED),$(GEODNS_TEST_SEED),$(shell date +%s))
+$(TIMINGS) chaos: export GEODNS_TEST_SEED := $(or $(GIVEN_SEED),$(GEODNS_TEST_SEED),$(shell date +%s))
 
 # PART and CASE reach the shell as variables, so that any name of a test is safe.
 conformance: ## as root: the long tests with a new seed, within BUDGET=50m; PART=lab,slips chooses parts, REMAINING=1 the cases yet to pass
@@ -131,13 +133,23 @@ lab: ## as root: all samples and recipes with real clients and resolvers, steere
 	scripts/deps .ci/lab-packages
 	GEODNS_TEST_LONG=lab $(GO) test -count=1 -timeout 90m -v -run '$(LAB)' ./tests/failover/lab
 
-timings: export GEODNS_TEST_LONG = timings
-timings: ## as root, on an idle machine: enforce all time limits, which make test only prints
+# The pieces run one after another, even with make -j, and a failure does not stop the next one.
+timings: ## as root, on an idle machine: enforce time limits that make test only prints; it runs the next three targets
+	@$(MAKE) -j1 --keep-going $(TIMINGS)
+
+$(TIMINGS): export GEODNS_TEST_LONG = timings
+timings-nodes: ## the time limits of failovers, votes, promotions and upgrades
 	scripts/deps
 	$(GO) test -count=1 -p 1 -timeout 30m ./tests/failover/nodes ./tests/failover/voting ./tests/replication/primarybyhand ./internal/cluster/fleet
-	GEODNS_TEST_SIZE=100 $(GO) test -count=1 -timeout 60m -run 'TestFaults|TestNoTakeover' ./tests/replication/primarybyetcd
-	GEODNS_TEST_SIZE=100 $(GO) test -count=1 -timeout 40m -run TestRandomProtection ./tests/replication/primarybyetcd
 	$(GO) test -run '^$$' -bench 'Upgrade$$' -benchtime 1x ./tests/install/upgrade
+
+timings-takeover: ## the time limits of takeovers, after 100 random faults in each kind of fleet
+	scripts/deps
+	GEODNS_TEST_SIZE=100 $(GO) test -count=1 -timeout 60m -run 'TestFaults|TestNoTakeover' ./tests/replication/primarybyetcd
+
+timings-protection: ## that a fleet survives a loss in time whenever it says "protected", in 100 rounds with each etcd
+	scripts/deps
+	GEODNS_TEST_SIZE=100 $(GO) test -count=1 -timeout 40m -run TestRandomProtection ./tests/replication/primarybyetcd
 
 # Every wait in the test has its own deadline.
 chaos: ## random faults on three name servers, for DURATION=1h
