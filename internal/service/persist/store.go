@@ -41,6 +41,9 @@ const (
 	storePauseFactor = 10
 )
 
+const unusableEffects = "the drains and failover choices in it are not applied, " +
+	"and zones whose grants allow more than ACME challenges return SERVFAIL"
+
 const (
 	unusableRemedy = `make the file readable and writable, or set "store" to another path, then restart the server`
 	lockedRemedy   = `stop the other process, and this server opens the store by itself; if both must run, set "store" to another path and restart`
@@ -103,7 +106,7 @@ func (st *Store) Open() {
 			return
 		}
 		st.Err = err
-		st.Log.Error("cannot open the store: zones that accept updates return SERVFAIL; drains and changes will be lost on restart",
+		st.Log.Error("cannot open the store: "+unusableEffects+"; drains and changes will be lost on restart",
 			"event", "store-open-failed", "error", err,
 			"remedy", st.openRemedy())
 		return
@@ -195,7 +198,7 @@ func (st *Store) Problems() (list []problem.Problem) {
 		list = append(list, problem.Problem{Code: code, Zone: zone, Text: text, Remedy: remedy})
 	}
 	if st.Err != nil {
-		add(problem.StoreOpenFailed, "", st.Err.Error()+"; zones that accept updates return SERVFAIL", st.openRemedy())
+		add(problem.StoreOpenFailed, "", st.Err.Error()+"; "+unusableEffects, st.openRemedy())
 		return list
 	}
 	for apex, z := range st.zones.Where(func(z zoneState) bool { return z.lost != nil }) {

@@ -17,7 +17,9 @@ var storeCases = []remedy{
 		s := l.server(acceptsUpdates)
 		s.Launcher = unprivileged
 		s.sh("touch state/geodns.db; chmod 0 state/geodns.db")
-		s.start().reports().says(`set "store" to another path, then restart the server`)
+		r := s.start().reports()
+		r.says("failover choices in it are not applied")
+		r.says(`set "store" to another path, then restart the server`)
 		s.restart("store: state/other.db")
 	}},
 	// TestRollingUpdate in internal/daemon stays in make test.
