@@ -68,7 +68,10 @@ var (
 // ListItems returns the table of all files and marks. A backup has every mark, because it has the store.
 func ListItems() []Item {
 	return []Item{
-		{File: Serials, Writer: "zonestore", Backup: Emptied, Encoding: "a line of hexadecimal fields for each version; see serialFile"},
+		{File: Keys, Writer: "service/keymgr", Backup: Copied, Encoding: "BIND's key files, and each zone's state as JSON; see directory.go"},
+		{File: Exported, Writer: "service/member", Backup: Copied, Encoding: "zone files with a heading; see exports.go"},
+		{File: SecondaryCopies, Writer: "service/primary", Backup: Copied, Encoding: "zone files"},
+		{File: Serials, Writer: "zonestore", Backup: Emptied, Encoding: "a checksummed, hexadecimal line for each version; see serialFile"},
 		{File: Corrupt, Writer: "zonestore", Backup: Unneeded, Encoding: "the damaged file, unchanged"},
 		{File: Answers, Writer: "status/cacheexpiry", Backup: Omitted, Encoding: "JSON that ends with a list, to which changes are appended; see saved"},
 		{File: Notified, Writer: "status/notification", Backup: Omitted, Encoding: "JSON, by receiver and incident; see savedRecord"},
@@ -78,9 +81,6 @@ func ListItems() []Item {
 		{File: Withdrawn, Writer: "status/admin", Backup: Omitted, Encoding: "empty; its modification time says since when"},
 		{File: Etcd, Writer: "cluster/builtinetcd", Backup: Unneeded, Encoding: "etcd's own files"},
 		{File: EtcdToken, Writer: "cluster/builtinetcd", Backup: Copied, Encoding: "one line with the token"},
-		{File: Keys, Writer: "service/keymgr", Backup: Copied, Encoding: "BIND's key files, and each zone's state as JSON; see directory.go"},
-		{File: Exported, Writer: "service/member", Backup: Copied, Encoding: "zone files with a heading; see exports.go"},
-		{File: SecondaryCopies, Writer: "service/primary", Backup: Copied, Encoding: "zone files"},
 
 		{Mark: Role, Writer: "service/member", Backup: Copied, Encoding: "the term in decimal; Entry.By has the primary's name"},
 		{Mark: Unconfigured, Writer: "service/persist", Backup: Copied, Encoding: "no value"},

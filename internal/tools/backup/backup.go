@@ -129,7 +129,8 @@ func sources(configFile string) (c *config.Config, paths []string, err error) {
 		paths = append(paths, dir) // any other directory may be /etc, or a home
 	}
 	for _, file := range storelayout.ListFiles(storelayout.Copied) {
-		if c.Store != "" && file != storelayout.Keys { // the configuration says where the keys are
+		// The configuration says where the keys are, and the secondaries' copies come with their parent directory.
+		if c.Store != "" && file != storelayout.Keys && file != storelayout.SecondaryCopies {
 			paths = append(paths, file.Path(c.Store))
 		}
 	}

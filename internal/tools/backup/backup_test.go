@@ -6,6 +6,8 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 
 	"geodns/internal/config"
@@ -40,5 +42,19 @@ func TestLinkThatAppearsDuringTheBackup(t *testing.T) {
 	a := archive{Writer: tar.NewWriter(io.Discard), config: &config.Config{}, added: map[string]bool{}}
 	if err := a.addRecursively(found.enter("file")); err == nil || len(a.added) > 0 {
 		t.Errorf("the backup has %v (%v), want nothing and an error", a.added, err)
+	}
+}
+
+// A source that is a link is followed, unlike a link within a source.
+func TestSourcesBesideTheStore(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "geodns.yaml")
+	if err := os.WriteFile(file, []byte("store: /state/db\nzones: .\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	_, paths, err := sources(file)
+	got := slices.DeleteFunc(paths, func(path string) bool { return !strings.HasPrefix(path, "/state/") })
+	want := []string{"/state/keys", "/state/exported", "/state/db.delegations", "/state/db.etcd/token"}
+	if err != nil || !slices.Equal(got, want) {
+		t.Errorf("the sources beside the store are %q (%v), want %q", got, err, want)
 	}
 }
