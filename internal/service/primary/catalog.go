@@ -94,7 +94,7 @@ func (ct *Catalog) nextSerial(old *zone.Zone) uint32 {
 // AcceptRemoval updates the catalog, and ignores shrink-limit if the catalog loses no zone but this one.
 func (ct *Catalog) AcceptRemoval(apex wire.Domain) { ct.produce(false, apex) }
 
-// checkLoss applies shrink-limit to a new catalog. confirmed is a zone whose removal is intended, or nil.
+// checkLoss applies shrink-limit to a new catalog. confirmed is a zone whose removal is intended, or "".
 func (ct *Catalog) checkLoss(old, next *zone.Zone, confirmed wire.Domain) error {
 	was, _ := catalog.Members(old)
 	is, _ := catalog.Members(next)

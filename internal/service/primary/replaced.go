@@ -90,7 +90,7 @@ func (pr *Primary) AcceptZone(apex wire.Domain) {
 			pr.raiseSerial(apex, c.Peer, c.Serial)
 		}
 	}
-	pr.saved.settle(apex, listCopies(pr.saved.dir)[apex]...)
+	pr.saved.settle(apex, listCopies(pr.saved.dir)[apex.String()]...)
 }
 
 // forgetReplacements ends the warning from reportReplaced for the zones that another primary now decides. Otherwise the

@@ -44,15 +44,15 @@ func nameCopy(apex wire.Domain, serial uint32, s divergence.Summary) string {
 	return fmt.Sprintf("%sserial-%d.%016x.zone", url.PathEscape(apex.String()), serial, s.Hash())
 }
 
-// listCopies returns the paths of the files in a folder, by the name of their zone.
-func listCopies(dir string) map[wire.Domain][]string {
-	all := map[wire.Domain][]string{}
+// listCopies returns the paths of the files in a folder, by the beginning of their names. That is the zone's name as text,
+// unless an operator has renamed the file.
+func listCopies(dir string) map[string][]string {
+	all := map[string][]string{}
 	entries, _ := os.ReadDir(dir) // it exists only after the first copy
 	for _, e := range entries {
 		if i := strings.LastIndex(e.Name(), ".serial-"); i >= 0 && strings.HasSuffix(e.Name(), ".zone") {
 			name, _ := url.PathUnescape(e.Name()[:i+1])
-			apex := zonefile.Apex(name)
-			all[apex] = append(all[apex], filepath.Join(dir, e.Name()))
+			all[name] = append(all[name], filepath.Join(dir, e.Name()))
 		}
 	}
 	return all
@@ -85,7 +85,7 @@ func (sc savedCopies) save(theirs *zone.Zone, c divergence.Copy, s divergence.Su
 
 // trimCopies keeps a zone's newest files, and its first, which a secondary that keeps changing must not push out.
 func trimCopies(dir string, name wire.Domain) {
-	paths := listCopies(dir)[name]
+	paths := listCopies(dir)[name.String()]
 	written := func(path string) (at time.Time) {
 		if info, err := os.Stat(path); err == nil {
 			at = info.ModTime()
@@ -118,8 +118,8 @@ func (sc savedCopies) settleIfServed(z *zone.Zone, c divergence.Copy) bool {
 }
 
 func (pr *Primary) savedWarnings() (list []problem.Problem) {
-	for apex, paths := range listCopies(pr.saved.dir) {
-		name := apex.String()
+	for name, paths := range listCopies(pr.saved.dir) {
+		apex := zonefile.Apex(name)
 		p := problem.Problem{
 			Code: problem.CopySaved, Zone: name,
 			Text: "a secondary had other records in " + name + " than this server, which has saved that copy as " + humanize.List(paths, maxSaved),

@@ -1,6 +1,7 @@
 package primary
 
 import (
+	"fmt"
 	"io"
 	"log/slog"
 	"os"
@@ -25,7 +26,21 @@ func TestSavedCopiesAreBounded(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if got, want := listCopies(sc.dir)[zonefile.Apex("a.test.")], slices.Delete(paths, 1, 6); !slices.Equal(got, want) {
+	if got, want := listCopies(sc.dir)["a.test."], slices.Delete(paths, 1, 6); !slices.Equal(got, want) {
 		t.Errorf("got the files %q, want the first and the newest: %q", got, want)
+	}
+}
+
+func TestRenamedCopiesAreNotTrimmed(t *testing.T) {
+	dir := t.TempDir()
+	const want = maxSaved + 2
+	for serial := range want {
+		if err := os.WriteFile(filepath.Join(dir, fmt.Sprintf("A.test.serial-%d.0.zone", serial)), nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	trimCopies(dir, zonefile.Apex("a.test."))
+	if got, err := os.ReadDir(dir); len(got) != want {
+		t.Errorf("%d files that an operator has renamed are left (%v), want all %d", len(got), err, want)
 	}
 }
