@@ -127,7 +127,7 @@ func TestWithhold(t *testing.T) {
 		t.Errorf("Withhold of a new target = %+v, want unknown with one failure", fresh)
 	}
 	if first := Fall(fresh, start); first.State != Down || !first.LastTransition.IsZero() {
-		t.Errorf("Fall of a new target = %+v, want down without Turned, which would start damping", first)
+		t.Errorf("Fall of a new target = %+v, want down without LastTransition, which would start damping", first)
 	}
 	if _, states := run(ResetFailures(fresh), rule, "+"); states != "u" {
 		t.Errorf("a new target's success after ResetFailures gives %s, want u (up)", states)

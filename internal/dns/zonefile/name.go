@@ -173,7 +173,7 @@ func parseName(text string, origin []byte, fold *[256]byte) ([]byte, error) {
 	return name, nil
 }
 
-// Apex returns the lower-case wire form of a validated zone name. It returns "" for "".
+// Apex returns the lower-case wire form of a validated zone name. It returns "" for "", and for an invalid name.
 func Apex(name string) wire.Domain {
 	apex, _ := ParseNameLower(name, []byte{0})
 	return wire.Domain(apex)

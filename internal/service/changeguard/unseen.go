@@ -48,7 +48,6 @@ func (j *Judge) isClosedByPrimary(apex wire.Domain) bool {
 
 // Closed implements publish.Judge.
 func (j *Judge) Closed(apex wire.Domain) {
-	apex = apex
 	j.unannounced.Edit(apex, func(pending *bool) { *pending = true })
 	isConfigured := func() bool { return !j.Settings.Zones().Zone(apex).Access.IsPublic() }
 	passedGate := publish.HasRestoredList(j.Publisher.Serving(apex)) // see rollbackHarm

@@ -1,5 +1,5 @@
 // Package admin owns what the operator of a running server sees and does: the status, readiness and
-// the commands of the control socket. It keeps no state of zones or nodes, and reads their services on
+// the commands of the control socket. It keeps no state of zones or nodes, and asks the services for it on
 // demand.
 package admin
 

@@ -18,7 +18,7 @@ import (
 	"geodns/internal/steer/snapshot"
 )
 
-// AnswerRecorder owns the cache tracker of what resolvers may have cached, and its file.
+// AnswerRecorder owns the tracker of what resolvers may have cached, and its file.
 type AnswerRecorder struct {
 	Settings *settings.Current
 	Snapshot *snapshot.Current

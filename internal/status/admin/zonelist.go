@@ -50,7 +50,7 @@ func (zr *ZoneReader) Zones(names []string) ([]control.Zone, error) {
 	return out, nil
 }
 
-// zonesNamed returns the zones at apex, or all zones if apex is nil.
+// zonesNamed returns the zones at apex, or all zones if apex is "".
 func (zr *ZoneReader) zonesNamed(apex wire.Domain) []control.Zone {
 	shown := apex.String()
 	want := func(other wire.Domain) bool { return apex == "" || apex == other }
