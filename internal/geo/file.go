@@ -46,10 +46,11 @@ func readFile(name string) (content []byte, s stamp, err error) {
 // viewFile is like osfile.View for a source. After an error, what use has found must be discarded.
 func viewFile(name string, use func(content []byte)) (s stamp, err error) {
 	fail := func(message string) (stamp, error) { return s, Error{File: name, Message: message} }
+	// The stamp comes first, so that a file that appears just after a failed attempt counts as changed.
+	s = stampOf(name)
 	// Without O_NONBLOCK, opening a pipe would wait for a writer.
 	f, err := os.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {
-		s = stampOf(name)
 		return fail("cannot read file: " + reason(err))
 	}
 	defer f.Close() //nolint:errcheck // It was only read.

@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"syscall"
 	"testing"
@@ -225,5 +226,27 @@ func TestPipe(t *testing.T) {
 	f.must(syscall.Mkfifo(f.path("nets"), 0o600))
 	if _, err := Load(Options{Networks: f.path("nets")}); err == nil || !strings.Contains(err.Error(), "nets: not a regular file") {
 		t.Errorf("loading a special file gave %v, want: not a regular file", err)
+	}
+}
+
+// A failed read that had the new file's stamp would never be repeated.
+func TestFileThatAppearsDuringARead(t *testing.T) {
+	f := newFolder(t)
+	path := f.path("nets")
+	for round := range 500 {
+		created := make(chan error, 1)
+		go func() { created <- os.WriteFile(path, nil, 0o600) }()
+		var lastFailure stamp
+		for len(created) == 0 {
+			if _, s, err := readFile(path); err != nil {
+				lastFailure = s
+			}
+			runtime.Gosched()
+		}
+		f.must(<-created)
+		if lastFailure == stampOf(path) {
+			t.Fatalf("round %d: a failed read has the stamp %+v of the new file, want that of a missing file", round, lastFailure)
+		}
+		f.must(os.Remove(path))
 	}
 }
