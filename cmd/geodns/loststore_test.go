@@ -1,10 +1,13 @@
 package main
 
 import (
+	"errors"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -80,9 +83,9 @@ func TestRebuiltPrimaryWaits(t *testing.T) {
 	primary.healthy()
 }
 
-// Regression: a secondary permanently kept different records under the same serial.
-func TestOneSerialForTwoContents(t *testing.T) {
-	primary, secondary := pair(t)
+// divergePair returns a restored primary and its secondary, which have different records under serial 12.
+func divergePair(t *testing.T) (primary, secondary *site) {
+	primary, secondary = pair(t)
 	secondary.awaitSerial("a.example", 10)
 	primary.rebuild("x A 192.0.2.1\n", nil)
 	secondary.awaitSerial("a.example", 11)
@@ -98,9 +101,79 @@ func TestOneSerialForTwoContents(t *testing.T) {
 	secondary.awaitSerial("a.example", 12)
 	primary.rebuild("x A 192.0.2.3\n", backup)
 	primary.awaitReason("a secondary received serial 12")
+	return primary, secondary
+}
+
+// Regression: a secondary permanently kept different records under the same serial.
+func TestOneSerialForTwoContents(t *testing.T) {
+	primary, secondary := divergePair(t)
 	primary.restart()
 	primary.edit("x A 192.0.2.3\ny A 192.0.2.4\n")
 	secondary.awaitSerial("a.example", 13)
 	secondary.answers("x", "192.0.2.3")
 	primary.healthy()
+}
+
+// An edit before or after a refused transfer of the copy causes no warning, so neither may one during that transfer.
+func TestEditWhileTheCopyIsRead(t *testing.T) {
+	primary, secondary := divergePair(t)
+	addr := secondary.addr()
+	if err := secondary.end(); err != nil {
+		t.Fatal(err)
+	}
+	var isReading atomic.Bool
+	edited := make(chan struct{})
+	stop := serveRefusingSecondary(t, addr, func() {
+		isReading.Store(true)
+		select {
+		case <-edited:
+		case <-t.Context().Done():
+		}
+	})
+	primary.restart()
+	await(t, "the primary asks for the copy", isReading.Load)
+	primary.edit("x A 192.0.2.3\ny A 192.0.2.4\n")
+	primary.awaitSerial("a.example", 13)
+	close(edited)
+	stop()
+	secondary.restart()
+	secondary.awaitSerial("a.example", 13)
+	primary.healthy()
+}
+
+// serveRefusingSecondary shows serial 12, and refuses a transfer once delay returns. A real server cannot be held at that point.
+func serveRefusingSecondary(t *testing.T, addr string, delay func()) (stop func()) {
+	udp, udpErr := net.ListenPacket("udp", addr)
+	tcp, tcpErr := net.Listen("tcp", addr)
+	soa, soaErr := dns.NewRR("a.example. 60 SOA ns h 12 3600 600 604800 60")
+	if err := errors.Join(udpErr, tcpErr, soaErr); err != nil {
+		t.Fatal(err)
+	}
+	respond := func(w dns.ResponseWriter, q *dns.Msg) {
+		r := new(dns.Msg).SetReply(q)
+		r.Authoritative = true
+		switch q.Question[0].Qtype {
+		case dns.TypeAXFR:
+			delay()
+			r.Rcode = dns.RcodeRefused
+		case dns.TypeSOA:
+			r.Answer = []dns.RR{soa}
+		}
+		_ = w.WriteMsg(r)
+	}
+	servers := []*dns.Server{{PacketConn: udp}, {Listener: tcp}}
+	for _, s := range servers {
+		started := make(chan struct{})
+		s.NotifyStartedFunc = func() { close(started) }
+		s.Handler = dns.HandlerFunc(respond)
+		go func() { _ = s.ActivateAndServe() }()
+		<-started
+	}
+	stop = func() {
+		for _, s := range servers {
+			_ = s.Shutdown() // it fails only if the server has already stopped
+		}
+	}
+	t.Cleanup(stop)
+	return stop
 }

@@ -158,7 +158,11 @@ func (pr *Primary) judgeCopy(z *zone.Zone, c divergence.Copy, f divergence.Facts
 		if z = pr.Publisher.Serving(apex); z == nil || f.Contents == divergence.Unread || pr.Settings.Secondary(apex) {
 			return
 		}
+		wasEqual := f.Lead == 0
 		f.Lead = int32(c.Serial - z.Serial()) // an edit does not wait for the transfer
+		if wasEqual && f.Lead < 0 && !f.Dynamic && f.Contents == divergence.Unreadable {
+			f.Contents = divergence.Unread // as if the edit had come first; the files have all records
+		}
 	}
 	var summary divergence.Summary
 	if final && f.Contents == divergence.Different && !f.Catalog {
