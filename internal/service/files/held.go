@@ -107,6 +107,12 @@ func (ld *Loader) Unread() bool { return ld.unread.Load() }
 // IsHeld reports whether a zone's file waits for the operator.
 func (ld *Loader) IsHeld(apex wire.Domain) bool { return ld.zones.Get(apex).held != notHeld }
 
+// needsNoFile reports whether a zone can lose its file without any effect: it has another source, or the fleet does not have it.
+func (ld *Loader) needsNoFile(apex wire.Domain) bool {
+	isUnknown := ld.zones.Get(apex).held == heldUnlisted && ld.Publisher.Serving(apex) == nil && ld.store.Lost(apex) == nil
+	return isUnknown || ld.Settings.Zones().Lists(apex) || ld.secondary.Catalogued(apex)
+}
+
 // Vouch notes that a file is known to be newer than the one from which a zone's next copy was made.
 func (ld *Loader) Vouch(apex wire.Domain, newer, older zone.Digest) {
 	ld.zones.Edit(apex, func(z *zoneState) { z.vouched = [2]zone.Digest{newer, older} })
@@ -161,14 +167,17 @@ func (ld *Loader) noteHold(apex wire.Domain, why hold) {
 }
 
 func (ld *Loader) heldProblem(apex wire.Domain, why hold) problem.Problem {
+	const update = "run geodns pull; without git, update an older checkout; "
 	name := apex.String()
 	p := problem.Problem{
 		Code: problem.FileHeld, Zone: name,
 		Text:   fmt.Sprintf("the file of %s is not loaded, because it differs from the one that the former primary loaded", name),
-		Remedy: "run geodns pull; without git, update an older checkout; if it is newer, accept the file with geodns zone reload " + name,
+		Remedy: update + "if it is newer, accept the file with geodns zone reload " + name,
 	}
 	if why == heldDiffers && ld.zones.Get(apex).shrinks {
-		p.Remedy += " --force"
+		p.Text += ", and would remove more records than shrink-limit allows"
+		p.Remedy = update + "if it is newer, undo the edit or revert the commit; " +
+			"if the loss is intended, accept the file with " + publish.ConfirmCommand(name)
 	}
 	switch {
 	case why == heldUnlisted:

@@ -82,7 +82,8 @@ func parseSettings(path string, text []byte) *settings.Zones {
 
 // noteAbsence remembers a held removal, so that a file that reuses the zone's name does not count as an edit.
 func (ld *Loader) noteAbsence(r *zonedir.Result) {
-	isOver := r.Zone != nil || r.Gone
+	isAccepted := r.Zone != nil && !ld.IsHeld(r.Apex)
+	isOver := isAccepted || r.Gone
 	if r.Missing || (isOver && ld.zones.Get(r.Apex).wasMissing) {
 		ld.zones.Edit(r.Apex, func(z *zoneState) { z.wasMissing = r.Missing })
 	}

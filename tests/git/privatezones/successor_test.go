@@ -1,0 +1,62 @@
+package privatezones
+
+import (
+	"strings"
+	"testing"
+
+	"geodns/tests/harness/suite"
+)
+
+// Regression: a new primary holds each file that differs from the former primary's, and then forgot the held removal.
+func TestReusedNameOnNewPrimaryWhileRemovalIsHeld(t *testing.T) {
+	for name, settings := range map[string][]string{"unsigned": nil, "signed": {"dnssec: on"}} {
+		t.Run(name, func(t *testing.T) {
+			suite.Extra.Case(t, name == "unsigned")
+			f := startWithLease(t, 2, settings...)
+			f.Clone.Remove(corpFile)
+			f.Clone.Set(f.formatCorpEntry(everyone, append(settings, grant)...))
+			f.pushAndPull()
+			f.promote(f.Members[1])
+			f.pull(f.primary())
+
+			f.Clone.Write(corpFile, formatCorp(1, "public"))
+			requireText(t, f.pushAndPull(), "which are saved in")
+			f.requireLeaseGone("public")
+		})
+	}
+}
+
+// Regression: a new primary that still had the file asked to confirm the removal of a zone that nobody served.
+func TestNewPrimaryNeedsNoSecondConfirmation(t *testing.T) {
+	f := startWithLease(t, 2)
+	f.Clone.Remove(corpFile)
+	f.Clone.Set("zone:")
+	f.Push()
+	f.pull(f.primary())
+	f.primary().MustRun("zone", "reload", "corp.example", "--force")
+	f.awaitLease(office, "REFUSED")
+
+	f.promote(f.Members[1])
+	out, err := f.primary().RunWithConfig("pull", "--strict")
+	if err != nil || strings.Contains(out, "is held") {
+		t.Fatalf("the new primary's pull ended with %v, want success without a hold:\n%s", err, out)
+	}
+	f.awaitLease(office, "REFUSED")
+
+	f.Clone.MustShell("git revert --no-commit HEAD")
+	f.pushAndPull()
+	f.awaitLease(office, "internal")
+}
+
+// Regression: a new primary advised --force for a held deletion, without saying what that would remove.
+func TestNewPrimaryNamesHeldLoss(t *testing.T) {
+	f := newCorpFleet(t, 2, office)
+	f.Clone.Write(corpFile, formatCorp(1, "secret")+"$GENERATE 1-200 host$ A 192.0.2.1\n")
+	f.start()
+	f.awaitCorp("secret", office)
+	f.Clone.Write(corpFile, formatCorp(1, "secret"))
+	requireText(t, f.pushAndPull(), "is held")
+
+	f.promote(f.Members[1])
+	requireText(t, f.primary().MustRun("reload"), "would remove more records", "revert the commit", "if the loss is intended")
+}
