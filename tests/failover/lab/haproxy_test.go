@@ -75,7 +75,10 @@ func behindHAProxy(s scenario, name func(r *run) string, others ...string) scena
 
 func TestHAProxyAddresses(t *testing.T) {
 	t.Parallel()
-	for _, w := range []website{deadNodes, nearestSite, activeSample} {
+	// The manual rules out answers= for such a client. HAProxy keeps a server's health when it gives that server another
+	// address, so with rotating answers a live node can count as down until its next check.
+	activeInFull := activeSample.edited("; answers=2", "")
+	for _, w := range []website{deadNodes, nearestSite, activeInFull} {
 		w.agent = throughHAProxy
 		w.lag = haproxyLag
 		w.places = w.places[:min(1, len(w.places))]
