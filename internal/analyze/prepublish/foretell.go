@@ -129,7 +129,7 @@ func (r *rehearsal) reloadZones() (holds []review.Hold, err error) {
 	r.Dir.Accept = r.acceptZones
 	r.Dir.Serving = r.Publisher.Serving
 	r.Dir.CompareWithAccepted = r.Publisher.CompareWithAccepted
-	r.Dir.NeedsNoFile = r.Settings.Zones().Lists
+	r.Dir.ServedElsewhere = r.Settings.Zones().Lists
 	results, err := r.Dir.Scan(zonedir.ScanOptions{})
 	for i := range results {
 		if results[i].Held {

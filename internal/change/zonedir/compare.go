@@ -37,12 +37,12 @@ func (t *reconciler) limit(away []string, readings []reading) (gone []string, re
 		return away, nil
 	}
 	made := t.defined(away, readings)
-	undecided := t.Undecided != nil && t.Undecided() // before NeedsNoFile, which may change meanwhile
+	undecided := t.Undecided != nil && t.Undecided() // before ServedElsewhere, which may change meanwhile
 	loses := func(f *file) bool {
 		if f.apex == "" || !f.loaded || made[f.apex] || made[f.successor()] {
 			return false
 		}
-		return t.NeedsNoFile == nil || !t.NeedsNoFile(f.apex)
+		return t.ServedElsewhere == nil || !t.ServedElsewhere(f.apex)
 	}
 	a := t.absenceOf(away, loses, undecided)
 	for _, name := range away {

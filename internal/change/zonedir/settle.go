@@ -133,7 +133,7 @@ func (t *reconciler) validate(r *reading) {
 	t.refuseRisk(f, r)
 	if r.Zone == nil && f.loaded {
 		r.Apex, r.Kept = f.apex, true
-		if t.NeedsNoFile != nil && t.NeedsNoFile(f.apex) {
+		if t.ServedElsewhere != nil && t.ServedElsewhere(f.apex) {
 			f.records = 0 // the file's last version is no longer served
 		}
 	}

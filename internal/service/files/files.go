@@ -95,7 +95,7 @@ func New(
 	ld.Dir.Accept, ld.Dir.Dependants = ld.acceptZones, ld.replicatedDependents
 	ld.Dir.EstimateIncluded = ld.estimateIncluded
 	ld.Dir.CompareWithAccepted = func(c publish.Change) (publish.FileLoss, bool) { return ld.Publisher.CompareWithAccepted(c) }
-	ld.Dir.NeedsNoFile = ld.needsNoFile
+	ld.Dir.ServedElsewhere = func(apex wire.Domain) bool { return ld.Settings.Zones().Lists(apex) || sec.Catalogued(apex) }
 	ld.Dir.Serving = func(apex wire.Domain) *zone.Zone { return ld.Publisher.Serving(apex) } // the Publisher is made later
 	ld.Dir.Undecided = func() bool { return sec.AwaitedCatalog() != "" }
 	return ld

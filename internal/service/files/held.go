@@ -107,12 +107,6 @@ func (ld *Loader) Unread() bool { return ld.unread.Load() }
 // IsHeld reports whether a zone's file waits for the operator.
 func (ld *Loader) IsHeld(apex wire.Domain) bool { return ld.zones.Get(apex).held != notHeld }
 
-// needsNoFile reports whether a zone can lose its file without any effect: it has another source, or the fleet does not have it.
-func (ld *Loader) needsNoFile(apex wire.Domain) bool {
-	isUnknown := ld.zones.Get(apex).held == heldUnlisted && ld.Publisher.Serving(apex) == nil && ld.store.Lost(apex) == nil
-	return isUnknown || ld.Settings.Zones().Lists(apex) || ld.secondary.Catalogued(apex)
-}
-
 // Vouch notes that a file is known to be newer than the one from which a zone's next copy was made.
 func (ld *Loader) Vouch(apex wire.Domain, newer, older zone.Digest) {
 	ld.zones.Edit(apex, func(z *zoneState) { z.vouched = [2]zone.Digest{newer, older} })

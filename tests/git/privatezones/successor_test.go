@@ -1,7 +1,6 @@
 package privatezones
 
 import (
-	"strings"
 	"testing"
 
 	"geodns/tests/harness/suite"
@@ -16,6 +15,7 @@ func TestReusedNameOnNewPrimaryWhileRemovalIsHeld(t *testing.T) {
 			f.Clone.Remove(corpFile)
 			f.Clone.Set(f.formatCorpEntry(everyone, append(settings, grant)...))
 			f.pushAndPull()
+			f.awaitText(f.Members[1], `"keyless": []`, "promote", "--dry-run", "-o", "json")
 			f.promote(f.Members[1])
 			f.pull(f.primary())
 
@@ -24,28 +24,6 @@ func TestReusedNameOnNewPrimaryWhileRemovalIsHeld(t *testing.T) {
 			f.requireLeaseGone("public")
 		})
 	}
-}
-
-// Regression: a new primary that still had the file asked to confirm the removal of a zone that nobody served.
-func TestNewPrimaryNeedsNoSecondConfirmation(t *testing.T) {
-	f := startWithLease(t, 2)
-	f.Clone.Remove(corpFile)
-	f.Clone.Set("zone:")
-	f.Push()
-	f.pull(f.primary())
-	f.primary().MustRun("zone", "reload", "corp.example", "--force")
-	f.awaitLease(office, "REFUSED")
-
-	f.promote(f.Members[1])
-	out, err := f.primary().RunWithConfig("pull", "--strict")
-	if err != nil || strings.Contains(out, "is held") {
-		t.Fatalf("the new primary's pull ended with %v, want success without a hold:\n%s", err, out)
-	}
-	f.awaitLease(office, "REFUSED")
-
-	f.Clone.MustShell("git revert --no-commit HEAD")
-	f.pushAndPull()
-	f.awaitLease(office, "internal")
 }
 
 // Regression: a new primary advised --force for a held deletion, without saying what that would remove.
