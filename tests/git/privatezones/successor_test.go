@@ -6,7 +6,7 @@ import (
 	"geodns/tests/harness/suite"
 )
 
-// Regression: a new primary holds each file that differs from the former primary's, and then forgot the held removal.
+// Regression: a new primary forgot the held removal while it held the new file, and so published the private updates.
 func TestReusedNameOnNewPrimaryWhileRemovalIsHeld(t *testing.T) {
 	for name, settings := range map[string][]string{"unsigned": nil, "signed": {"dnssec: on"}} {
 		t.Run(name, func(t *testing.T) {
@@ -20,8 +20,9 @@ func TestReusedNameOnNewPrimaryWhileRemovalIsHeld(t *testing.T) {
 			f.pull(f.primary())
 
 			f.Clone.Write(corpFile, formatCorp(1, "public"))
-			requireText(t, f.pushAndPull(), "which are saved in")
+			out := f.pushAndPull()
 			f.requireLeaseGone("public")
+			requireText(t, out, "which are saved in")
 		})
 	}
 }

@@ -53,6 +53,7 @@ type night struct {
 }
 
 func startNight(t *testing.T) *night {
+	suite.Waits(t, 10*time.Minute)
 	suite.Outages.Only(t) // TestOutageIsLoggedWithoutReceivers stays
 	t.Parallel()
 	n := &night{t: t, Fleet: harness.NewFleet(t, target, "example.org")}
