@@ -53,6 +53,8 @@ type RevertResult struct {
 // FilesDeletedRequest is the body of POST /v1/files-deleted.
 type FilesDeletedRequest struct {
 	Zones []string `json:"zones"` // in lower case, with the final dot
+	// Replaced has the files that are deleted in commits which the checkout is about to skip, relative to the zones directory.
+	Replaced []string `json:"replaced,omitempty"`
 }
 
 const pathFilesDeleted = "/v1/files-deleted"
@@ -66,7 +68,7 @@ func (h *Handlers) driftRoutes() map[string]route {
 				return []any{"names", o.Names, "dry-run", o.DryRun, "drop-updates", o.DropUpdates}
 			}),
 		pathFilesDeleted: post(h, "files-deleted", Commands.FilesDeleted, `{"zones": ["example.org."]}`,
-			func(o *FilesDeletedRequest) []any { return []any{"zones", len(o.Zones)} }),
+			func(o *FilesDeletedRequest) []any { return []any{"zones", len(o.Zones), "files", len(o.Replaced)} }),
 	}
 }
 
@@ -82,5 +84,10 @@ func (c *Client) Revert(ctx context.Context, name string, o RevertRequest) (r Re
 
 // FilesDeleted tells a promoted server the zones whose files git has deleted.
 func (c *Client) FilesDeleted(ctx context.Context, zones []string) (r Reload, err error) {
-	return r, c.do(ctx, http.MethodPost, pathFilesDeleted, FilesDeletedRequest{zones}, &r)
+	return r, c.do(ctx, http.MethodPost, pathFilesDeleted, FilesDeletedRequest{Zones: zones}, &r)
+}
+
+// FilesReplaced tells a server that the next versions of these files are new files, and not edits.
+func (c *Client) FilesReplaced(ctx context.Context, files []string) error {
+	return c.do(ctx, http.MethodPost, pathFilesDeleted, FilesDeletedRequest{Replaced: files}, new(Reload))
 }

@@ -57,6 +57,8 @@ var (
 	Replaced = Mark{Subject: "peers", Name: "versions", Kind: "replaced"}
 	// Unlisted holds back a file whose zone was not served at the promotion.
 	Unlisted = Mark{Subject: "file", Kind: "unlisted"}
+	// Vacated says that a private zone has lost its file, so the next one is not an edit.
+	Vacated = Mark{Subject: "file", Name: "private", Kind: "vacated"}
 	// Ineffective says that a file has truncated or misnamed steering records.
 	Ineffective = Mark{Subject: "file", Name: "steering", Kind: "ineffective"}
 	// DrainFates says whether edits have removed or renamed drained sites and nodes.
@@ -91,6 +93,7 @@ func ListItems() []Item {
 		{Mark: Recovered, Writer: "service/primary", Backup: Copied, Encoding: "the copy's serial in decimal"},
 		{Mark: Replaced, Writer: "service/primary", Backup: Copied, Encoding: "the copy's serial, a space, and ours; Entry.Until ends the warning"},
 		{Mark: Unlisted, Writer: "service/files", Backup: Copied, Encoding: "no value"},
+		{Mark: Vacated, Writer: "service/files", Backup: Copied, Encoding: "no value"},
 		{Mark: Ineffective, Writer: "service/files", Backup: Copied, Encoding: "the text of the warning"},
 		{Mark: DrainFates, Writer: "service/files", Backup: Copied, Encoding: "words of the form NAME/OWNER=FATE; see fatePrefix"},
 		{Mark: Forced, Writer: "service/secondary", Backup: Copied, Encoding: "the current serial in decimal; Entry.Until ends the permission"},

@@ -75,7 +75,7 @@ type Change struct {
 	Uncommitted bool
 	// Awaited is the query-allow of a configuration that is not in force yet, or nil. It restricts the version too.
 	Awaited *snapshot.Access
-	// WasMissing is true if the zone has lost its last file, and is served only because that removal is held.
+	// WasMissing is true if the zone has lost its last file, and is served only because that removal is held, or was skipped by a pull.
 	WasMissing bool
 	// Reapply applies a file even if it is unchanged, replacing later changes such as a rollback.
 	Reapply bool

@@ -118,6 +118,7 @@ func (ld *Loader) LoadAll() error {
 	ld.store.ForgetUnpublished()
 	ld.secondary.Restore()
 	ld.restoreIneffective()
+	ld.restoreVacated()
 	copies := ld.expectZones()
 	restored := ld.restoreMembers()
 	if _, err := ld.Load(Options{ScanOptions: zonedir.ScanOptions{All: true}}); err != nil {
@@ -196,6 +197,7 @@ func (ld *Loader) storeMarks() {
 	} else {
 		missing.Clear(persist.AllZones)
 	}
+	ld.markVacated()
 	_ = ld.store.SaveMarks() // it logs a failure
 }
 

@@ -74,6 +74,7 @@ func (ld *Loader) Release() {
 			ld.store.Marks(storelayout.Unlisted).Clear(apex)
 		}
 	}
+	ld.markVacated()
 }
 
 // holds reports whether a valid file must wait for the operator, and notes that.

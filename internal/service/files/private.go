@@ -10,11 +10,14 @@ import (
 	"geodns/internal/base/bulkinput"
 	"geodns/internal/base/humanize"
 	"geodns/internal/base/problem"
+	"geodns/internal/base/storelayout"
 	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/config"
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zonefile"
+	"geodns/internal/service/persist"
 	"geodns/internal/service/settings"
 	"geodns/internal/steer/snapshot"
 )
@@ -86,6 +89,42 @@ func (ld *Loader) noteAbsence(r *zonedir.Result) {
 	isOver := isAccepted || r.Gone
 	if r.Missing || (isOver && ld.zones.Get(r.Apex).wasMissing) {
 		ld.zones.Edit(r.Apex, func(z *zoneState) { z.wasMissing = r.Missing })
+	}
+}
+
+// NoteReplaced is like noteAbsence for files whose removal no scan will see.
+func (ld *Loader) NoteReplaced(files []string) {
+	ld.Lock()
+	defer ld.Unlock()
+	for _, s := range ld.Dir.States() {
+		if s.Zone != "" && slices.Contains(files, ld.Dir.Name(s.File)) {
+			ld.zones.Edit(zonefile.Apex(s.Zone), func(z *zoneState) { z.wasMissing = true })
+		}
+	}
+	ld.markVacated()
+	_ = ld.store.SaveMarks() // it logs a failure
+}
+
+// markVacated lets the absences that guard private updates outlast a restart.
+func (ld *Loader) markVacated() {
+	marks := ld.store.Marks(storelayout.Vacated)
+	for apex := range marks.All() {
+		if !ld.zones.Get(apex).wasMissing {
+			marks.Clear(apex)
+		}
+	}
+	for apex := range ld.zones.Where(func(z zoneState) bool { return z.wasMissing }) {
+		s := ld.Snapshot.Load().Zones.Named(apex)
+		if s != nil && s.Zone != nil && !s.Access.IsPublic() && ld.store.StoresUpdates(apex) {
+			marks.Set(apex, persist.Mark{})
+		}
+	}
+}
+
+// restoreVacated reads what markVacated has stored.
+func (ld *Loader) restoreVacated() {
+	for apex := range ld.store.Marks(storelayout.Vacated).All() {
+		ld.zones.Edit(apex, func(z *zoneState) { z.wasMissing = true })
 	}
 }
 

@@ -33,7 +33,7 @@ func markQuotas() map[storelayout.Mark]markQuota {
 			loss: "cannot store the serials of all diverged zones: resolve the conflicts before the next restart",
 		},
 		storelayout.Recovered: {
-			max: 979, event: "recovery-store-failed",
+			max: 966, event: "recovery-store-failed",
 			loss: "cannot store for all zones that their drains were recovered: a restart may recover cancelled drains again",
 		},
 		storelayout.Replaced: {
@@ -43,6 +43,10 @@ func markQuotas() map[storelayout.Mark]markQuota {
 		storelayout.Unlisted: {
 			max: 1000, event: "held-files-store-failed",
 			loss: "cannot store all held zone files: a restart may load them",
+		},
+		storelayout.Vacated: {
+			max: 20, event: "missing-files-store-failed",
+			loss: "cannot store all held removals of private zones: confirm each one before you reuse its name",
 		},
 		storelayout.Ineffective: {
 			max: humanize.MaxListed, event: "steering-warnings-store-failed",

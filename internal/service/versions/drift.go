@@ -135,5 +135,7 @@ func ownersIn(apex wire.Domain, names []string) (owners [][]byte, err error) {
 
 // FilesDeleted removes those of the named zones that a promoted server serves without a file.
 func (vs *Commands) FilesDeleted(o control.FilesDeletedRequest) (control.Reload, error) {
-	return vs.Files.Deleted(o.Zones), nil
+	r := vs.Files.Deleted(o.Zones)
+	vs.Files.NoteReplaced(o.Replaced) // after the scan, which could accept an old file again
+	return r, nil
 }

@@ -175,7 +175,7 @@ type deletedFile struct{ name, blob string }
 func (j *Job) deletedFiles(ctx context.Context) ([]deletedFile, error) {
 	dir, _ := filepath.EvalSymlinks(j.zones)
 	out, err := j.git(ctx, "--literal-pathspecs", "log", "-n", maxDeletions, "--diff-filter=DR", "--find-renames=100%", "--raw",
-		"--no-abbrev", "-z", "--format=", "--", dir)
+		"--no-show-signature", "--no-abbrev", "-z", "--format=", "--", dir)
 	var files []deletedFile
 	// Each file has the fields ":MODE MODE BLOB BLOB STATUS" and its path. A renamed file also has its new path.
 	for fields := nulFields(out); len(fields) >= 2; {

@@ -131,6 +131,9 @@ func (j *Job) advanceTo(ctx context.Context, commit string) error {
 	if err := j.leadsTo(ctx, commit, local); err != nil {
 		return err
 	}
+	if err := j.announceReplaced(ctx, commit); err != nil {
+		return err
+	}
 	if err := j.fastForward(context.WithoutCancel(ctx), commit, local); err != nil {
 		return err
 	}

@@ -1,0 +1,79 @@
+package privatezones
+
+import (
+	"strings"
+	"testing"
+
+	"geodns/tests/harness/suite"
+)
+
+// Regression: if one pull brought both the removal and the public file, the primary saw an edit, and published the updates.
+func TestReusedNameInOnePull(t *testing.T) {
+	for name, c := range map[string]struct {
+		size     int
+		settings []string
+		file     string
+	}{
+		"same-file":   {1, nil, corpFile},
+		"other-file":  {1, nil, strings.Replace(corpFile, "corp.", "public/corp.", 1)},
+		"signed-pair": {2, []string{"dnssec: on"}, corpFile},
+	} {
+		t.Run(name, func(t *testing.T) {
+			suite.Extra.Case(t, c.size == 1)
+			f := startWithLease(t, c.size, c.settings...)
+			f.Clone.Remove(corpFile)
+			f.Clone.Set("zone:")
+			f.Push()
+			f.Clone.Write(c.file, formatCorp(1, "public"))
+			f.Clone.Set(f.formatCorpEntry(everyone, c.settings...))
+			out := f.pushAndPull()
+			f.requireLeaseGone("public")
+			requireText(t, out, "which are saved in")
+		})
+	}
+}
+
+func TestRemovalUndoneInOnePullKeepsUpdates(t *testing.T) {
+	for name, record := range map[string]string{"unchanged": "secret", "edited": "edited"} {
+		t.Run(name, func(t *testing.T) {
+			f := startWithLease(t, 1)
+			f.Clone.Remove(corpFile)
+			f.Push()
+			f.Clone.Write(corpFile, formatCorp(1, record))
+			f.pushAndPull()
+			f.awaitCorp(record, office)
+
+			f.Clone.Write(corpFile, formatCorp(1, "launched"))
+			f.Clone.Set(f.formatCorpEntry(everyone, grant))
+			requireText(t, f.pushAndPull(), "open to everyone, including 1 dynamic record")
+			f.awaitLease(outsider, "internal")
+		})
+	}
+}
+
+// Regression: a restart forgot a held removal if the new file was already there.
+func TestReusedNameAtStartWhileRemovalIsHeld(t *testing.T) {
+	f := startWithLease(t, 1)
+	f.Clone.Remove(corpFile)
+	f.Clone.Set("zone:")
+	f.pushAndPull()
+	f.Clone.Write(corpFile, formatCorp(1, "public"))
+	f.Push()
+	f.reloadByRestart(f.Members[0])
+	f.requireLeaseGone("public")
+}
+
+// Regression: a restart forgot the removal while shrink-limit held the new file.
+func TestReusedNameWhoseFileIsHeld(t *testing.T) {
+	f := startWithLease(t, 1)
+	f.Clone.Write(corpFile, formatCorp(1, "secret")+"$GENERATE 1-200 host$ A 192.0.2.1\n")
+	f.pushAndPull()
+	f.Clone.Remove(corpFile)
+	f.Clone.Set("zone:")
+	f.Push()
+	f.Clone.Write(corpFile, formatCorp(1, "public"))
+	requireText(t, f.pushAndPull(), "is held")
+	f.Members[0].Restart()
+	f.primary().MustRun("zone", "reload", "corp.example", "--force")
+	f.requireLeaseGone("public")
+}
