@@ -168,6 +168,14 @@ func (d *Dir) Expect(name string, apex wire.Domain, records int) {
 	}
 }
 
+// FindZone returns the zone that is served from a file, or that Expect has named for it, or else "".
+func (d *Dir) FindZone(name string) wire.Domain {
+	if f := d.files[name]; f != nil && d.owners[f.apex] == name {
+		return f.apex
+	}
+	return ""
+}
+
 // Adopt is like Expect for a file that was accepted in another directory.
 func (d *Dir) Adopt(r *Result, dir string) {
 	f := &file{apex: r.Apex, loaded: true, records: r.Stats.Records, included: map[string]int{}, measured: true}

@@ -16,7 +16,6 @@ import (
 	"geodns/internal/config"
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
-	"geodns/internal/dns/zonefile"
 	"geodns/internal/service/persist"
 	"geodns/internal/service/settings"
 	"geodns/internal/steer/snapshot"
@@ -96,9 +95,10 @@ func (ld *Loader) noteAbsence(r *zonedir.Result) {
 func (ld *Loader) NoteReplaced(files []string) {
 	ld.Lock()
 	defer ld.Unlock()
-	for _, s := range ld.Dir.States() {
-		if s.Zone != "" && slices.Contains(files, ld.Dir.Name(s.File)) {
-			ld.zones.Edit(zonefile.Apex(s.Zone), func(z *zoneState) { z.wasMissing = true })
+	for _, name := range files {
+		// A zone whose file is held may already come from a commit after the removal.
+		if apex := ld.Dir.FindZone(name); apex != "" && !ld.IsHeld(apex) {
+			ld.zones.Edit(apex, func(z *zoneState) { z.wasMissing = true })
 		}
 	}
 	ld.markVacated()

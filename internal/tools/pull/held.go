@@ -11,7 +11,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"syscall"
 
@@ -174,24 +173,11 @@ type deletedFile struct{ name, blob string }
 // another folder is left out. A renamed file is not, because its name may decide its zone.
 func (j *Job) deletedFiles(ctx context.Context) ([]deletedFile, error) {
 	dir, _ := filepath.EvalSymlinks(j.zones)
-	out, err := j.git(ctx, "--literal-pathspecs", "log", "-n", maxDeletions, "--diff-filter=DR", "--find-renames=100%", "--raw",
-		"--no-show-signature", "--no-abbrev", "-z", "--format=", "--", dir)
+	changes, err := j.listChanges(ctx, dir, "log", "-n", maxDeletions, "--diff-filter=DR", "--find-renames=100%")
 	var files []deletedFile
-	// Each file has the fields ":MODE MODE BLOB BLOB STATUS" and its path. A renamed file also has its new path.
-	for fields := nulFields(out); len(fields) >= 2; {
-		words := strings.Fields(fields[0])
-		name := filepath.Base(fields[1])
-		fields = fields[2:]
-		if len(words) < 5 {
-			continue
-		}
-		moved := false
-		if words[4] != "D" && len(fields) > 0 {
-			moved = filepath.Base(fields[0]) == name
-			fields = fields[1:]
-		}
-		if !moved {
-			files = append(files, deletedFile{name, words[2]})
+	for _, c := range changes {
+		if name := filepath.Base(c.path); name != filepath.Base(c.newPath) {
+			files = append(files, deletedFile{name, c.oldBlob})
 		}
 	}
 	if len(files) > maxDeleted {

@@ -31,43 +31,57 @@ func (j *Job) announceReplaced(ctx context.Context, commit string) error {
 }
 
 // findReplaced returns the files that the commits up to commit delete, and for which they may add others. Their names are
-// relative to the zones directory. A file that is only renamed, or that returns unchanged, is left out.
+// relative to the zones directory. A file that is only renamed, or that is restored, is left out.
 func (j *Job) findReplaced(ctx context.Context, commit string) (files []string, err error) {
 	dir, missing := filepath.EvalSymlinks(j.zones)
 	if missing != nil {
 		return nil, nil
 	}
-	listFiles := func(command ...string) map[string]bool {
-		out, failed := j.git(ctx, slices.Concat([]string{"--literal-pathspecs"}, command, []string{"--name-only", "-z", "HEAD.." + commit, "--", dir})...)
+	list := func(command, statuses, renames string) []fileChange {
+		// Without --full-history, a merge that keeps a file hides the branch that has deleted it.
+		changes, failed := j.listChanges(ctx, dir, command, "--full-history", "--diff-filter="+statuses, renames, "HEAD.."+commit)
 		err = errors.Join(err, failed)
-		names := map[string]bool{}
-		for _, path := range nulFields(out) {
-			name, _ := filepath.Rel(dir, filepath.Join(j.top, path)) // both are absolute
-			names[name] = true
-		}
-		return names
+		return changes
 	}
-	// Without --full-history, a merge that keeps a file hides the branch that has deleted it.
-	listLogged := func(status, renames string) map[string]bool {
-		return listFiles("log", "--full-history", "--no-show-signature", "--format=", "--diff-filter="+status, renames)
-	}
-	vacated := listLogged("D", "--no-renames")
+	vacated := findVacated(list("log", "AD", "--no-renames"))
 	if len(vacated) == 0 {
 		return nil, err
 	}
 	created := map[string]bool{}
-	for name := range listLogged("A", "--find-renames") {
-		created[filepath.Base(name)] = true
-	}
-	deleted := listLogged("D", "--find-renames")
-	edited := listFiles("diff", "--diff-filter=M", "--no-renames")
-	gone := listFiles("diff", "--diff-filter=D", "--no-renames")
-	for name := range vacated {
-		mayReturnElsewhere := created[filepath.Base(name)] || (deleted[name] && len(created) > 0)
-		if edited[name] || (gone[name] && mayReturnElsewhere) {
-			files = append(files, name)
+	deleted := map[string]bool{}
+	for _, c := range list("log", "AD", "--find-renames") {
+		if c.status == "A" {
+			created[filepath.Base(c.path)] = true
+		} else {
+			deleted[filepath.Base(c.path)] = true
 		}
 	}
-	slices.Sort(files)
+	for _, c := range list("diff", "DM", "--no-renames") {
+		name := filepath.Base(c.path)
+		mayReturn := c.status == "M" || len(created) > 0
+		if vacated[c.path] && (created[name] || (deleted[name] && mayReturn)) {
+			file, _ := filepath.Rel(dir, filepath.Join(j.top, c.path)) // both are absolute
+			files = append(files, file)
+		}
+	}
 	return files, err
+}
+
+// findVacated returns the paths of the deletions that no addition of the same name and contents undoes.
+func findVacated(changes []fileChange) map[string]bool {
+	lost := map[deletedFile]int{}
+	for _, c := range changes {
+		if name := filepath.Base(c.path); c.status == "D" {
+			lost[deletedFile{name, c.oldBlob}]++
+		} else {
+			lost[deletedFile{name, c.newBlob}]--
+		}
+	}
+	paths := map[string]bool{}
+	for _, c := range changes {
+		if lost[deletedFile{filepath.Base(c.path), c.oldBlob}] > 0 {
+			paths[c.path] = true
+		}
+	}
+	return paths
 }

@@ -39,3 +39,20 @@ func TestNewPrimaryNamesHeldLoss(t *testing.T) {
 	f.promote(f.Members[1])
 	requireText(t, f.primary().MustRun("reload"), "would remove more records", "revert the commit", "if the loss is intended")
 }
+
+// Regression: a late pull reported a removal that the former primary had long applied, which cost the new zone its updates.
+func TestLatePullKeepsUpdatesOfReusedName(t *testing.T) {
+	f := startWithLease(t, 2)
+	f.Clone.Remove(corpFile)
+	f.Push()
+	f.Clone.Write(corpFile, formatCorp(1, "public"))
+	f.Clone.Set(f.formatCorpEntry(everyone, grant))
+	f.Push()
+	f.pull(f.primary())
+	f.awaitLease(office, "NXDOMAIN")
+
+	f.promote(f.Members[1])
+	f.updateCorp("add lease.corp.example 60 TXT newer")
+	f.pull(f.primary())
+	f.awaitLease(outsider, "newer")
+}

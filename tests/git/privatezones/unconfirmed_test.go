@@ -77,3 +77,46 @@ func TestReusedNameWhoseFileIsHeld(t *testing.T) {
 	f.primary().MustRun("zone", "reload", "corp.example", "--force")
 	f.requireLeaseGone("public")
 }
+
+// Regression: a primary that awaited its peer had not read its files yet, and so ignored the pull's report.
+func TestReusedNameWhilePrimaryStarts(t *testing.T) {
+	f := startWithLease(t, 2)
+	f.Members[1].Stop()
+	f.Members[0].Restart()
+	f.Clone.Remove(corpFile)
+	f.Clone.Set("zone:")
+	f.Push()
+	f.Clone.Write(corpFile, formatCorp(1, "public"))
+	f.pushAndPull()
+	f.Members[1].Start()
+	f.primary().MustRun("reload")
+	f.requireLeaseGone("public")
+}
+
+// A removal that was never checked out must not count at a later opening.
+func TestFailedCheckoutKeepsUpdates(t *testing.T) {
+	f := startWithLease(t, 1)
+	f.Clone.Remove(corpFile)
+	f.Push()
+	f.Clone.Write(corpFile, formatCorp(1, "edited"))
+	f.Members[0].Write(".git/ORIG_HEAD.lock", "")
+	requireText(t, f.pushAndPull(), "cannot check out")
+	f.Members[0].Remove(".git/ORIG_HEAD.lock")
+	f.Clone.Write(corpFile, formatCorp(1, "secret"))
+	f.pushAndPull()
+
+	f.Clone.Set(f.formatCorpEntry(everyone, grant))
+	requireText(t, f.pushAndPull(), "open to everyone, including 1 dynamic record")
+	f.awaitLease(outsider, "internal")
+}
+
+func TestRevertAndOpeningInOnePullKeepUpdates(t *testing.T) {
+	f := startWithLease(t, 1)
+	f.Clone.Remove(corpFile)
+	f.Push()
+	f.Clone.MustShell("git revert --no-edit HEAD")
+	f.Clone.Write(corpFile, formatCorp(1, "launched"))
+	f.Clone.Set(f.formatCorpEntry(everyone, grant))
+	requireText(t, f.pushAndPull(), "open to everyone, including 1 dynamic record")
+	f.awaitLease(outsider, "internal")
+}
