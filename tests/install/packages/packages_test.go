@@ -46,7 +46,8 @@ func TestInstallRemovePurge(t *testing.T) {
 	m.run("systemctl disable --now geodns; dpkg -i /dist/1.0.1/*.deb; fails systemctl is-active geodns; fails systemctl is-enabled geodns")
 	m.expect(documented(t, "Remove"), "kept your data in /etc/geodns")
 	m.expect("find /etc /usr /var/lib -path '*geodns*' ! -type d | sort | xargs",
-		"^/etc/geodns/zones/example.org.zone /var/lib/geodns/geodns.db /var/lib/geodns/geodns.db.answers /var/lib/geodns/geodns.db.serials$")
+		"^/etc/geodns/zones/example.org.zone /var/lib/geodns/geodns.db /var/lib/geodns/geodns.db.answers "+
+			"/var/lib/geodns/geodns.db.sent /var/lib/geodns/geodns.db.serials$")
 }
 
 // Minimal images tell dpkg to drop /usr/share/doc.
