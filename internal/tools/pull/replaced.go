@@ -9,8 +9,9 @@ import (
 	"slices"
 )
 
-// announceReplaced tells the server of the removals that a fast-forward would hide. It would take a new file for an edit,
-// and so publish the dynamic records of a private zone whose name that file reuses.
+// announceReplaced tells the server of the removals that a fast-forward brings. A server that misses one takes a new file for an edit,
+// and so publishes the dynamic records of a private zone whose name that file reuses. It can miss even a file that stays deleted,
+// because it reads no files while it awaits its peer, or holds its configuration.
 // Call it before the checkout moves, because the server watches the files.
 func (j *Job) announceReplaced(ctx context.Context, commit string) error {
 	cfg, err := j.settings()
@@ -30,7 +31,7 @@ func (j *Job) announceReplaced(ctx context.Context, commit string) error {
 	return nil
 }
 
-// findReplaced returns the files that the commits up to commit delete, and for which they may add others. Their names are
+// findReplaced returns the files that the commits up to commit delete, even if they add others in their place. Their names are
 // relative to the zones directory. A file that is only renamed, or that is restored, is left out.
 func (j *Job) findReplaced(ctx context.Context, commit string) (files []string, err error) {
 	dir, missing := filepath.EvalSymlinks(j.zones)
@@ -58,8 +59,7 @@ func (j *Job) findReplaced(ctx context.Context, commit string) (files []string, 
 	}
 	for _, c := range list("diff", "DM", "--no-renames") {
 		name := filepath.Base(c.path)
-		mayReturn := c.status == "M" || len(created) > 0
-		if vacated[c.path] && (created[name] || (deleted[name] && mayReturn)) {
+		if vacated[c.path] && (created[name] || deleted[name]) {
 			file, _ := filepath.Rel(dir, filepath.Join(j.top, c.path)) // both are absolute
 			files = append(files, file)
 		}

@@ -93,6 +93,61 @@ func TestReusedNameWhilePrimaryStarts(t *testing.T) {
 	f.requireLeaseGone("public")
 }
 
+// pauses lists the ordinary reasons for which a running primary reads no zone files. Each function returns what ends the pause.
+var pauses = map[string]func(*testing.T) (f *fleet, resume func()){
+	"awaited-peer": func(t *testing.T) (*fleet, func()) {
+		f := startWithLease(t, 2)
+		f.Members[1].Stop()
+		f.Members[0].Restart()
+		return f, func() {
+			f.Members[1].Start()
+			f.pull(f.Members[1])
+			f.primary().MustRun("reload")
+		}
+	},
+	"held-configuration": func(t *testing.T) (*fleet, func()) {
+		f := startWithLease(t, 1)
+		f.Clone.Set("zone:\n  example.org: {query-allow: [10.0.0.0/8]}\n  corp.example: {" + grant + f.formatList(office) + "}")
+		requireText(t, f.pushAndPull(), "still open to everyone")
+		return f, func() { f.primary().MustRun("reload", "--force") }
+	},
+}
+
+// Regression: a pull that only deleted the file left it to the server to notice, which a paused server never did.
+func TestReusedNameInTwoPullsWhileFilesWait(t *testing.T) {
+	for name, pause := range pauses {
+		t.Run(name, func(t *testing.T) {
+			f, resume := pause(t)
+			f.Clone.Remove(corpFile)
+			f.Clone.MustShell("sed -i /corp.example/d geodns.yaml")
+			f.pushAndPull()
+			f.Clone.Write(corpFile, formatCorp(1, "public"))
+			f.pushAndPull()
+			resume()
+			f.requireLeaseGone("public")
+		})
+	}
+}
+
+// The pull's report must not outlast the revert, although the server never sees the file change.
+func TestRemovalUndoneWhileFilesWaitKeepsUpdates(t *testing.T) {
+	for name, pause := range pauses {
+		t.Run(name, func(t *testing.T) {
+			f, resume := pause(t)
+			f.Clone.Remove(corpFile)
+			f.pushAndPull()
+			f.Clone.MustShell("git revert --no-commit HEAD")
+			f.pushAndPull()
+			resume()
+			f.awaitLease(office, "internal")
+
+			f.Clone.Set(f.formatCorpEntry(everyone, grant))
+			requireText(t, f.pushAndPull(), "open to everyone, including 1 dynamic record")
+			f.awaitLease(outsider, "internal")
+		})
+	}
+}
+
 // A removal that was never checked out must not count at a later opening.
 func TestFailedCheckoutKeepsUpdates(t *testing.T) {
 	f := startWithLease(t, 1)
