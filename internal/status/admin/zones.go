@@ -72,7 +72,8 @@ func (zc *zoneCommands) ReloadZone(name string, force bool) (control.Reload, err
 		}
 	}
 	if len(names) == 0 && zc.Settings.FromMembers(zonefile.Apex(zones[0].Name)) && zc.Settings.Config().Fleet.Leads {
-		return control.Reload{}, errors.New("no file of " + zones[0].Name + " has been read here; see geodns status")
+		return control.Reload{}, errors.New("no file of " + zones[0].Name + " has been read here; " +
+			"if git has deleted the file, run geodns pull first; otherwise see geodns status")
 	}
 	if primary := zc.Settings.PrimaryOf(zonefile.Apex(zones[0].Name)); len(names) == 0 && primary != "" {
 		return control.Reload{}, errors.New("only the primary loads the file of " + zones[0].Name + "; run this command on " + primary)

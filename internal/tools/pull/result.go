@@ -9,6 +9,7 @@ import (
 
 	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
+	"geodns/internal/base/problem"
 	"geodns/internal/control"
 )
 
@@ -24,6 +25,8 @@ type Result struct {
 	Notes     []string       `json:"notes"` // the lines of the text output
 
 	role *control.Role // nil without a fleet
+	// shrinking lists the zones whose files a new primary holds for shrink-limit. The status does not count those as broken.
+	shrinking []string
 }
 
 // Result describes a successful Run. It asks the server, because an earlier pull may have brought the refused file.
@@ -43,6 +46,11 @@ func (j *Job) Result(ctx context.Context) (Result, error) {
 	r.role = status.Role
 	r.Broken = append(r.Broken, status.Broken...)
 	r.BrokenAll = status.BrokenAll
+	for _, p := range status.Problems {
+		if p.Code == problem.HeldFileShrinks {
+			r.shrinking = append(r.shrinking, p.Zone)
+		}
+	}
 	return r, nil
 }
 
@@ -59,13 +67,14 @@ func (r Result) Caveat() string {
 
 // Refusal returns an error unless a server is running, and accepts all zone files.
 func (r Result) Refusal() error {
+	refused := lists.Map(r.Broken, func(z control.Zone) string { return z.File })
+	refused = append(refused, r.shrinking...)
 	switch {
 	case !r.Running:
 		return fmt.Errorf("commit %.8s is checked out, but no server is running that could accept it; start the server", r.Commit)
-	case r.BrokenAll > 0:
-		files := lists.Map(r.Broken, func(z control.Zone) string { return z.File })
+	case r.BrokenAll > 0 || len(r.shrinking) > 0:
 		return fmt.Errorf("commit %.8s is checked out, but the server refuses the change or removal of %s; see geodns status",
-			r.Commit, humanize.List(files, 3))
+			r.Commit, humanize.List(refused, 3))
 	}
 	return nil
 }

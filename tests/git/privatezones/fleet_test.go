@@ -191,11 +191,24 @@ func (f *fleet) settle() {
 	for _, m := range f.Members {
 		f.setOffline(m, false)
 		f.primary() // only a primary that accepts changes reports what it refuses
-		if !f.pull(m, "--strict") {
-			f.confirm(m, "reload", "--local")
+		if f.pull(m, "--strict") {
+			continue
+		}
+		f.confirm(m, "reload", "--local")
+		if !f.pull(m, "--strict") { // the timer's next pull, at which a new primary loads the files that it holds
+			f.confirmLosses(m)
 		}
 	}
 	f.awaitHead()
+}
+
+// confirmLosses accepts the files that exceed shrink-limit one by one, as a new primary advises.
+func (f *fleet) confirmLosses(m *harness.Machine) {
+	for _, zone := range zones {
+		if f.head()[zone].small {
+			f.confirm(m, "zone", "reload", zone+".example")
+		}
+	}
 }
 
 // settleUnforced is like settle, for a commit that no server may refuse.

@@ -27,7 +27,7 @@ func TestReusedNameOnNewPrimaryWhileRemovalIsHeld(t *testing.T) {
 	}
 }
 
-// Regression: a new primary advised --force for a held deletion, without saying what that would remove.
+// Regression: a new primary advised --force for a held deletion, without saying what that would remove, and passed pull --strict.
 func TestNewPrimaryNamesHeldLoss(t *testing.T) {
 	f := newCorpFleet(t, 2, office)
 	f.Clone.Write(corpFile, formatCorp(1, "secret")+"$GENERATE 1-200 host$ A 192.0.2.1\n")
@@ -38,6 +38,31 @@ func TestNewPrimaryNamesHeldLoss(t *testing.T) {
 
 	f.promote(f.Members[1])
 	requireText(t, f.primary().MustRun("reload"), "would remove more records", "revert the commit", "if the loss is intended")
+	out, err := f.primary().RunWithConfig("pull", "--strict")
+	if err == nil {
+		t.Fatalf("pull --strict has succeeded with %q, want a failure while the file is held", out)
+	}
+	requireText(t, out, "the server refuses the change or removal of corp.example.")
+
+	f.primary().MustRun("zone", "reload", "corp.example", "--force")
+	if out, err := f.primary().RunWithConfig("pull", "--strict"); err != nil {
+		t.Errorf("pull --strict has failed with %q, want success after the confirmation", out)
+	}
+}
+
+// Regression: a new primary that had not pulled yet refused to confirm a removal, without naming the pull.
+func TestNewPrimaryAdvisesPullBeforeConfirmation(t *testing.T) {
+	f := startWithLease(t, 2)
+	f.Clone.Remove(corpFile)
+	f.Clone.Set("zone:")
+	f.pushAndPull()
+	f.promote(f.Members[1])
+	out, _ := f.primary().Run("zone", "reload", "corp.example", "--force")
+	requireText(t, out, "run geodns pull")
+
+	f.pull(f.primary())
+	f.primary().MustRun("zone", "reload", "corp.example", "--force")
+	f.awaitLease(office, "REFUSED")
 }
 
 // Regression: a late pull reported a removal that the former primary had long applied, which cost the new zone its updates.
