@@ -46,7 +46,7 @@ func markQuotas() map[storelayout.Mark]markQuota {
 		},
 		storelayout.Vacated: {
 			max: 20, event: "missing-files-store-failed",
-			loss: "cannot store all held removals of private zones: confirm each one before you reuse its name",
+			loss: "cannot store all removals of private zones: before you reuse a name, check that its zone is no longer served",
 		},
 		storelayout.Ineffective: {
 			max: humanize.MaxListed, event: "steering-warnings-store-failed",
