@@ -98,6 +98,9 @@ func TestOpeningIsReportedOnce(t *testing.T) {
 	f.awaitCorp("secret", everyone)
 	count := func() int { return strings.Count(f.Clone.Read("../messages"), "\n") }
 	harness.Await(t, "the receiver has a message", func() bool { return count() > 0 })
+	for _, m := range f.Members {
+		m.AwaitNotified("log", "zone-opened")
+	}
 	f.Members[1].Restart()
 	f.awaitText(f.Members[1], "A private zone is now open to everyone.", "status")
 

@@ -33,6 +33,9 @@ func TestMixedFleetNotifiesOnce(t *testing.T) {
 	first.InstallBinary(cmp.Or(suite.Previous(t), target.Binary))
 	f.Start()
 	awaitText(t, "the events while no node runs", "started;", events.String)
+	for _, m := range f.Members {
+		m.AwaitNotified("chat", "name-down")
+	}
 
 	first.Stop()
 	first.InstallBinary(target.Binary)

@@ -66,10 +66,7 @@ func TestNotifications(t *testing.T) {
 	}
 
 	s.Write(zoneFile, plainZone+"www A wrong\n")
-	c.await("the start is on record", func(s *server) error {
-		text, _ := os.ReadFile(s.Path("state/geodns.db.notified"))
-		return unless(strings.Contains(string(text), `"good":{"zone-file`), string(text))
-	})
+	s.AwaitNotified("good", "zone-file")
 	s.MustRun("upgrade", "--force")
 	c.await("the new process has tried the dead receiver", func(s *server) error {
 		status, err := s.status()
