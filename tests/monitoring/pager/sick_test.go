@@ -101,7 +101,7 @@ func TestRestartRepeatsNoMessage(t *testing.T) {
 	m := p.startAny()
 	p.stopLon()
 	p.awaitMessage(lonIsDown)
-	m.AwaitLog(`"incident":"site-down`) // a stop would cancel a delivery that still waits for its response
+	m.AwaitNotified("chat", "site-down")
 	m.Restart()
 
 	// This fault begins later, so a repeated message would be due first.
