@@ -107,14 +107,19 @@ func TestRateLimitOnProbesIsNoFailure(t *testing.T) {
 	}
 }
 
+// The node works first, because a random number of names has passed a probe at the start, and probeGroup.weigh needs
+// three of them to find the machine down. After the short time some names have passed, and after the long time all have.
 func TestRateLimitHidesNoFailure(t *testing.T) {
 	for _, names := range []int{1, 2, 60} {
-		synctest.Test(t, func(t *testing.T) {
-			h := host(t, names, always(fine))
-			h.change(oneASecond(unavailable))
-			sleep(20 * time.Second)
-			h.wantAll(health.Down, "while the probes that get through fail")
-		})
+		for _, worksFor := range []time.Duration{2 * time.Second, time.Minute} {
+			synctest.Test(t, func(t *testing.T) {
+				h := host(t, names, always(fine))
+				sleep(worksFor)
+				h.change(oneASecond(unavailable))
+				sleep(20 * time.Second)
+				h.wantAll(health.Down, "while the probes that get through fail after "+worksFor.String())
+			})
+		}
 	}
 }
 
