@@ -16,6 +16,7 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/internal/control"
+	"geodns/tests/harness"
 	"geodns/tests/harness/suite"
 )
 
@@ -156,10 +157,16 @@ func (s *server) addSecondary(decision string) (awaitFetch func()) {
 		r := new(dns.Msg).SetReply(q)
 		r.Authoritative = true
 		r.Answer = []dns.RR{soa, ns, state, soa}
-		_ = w.WriteMsg(signed(r))
-		fetched.Store(true)
+		err := w.WriteMsg(signed(r))
+		// The server also asks for the serials of its zones, and may do so first.
+		if err == nil && q.Question[0].Name == soa.Header().Name {
+			fetched.Store(true)
+		}
 	}
-	mock := dns.Server{Listener: l, Handler: dns.HandlerFunc(offer), TsigSecret: map[string]string{"key.": secret}}
+	mock := dns.Server{
+		Listener: l, Handler: dns.HandlerFunc(offer), TsigSecret: map[string]string{"key.": secret},
+		ReadTimeout: harness.Patience, // the default would disconnect a server that stalls for two seconds
+	}
 	go func() { _ = mock.ActivateAndServe() }()
 	s.config = strings.Replace(s.config, "transfer: {", fmt.Sprintf("transfer: {decisions: [key.], notify: [{to: %q, key: key.}], ", l.Addr()), 1)
 	return func() { s.await("the decision to be fetched", fetched.Load) }
