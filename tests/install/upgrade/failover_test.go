@@ -123,9 +123,15 @@ func (s *server) upgradeAround(ready, during func()) {
 	var upgrade sync.WaitGroup
 	var result control.UpgradeResult
 	var failure error
-	upgrade.Go(func() { result, failure = s.client().Upgrade(s.Context(), control.UpgradeRequest{Timeout: 300}) })
+	upgrade.Go(func() {
+		defer gate.Close() // after an early failure, no probe will come
+		result, failure = s.client().Upgrade(s.Context(), control.UpgradeRequest{Timeout: 300})
+	})
 	probe, err := gate.Accept()
-	s.must(err)
+	if err != nil {
+		upgrade.Wait()
+		s.Fatalf("got %v, want a probe from the new process; the upgrade returned %v", err, failure)
+	}
 	ready()
 	next := s.child()
 	s.must(syscall.Kill(next, syscall.SIGSTOP))
