@@ -161,7 +161,8 @@ func serveRefusingSecondary(t *testing.T, addr string, delay func()) (stop func(
 		}
 		_ = w.WriteMsg(r)
 	}
-	servers := []*dns.Server{{PacketConn: udp}, {Listener: tcp}}
+	// The default timeout would disconnect a primary that stalls for two seconds.
+	servers := []*dns.Server{{PacketConn: udp}, {Listener: tcp, ReadTimeout: harness.Patience}}
 	for _, s := range servers {
 		started := make(chan struct{})
 		s.NotifyStartedFunc = func() { close(started) }

@@ -90,7 +90,8 @@ func requireText(t *testing.T, output string, want ...string) {
 func TestOpeningIsReportedOnce(t *testing.T) {
 	f := newCorpFleet(t, 2, office)
 	messages := f.Clone.Path("../messages")
-	f.Clone.Set(`notifications: {wait: 1s, receivers: [{name: log, command: [/bin/sh, -c, "grep zone-opened >> ` + messages + `"]}]}`)
+	// The members agree on a sender during the wait, so it must outlast a stall of two seconds.
+	f.Clone.Set(`notifications: {wait: 3s, receivers: [{name: log, command: [/bin/sh, -c, "grep zone-opened >> ` + messages + `"]}]}`)
 	f.start()
 	f.awaitCorp("secret", office)
 	f.Clone.Set(f.formatCorpEntry(everyone))
