@@ -91,7 +91,7 @@ func TestOpeningIsReportedOnce(t *testing.T) {
 	f := newCorpFleet(t, 2, office)
 	messages := f.Clone.Path("../messages")
 	// The members agree on a sender during the wait, so it must outlast a stall of two seconds.
-	f.Clone.Set(`notifications: {wait: 3s, receivers: [{name: log, command: [/bin/sh, -c, "grep zone-opened >> ` + messages + `"]}]}`)
+	f.Clone.Set(`notifications: {wait: 3s, receivers: [{name: log, command: [/bin/sh, -c, "grep zone-opened >> ` + messages + `; true"]}]}`)
 	f.start()
 	f.awaitCorp("secret", office)
 	f.Clone.Set(f.formatCorpEntry(everyone))
@@ -102,8 +102,16 @@ func TestOpeningIsReportedOnce(t *testing.T) {
 	for _, m := range f.Members {
 		m.AwaitNotified("log", "zone-opened")
 	}
-	f.Members[1].Restart()
-	f.awaitText(f.Members[1], "A private zone is now open to everyone.", "status")
+	secondary := f.Members[1]
+	secondary.Restart()
+	f.awaitText(secondary, "A private zone is now open to everyone.", "status")
+
+	// This fault begins later, so a repeated message would be due no later than its message.
+	secondary.Append("geodns.yaml", "misspelt: true")
+	_, _ = secondary.Run("reload") // it fails
+	secondary.AwaitNotified("log", "degraded")
+	secondary.MustShell("git checkout -q .")
+	secondary.MustRun("reload")
 
 	f.Clone.Set(f.formatCorpEntry(office))
 	out := f.pushAndPull()

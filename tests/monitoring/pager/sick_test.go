@@ -88,6 +88,8 @@ func pageWithoutDisks(t *testing.T, members int, calls string) {
 	p := prepareSites(t, members, "failback=manual")
 	p.startAny()
 	for _, m := range p.Members {
+		// A server needs its disk until it has started, and the sender writes this file after its first survey.
+		harness.Await(t, m.Name+" has read its status", func() bool { return m.Read("state/geodns.db.notified") != "" })
 		hangCalls(t, m, calls)
 	}
 	p.stopLon()
