@@ -70,6 +70,12 @@ func reportedDecisions(req *update.Request) (records []wire.RR) {
 // handleReport handles an update in which a secondary reports its failover decisions. Replays are
 // harmless, because adopting the same decision twice changes nothing.
 func (e *Exchanger) handleReport(x *server.Exchange, apex wire.Domain, rules *Zone, records []wire.RR) {
+	if len(rules.Primaries) > 0 && e.o.Rules.IsMemberKey(signer(x)) {
+		// The member has yet to hear of the new primary, which may be itself. After REFUSED, it would abandon its decisions.
+		e.refuseUpdate(x, apex, wire.RcodeServFail,
+			errors.New("this server is not the primary at the moment; the sender will retry the report of its failover decisions"))
+		return
+	}
 	err := errors.New(
 		"_state is reserved for failover decisions, which must be signed with a key listed in transfer.decisions on the primary")
 	if slices.Contains(rules.Deciders, signer(x)) {

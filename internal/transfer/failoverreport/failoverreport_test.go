@@ -16,6 +16,7 @@ import (
 func TestSender(t *testing.T) {
 	const never = time.Hour
 	denied, dead := &fetch.Error{Cause: fetch.Denied, Rcode: wire.RcodeRefused}, &fetch.Error{Cause: fetch.Unreachable}
+	replaced := &fetch.Error{Cause: fetch.Denied, Rcode: wire.RcodeServFail}
 	for _, tt := range []struct {
 		name            string
 		replies         []error       // one per primary
@@ -25,6 +26,7 @@ func TestSender(t *testing.T) {
 		{"refused", []error{denied}, never, 0},
 		{"adopted by one of two", []error{denied, nil}, time.Second, never},
 		{"the primary is lost again", []error{dead}, 6 * time.Second, never},
+		{"the primary is changing", []error{replaced}, 3 * time.Second, never},
 		{"TCP is blocked", []error{dead}, never, publishTimeout + retry},
 		{"accepted but not published", []error{nil}, never, publishTimeout + retry},
 	} {

@@ -23,21 +23,10 @@ import (
 func TestDrainDuringASlowSwitchover(t *testing.T) {
 	c, ns1, ns2, _ := newCluster(t)
 	c.begin()
-	transfers := func(verb string) {
-		harness.MustRun(t, "ip", "rule", verb, "from", ns2.Addr, "to", ns1.Addr, "ipproto", "tcp", "dport", "53", "blackhole")
-	}
-	transfers("add")
-	promoted := make(chan error, 1)
-	go func() {
-		_, err := ns2.Run("promote")
-		promoted <- err
-	}()
-	c.await("it hands over", func(s *server) error {
-		status, err := s.status()
-		return cmp.Or(err, unless(status.Role != nil && status.Role.Phase == "handing-over", status.Role))
-	}, ns1)
+	unblock := ns2.blockDNS(ns1, "tcp")
+	promoted := ns2.beginSwitchover(ns1)
 	out, refused := ns1.Run("drain", "fra", "--for", "1h")
-	transfers("del")
+	unblock()
 	c.must(<-promoted)
 	if refused == nil || !strings.Contains(out, "the primary is changing") {
 		t.Errorf("the drain must be refused: %s", out)
@@ -45,6 +34,60 @@ func TestDrainDuringASlowSwitchover(t *testing.T) {
 	c.awaitPrimary(ns2, 2)
 	ns2.MustRun("drain", "fra", "--for", "1h")
 	c.awaitAnswer("www", "192.0.2.17")
+}
+
+// The successor's report of the command reaches the old primary only while that hands over.
+func TestSwitchoverKeepsAnUnreportedFailback(t *testing.T) {
+	c, ns1, ns2, _ := newCluster(t)
+	c.begin()
+	unblockUDP := ns2.blockDNS(ns1, "udp")
+	unblockTCP := ns2.blockDNS(ns1, "tcp")
+	c.awaitOutput("the command is accepted", func(s *server) error {
+		_, err := s.Run("failback", "db."+origin, "--to", "dub", "--local")
+		return err
+	}, ns2)
+	unblockUDP()
+	c.await("the primary no longer counts as lost", func(s *server) error {
+		status, err := s.status()
+		failovers := status.Nodes.Sides
+		return cmp.Or(err, unless(len(failovers) == 1 && !failovers[0].PrimaryLost, failovers))
+	}, ns2)
+	promoted := ns2.beginSwitchover(ns1)
+	ns2.awaitPhase("catching-up") // its request now waits too, so the report is retransmitted first
+	unblockTCP()
+	c.must(<-promoted)
+	c.awaitPrimary(ns2, 2)
+	c.must(ns2.expect("db", "192.0.2.18"))
+	c.awaitAnswer("db", "192.0.2.18")
+}
+
+// blockDNS stops the server's requests to another server over "udp" or "tcp". The two still hear each other's gossip.
+func (s *server) blockDNS(to *server, protocol string) (unblock func()) {
+	changeRule := func(verb string) {
+		harness.MustRun(s.c, "ip", "rule", verb, "from", s.Addr, "to", to.Addr, "ipproto", protocol, "dport", "53", "blackhole")
+	}
+	changeRule("add")
+	return func() { changeRule("del") }
+}
+
+// beginSwitchover promotes a server whose transfers are blocked, and returns once the primary is handing over.
+func (s *server) beginSwitchover(primary *server) <-chan error {
+	s.c.Helper()
+	promoted := make(chan error, 1)
+	go func() {
+		_, err := s.Run("promote")
+		promoted <- err
+	}()
+	primary.awaitPhase("handing-over")
+	return promoted
+}
+
+func (s *server) awaitPhase(phase string) {
+	s.c.Helper()
+	s.c.await("the phase is "+phase, func(s *server) error {
+		status, err := s.status()
+		return cmp.Or(err, unless(status.Role != nil && status.Role.Phase == phase, status.Role))
+	}, s)
 }
 
 // A cut-off primary still claims the role, in its old term.
