@@ -148,10 +148,7 @@ func TestDrainWaitsForTheKeys(t *testing.T) {
 	ns1.Kill()
 	ns1.Remove("state")
 	ns1.Start()
-	c.await("it writes", func(s *server) error {
-		status, err := s.status()
-		return cmp.Or(err, unless(err == nil && status.Role.Phase == "writing", status.Role))
-	}, ns1)
+	ns1.awaitPhase("writing")
 	ns1.says("drain fra --for 1h", "until another signer sends them")
 	ns2.Start()
 	c.awaitAnswer("www", "192.0.2.17", ns1, ns2, ns3)
