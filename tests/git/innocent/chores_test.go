@@ -32,12 +32,16 @@ func (c *company) renewCertificate() {
 func (c *company) sendChallenge(operation func(*dns.Msg, []dns.RR)) {
 	update := new(dns.Msg).SetUpdate(mainZone + ".")
 	operation(update, []dns.RR{c.makeChallenge()})
+	c.must(sendUpdate(c.pickMember(), update))
+}
+
+func sendUpdate(m *harness.Machine, update *dns.Msg) error {
 	client := dns.Client{Net: "tcp", Timeout: harness.Patience, TsigSecret: map[string]string{"acme.": secret}}
-	m := c.pickMember()
 	r, _, err := client.Exchange(update.SetTsig("acme.", dns.HmacSHA256, 300, time.Now().Unix()), m.Addr+":53")
 	if err != nil || r.Rcode != dns.RcodeSuccess {
-		c.t.Fatalf("%s answers a challenge with %v (error: %v), want NOERROR", m, r, err)
+		return fmt.Errorf("%s answers a challenge with %v (error: %v), want NOERROR", m, r, err)
 	}
+	return nil
 }
 
 func (c *company) drainOrUndrain() {

@@ -177,9 +177,6 @@ func (c *company) addDomain() {
 		c.writeZone(zone, "@ 30 ALIAS "+mainZone+".", "www 30 ALIAS www."+mainZone+".")
 	}
 	c.commit()
-	if c.drained != "" && c.members > 1 { // control.md asks for this after a change of primary
-		c.findPrimary().MustRun("drain", c.drained, "--for", "2h")
-	}
 	c.domains = append(c.domains, zone)
 	c.delegateDomains()
 }

@@ -9,6 +9,7 @@ package innocent
 import (
 	"cmp"
 	"maps"
+	"math/rand/v2"
 	"os"
 	"slices"
 	"strings"
@@ -46,6 +47,7 @@ func listActs() map[string]func(*company) {
 		"renew": (*company).renewCertificate, "drain": (*company).drainOrUndrain, "promote": (*company).promoteOther,
 		"restart": (*company).restartPrimary, "crash": (*company).crash, "upgrade": (*company).upgrade,
 		"new-disk": (*company).moveToNewDisk, "restore": (*company).restoreBackup, "secondary-away": (*company).workWithoutSecondary,
+		"reboot": (*company).reboot,
 	}
 }
 
@@ -74,20 +76,41 @@ func TestHistoryOfPair(t *testing.T) {
 	c.perform("add-mailboxes in-service switch add-mailboxes promote renumber-mailboxes in-service launch restart close-again add-child close-zone upgrade")
 }
 
+func drawSetup(random *rand.Rand, members int) setup {
+	s := setup{members: members, signed: pick(random, false, true), formerSerial: pick[uint32](random, 0, 1, 2026120101)}
+	s.fleet = s.members > 1 || pick(random, false, true)
+	s.bind = s.members == 1 || pick(random, false, true) // a registrar wants two name servers
+	return s
+}
+
 func TestRandomHistory(t *testing.T) {
 	if !suite.Random.Chosen() {
 		t.Skip("make conformance runs this test; TestShortHistory stays")
 	}
 	t.Parallel()
 	random := suite.Rand(t, 0)
-	s := setup{members: pick(random, 1, 2, 2, 3), signed: pick(random, false, true), formerSerial: pick[uint32](random, 0, 1, 2026120101)}
-	s.fleet = s.members > 1 || pick(random, false, true)
-	s.bind = s.members == 1 || pick(random, false, true) // a registrar wants two name servers
+	s := drawSetup(random, pick(random, 1, 2, 2, 3))
 	var names []string
 	for range suite.Size(t, 25) {
 		names = append(names, pick(random, slices.Sorted(maps.Keys(listActs()))...))
 	}
 	startCompany(t, s, random, "").perform(strings.Join(names, " "))
+}
+
+// If there is a previous release, the servers begin with it.
+func TestRandomReboots(t *testing.T) {
+	if !suite.Random.Chosen() {
+		t.Skip("make conformance runs this test; TestStoppedPrimaryIsQuiet in package primarybyetcd stays")
+	}
+	t.Parallel()
+	random := suite.Rand(t, 0)
+	previous := suite.Previous(t)
+	c := startCompany(t, drawSetup(random, pick(random, 1, 2, 2, 3, 3)), random, previous)
+	c.perform("drain")
+	if previous != "" {
+		c.perform("upgrade")
+	}
+	c.perform("reboot add-domain")
 }
 
 // The previous release has stored the zones, and may have refused the second domain's file after its restart.

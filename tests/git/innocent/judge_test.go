@@ -3,6 +3,7 @@ package innocent
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io/fs"
 	"net"
@@ -155,20 +156,28 @@ func (c *company) checkAnswer(m *harness.Machine, q question, want []string) err
 	return expectAnswer(m, c.outsider, q, want)
 }
 
-func expectAnswer(m *harness.Machine, from string, q question, want []string) error {
+// ask returns the sorted records of an answer. SERVFAIL is an error.
+func ask(m *harness.Machine, from string, q question) (got []string, err error) {
 	client := dns.Client{Dialer: &net.Dialer{LocalAddr: &net.UDPAddr{IP: net.ParseIP(from)}}}
 	r, _, err := client.Exchange(new(dns.Msg).SetQuestion(q.name, q.kind).SetEdns0(1232, false), m.Addr+":53")
 	if err != nil {
-		return err
+		return nil, err
 	}
-	var got []string
+	if r.Rcode == dns.RcodeServerFailure {
+		return nil, errors.New("SERVFAIL")
+	}
 	for _, rr := range r.Answer {
 		got = append(got, describe(rr))
 	}
 	slices.Sort(got)
+	return got, nil
+}
+
+func expectAnswer(m *harness.Machine, from string, q question, want []string) error {
+	got, err := ask(m, from, q)
 	slices.Sort(want)
-	if !slices.Equal(got, want) || r.Rcode == dns.RcodeServerFailure {
-		return fmt.Errorf("%s answers %s %s from %s with %s %q, want %q", m, q.name, dns.Type(q.kind), from, dns.RcodeToString[r.Rcode], got, want)
+	if err != nil || !slices.Equal(got, want) {
+		return fmt.Errorf("%s answers %s %s from %s with %q (error: %v), want %q", m, q.name, dns.Type(q.kind), from, got, err, want)
 	}
 	return nil
 }
