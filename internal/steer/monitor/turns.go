@@ -39,7 +39,6 @@ type probeGroup struct {
 	// streak counts the probes that have failed in a row, apart from those of names that were already suspect.
 	// fallbackStreak is the same for the checks before an edit.
 	streak, fallbackStreak int
-	proven                 bool // some name has passed a probe of its own
 	throttle               throttle
 	// These count the targets that get more than their turns. Each stays within health.Turns, so that a fault of
 	// many names neither floods the node nor delays the results that the others borrow.
@@ -240,8 +239,8 @@ func (ro *probeGroup) weigh(from *turn, r *probe.Result) (aboutMachine bool) {
 		return !suspect || machineDown
 	}
 	ro.release(from)
-	neverWorked := ro.proven && !from.proven && !machineDown // the machine may not know the name at all
-	if suspect || neverWorked {
+	mayBeUnknown := !from.proven && !machineDown // the machine may not know the name at all
+	if suspect || (mayBeUnknown && ro.hasWorkingName()) {
 		from.blamed = true
 		return false
 	}
@@ -252,6 +251,17 @@ func (ro *probeGroup) weigh(from *turn, r *probe.Result) (aboutMachine bool) {
 	from.blamed = replied || !machineDown
 	// A machine that is overloaded or loses packets times out for any name.
 	return machineDown || r.Silent
+}
+
+// hasWorkingName reports whether some name has passed the last probe of its own. Without one, nothing speaks for the
+// machine. The few names that passed before it failed would never make up a streak by themselves.
+func (ro *probeGroup) hasWorkingName() bool {
+	for t := range ro.targets {
+		if t.turn.proven && !t.turn.blamed {
+			return true
+		}
+	}
+	return false
 }
 
 // passed records that a name has passed a probe of its own.
@@ -267,7 +277,6 @@ func (ro *probeGroup) passed(from *turn) {
 	}
 	from.blamed = false
 	from.proven = true
-	ro.proven = true
 	ro.streak = 0
 }
 

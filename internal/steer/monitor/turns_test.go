@@ -49,13 +49,19 @@ func namesOf(t *testing.T, tags string, first, names int) *steer.Program {
 	return p
 }
 
-func host(t *testing.T, names int, reply func(int) probe.Result) *hoster {
+// startHoster is like host, but does not wait for the first results.
+func startHoster(t *testing.T, names int, reply func(int) probe.Result) *hoster {
 	h := &hoster{reply: reply}
 	h.bench = run(t, func(netip.Addr, bool) string { return "" }, func(_ *bench, o *options) {
 		o.Probe = h.probe
 		o.Changed = func() {}
 	})
 	h.slots = h.m.Bind(namesOf(t, "", 0, names), nil)
+	return h
+}
+
+func host(t *testing.T, names int, reply func(int) probe.Result) *hoster {
+	h := startHoster(t, names, reply)
 	late := h.serve()
 	allWork := true
 	for name := range names {
