@@ -85,10 +85,12 @@ type Drain struct {
 	// Until is zero.
 	Active bool `json:"active"`
 	// Primary is set if the drain came from the zone's primary rather than a local command.
-	Primary bool      `json:"by-primary"`
-	From    time.Time `json:"from"`
-	Until   time.Time `json:"until"`
-	Reason  string    `json:"reason"`
+	Primary bool `json:"by-primary"`
+	// AllZones is set if the primary is known to have such a drain for all zones. Only the overview uses it.
+	AllZones bool      `json:"-"`
+	From     time.Time `json:"from"`
+	Until    time.Time `json:"until"`
+	Reason   string    `json:"reason"`
 	// Token names the API token that set the drain, if any.
 	Token string `json:"token,omitempty"`
 	// Isolated marks a drain issued while this server was isolated. The drain is local and ends

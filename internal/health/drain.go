@@ -28,6 +28,19 @@ type Drain struct {
 	Isolated bool `json:"isolated,omitempty"`
 	// Immediate is true if the drain was not scheduled. It applies even if the clock is before From.
 	Immediate bool `json:"-"`
+	// AllZones is true for one zone's copy of a drain whose Zone is "" on the primary.
+	AllZones bool `json:"-"`
+}
+
+// Inherit returns a zone's copy of a drain as a drain of this server. Only another member is trusted with a drain of
+// all zones, because any other zone may be a customer's.
+func (d *Drain) Inherit(fromMember bool) Drain {
+	own := *d
+	own.AllZones = false
+	if d.AllZones && fromMember {
+		own.Zone = ""
+	}
+	return own
 }
 
 // start returns the time from which the drain applies.

@@ -27,11 +27,13 @@ type Command struct {
 }
 
 // Label returns the site or node name, or "" if Name is not a single label.
-func (c *Command) Label() string {
-	if len(c.Name) == 0 || 1+int(c.Name[0]) != len(c.Name) {
+func (c *Command) Label() string { return soleLabel(c.Name) }
+
+func soleLabel(labels []byte) string {
+	if len(labels) == 0 || 1+int(labels[0]) != len(labels) {
 		return ""
 	}
-	return string(c.Name[1:])
+	return string(labels[1:])
 }
 
 // CommandsHash returns a hash of the _state records that ignores their order. It is stored, so it
@@ -89,7 +91,8 @@ func (c *compiler) command(apex []byte, r *raw, head []byte) {
 			continue
 		}
 		s := c.state(apex, r.owner, data)
-		if s.Drain && c.tooManyDrains(r.owner, data) {
+		drainsOne := s.Drain && soleLabel(head) != ""
+		if drainsOne && c.tooManyDrains(r.owner, data) {
 			s = steertxt.State{}
 		}
 		if s.Active != "" {

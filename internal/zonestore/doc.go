@@ -31,7 +31,7 @@
 //
 // # Layouts
 //
-// The version is MAJOR.MINOR, currently 1.17. A release opens any file whose major version it
+// The version is MAJOR.MINOR, currently 1.18. A release opens any file whose major version it
 // knows. These rules make it always possible to downgrade by one release:
 //
 //   - Additions that can be ignored raise the minor version: a new bucket, a new key, or fields at
@@ -61,4 +61,5 @@
 //   - Before 1.16, no mark says that a private zone has lost its file.
 //   - Before 1.17, the notes of an ALIAS never say which of its addresses are in service.
 //   - Before 1.17, the file of sent versions never says that a zone's file has not been loaded.
+//   - Before 1.18, a zone does not say which of its drains were set for all zones.
 package zonestore

@@ -190,6 +190,9 @@ func (y *StateSync) stateChange(z *zone.Zone, program *steer.Program, frozen *sn
 	default:
 		local, _ := y.p.conditions.Drains()
 		want = append(StateRecords(z, program, local), y.p.conditions.ToPublish(program)...)
+		if inFleet := t.Standing.Term != 0; inFleet {
+			want = append(want, allZonesRecords(z, program, local)...)
+		}
 	}
 	return &zone.Changeset{Del: without(have, want), Add: without(want, have)}, want
 }

@@ -14,8 +14,30 @@ import (
 	"geodns/internal/steer"
 )
 
+// allZonesLabel marks the second record of a drain that was set without --zone, as in lon.all-zones._state. Releases up to
+// 1.7 ignore a record with two labels silently, whereas they would warn of a new tag.
+const allZonesLabel = "\x09all-zones"
+
 // StateRecords returns the drain records for the sites and nodes that a zone declares.
 func StateRecords(z *zone.Zone, program *steer.Program, list health.Drains) (records []wire.RR) {
+	for _, d := range selectPublished(z, program, list) {
+		records = append(records, encodeDrain(z, label(d.Name), &d))
+	}
+	return records
+}
+
+// allZonesRecords returns the records that tell the next primary which of StateRecords belong to a drain of all zones.
+func allZonesRecords(z *zone.Zone, program *steer.Program, list health.Drains) (records []wire.RR) {
+	for _, d := range selectPublished(z, program, list) {
+		if rr := encodeDrain(z, append(label(d.Name), allZonesLabel...), &d); d.AllZones && len(rr.Owner) <= wire.MaxName {
+			records = append(records, rr)
+		}
+	}
+	return records
+}
+
+// selectPublished returns the drains that get a record in a zone.
+func selectPublished(z *zone.Zone, program *steer.Program, list health.Drains) (published health.Drains) {
 	list = drainsIn(wire.NameString(z.Apex()), list)
 	for i := range list {
 		d := &list[i]
@@ -25,17 +47,21 @@ func StateRecords(z *zone.Zone, program *steer.Program, list health.Drains) (rec
 		if covered(list, i) {
 			continue // secondaries on older releases apply only one drain per name
 		}
-		s := steertxt.State{
-			Drain: true, Immediate: d.Immediate, From: d.From, Until: d.Until, Reason: strings.TrimSpace(d.Reason), Token: d.Token,
-		}
-		if d.Owner != "" {
-			// Without must=, an older release would skip the tag and drain every name.
-			owner, _ := zonefile.ParseName(d.Owner, []byte{0})
-			s.Owner, s.Must = wire.Domain(owner), []string{"name"}
-		}
-		records = append(records, stateRecord(z, label(d.Name), &s))
+		published = append(published, *d)
 	}
-	return records
+	return published
+}
+
+func encodeDrain(z *zone.Zone, labels []byte, d *health.Drain) wire.RR {
+	s := steertxt.State{
+		Drain: true, Immediate: d.Immediate, From: d.From, Until: d.Until, Reason: strings.TrimSpace(d.Reason), Token: d.Token,
+	}
+	if d.Owner != "" {
+		// Without must=, an older release would skip the tag and drain every name.
+		owner, _ := zonefile.ParseName(d.Owner, []byte{0})
+		s.Owner, s.Must = wire.Domain(owner), []string{"name"}
+	}
+	return stateRecord(z, labels, &s)
 }
 
 // drainsIn returns the drains to publish in a zone. Start times are rounded down to whole seconds,
@@ -48,6 +74,7 @@ func drainsIn(zone string, list health.Drains) (in health.Drains) {
 		if d.Zone != "" && !strings.EqualFold(d.Zone, zone) {
 			continue
 		}
+		d.AllZones = d.Zone == ""
 		d.Zone, d.From = zone, d.From.Truncate(time.Second)
 		if !d.Until.IsZero() {
 			d.Until = d.Until.Add(time.Second - 1).Truncate(time.Second)
@@ -118,11 +145,17 @@ func DrainsOf(p *steer.Program, zone string) (list health.Drains) {
 	if p == nil {
 		return nil
 	}
+	type record struct{ labels, data string }
+	has := map[record]bool{}
+	for i := range p.Commands {
+		has[record{string(p.Commands[i].Name), string(p.Commands[i].Data)}] = true
+	}
 	for i := range p.Commands {
 		c := &p.Commands[i]
 		if name := c.Label(); c.Drain && name != "" {
 			d := health.Drain{
 				Zone: zone, Name: name, From: c.From, Until: c.Until, Reason: c.Reason, Immediate: c.Immediate, Token: c.Token,
+				AllZones: has[record{string(c.Name) + allZonesLabel, string(c.Data)}],
 			}
 			if c.Owner != "" {
 				d.Owner = c.Owner.String()

@@ -1,9 +1,11 @@
 package primary
 
 import (
+	"net/netip"
 	"slices"
 
 	"geodns/internal/change/publish"
+	"geodns/internal/config"
 	"geodns/internal/dns/wire"
 	"geodns/internal/health"
 	"geodns/internal/steer/snapshot"
@@ -92,7 +94,8 @@ func (cu *catchUp) recoverDrains(list []failoverreport.CatchUpState) {
 			one.Zone = name
 			one.Immediate = one.Unscheduled
 			one.Isolated = false
-			theirs[s] = append(theirs[s], one.Drain)
+			one.AllZones = one.Unlimited
+			theirs[s] = append(theirs[s], one.Inherit(cu.isMember(x.From)))
 		}
 		if complete[apex] {
 			// An older release cannot tell whether its copy has the drains of single names.
@@ -102,7 +105,7 @@ func (cu *catchUp) recoverDrains(list []failoverreport.CatchUpState) {
 	}
 	local = local.Without(cancelled)
 	for s, drains := range theirs {
-		missing = append(missing, unpublished(s, drains, local)...)
+		missing = append(missing, unpublished(s, drains, local).Without(missing)...) // each zone has a drain of all zones
 	}
 	cu.Conditions.RecoverDrains(cancelled, missing)
 	cu.Publisher.State.Changed() // before a secondary transfers a version without the drains
@@ -111,6 +114,10 @@ func (cu *catchUp) recoverDrains(list []failoverreport.CatchUpState) {
 		cu.pr.recovered.setSerial(x.Apex, x.Serial)
 	}
 	_ = cu.pr.store.SaveMarks() // it logs a failure
+}
+
+func (cu *catchUp) isMember(at netip.AddrPort) bool {
+	return slices.ContainsFunc(cu.Settings.Config().Fleet.Servers, func(m config.Member) bool { return m.Address == at })
 }
 
 // DrainsAhead returns the drains in force for a zone, if they were recovered from a copy that is newer than the served
@@ -126,6 +133,7 @@ func (pr *Primary) DrainsAhead(apex wire.Domain) (list health.Drains, ahead bool
 	local, _ := pr.Conditions.Drains()
 	list = unpublished(s, local, nil)
 	for i := range list {
+		list[i].AllZones = list[i].Zone == ""
 		list[i].Zone = apex.String()
 	}
 	return list, true

@@ -263,7 +263,7 @@ func (sec *Secondary) dropSecondaries(old, now []config.Secondary, keep func(ape
 			continue
 		}
 		if sec.isLocal(sec.Settings.Config(), apex) {
-			sec.Conditions.TakeOver(s.Zone)
+			sec.Conditions.TakeOver(s.Zone, sec.isFromMember(&s))
 			continue // the zone stays in service, now from its file
 		}
 		if s.Zone == sec.Settings.Config().Catalog.Produce {

@@ -92,7 +92,7 @@ func drainsOf(own, foreign health.Drains, now time.Time) []control.Drain {
 	for i, d := range slices.Concat(own, foreign) {
 		list = append(list, control.Drain{
 			Name: d.Name, Zone: d.Zone, Owner: d.Owner, Active: d.Active(now), From: d.From, Until: d.Until,
-			Reason: d.Reason, Token: d.Token, Isolated: d.Isolated, Primary: i >= len(own),
+			Reason: d.Reason, Token: d.Token, Isolated: d.Isolated, Primary: i >= len(own), AllZones: d.AllZones,
 		})
 	}
 	return list

@@ -37,7 +37,7 @@ func listDrains(tp *topology) drainList {
 // zoneFlag returns the --zone for commands about a drain. A transferred drain always has a zone, even
 // if the primary's command had none.
 func (dl *drainList) zoneFlag(d *control.Drain) string {
-	if d.Primary && len(dl.byLabel[d.Name]) < 2 {
+	if d.AllZones || (d.Primary && len(dl.byLabel[d.Name]) < 2) {
 		return ""
 	}
 	return d.Zone

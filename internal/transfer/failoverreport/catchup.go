@@ -34,10 +34,11 @@ type CatchUpState struct {
 	From   netip.AddrPort `json:"-"`
 }
 
-// Drain is a health.Drain with the field that its own JSON form omits.
+// Drain is a health.Drain with the fields that its own JSON form omits.
 type Drain struct {
 	health.Drain
 	Unscheduled bool `json:"immediate"`
+	Unlimited   bool `json:"all-zones,omitempty"`
 }
 
 // SetDrains fills in Drains and NameDrains.
@@ -48,7 +49,7 @@ func (b *CatchUpState) SetDrains(list health.Drains) {
 		if d.Owner != "" {
 			to = &b.NameDrains
 		}
-		*to = append(*to, Drain{d, d.Immediate})
+		*to = append(*to, Drain{d, d.Immediate, d.AllZones})
 	}
 }
 

@@ -49,8 +49,21 @@ func reopenMembers(t *testing.T, fixture string) {
 	if state := decode[struct{ State string }](promoted, "zones/deleted.example.").State; state != "waiting" || promoted.addresses("ns1.deleted.example.") != "" {
 		t.Errorf("%s: the zone of the held file is %s, want it waiting and not served", fixture, state)
 	}
+	checkScopeOfDrain(t, fixture, former)
 	former.Stop()
 	promoted.Stop()
+}
+
+// checkScopeOfDrain requires what format 1.18 added: a copy says that its drain is for all zones. Older fixtures have no drain.
+func checkScopeOfDrain(t *testing.T, fixture string, follower *server) {
+	var minor int
+	if _, err := fmt.Sscanf(nameOf(fixture), "1.%d", &minor); err != nil || minor < 18 {
+		return
+	}
+	zone := harness.MustRun(t, follower.Binary, "zone", "export", "dyn.example", "--all", "--config", follower.Path("geodns.yaml"))
+	if !strings.Contains(zone, "lon.all-zones._state") {
+		t.Errorf("%s: the copy is\n%s\nwant the drain of lon with its scope", fixture, zone)
+	}
 }
 
 // role returns the primary, the term and the phase.
@@ -69,13 +82,19 @@ func (s *server) awaitRole(want string) {
 }
 
 // recordMembers moves the primary to a server whose checkout has a file too many.
+const twoSites = `lon._site TXT "v=site1; net=192.0.2.0/24"
+www A 192.0.2.10
+www A 198.51.100.10
+www._steer TXT "v=steer1"
+`
+
 func recordMembers(t *testing.T, name, binary string) {
 	both := newPair(t, binary)
 	first, second := both.primary, both.secondary
 	second.Write("zones/deleted.example.zone", head)
 	for _, s := range []*server{first, second} {
 		s.Write("fleet.key", secret+"\n")
-		s.Write("zones/dyn.example.zone", head)
+		s.Write("zones/dyn.example.zone", head+twoSites)
 		s.Write("template.yaml", fmt.Sprintf(`http: ""
 store: geodns.db
 control: control.sock
@@ -94,6 +113,7 @@ fleet:
 	first.command("promote")
 	first.update("first.dyn.example. 60 A 192.0.2.1")
 	second.awaitRole("primary 1 following")
+	first.command("drain lon --for forever")
 	second.command("promote")
 	first.until("it has the new version", func() bool { return first.serials()["dyn.example."] == second.serials()["dyn.example."] })
 	first.Stop()

@@ -41,7 +41,8 @@ var recordIntros = map[string]string{
 		"with `net`. A record without any of the six tags is the default for all other clients.",
 	"steer": "A `_steer` record decides which of a name's records each client gets.",
 	"state": "geodns writes `_state` records itself, for its secondaries. A record either names the site that a failover policy\n" +
-		"currently uses, or describes a drain.",
+		"currently uses, or describes a drain. In a fleet, a drain that was set without `--zone` has a second record, such as\n" +
+		"`lon.all-zones._state`, so that the next primary also applies it to all zones.",
 }
 
 // tagTables returns one table per kind of steering record.
