@@ -17,7 +17,8 @@ func newUpgrade() *cobra.Command {
 		Short: "Switch to a newly installed binary without downtime",
 		Long: `Upgrade replaces the running server with the binary now installed at the same path, and hands over
 the open sockets. It downloads nothing: install the new binary first. The new process rereads
-the configuration, so this also applies most keys that otherwise need a restart.
+the configuration, so this also applies most keys that otherwise need a restart. It
+applies a held configuration too, with a warning.
 
 Queries are answered throughout. Updates, transfers and commands wait while the new process
 opens the store. If it fails or hangs, the old process carries on and the exit code is 1.`,
@@ -27,6 +28,9 @@ opens the store. If it fails or hangs, the old process carries on and the exit c
 				return usagef("--timeout must be positive")
 			}
 			res, err := r.server.Upgrade(cmd.Context(), control.UpgradeRequest{Timeout: timeout.Seconds(), Force: force})
+			for _, text := range res.Warnings {
+				notef(cmd.ErrOrStderr(), "warning: %s\n", text)
+			}
 			return r.show(cmd, &res, err, func(w *printer) {
 				w.printf("now running geodns %s (was %s), pid %d; took %.2f s, changes waited %.2f s\n",
 					res.To, res.From, res.PID, res.Seconds, res.Held)

@@ -34,7 +34,7 @@ type FleetStop struct {
 	Name    string    `json:"name"`
 	Address string    `json:"address"` // for DNS
 	At      time.Time `json:"at"`
-	// QuietUntil is when its silence becomes a warning. It is zero while the server is still the primary.
+	// QuietUntil is when its silence becomes a warning.
 	QuietUntil time.Time `json:"quiet-until,omitzero"`
 }
 

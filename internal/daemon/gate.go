@@ -21,6 +21,7 @@ type gate struct {
 	inFlight atomic.Int64           // requests and journal reads that may need the store
 	closing  bool                   // only updates are held back so far
 	updates  atomic.Int64           // in flight
+	ended    bool                   // updates get SERVFAIL, because the server is stopping
 }
 
 // newGate returns a closed gate.
@@ -41,6 +42,9 @@ func (g *gate) Answer(x *server.Exchange) {
 		g.opened.Wait()
 	}
 	handle := g.handler
+	if g.ended && update > 0 {
+		handle = failUpdate
+	}
 	g.inFlight.Add(1)
 	g.updates.Add(update)
 	g.mu.Unlock()
@@ -71,6 +75,17 @@ func (g *gate) close(ctx context.Context) {
 	g.open(nil)
 	awaitZero(ctx, &g.inFlight)
 }
+
+// endUpdates fails all further updates, and waits for those in flight until ctx is done.
+func (g *gate) endUpdates(ctx context.Context) {
+	g.mu.Lock()
+	g.ended = true
+	g.mu.Unlock()
+	awaitZero(ctx, &g.updates)
+}
+
+// failUpdate answers with SERVFAIL, after which clients try again. After REFUSED, they would give up.
+func failUpdate(x *server.Exchange) { _ = x.Reply(wire.RcodeServFail) }
 
 func awaitZero(ctx context.Context, n *atomic.Int64) {
 	for n.Load() > 0 && ctx.Err() == nil {

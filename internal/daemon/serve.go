@@ -208,7 +208,7 @@ func (d *instance) serve(ctx context.Context) error {
 	}
 	uses := member.Uses{
 		Log: d.Log, Settings: d.Settings, Snapshot: d.Snapshot, Store: d.store, Fleet: d.probes.Fleet,
-		Config: standby.File{Path: d.o.Config, Load: d.configure},
+		Config: standby.File{Path: d.o.Config, Load: d.configure, IsHeld: func() bool { return d.judge.HoldsConfig() }},
 	}
 	var err error
 	if d.member, err = member.New(uses, d.upgrade.carried.Writing, d.upgrade.carried.InSync); err != nil {
@@ -280,7 +280,7 @@ func (d *instance) serve(ctx context.Context) error {
 	d.ending.register(d.announceShutdown)
 	loop := &process.Loop{
 		Signals: d.shared.signals, Upgrades: d.upgrade.requests, Grace: process.Grace, Log: d.Log,
-		Reload: d.hangup, Leave: d.member.Leave, Interrupt: d.Dir.End, Shutdown: d.ending.runAll, Retire: d.retire,
+		Reload: d.hangup, Leave: d.leave, Interrupt: d.Dir.End, Shutdown: d.ending.runAll, Retire: d.retire,
 	}
 	return loop.Run(ctx)
 }

@@ -5,7 +5,34 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"time"
 )
+
+const (
+	// catchUpWait is how long a stopping server lets its secondaries fetch what they lack. BIND needs about a second.
+	catchUpWait = 3 * time.Second
+	// deliveryWait is how long a receiver may take to confirm a message, once a stop or an upgrade has begun.
+	deliveryWait = 3 * time.Second
+)
+
+// leave passes on what would be lost with this server. It runs while all parts still work, and never for an upgrade.
+func (d *instance) leave(ctx context.Context) {
+	var delivering sync.WaitGroup
+	delivering.Go(func() { d.finishDeliveries(ctx) })
+	defer delivering.Wait()
+
+	d.member.Leave(ctx) // updates go on until a successor has the role
+	catchingUp, cancel := context.WithTimeout(ctx, catchUpWait)
+	defer cancel()
+	d.gate.endUpdates(catchingUp)
+	d.primary.AwaitSecondaries(catchingUp)
+}
+
+func (d *instance) finishDeliveries(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, deliveryWait)
+	defer cancel()
+	d.admin.Notifications.Finish(ctx)
+}
 
 // announceShutdown notifies systemd and the components that shutdown has begun.
 func (d *instance) announceShutdown() {

@@ -104,6 +104,7 @@ func (d *instance) runUpgrade(ctx context.Context, o control.UpgradeRequest, rep
 	d.Log.Info("upgrading", "event", "upgrade-started", "binary", d.o.Command[0])
 	began, cfg := time.Now(), d.Settings.Config()
 	timeout := cmp.Or(time.Duration(o.Timeout*float64(time.Second)), control.UpgradeTimeout)
+	warnings := d.describeHeldConfig()
 	next, err := d.startSuccessor(ctx, timeout, o.Force)
 	paused, sockets := time.Now(), &handover.Sockets{}
 	if err == nil {
@@ -134,8 +135,21 @@ func (d *instance) runUpgrade(ctx context.Context, o control.UpgradeRequest, rep
 	d.Log.Info("upgraded", "event", "upgrade-finished", "from", d.o.Version, "to", next.Version, "pid", next.PID)
 	reply(control.UpgradeResult{
 		From: d.o.Version, To: next.Version, PID: next.PID, Seconds: time.Since(began).Seconds(), Held: time.Since(paused).Seconds(),
+		Warnings: warnings,
 	}, nil)
 	return next.PID
+}
+
+// describeHeldConfig returns a warning if a new process is about to apply the configuration that this one holds.
+func (d *instance) describeHeldConfig() []string {
+	if !d.judge.HoldsConfig() {
+		return nil
+	}
+	cfg, err := d.configure() // the file may have been corrected since
+	if err != nil {
+		return nil // the upgrade will fail
+	}
+	return d.judge.DescribeForcedConfig(cfg)
 }
 
 func (d *instance) upgradeFailed(why error) error {
@@ -221,6 +235,7 @@ func (d *instance) hold(sockets *handover.Sockets, force bool) error {
 // pause permanently stops everything else that changes data, and closes the store. Queries are still
 // answered, and verdicts applied if overlap is set. It adds the remaining sockets, for resume.
 func (d *instance) pause(sockets *handover.Sockets, overlap bool) {
+	d.finishDeliveries(context.Background())
 	d.Dir.End()
 	d.files.Lock()
 	d.Paused.Store(true)

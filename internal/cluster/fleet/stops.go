@@ -58,6 +58,11 @@ func (f *Fleet) Stops() (list []Stop) {
 	return list
 }
 
+// IsStopped reports whether a server is among Stops.
+func (f *Fleet) IsStopped(name string) bool {
+	return slices.ContainsFunc(f.Stops(), func(s Stop) bool { return s.Name == name })
+}
+
 // WasOffLately reports whether a server is stopped on purpose, for however long, or has returned from that within StopLasts.
 func (f *Fleet) WasOffLately(name string) (off bool) {
 	f.locked(func() {

@@ -24,6 +24,8 @@ type File struct {
 	Path string
 	// Load returns what a reload would put in force.
 	Load func() (*config.Config, error)
+	// IsHeld, if set, reports whether the last reload has held the file.
+	IsHeld func() bool
 }
 
 // reference is the fingerprint of a primary's configuration. Different releases exchange it as JSON.

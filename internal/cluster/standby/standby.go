@@ -89,6 +89,7 @@ func (t *Tracker) Refresh() {
 		Config: change.Match, Differing: change.Differing, Unreloaded: change.Unreloaded,
 		Checkout: t.o.Checkout(), Commit: git.Commit, PullFailure: git.Failure, PullSince: git.Since, PullOverdue: git.Overdue,
 	}
+	own.ConfigHeld = own.Unreloaded && t.o.File.IsHeld != nil && t.o.File.IsHeld()
 	passed := t.primary                    // the fingerprint that this server passes on
 	if current.Primary == cfg.Fleet.Self { // the primary is the reference, so it cannot differ
 		own.Config = control.MatchSame

@@ -8,6 +8,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"geodns/internal/base/humanize"
@@ -34,6 +35,7 @@ type Judge struct {
 	neighbours  neighbours
 	warnings    warnings
 	unannounced service.Notes[bool] // see AnnounceClosed
+	holdsConfig atomic.Bool
 }
 
 // New returns a Judge.

@@ -71,14 +71,12 @@ func (j *Judge) FindClosings(cfg *config.Config, zones []*snapshot.Served) (list
 	return list, nil
 }
 
-// ReviewConfig is like Review for a configuration that is about to be reloaded.
-func (j *Judge) ReviewConfig(cfg *config.Config) (reloaded func(), err error) {
+// judgeConfig returns the closings of cfg among the zones that are answered. held describes those that need a
+// confirmation, or is "". open lists those of them that are public.
+func (j *Judge) judgeConfig(cfg *config.Config) (closings []Closing, held string, open []string, err error) {
 	answering := slices.DeleteFunc(slices.Collect(j.Snapshot.Load().Zones.Each), func(s *snapshot.Served) bool { return s.Zone == nil })
-	closings, err := j.FindClosings(cfg, answering)
-	if err != nil {
-		return nil, err
-	}
-	var texts, open []string
+	closings, err = j.FindClosings(cfg, answering)
+	var texts []string
 	for _, c := range closings {
 		if c.Held {
 			texts = append(texts, c.Zone.String()+": "+c.Text)
@@ -88,9 +86,33 @@ func (j *Judge) ReviewConfig(cfg *config.Config) (reloaded func(), err error) {
 		}
 	}
 	if texts != nil {
-		return nil, fmt.Errorf("%s (%s in all)%s; the configuration is held, and later commits wait too; "+
-			"correct it before the next restart, or accept it with %s",
-			slices.Min(texts), humanize.Count(len(texts), "zone"), describeOpen(open), j.Settings.Config().Mistakes().ForceHere())
+		held = fmt.Sprintf("%s (%s in all)", slices.Min(texts), humanize.Count(len(texts), "zone"))
+	}
+	return closings, held, open, err
+}
+
+// HoldsConfig reports whether the last configuration that was reviewed still waits for a confirmation.
+func (j *Judge) HoldsConfig() bool { return j.holdsConfig.Load() }
+
+// DescribeForcedConfig returns a warning if cfg needs a confirmation, for an upgrade that applies it without one.
+func (j *Judge) DescribeForcedConfig(cfg *config.Config) []string {
+	_, held, _, _ := j.judgeConfig(cfg) // the new process reports an invalid configuration
+	if held == "" {
+		return nil
+	}
+	return []string{"the upgrade has applied the held configuration: " + held + "; if that is a mistake, " + j.describeConfigRevert()}
+}
+
+// ReviewConfig is like Review for a configuration that is about to be reloaded.
+func (j *Judge) ReviewConfig(cfg *config.Config) (reloaded func(), err error) {
+	closings, held, open, err := j.judgeConfig(cfg)
+	if err != nil {
+		return nil, err
+	}
+	j.holdsConfig.Store(held != "")
+	if held != "" {
+		return nil, fmt.Errorf("%s%s; the configuration is held, and later commits wait too; "+
+			"correct it before the next restart, or accept it with %s", held, describeOpen(open), j.Settings.Config().Mistakes().ForceHere())
 	}
 	return func() {
 		for _, c := range closings {

@@ -86,12 +86,11 @@ func (m *Member) Installed(z *zone.Zone) {
 	m.baselines.noteInstalled(z)
 }
 
-// Leave passes on the role, or else the versions that the members lack.
+// Leave passes on the keys and the role.
 // It must be called before any part of the server stops, and never for an upgrade.
 func (m *Member) Leave(ctx context.Context) {
 	if m != nil {
 		m.signers.awaitCopies(ctx)
 		m.keeper.Leave(ctx)
-		m.SecondCopy().letMembersCatchUp(ctx)
 	}
 }

@@ -69,7 +69,7 @@ func (m *Member) connectRole(o *Services) {
 		m.takeover.failingVoter = m.builtIn.failingVoter
 	}
 	m.status = &statusReader{
-		Settings: m.Settings, Store: m.Store, Standby: m.Standby,
+		Settings: m.Settings, Store: m.Store, Standby: m.Standby, Fleet: m.Fleet,
 		keeper: m.keeper, takeover: m.takeover, signers: m.signers, checkout: m.checkout, exports: m.exports, notices: m.notices,
 		drains: m.drains, builtIn: m.builtIn,
 	}

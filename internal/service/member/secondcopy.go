@@ -24,8 +24,6 @@ import (
 const (
 	// commandWait limits the wait for a second member, so that a command takes less than three seconds longer.
 	commandWait = 2800 * time.Millisecond
-	// stopWait is how long a stopping primary lets the members fetch what they lack.
-	stopWait = 2 * time.Second
 	// askAgainAfter is the pause before a member that lacks a version is asked again.
 	askAgainAfter = 25 * time.Millisecond
 	// maxAsked limits the queries in flight to one member.
@@ -53,7 +51,6 @@ type SecondCopy struct {
 	Publisher *publish.Publisher
 
 	keeper *role.RoleKeeper
-	host   *host
 }
 
 // SecondCopy returns nil unless there are other members.
@@ -61,12 +58,12 @@ func (m *Member) SecondCopy() *SecondCopy {
 	if m == nil || len(fleetOf(m.Settings).Others()) == 0 {
 		return nil
 	}
-	return &SecondCopy{Settings: m.Settings, Fleet: m.Fleet, Publisher: m.host.Publisher, keeper: m.keeper, host: m.host}
+	return &SecondCopy{Settings: m.Settings, Fleet: m.Fleet, Publisher: m.host.Publisher, keeper: m.keeper}
 }
 
 // AwaitCommands returns nil once a second member has the drains and failover decisions of some zones.
 func (sc *SecondCopy) AwaitCommands(zones []wire.Domain) error {
-	return runBriefly(context.Background(), commandWait, func(ctx context.Context) error {
+	return runBriefly(func(ctx context.Context) error {
 		if !fleetOf(sc.Settings).Leads {
 			return ErrNoVersion
 		}
@@ -85,12 +82,12 @@ func (sc *SecondCopy) AwaitCommands(zones []wire.Domain) error {
 
 // AwaitVersion returns nil once a second member has the served version of a local zone.
 func (sc *SecondCopy) AwaitVersion(name wire.Domain) error {
-	return runBriefly(context.Background(), commandWait, func(ctx context.Context) error { return sc.awaitMember(ctx, []string{name.String()}) })
+	return runBriefly(func(ctx context.Context) error { return sc.awaitMember(ctx, []string{name.String()}) })
 }
 
-// runBriefly returns in time even if work is blocked by a lock or by the disk.
-func runBriefly(ctx context.Context, limit time.Duration, work func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, limit)
+// runBriefly returns within commandWait, even if work is blocked by a lock or by the disk.
+func runBriefly(work func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(context.Background(), commandWait)
 	defer cancel()
 	result := make(chan error, 1)
 	go func() { result <- work(ctx) }()
@@ -126,9 +123,8 @@ func (sc *SecondCopy) awaitMember(ctx context.Context, zones []string) error {
 
 // presentMembers lists the members that are heard, and have not announced a stop.
 func (sc *SecondCopy) presentMembers() (names []string) {
-	stops := sc.Fleet.Stops()
 	for name, report := range sc.keeper.View().Heard {
-		if !report.Stopping && !slices.ContainsFunc(stops, func(s fleet.Stop) bool { return s.Name == name }) {
+		if !report.Stopping && !sc.Fleet.IsStopped(name) {
 			names = append(names, name)
 		}
 	}
@@ -189,34 +185,4 @@ func (sc *SecondCopy) hasVersion(ctx context.Context, member string, z *zone.Zon
 	madeHere := own != nil && !wire.NewerSerial(theirs.Serial, own.Serial())
 	follows := sc.keeper.View().Heard[member].Role == lineage.Of(z).Role
 	return wire.NewerSerial(theirs.Serial, z.Serial()) && madeHere && follows
-}
-
-// letMembersCatchUp gives all members a moment to fetch what they lack, if this server is the primary.
-func (sc *SecondCopy) letMembersCatchUp(ctx context.Context) {
-	if sc == nil || !fleetOf(sc.Settings).Leads {
-		return
-	}
-	_ = runBriefly(ctx, stopWait, func(ctx context.Context) error { // the server stops in any case
-		sc.Publisher.State.Changed()
-		var members sync.WaitGroup
-		for _, name := range sc.presentMembers() {
-			members.Go(func() { sc.awaitZones(ctx, name, sc.findLacking(ctx, name)) })
-		}
-		members.Wait()
-		return nil
-	})
-}
-
-// findLacking lists the zones in which a member is behind. A member that does not reply is not worth a wait.
-func (sc *SecondCopy) findLacking(ctx context.Context, member string) (zones []string) {
-	theirs, err := sc.host.VersionsOf(ctx, member)
-	if err != nil {
-		return nil
-	}
-	for name, own := range sc.host.Versions() {
-		if relation, _ := lineage.Relate(theirs[name], own); relation == lineage.Behind {
-			zones = append(zones, name)
-		}
-	}
-	return zones
 }

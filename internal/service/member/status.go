@@ -8,6 +8,7 @@ import (
 
 	"geodns/internal/base/humanize"
 	"geodns/internal/base/problem"
+	"geodns/internal/cluster/fleet"
 	"geodns/internal/cluster/role"
 	"geodns/internal/cluster/standby"
 	"geodns/internal/control"
@@ -23,6 +24,7 @@ type statusReader struct {
 	Settings *settings.Current
 	Store    *persist.Store
 	Standby  *standby.Tracker
+	Fleet    *fleet.Fleet
 
 	keeper   *role.RoleKeeper
 	takeover *takeover // nil without fleet.etcd
@@ -133,7 +135,7 @@ func (sr *statusReader) roleProblems(r *control.Role) []problem.Problem {
 			Remedy: checkFirst + "start or reconnect another server; if you are sure that none was promoted, run geodns promote --force here " +
 				"(with a store from a backup, that can drop later updates)",
 		}
-	case r.Heard || silence < silentAfter:
+	case r.Heard || silence < silentAfter || sr.Fleet.IsStopped(r.Primary):
 		return nil
 	case len(r.HeardBy) > 0:
 		p = problem.Problem{

@@ -228,6 +228,20 @@ func (pr *Primary) Gone(apex wire.Domain) {
 	pr.hosts.Follow(apex)
 }
 
+// AwaitSecondaries returns when the secondaries that respond have this server's versions, or when ctx is done.
+func (pr *Primary) AwaitSecondaries(ctx context.Context) {
+	published := make(chan struct{})
+	go func() { // a hung disk must not hold up a stop
+		pr.Publisher.State.Changed()
+		close(published)
+	}()
+	select {
+	case <-published:
+		pr.watcher.AwaitPeers(ctx)
+	case <-ctx.Done():
+	}
+}
+
 // Watched implements converge.Peers. The secondaries of a local zone are the servers that get NOTIFY.
 func (pr *Primary) Watched(apex wire.Domain) []converge.Peer {
 	switch z := pr.Publisher.Serving(apex); {

@@ -26,11 +26,9 @@ func (fr *FleetReader) stoppedMembers() (list []control.FleetStop) {
 		if i < 0 {
 			continue
 		}
-		stop := control.FleetStop{Name: humanize.Text(s.Name), Address: members[i].Address.String(), At: s.At}
-		if s.Name != fr.Settings.Role().Primary { // without a primary, zones cannot be changed
-			stop.QuietUntil = s.At.Add(fleet.StopLasts)
-		}
-		list = append(list, stop)
+		list = append(list, control.FleetStop{
+			Name: humanize.Text(s.Name), Address: members[i].Address.String(), At: s.At, QuietUntil: s.At.Add(fleet.StopLasts),
+		})
 	}
 	return list
 }

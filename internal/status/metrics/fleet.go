@@ -20,7 +20,7 @@ var (
 		"peer", "problem")
 	fleetOwnNameDesc = desc("fleet_own_name", "Always 1; the label is the name of this server in the fleet.", "peer")
 	fleetStoppedDesc = desc("fleet_peer_stopped",
-		"1 for up to ten minutes while a server other than the primary is stopped on purpose; address is its DNS address.",
+		"1 for up to ten minutes while another server is stopped on purpose; address is its DNS address.",
 		"peer", "address")
 	fleetDisputedDesc = desc("fleet_disputed_targets", "Targets that some servers find up and others down.")
 	fleetDisputeDesc  = desc("fleet_dispute_seconds", "Age of the oldest dispute; 0 if there is none.")
@@ -47,9 +47,7 @@ func fleetMetrics(s sink, f *control.Fleet, traffic fleet.Status) {
 		s.gauge(fleetOwnNameDesc, 1, f.Servers[i].Name)
 	}
 	for _, x := range f.Stopped {
-		if !x.QuietUntil.IsZero() {
-			s.gauge(fleetStoppedDesc, 1, x.Name, x.Address)
-		}
+		s.gauge(fleetStoppedDesc, 1, x.Name, x.Address)
 	}
 	for _, p := range control.FleetProblems() {
 		var peers []string

@@ -74,6 +74,9 @@ type Sender struct {
 	trackers map[string]*tracker // by receiver
 	failures map[string]failure  // by receiver, until it accepts a message
 	backlogs map[string]backlog  // by receiver
+	// finishing is set by Finish, which waits until inFlight is 0.
+	finishing bool
+	inFlight  int
 }
 
 type failure struct {
@@ -168,10 +171,14 @@ func (s *Sender) decide(ctx context.Context, to config.Receiver, v view) (job fu
 	// A failure while this server was cut off says nothing about the receiver.
 	maps.DeleteFunc(s.failures, func(_ string, f failure) bool { return (f.alone && !alone) || v.now.Sub(f.at) > keep })
 	t := s.tracker(to.Name, v.now)
+	if s.finishing {
+		return nil
+	}
 	if !bytes.Equal(t.pausedURL.Reveal(), to.URL.Reveal()) {
 		t.pause = time.Time{}
 	}
 	if id, r, ok := t.next(v); ok {
+		s.inFlight++
 		job = func() { s.send(ctx, to, id, r) }
 	} else if to.Format == config.FormatAlertmanager {
 		if list := t.nextRenewals(v); list != nil {
@@ -295,6 +302,8 @@ func (s *Sender) send(ctx context.Context, to config.Receiver, id string, r reco
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	t.done(time.Now(), id, r, err == nil)
+	s.shareClaims(to.Name, t.claims(time.Now()))
+	s.inFlight--
 	s.Changed.Wake()
 }
 

@@ -84,6 +84,7 @@ func arrangeIncidents(s *survey, list []finding, limit int) []control.Incident {
 	slices.SortStableFunc(list, finding.compare)
 	list = truncateIncidents(list, limit)
 	hideFailbacks(s, list)
+	accountForStoppedPrimary(s, list)
 	tidyHidden(list)
 	link(s, list)
 	calmStops(s, list)

@@ -52,6 +52,7 @@ func TestStops(t *testing.T) {
 		{scene{name: "another etcd fails", edit: stopping(member("ns1", "KkK"), "ns2", "ns2", "ns3")}, "warning etcd-member; " + stop},
 		{scene{name: "the other is no standby", edit: stopping(member("ns1", "KkK", problem.PrimaryAlone), "ns2")}, "warning no-standby; " + stop},
 		{scene{name: "the primary waits", edit: stopping(member("ns1", "KkK", problem.PrimaryWaiting), "ns2")}, "critical primary; " + stop},
+		{scene{name: "the primary", edit: stopping(member("ns2", "kKK", problem.PrimaryLost), "ns1")}, "planned fleet-stopped:ns1"},
 		{scene{name: "a node fails", down: "10.0.2.1", edit: stopping(member("ns1", "KkK"), "ns2")}, stop + "; notice nodes-down"},
 	} {
 		var got []string

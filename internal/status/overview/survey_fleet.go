@@ -96,7 +96,7 @@ func (fv *fleetView) primaryTrouble(zones ...string) string {
 			continue
 		}
 		if name := fv.silentServer(c.Primary); name != "" {
-			return "the primary " + name + " is silent"
+			return "the primary " + name + fv.describeAbsence()
 		}
 		if c.Lost || c.Error != "" {
 			return "the primary is unreachable, or does not supply " + short(zone)

@@ -12,11 +12,12 @@ import (
 // promoteFirst puts the promotion before the drain in fix. A drain on a secondary would outlast the next primary's undrain.
 func promoteFirst(s *survey, fix *control.Advice) {
 	if r := s.Status.Role; r.Takeover != nil {
-		fix.Long = strings.TrimSuffix(fix.Long, ":") + ". The primary " + r.Primary + " is silent. Run this on the server that takes over:"
+		fix.Long = strings.TrimSuffix(fix.Long, ":") + ". The primary " + r.Primary + s.fleet.describeAbsence() +
+			". Run this on the server that takes over:"
 		return
 	}
 	next, cli := s.adviser.nextPrimary()
-	fix.Long = strings.TrimSuffix(fix.Long, ":") + ". The primary " + s.Status.Role.Primary + " is silent. " +
+	fix.Long = strings.TrimSuffix(fix.Long, ":") + ". The primary " + s.Status.Role.Primary + s.fleet.describeAbsence() + ". " +
 		cmp.Or(cutOffWarning(s), s.adviser.outsideWarning()) + unreadyWarning(s.Status.Role, next) +
 		"Unless the primary will be back in minutes, first promote " + next + ". Run both commands on " + next + ":"
 	fix.Commands = slices.Insert(fix.Commands, 0, cli.Command("promote"))

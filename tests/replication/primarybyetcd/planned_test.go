@@ -1,0 +1,186 @@
+package primarybyetcd
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"geodns/internal/base/problem"
+	"geodns/internal/control"
+	"geodns/tests/harness"
+	"geodns/tests/harness/suite"
+)
+
+// awaitSilence returns a server's status once it has not heard the primary for longer than a restart takes.
+func (m *machine) awaitSilence() (s control.Status) {
+	m.c.await("the primary has been unheard for 11 s", func() (err error) {
+		if s, err = m.status(); err == nil && time.Since(s.Role.LastHeard) < 11*time.Second {
+			err = fmt.Errorf("it was heard at %s", clock(s.Role.LastHeard))
+		}
+		return err
+	})
+	return s
+}
+
+func hasProblem(s control.Status, code problem.Code) bool {
+	return slices.ContainsFunc(s.Problems, func(p problem.Problem) bool { return p.Code == code })
+}
+
+// Regression: a pair's secondary paged for a primary that had been stopped after status --wait-safe.
+func TestStoppedPrimaryIsQuiet(t *testing.T) {
+	t.Parallel()
+	c := newMembers(t, 2)
+	primary, secondary := c.startMembers(), c.servers[1]
+	primary.Stop()
+	s := secondary.awaitSilence()
+	list := control.Outages(s.Incidents)
+	if len(list) != 1 || list[0].Level != control.LevelPlanned || !strings.Contains(list[0].Headline, "Changes wait for ns1") {
+		t.Errorf("after a stop, got the incidents %+v, want only a planned one that says that changes wait", list)
+	}
+	if hasProblem(s, problem.PrimarySilent) {
+		t.Errorf("after a stop, got the problems %v, want none on which the alert rules page", s.Problems)
+	}
+
+	c.startMembers().Kill()
+	s = secondary.awaitSilence()
+	if !hasProblem(s, problem.PrimarySilent) || s.Incidents[0].Level != control.LevelCritical {
+		t.Errorf("after a crash, got the incidents %+v and the problems %v, want a lost primary", s.Incidents, s.Problems)
+	}
+}
+
+// Regression: the next primary had one drain for each zone, so a zone that was added later used the drained site.
+func TestDrainKeepsItsScope(t *testing.T) {
+	t.Parallel()
+	c := newMembers(t, 2)
+	c.writeSubject(0, "")
+	c.writeSubject(1, "")
+	former, next := c.startMembers(), c.servers[1]
+	former.MustRun("drain", "one")
+	former.MustRun("drain", "two", "--zone", subjectZone(1), "--force", "--at", time.Now().Add(2*time.Hour).UTC().Format(time.RFC3339))
+	c.promote(next)
+	s, err := next.status()
+	c.must(err)
+	var got []string
+	for _, d := range s.Nodes.Drains {
+		got = append(got, d.Name+" in "+d.Zone)
+	}
+	if want := []string{"one in ", "two in z1.example."}; !slices.Equal(got, want) {
+		t.Errorf("the next primary has the drains %q, want %q", got, want)
+	}
+
+	c.writeSubject(2, "")
+	c.deliver(c.servers...)
+	c.awaitEverywhere("www.z2.example", atSecond)
+	next.MustRun("undrain", "one")
+	for i := range 3 {
+		c.awaitEverywhere("www."+subjectZone(i), atBoth)
+	}
+}
+
+func TestPreviousReleaseIgnoresTheScope(t *testing.T) {
+	previous := suite.Previous(t)
+	if previous == "" {
+		t.Skip("make conformance runs this test with the previous release")
+	}
+	t.Parallel()
+	c := newMembers(t, 2)
+	c.writeSubject(0, "")
+	older := c.servers[1]
+	older.InstallBinary(previous)
+	primary := c.startMembers()
+	c.awaitEverywhere("www.z0.example", atBoth)
+	before := len(older.Log())
+	primary.MustRun("drain", "one")
+	c.awaitEverywhere("www.z0.example", atSecond)
+	if got := older.MustRun("zone", "status", subjectZone(0)); strings.Contains(got, "_state") {
+		t.Errorf("the previous release shows %q, want no finding about a drain", got)
+	}
+	primary.MustRun("undrain", "one")
+	c.awaitEverywhere("www.z0.example", atBoth)
+	older.Stop()
+	if got := older.Log()[before:]; strings.Contains(got, "WARN") {
+		t.Errorf("the previous release logged %s, want no warning", got)
+	}
+}
+
+// Regression: the command agreed, and the restart then took a public zone off the Internet.
+func TestHeldConfigurationIsNotSafe(t *testing.T) {
+	t.Parallel()
+	c := newMembers(t, 2)
+	c.writeSubject(0, "")
+	c.clone.Replace(configFile, "zone: {", "zone: {z0.example: {critical: true}, ")
+	primary, secondary := c.startMembers(), c.servers[1]
+	c.awaitEverywhere("www.z0.example", atBoth)
+	open := secondary.Read(configFile)
+	closed := strings.Replace(open, "critical: true", "query-allow: [192.168.0.0/16]", 1)
+	holdOnSecondary := func() {
+		secondary.Write(configFile, closed)
+		secondary.awaitOutput("reload --local", "the configuration is held")
+	}
+	holdOnSecondary()
+	for _, m := range c.servers {
+		m.awaitOutput("status --wait-safe=1s", "not safe to stop a server: ns2 holds a change of its configuration",
+			"revert the change", "geodns reload --force --local")
+	}
+	secondary.Write(configFile, open)
+	primary.MustRun("status", "--wait-safe="+patience.String())
+
+	holdOnSecondary()
+	got := secondary.MustRun("upgrade")
+	c.must(hasAll(got, []string{"warning: the upgrade has applied the held configuration: z0.example.:"}))
+	c.must(secondary.AwaitExit())
+	s, err := secondary.status()
+	c.must(err)
+	secondary.Follow(s.PID)
+}
+
+// A busy machine may need longer than a stop waits. GEODNS_TEST_SIZE sets the number of stops.
+func TestStopStrandsNoUpdate(t *testing.T) {
+	suite.Timings.Only(t)
+	t.Parallel()
+	c := newMembers(t, 2)
+	c.delay(80 * time.Millisecond)
+	var longest time.Duration
+	total := 0
+	for round := range suite.Size(t, 5) {
+		acknowledged, took := c.stopUnderUpdates(c.startMembers())
+		longest = max(longest, took)
+		total += len(acknowledged)
+		for _, name := range acknowledged {
+			if err := c.servers[1].Expect(name, "192.0.2.200"); err != nil {
+				t.Errorf("stop %d has stranded an acknowledged update: %v", round+1, err)
+			}
+		}
+	}
+	t.Logf("%d updates were acknowledged; the longest stop took %v", total, longest)
+}
+
+// stopUnderUpdates stops a primary while it gets an update every 20 ms.
+func (c *cluster) stopUnderUpdates(primary *machine) (acknowledged []string, took time.Duration) {
+	var mu sync.Mutex
+	var inFlight sync.WaitGroup
+	stopSending := harness.Repeat(c, 20*time.Millisecond, func(int) {
+		inFlight.Go(func() {
+			name := fmt.Sprintf("u%d.%s", c.names.Add(1), origin)
+			if primary.update("tcp", name, true) == nil {
+				mu.Lock()
+				defer mu.Unlock()
+				acknowledged = append(acknowledged, name)
+			}
+		})
+	})
+	harness.Await(c, "ten updates are acknowledged", func() bool {
+		mu.Lock()
+		defer mu.Unlock()
+		return len(acknowledged) >= 10
+	})
+	began := time.Now()
+	primary.Stop()
+	took = time.Since(began)
+	stopSending()
+	inFlight.Wait()
+	return acknowledged, took
+}
