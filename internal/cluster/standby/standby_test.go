@@ -86,7 +86,8 @@ func (m *testMember) reload(name, text string) {
 
 func (m *testMember) start() {
 	m.Tracker = New(Options{
-		Settings: m, Fleet: m, File: File{filepath.Join(m.dir, "geodns.yaml"), m.load}, Checkout: func() control.Match { return m.checkout },
+		Settings: m, Fleet: m, File: File{Path: filepath.Join(m.dir, "geodns.yaml"), Load: m.load},
+		Checkout: func() control.Match { return m.checkout },
 	})
 }
 
