@@ -44,6 +44,7 @@ func (b *ruleBuilder) adaptToService() {
 		spec.Empty = steertxt.EmptyAll
 		spec.EmptyAddrs = nil
 	} else {
+		r.widensService = true
 		spec.Empty = steertxt.EmptyAddress
 		spec.EmptyAddrs = slices.SortedFunc(slices.Values(slices.Concat(r.follower.Published, r.follower.Withheld)), netip.Addr.Compare)
 	}
@@ -51,6 +52,9 @@ func (b *ruleBuilder) adaptToService() {
 	r.lastHost = nil
 	b.last()
 }
+
+// WidensService reports whether the last resort is only meant for times when no primary publishes other addresses.
+func (r *Rule) WidensService() bool { return r.widensService }
 
 // noteWithheld treats the addresses that are out of service as records that are down, so that they ramp up when they return.
 func (k *rampBuilder) noteWithheld() {

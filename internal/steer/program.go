@@ -195,6 +195,8 @@ type Rule struct {
 	filteredType     wire.Type // MX or SRV, if hosts is not nil
 	// follower is nil unless the addresses are only those that a steered name has in service.
 	follower *aliases.Follower
+	// widensService is set if the last resort is all addresses of that name: see adaptToService.
+	widensService bool
 	// hosts holds the target of each MX or SRV record.
 	hosts []host
 	// tiers lists the hosts by priority, the best first.

@@ -48,8 +48,9 @@ func Undrained(snap *snapshot.Snapshot, site string, from []string) (notes []str
 				break
 			}
 			var addrs []netip.Addr
-			for _, t := range s.Steering.UsedTargets {
-				if t.Own && slices.ContainsFunc(sites[at].Nets, func(n netip.Prefix) bool { return n.Contains(t.Addr) }) {
+			following := listFollowingTargets(snap, s)
+			for i, t := range s.Steering.UsedTargets {
+				if t.Own && !following[uint32(i)] && slices.ContainsFunc(sites[at].Nets, func(n netip.Prefix) bool { return n.Contains(t.Addr) }) {
 					addrs = append(addrs, t.Addr)
 				}
 			}
@@ -64,6 +65,26 @@ func Undrained(snap *snapshot.Snapshot, site string, from []string) (notes []str
 	}
 	slices.Sort(notes)
 	return notes
+}
+
+// listFollowingTargets returns the targets that only aliases with "alias: in-service" use. A drain reaches those through
+// the names that they follow.
+func listFollowingTargets(snap *snapshot.Snapshot, s *snapshot.Served) map[uint32]bool {
+	follows := func(r *steer.Rule) bool { return r.Traits().InService }
+	if !slices.ContainsFunc(s.Steering.Rules(), follows) {
+		return nil
+	}
+	only := map[uint32]bool{}
+	in := &steer.Inputs{LiveProgram: s.Steering, Verdicts: snap.Verdicts}
+	for _, r := range s.Steering.Rules() {
+		for _, m := range slices.Concat(in.Members(r, wire.TypeA), in.Members(r, wire.TypeAAAA)) {
+			for _, target := range m.Targets {
+				sofar, seen := only[target]
+				only[target] = follows(r) && (sofar || !seen)
+			}
+		}
+	}
+	return only
 }
 
 // Local returns a Runner for the zones in w. perSecond reports the server's query rate.

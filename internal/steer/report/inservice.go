@@ -57,6 +57,9 @@ func listServed(in *steer.Inputs, owner []byte, t wire.Type, c *steer.Chooser, h
 	if stage != steer.LastResort {
 		return dropSpares(r, in.Members(r, t), candidates), nil
 	}
+	if r.WidensService() { // the primary is about to renew them, and all others may be standbys
+		return parseAddresses(z.Set(slices.Concat(owner, z.Apex()), t).Records), nil
+	}
 	records, host := r.Last(f)
 	var name wire.Name
 	for more := host != nil && name.Set(host); more && hops > 0 && z.Contains(name.Bytes()); hops-- {

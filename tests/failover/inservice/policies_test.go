@@ -183,15 +183,18 @@ func TestNoVersionWithoutAChange(t *testing.T) {
 func TestOwnPolicyOverAManualFailover(t *testing.T) {
 	t.Parallel()
 	e := newEstate(t, 1, quickCheck)
-	e.Clone.Append(fileOf(unsigned), "own ALIAS auto", `own._steer TXT "v=steer2; check=web"`)
+	e.Clone.Append(fileOf(unsigned), "own ALIAS auto", `own._steer TXT "v=steer2; check=web"`, "top ALIAS own")
 	e.launch()
 	primary := e.Members[0]
 	e.awaitUnsigned("own.", e.lon)
 	forbid := e.watchVersions(primary, unsigned)
-	primary.Replace(fileOf(unsigned), `auto._steer TXT "v=steer2;`, `auto._steer TXT "v=steer2; failback=manual;`)
+	primary.Replace(fileOf(unsigned), `auto._steer TXT "v=steer2;`, `auto._steer TXT "v=steer2; failover=manual;`)
 	primary.MustRun("reload")
 	requireText(t, "status", describeResult(primary.Run("status", "-o", "json")), "could give clients a standby of auto.")
+	e.stop(e.lon)
+	e.awaitUnsigned("", e.nyc) // the version that would have the standby
 	forbid("own.", e.nyc)
+	forbid("top.", e.nyc)
 	primary.MustRun("failback", "auto."+unsigned, "--to", "nyc")
 	e.awaitUnsigned("own.", e.nyc)
 }
@@ -205,4 +208,19 @@ func TestDrainOfANestedAlias(t *testing.T) {
 	e.awaitUnsigned("top.", e.lon)
 	e.Members[0].MustRun("drain", "lon")
 	e.awaitUnsigned("top.", e.nyc)
+}
+
+// Regression: the note said that such an ALIAS is not drained, if only the zone of its target has the site.
+func TestDrainReachesAnOwnPolicyInAnotherZone(t *testing.T) {
+	t.Parallel()
+	e := newEstate(t, 1, quickCheck)
+	const zone = "shop.example"
+	e.addDomain(zone, "@ ALIAS www."+subzone+".", `_steer TXT "v=steer2; check=http"`)
+	e.launch()
+	primary := e.Members[0]
+	e.await(func() error { return expect(primary, zone, e.lon, e.nyc) })
+	if got := primary.MustRun("drain", "lon"); strings.Contains(got, "not drained with it") {
+		t.Errorf("the drain printed %q, want no note about the ALIAS", got)
+	}
+	e.await(func() error { return expect(primary, zone, e.nyc) })
 }
