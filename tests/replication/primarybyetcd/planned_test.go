@@ -33,7 +33,13 @@ func hasProblem(s control.Status, code problem.Code) bool {
 func TestStoppedPrimaryIsQuiet(t *testing.T) {
 	t.Parallel()
 	c := newMembers(t, 2)
+	first, standby := c.mailAddress(), c.fleet.Web[1]
+	stopFirst := c.fleet.ServeWeb(first)
+	c.clone.Set("probe-allow: [10.0.0.0/8]")
+	c.clone.Append(zoneFile, "webmail A "+first, "webmail A "+standby,
+		`webmail._steer TXT "v=steer2; policy=failover; order=`+first+","+standby+`; failback=manual; check=http"`)
 	primary, secondary := c.startMembers(), c.servers[1]
+	c.awaitEverywhere(mailName, first)
 	primary.Stop()
 	s := secondary.awaitSilence()
 	list := control.Outages(s.Incidents)
@@ -44,9 +50,13 @@ func TestStoppedPrimaryIsQuiet(t *testing.T) {
 		t.Errorf("after a stop, got the problems %v, want none on which the alert rules page", s.Problems)
 	}
 
+	stopFirst()
+	secondary.awaitOutput("status --short", "The failover waits for the primary ns1, which was stopped.")
+
 	c.startMembers().Kill()
 	s = secondary.awaitSilence()
-	if !hasProblem(s, problem.PrimarySilent) || s.Incidents[0].Level != control.LevelCritical {
+	isLostPrimary := func(x control.Incident) bool { return x.Kind == control.KindPrimary && x.Level == control.LevelCritical }
+	if !hasProblem(s, problem.PrimarySilent) || !slices.ContainsFunc(s.Incidents, isLostPrimary) {
 		t.Errorf("after a crash, got the incidents %+v and the problems %v, want a lost primary", s.Incidents, s.Problems)
 	}
 }
