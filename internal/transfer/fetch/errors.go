@@ -1,12 +1,14 @@
 package fetch
 
 import (
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
 	"net/netip"
 	"syscall"
 
+	"geodns/internal/base/lasting"
 	"geodns/internal/dns/wire"
 )
 
@@ -63,6 +65,17 @@ func (e *Error) Error() string {
 
 // Unwrap returns the underlying system, TSIG or zone error, if any.
 func (e *Error) Unwrap() error { return e.err }
+
+// FaultKind returns the kind for lasting.KindOf. Lost packets can end a request at any point, so all their effects are one kind.
+func (e *Error) FaultKind() lasting.Kind {
+	if _, untrusted := errors.AsType[*tls.CertificateVerificationError](e.err); untrusted {
+		return "certificate"
+	}
+	if e.Cause == Unreachable || e.Cause == Stalled || IsClosedByPeer(e.err) {
+		return lasting.NoResponse
+	}
+	return lasting.Kind(fmt.Sprintf("cause %d, rcode %d", e.Cause, e.Rcode))
+}
 
 // WithoutRemedy drops an Error's remedy, which is about zone transfers.
 func WithoutRemedy(err error) error {

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"geodns/internal/base/lasting"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/transfer/fetch"
@@ -60,7 +61,10 @@ func (a *attempt) run() {
 		r.rest(e, now)
 		return
 	}
-	rd.ok = rd.ok || ok
+	if ok {
+		rd.ok = true
+		rd.passed++
+	}
 	rd.trial = false
 	if silent && (a.wasDead || a.peer.dead()) {
 		rd.missed = append(rd.missed, a.primary.Addr)
@@ -183,10 +187,11 @@ func (a *attempt) recordSerial(serial uint32) {
 // other primaries are still checked for a newer version.
 func (a *attempt) compare(have *zone.Zone, seen *fetch.SOAResult) (ok, done bool, err error) {
 	if seen.Serial != have.Serial() {
-		return false, false, fmt.Errorf("primary %s has serial %d for zone %s, which is not newer than the local serial %d; "+
+		err = fmt.Errorf("primary %s has serial %d for zone %s, which is not newer than the local serial %d; "+
 			"keeping the local copy. If the primary has the correct data, raise its serial above %[4]d, "+
 			"or force a transfer with 'geodns zone retransfer --full %[3]s'",
 			a.primary.Addr, seen.Serial, a.e.apex.String(), have.Serial())
+		return false, false, lasting.WithKind("older serial", err)
 	}
 	a.e.serving.Lock()
 	there := a.r.markFresh(a, have, seen, "")
@@ -209,8 +214,8 @@ func (a *attempt) install(got *fetch.Result, seen *fetch.SOAResult) (ok, done bo
 		return false, true, nil
 	}
 	if err := r.o.Copies.Accept(e.apex, got); err != nil {
-		return false, false, fmt.Errorf("%s of %s from %s (serial %d) was rejected: %w", got.Kind,
-			e.apex.String(), a.primary.Addr, got.Serial, err)
+		err = fmt.Errorf("%s of %s from %s (serial %d) was rejected: %w", got.Kind, e.apex.String(), a.primary.Addr, got.Serial, err)
+		return false, false, lasting.WithKind("rejected "+lasting.KindOf(err), err)
 	}
 	// Mark the primary as reachable first, because Install depends on the link state.
 	r.mu.Lock()

@@ -3,6 +3,7 @@ package refresh
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"geodns/internal/base/due"
+	"geodns/internal/base/lasting"
 	"geodns/internal/base/lists"
 	"geodns/internal/dns/wire"
 	"geodns/internal/steer/failoversync"
@@ -65,6 +67,8 @@ type entry struct {
 	// last one failed. Both ignore rounds that skipped every primary.
 	retries int
 	failed  bool
+	// failure follows the rounds in which every primary fails, and degradation those in which only some do.
+	failure, degradation lasting.Fault
 
 	link        failoversync.Link
 	lastContact time.Time // when a primary last returned a usable response
@@ -149,6 +153,7 @@ type round struct {
 	trial  bool
 	missed []netip.AddrPort // dead primaries that were skipped or did not respond
 	ok     bool             // a primary confirmed or replaced the copy
+	passed int              // the number of primaries that did
 	errs   []failure
 }
 
@@ -168,6 +173,18 @@ func (rd *round) errorText() string {
 		}
 	}
 	return strings.Join(texts, " | ")
+}
+
+// faultKind combines the kinds of the primaries' failures, in an order that does not depend on the plan.
+func (rd *round) faultKind() lasting.Kind {
+	kinds := map[netip.AddrPort]lasting.Kind{}
+	for _, addr := range rd.missed {
+		kinds[addr] = lasting.NoResponse
+	}
+	for _, f := range rd.errs {
+		kinds[f.of] = lasting.KindOf(f.err)
+	}
+	return lasting.Kind(fmt.Sprint(kinds)) // fmt sorts the keys
 }
 
 func indexOf(list []fetch.Primary, addr netip.AddrPort) int {

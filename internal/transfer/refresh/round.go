@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"geodns/internal/base/lasting"
 	"geodns/internal/base/lists"
 )
 
@@ -108,24 +109,21 @@ func (r *Refresher) finish(e *entry, now time.Time) {
 	r.rest(e, now)
 }
 
-// report records the errors of a round, and logs those that are new.
+// report records the errors of a round, and logs a failure that is new, or over.
 func (r *Refresher) report(e *entry, tried bool) {
 	text, s := e.round.errorText(), &e.state
 	if e.round.ok {
-		if text != s.Warning && text != "" {
-			r.o.Log.Warn("zone refreshed, but some of its primaries failed", "event", "refresh-degraded",
-				"zone", e.apex.String(), "error", text)
-		}
+		r.logSuccess(e, text)
 		s.LastError, s.Warning = "", text
 		s.Cause = nil
 		return
 	}
 	text = cmp.Or(text, `the zone has no primaries; add them in the "secondary" section of geodns.yaml`)
-	log := r.o.Log.Warn
+	log := r.o.Log.Debug
 	moving := len(e.round.errs) == 1 && errors.Is(e.round.errs[0].err, ErrMoving)
-	noneTried := !tried && len(e.primaries) > 0
-	if text == s.LastError || noneTried || moving {
-		log = r.o.Log.Debug // already logged, for this zone or for the primary
+	noneTried := !tried && len(e.primaries) > 0 // primary-unreachable has said why
+	if !moving && !noneTried && e.failure.Update(e.round.faultKind()) == lasting.Began {
+		log = r.o.Log.Warn
 	}
 	if s.LastError == "" {
 		s.FailingSince = time.Now()
@@ -134,6 +132,21 @@ func (r *Refresher) report(e *entry, tried bool) {
 	s.Cause = errors.Join(lists.Map(e.round.errs, func(f failure) error { return f.err })...)
 	log("zone refresh failed", "event", "refresh-failed", "zone", e.apex.String(),
 		"error", text, "next", e.due, "expires", e.expires)
+}
+
+// logSuccess logs what a successful round has changed. errorText has the errors of the primaries that failed.
+func (r *Refresher) logSuccess(e *entry, errorText string) {
+	if e.failure.Update(lasting.None) == lasting.Ended {
+		r.o.Log.Info("zone refresh works again", "event", "refresh-recovered", "zone", e.apex.String())
+	}
+	// A round that has skipped some primaries does not show that they are back.
+	switch rd := e.round; {
+	case len(rd.errs) > 0 && e.degradation.Update(rd.faultKind()) == lasting.Began:
+		r.o.Log.Warn("zone refreshed, but some of its primaries failed", "event", "refresh-degraded",
+			"zone", e.apex.String(), "error", errorText)
+	case rd.passed == len(rd.plan) && e.degradation.Update(lasting.None) == lasting.Ended:
+		r.o.Log.Info("all primaries of the zone work again", "event", "refresh-recovered", "zone", e.apex.String())
+	}
 }
 
 // rest makes a zone idle until its next round, or a trial.
