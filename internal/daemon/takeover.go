@@ -104,6 +104,7 @@ func (d *instance) takeStore() error {
 	old := d.predecessor
 	if old == nil {
 		d.store.Open()
+		d.store.WarnOfUncleanStop()
 		return nil
 	}
 	await := func() error { return old.AwaitStore(&d.upgrade.carried) }

@@ -44,7 +44,7 @@ func open(path string, log *slog.Logger, wait time.Duration) (*Store, error) {
 	if err := os.MkdirAll(filepath.Dir(path), dirMode); err != nil {
 		return nil, fmt.Errorf("cannot open store %s: cannot create its directory: %w", path, err)
 	}
-	rebuilt := false
+	rebuilt, replaced := false, false
 	for range attempts {
 		s, err := existing(path, log, wait)
 		// existing has already tried to rebuild a corrupt or empty file, and err then has both causes.
@@ -58,6 +58,7 @@ func open(path string, log *slog.Logger, wait time.Duration) (*Store, error) {
 			err = replace(path, log, wait, err) // creates the file
 		}
 		if errors.Is(err, errReopen) {
+			replaced = true
 			rebuilt = rebuilt || errors.Is(err, errRebuilt)
 			continue
 		}
@@ -70,6 +71,7 @@ func open(path string, log *slog.Logger, wait time.Duration) (*Store, error) {
 			return nil, fmt.Errorf("cannot open store %s: %w", path, err)
 		}
 		s.rebuilt = rebuilt
+		s.leftOpen = !replaced && s.lacksClose()
 		s.finishOpen()
 		return s, nil
 	}
@@ -78,6 +80,24 @@ func open(path string, log *slog.Logger, wait time.Duration) (*Store, error) {
 
 // Rebuilt reports whether Open found the file corrupt, and replaced it.
 func (s *Store) Rebuilt() bool { return s.rebuilt }
+
+// LeftOpen reports whether the last process that wrote to the store ended without closing it. It is false for a new or
+// rebuilt store, for a restored backup, and for a read-only store, in which no later stop could leave its mark.
+func (s *Store) LeftOpen() bool { return s.leftOpen }
+
+// lacksClose must run before the first write. Only Close writes the freelist, and any other transaction drops it.
+func (s *Store) lacksClose() bool {
+	// A backup is a copy of an open store too, but it comes with an empty serials file.
+	if serials, err := os.Stat(s.path + serialsSuffix); err != nil || serials.Size() == 0 {
+		return false
+	}
+	info, err := s.file.Stat()
+	if err != nil {
+		return false
+	}
+	v := &verifier{f: s.file, size: info.Size()}
+	return v.findMeta() == nil && v.freelist == noFreelist
+}
 
 // isUnwritable reports whether err means that a file or directory is not writable.
 func isUnwritable(err error) bool {

@@ -55,6 +55,7 @@ type Store struct {
 	// readOnly is the reason why the file is read-only, or nil.
 	readOnly error
 	rebuilt  bool // see Rebuilt
+	leftOpen bool // see LeftOpen
 	// memory serves reads while there is no space to rebuild a corrupt file. Until it is nil, db and
 	// opened are unset, and moving guards file.
 	memory atomic.Pointer[Store]
@@ -128,7 +129,7 @@ func (s *Store) Close() error {
 	}
 	if s.inUse {
 		// Write the freelist, if there is room, so that the next open need not scan the whole file
-		// for free pages.
+		// for free pages. LeftOpen relies on it too.
 		_ = s.write(func(*bolt.Tx) error {
 			s.db.NoFreelistSync = false
 			return nil
