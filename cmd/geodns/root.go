@@ -26,11 +26,18 @@ func run(args []string, stdout, stderr io.Writer) int {
 		fitHelp(root, cmp.Or(measureWidth(stdout), usualColumns))
 	}
 	cmd, err := root.ExecuteC()
-	// geodns serve has put a queue in front of stderr.
-	if queue, ok := cmd.ErrOrStderr().(interface{ Flush() }); ok {
+	stderr = cmd.ErrOrStderr()
+	if queue, ok := stderr.(logQueue); ok {
 		defer queue.Flush()
+		stderr = queue.AsErrors()
 	}
-	return report(cmd.ErrOrStderr(), cmd, err, findHints(cmd, args, err)...)
+	return report(stderr, cmd, err, findHints(cmd, args, err)...)
+}
+
+// logQueue is what geodns serve puts in front of stderr.
+type logQueue interface {
+	AsErrors() io.Writer
+	Flush()
 }
 
 const rootHelp = `Authoritative DNS server that steers traffic

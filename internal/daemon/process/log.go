@@ -1,6 +1,7 @@
 package process
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"log"
@@ -77,4 +78,23 @@ func (w journalWriter) Write(line []byte) (int, error) {
 	}
 	_, err := fmt.Fprintf(w.Writer, "<%d>%s", priority, line)
 	return len(line), err
+}
+
+// AsErrors returns a writer for plain text, each line of which the journal files as an error. Any other log gets the text unchanged.
+func (q *LogQueue) AsErrors() io.Writer {
+	if isJournal(q) {
+		return errorWriter{q}
+	}
+	return q
+}
+
+type errorWriter struct{ io.Writer }
+
+func (w errorWriter) Write(text []byte) (int, error) {
+	var marked []byte
+	for line := range bytes.Lines(text) {
+		marked = fmt.Appendf(marked, "<%d>%s", sdjournal.PriErr, line)
+	}
+	_, err := w.Writer.Write(marked)
+	return len(text), err
 }
