@@ -13,6 +13,7 @@ import (
 
 	"geodns/internal/base/due"
 	"geodns/internal/base/handover"
+	"geodns/internal/base/lasting"
 	"geodns/internal/cluster/commandrelay"
 	"geodns/internal/control"
 	"geodns/internal/daemon/identity"
@@ -298,6 +299,7 @@ func (d *instance) runWhen(await func() bool, act process.Upgrade) {
 // written to the store, so only a fresh start is correct. resume retries until ctx is done, and
 // reports the outcome of the first attempt. See process.Upgrade for the result.
 func (d *instance) resume(ctx context.Context, sockets *handover.Sockets, report func(error)) int {
+	var fault lasting.Fault // server-started marks its end
 	for ctx.Err() == nil {
 		err := d.restartInProcess(sockets)
 		if err == nil {
@@ -305,7 +307,9 @@ func (d *instance) resume(ctx context.Context, sockets *handover.Sockets, report
 			return os.Getpid()
 		}
 		const text = "cannot resume: answering from memory, without updates or commands; retrying"
-		d.Log.Error(text, "event", "resume-failed", "error", err)
+		if fault.Update(lasting.KindOf(err)) == lasting.Began {
+			d.Log.Error(text, "event", "resume-failed", "error", err)
+		}
 		d.upgrade.stuck.Store(true)
 		report(fmt.Errorf("%s: %w", text, err))
 		report = func(error) {}

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"geodns/internal/base/lasting"
 	"geodns/internal/base/problem"
 )
 
@@ -15,6 +16,7 @@ const rejectionShown = 2 * time.Minute
 type rejections struct {
 	// pending is one since the last report, and reported the one of the last report that had any.
 	pending, reported atomic.Pointer[rejection]
+	fault             lasting.Fault // belongs to reportBalancers
 }
 
 type rejection struct {
@@ -45,12 +47,22 @@ func (b *balancers) reasons(yield func(*rejections, problem.Problem) bool) {
 	})
 }
 
-// reportBalancers logs the senders that were rejected since the last call.
+// reportBalancers logs when rejections for a reason begin and end.
 func (s *Server) reportBalancers() {
 	for r, p := range s.defences.balancers.reasons {
 		if x := r.pending.Load(); x != nil {
 			r.reported.Store(x)
 			r.pending.Store(nil)
+		}
+		x := r.reported.Load()
+		kind := lasting.None
+		if x != nil && time.Since(x.at) < rejectionShown {
+			kind = lasting.Kind(p.Code)
+		}
+		switch r.fault.Update(kind) {
+		case lasting.Ended:
+			s.log.Info("no more requests are dropped because of the PROXY protocol", "event", "proxy-recovered", "problem", string(p.Code))
+		case lasting.Began:
 			s.log.Warn(p.Text, "event", string(p.Code), "example", x.from.addrPort().Addr().String(), "remedy", p.Remedy)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"geodns/internal/base/lasting"
 	"geodns/internal/base/limit"
 	"geodns/internal/server/verified"
 
@@ -30,6 +31,10 @@ type acceptor interface {
 // accept passes new connections to admit until the server stops. If file descriptors or memory run
 // out, it closes the connection that has been idle longest and retries after a delay.
 func (s *Server) accept(l acceptor, admit func(*net.TCPConn)) {
+	// Each closed connection lets one accept succeed, so only a longer run of successes ends the fault.
+	const calm = time.Minute
+	var fault lasting.Fault
+	var failedAt time.Time
 	wait := acceptRetry
 	for {
 		conn, err := l.AcceptTCP()
@@ -37,13 +42,17 @@ func (s *Server) accept(l acceptor, admit func(*net.TCPConn)) {
 		case err == nil:
 			wait = acceptRetry
 			admit(conn)
+			if time.Since(failedAt) >= calm && fault.Update(lasting.None) == lasting.Ended {
+				s.log.Info("accepting TCP connections again", "event", "tcp-accept-recovered", "address", l.Addr().String())
+			}
 			continue
 		case s.stop.Load() || errors.Is(err, net.ErrClosed):
 			return
 		}
 		s.tcp.acceptFailed(errors.Is(err, unix.EMFILE) || errors.Is(err, unix.ENFILE) ||
 			errors.Is(err, unix.ENOBUFS) || errors.Is(err, unix.ENOMEM))
-		if wait == acceptRetry {
+		failedAt = time.Now()
+		if fault.Update(lasting.KindOf(err)) == lasting.Began {
 			s.log.Warn("cannot accept TCP connections", "event", "tcp-accept-failed", "address", l.Addr().String(), "error", err)
 		}
 		select {

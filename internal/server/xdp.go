@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"geodns/internal/base/handover"
+	"geodns/internal/base/lasting"
 	"geodns/internal/base/lists"
 	"geodns/internal/server/xdp"
 )
@@ -44,6 +45,7 @@ type xdpInterface struct {
 	status   atomic.Pointer[XDPStatus]
 	mtu      atomic.Int64
 	diverted []netip.AddrPort
+	fault    lasting.Fault
 
 	quit     chan struct{}
 	quitOnce sync.Once
@@ -79,9 +81,10 @@ func (s *Server) openXDP() {
 	}
 }
 
-// fail reports why the sockets serve the interface, once for each reason.
+// fail reports why the sockets serve the interface, and logs each new kind of reason.
 func (x *xdpInterface) fail(why error) {
-	if old := x.status.Swap(&XDPStatus{Interface: x.name, Problem: why.Error()}); old.Problem != why.Error() {
+	x.status.Store(&XDPStatus{Interface: x.name, Problem: why.Error()})
+	if x.fault.Update(lasting.KindOf(why)) == lasting.Began {
 		x.s.log.Warn("cannot use AF_XDP: serving by UDP sockets", "event", "xdp-unavailable", "interface", x.name, "error", why)
 	}
 }
@@ -161,6 +164,7 @@ func (x *xdpInterface) follow() error {
 		return fmt.Errorf("cannot update the served addresses, which needs Linux 5.19: %w", err)
 	}
 	x.diverted = served
+	x.fault.Update(lasting.None) // xdp-started marks the end
 	status := &XDPStatus{Interface: x.name, Mode: "generic", ZeroCopy: x.device.ZeroCopy(), Queues: len(x.queues)}
 	if x.device.Native() {
 		status.Mode = "native"

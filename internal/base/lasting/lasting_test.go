@@ -61,7 +61,7 @@ func TestKindOf(t *testing.T) {
 		{nil},
 		{dial(syscall.ECONNREFUSED), dial(syscall.EHOSTUNREACH), dial(os.ErrDeadlineExceeded), context.DeadlineExceeded, io.EOF},
 		{syscall.ENOSPC, &fs.PathError{Op: "write", Path: "a.tmp", Err: syscall.ENOSPC}},
-		{syscall.EROFS},
+		{syscall.EMFILE, &net.OpError{Op: "accept", Err: syscall.EMFILE}},
 		{errors.New("failed at 02:07"), fmt.Errorf("again: %w", errors.New("failed at 02:08"))},
 		{&net.AddrError{}},
 		{WithKind("moved", io.EOF), fmt.Errorf("again: %w", WithKind("moved", errors.New("other words")))},

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"geodns/internal/base/due"
+	"geodns/internal/base/lasting"
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -39,6 +40,8 @@ type signedZone struct {
 	next due.Item // Value is the apex
 	// blocked is the error of a gate, and failed that of the last attempt to sign.
 	blocked, failed error
+	// gateFault and signFault decide which of those errors are logged.
+	gateFault, signFault lasting.Fault
 	// reread is true if the file may differ from what is served, because a gate was closed or signing
 	// has begun or ended. tables is true if the steering may need other tables.
 	reread, tables bool
@@ -78,16 +81,18 @@ func (s *Signer) edit(apex wire.Domain, delay time.Duration, edit func(*signedZo
 	}
 }
 
-// track records the result of a zone's gates, and logs a new error.
+// track records the result of a zone's gates, and logs a new kind of error.
 func (s *Signer) track(apex wire.Domain, blocked error) {
 	fault := blocked != nil && !errors.Is(blocked, ErrPending)
 	known := true
 	delay := time.Hour
+	kind := lasting.None
 	if fault {
 		delay = retryInterval
+		kind = lasting.KindOf(blocked)
 	}
 	s.edit(apex, delay, func(x *signedZone) {
-		known = !fault || sameError(x.blocked, blocked)
+		known = x.gateFault.Update(kind) != lasting.Began
 		x.blocked = blocked
 		x.reread = x.reread || fault
 	})
@@ -113,6 +118,7 @@ func (s *Signer) unblock(apex wire.Domain) {
 	defer s.mu.Unlock()
 	if x := s.zones[apex]; x != nil {
 		x.blocked = nil
+		x.gateFault.Update(lasting.None)
 	}
 }
 
@@ -132,22 +138,20 @@ func (s *Signer) withdrawn(apex wire.Domain) bool {
 	return contradicted && s.handles(apex)
 }
 
-// noteResult records the result of signing, and logs a new error.
+// noteResult records the result of signing, and logs a new kind of error.
 func (s *Signer) noteResult(apex wire.Domain, err error) {
 	if errors.Is(err, errNothingToSign) || errors.Is(err, context.Canceled) {
 		return
 	}
 	known := true
 	s.edit(apex, noPass, func(x *signedZone) {
-		known = err == nil || sameError(x.failed, err)
+		known = x.signFault.Update(lasting.KindOf(err)) != lasting.Began
 		x.failed = err
 	})
 	if !known {
 		s.p.o.Failed(apex, SigningFailed, err)
 	}
 }
-
-func sameError(a, b error) bool { return a != nil && a.Error() == b.Error() }
 
 // recompiled schedules a check of the tables of z, whose steering has changed without a new version.
 func (s *Signer) recompiled(z *zone.Zone) {
@@ -268,7 +272,11 @@ func (s *Signer) pass(apex wire.Domain, prepared *zone.Zone) (again time.Duratio
 
 // passWithoutKeys is the pass for a zone that this server is not to sign. It removes the signatures that were made here.
 func (s *Signer) passWithoutKeys(apex wire.Domain, z *zone.Zone, r renewal) (again time.Duration, err error) {
-	s.edit(apex, noPass, func(x *signedZone) { x.blocked, x.failed = nil, nil })
+	s.edit(apex, noPass, func(x *signedZone) {
+		x.blocked, x.failed = nil, nil
+		x.gateFault.Update(lasting.None)
+		x.signFault.Update(lasting.None)
+	})
 	if !z.Signed() {
 		return noPass, nil
 	}

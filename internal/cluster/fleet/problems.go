@@ -11,10 +11,11 @@ import (
 	"time"
 
 	"geodns/internal/base/humanize"
+	"geodns/internal/base/lasting"
 	"geodns/internal/base/problem"
 )
 
-// problemLasts is how long Status lists a problem, and the interval between log lines about it.
+// problemLasts is how long Status lists a problem after its last case. The log then calls it ended.
 const problemLasts = time.Minute
 
 // maxPeerText limits what another server's name or address adds to a message.
@@ -81,16 +82,17 @@ func (p trouble) describe() (event problem.Code, text, remedy string) {
 	return d.event, d.text, d.remedy
 }
 
-// problems logs each kind of problem at a limited rate, and remembers its latest case.
+// problems logs when each kind of problem begins and ends, and remembers its latest case.
 type problems struct {
 	log      *slog.Logger
 	rejected atomic.Uint64
 
 	mu     sync.Mutex
 	latest [problemKinds]struct {
-		peer         string
-		seen, logged time.Time
-		times        int // since the last log line
+		peer  string
+		seen  time.Time
+		times int // since the problem began
+		fault lasting.Fault
 	}
 }
 
@@ -107,8 +109,8 @@ func (p *problems) report(kind trouble, peer string) {
 	x.peer = humanize.Text(clip(peer, maxPeerText))
 	x.seen = time.Now()
 	x.times++
-	if x.seen.Sub(x.logged) >= problemLasts {
-		event, text, remedy := kind.describe()
+	event, text, remedy := kind.describe()
+	if x.fault.Update(lasting.Kind(event)) == lasting.Began {
 		key := "peer"
 		switch kind {
 		case cannotListen:
@@ -117,8 +119,20 @@ func (p *problems) report(kind trouble, peer string) {
 			key = "value"
 		}
 		p.log.Warn(text, "event", string(event), key, x.peer, "times", x.times, "remedy", remedy)
-		x.logged = x.seen
-		x.times = 0
+	}
+}
+
+// logEnded logs the problems that have had no case for problemLasts.
+func (p *problems) logEnded(now time.Time) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for kind := range problemKinds {
+		x := &p.latest[kind]
+		if now.Sub(x.seen) >= problemLasts && x.fault.Update(lasting.None) == lasting.Ended {
+			event, _, _ := kind.describe()
+			p.log.Info("a problem of the fleet has ended", "event", "fleet-problem-ended", "problem", string(event), "times", x.times)
+			x.times = 0
+		}
 	}
 }
 

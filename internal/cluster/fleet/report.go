@@ -249,6 +249,7 @@ func (f *Fleet) expire(now time.Time) (next time.Time) {
 		}
 		return !until.After(now)
 	}
+	f.problems.logEnded(now)
 	for _, p := range f.peers {
 		if p.Heard && over(p.heardUntil) {
 			p.Heard = false

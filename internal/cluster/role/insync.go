@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"geodns/internal/base/due"
+	"geodns/internal/base/lasting"
 	"geodns/internal/dns/lineage"
 )
 
@@ -35,8 +36,9 @@ type term struct {
 	stalled        atomic.Pointer[batch] // the last one for which an update timed out
 
 	// These belong to keepSet.
-	chosen *standby             // the standby that the set should have, or nil
-	out    map[string]time.Time // when each member was last late
+	chosen   *standby               // the standby that the set should have, or nil
+	out      map[string]time.Time   // when each member was last late
+	refusals lasting.Faults[string] // by member
 
 	mu sync.Mutex
 	// open is true once updates may be answered: after etcd has this term's own set, or with force.
@@ -140,9 +142,17 @@ func (t *term) improve(hurry bool) {
 		defer cancel()
 	}
 	err := t.enlist(ctx, Process{best, heard[best].Process})
-	if err != nil && ctx.Err() == nil { // running out of time is not the member's fault
-		t.k.o.Log.Warn("a member cannot become the standby", "event", "standby-refused", "member", best, "error", err)
+	if err != nil && ctx.Err() != nil {
+		return // running out of time is not the member's fault
+	}
+	if err != nil {
 		t.out[best] = time.Now()
+	}
+	switch t.refusals.Update(best, lasting.KindOf(err)) {
+	case lasting.Began:
+		t.k.o.Log.Warn("a member cannot become the standby", "event", "standby-refused", "member", best, "error", err)
+	case lasting.Ended:
+		t.k.o.Log.Info("a member can be the standby again", "event", "standby-recovered", "member", best)
 	}
 }
 

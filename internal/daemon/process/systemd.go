@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/coreos/go-systemd/v22/daemon"
+
+	"geodns/internal/base/lasting"
 )
 
 // Manager reports the server's state to systemd (sd_notify(3)). It does nothing if
@@ -37,8 +39,17 @@ func (m Manager) Stopping() {
 }
 
 func (m Manager) send(assignments ...string) {
-	if _, err := daemon.SdNotify(false, strings.Join(assignments, "\n")); err != nil {
+	m.sendAgain(new(lasting.Fault), strings.Join(assignments, "\n"))
+}
+
+// sendAgain is like send, for a message that is repeated. fault has the results of the earlier attempts.
+func (m Manager) sendAgain(fault *lasting.Fault, message string) {
+	_, err := daemon.SdNotify(false, message)
+	switch fault.Update(lasting.KindOf(err)) {
+	case lasting.Began:
 		m.Log.Warn("cannot notify the service manager", "event", "systemd-notify-failed", "error", err)
+	case lasting.Ended:
+		m.Log.Info("the service manager can be notified again", "event", "systemd-notify-recovered")
 	}
 }
 
@@ -47,13 +58,14 @@ func FeedWatchdog(healthy func() (Manager, bool)) (stop func()) {
 	timeout, _ := daemon.SdWatchdogEnabled(false)
 	done := make(chan struct{})
 	go func() {
+		var fault lasting.Fault
 		for tick := time.Tick(timeout / 3); ; { // never ticks without a watchdog
 			select {
 			case <-done:
 				return
 			case <-tick:
 				if m, ok := healthy(); ok {
-					m.send(daemon.SdNotifyWatchdog)
+					m.sendAgain(&fault, daemon.SdNotifyWatchdog)
 				}
 			}
 		}

@@ -9,6 +9,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"geodns/internal/base/lasting"
 )
 
 // netLink is what the kernel reports about an interface.
@@ -63,13 +65,13 @@ func (d *Device) Bypassed() error {
 	all := links()
 	card, known := all[d.Index()]
 	if known && !card.up {
-		return fmt.Errorf("the interface is down; run ip link set %s up, or remove it from xdp.interfaces", card.name)
+		return lasting.WithKind("down", fmt.Errorf("the interface is down; run ip link set %s up, or remove it from xdp.interfaces", card.name))
 	}
 	for l, steps := card, 0; l.master != 0 && steps < len(all); steps++ {
 		if l = all[l.master]; l.kind == "bridge" && !slices.Equal(l.mac, card.mac) {
-			return fmt.Errorf(
+			return lasting.WithKind("bridged", fmt.Errorf(
 				"queries arrive for the hardware address of the bridge %s; give it that of the card: ip link set %[1]s address %s",
-				l.name, card.mac)
+				l.name, card.mac))
 		}
 	}
 	return nil

@@ -21,6 +21,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"geodns/internal/base/handover"
+	"geodns/internal/base/lasting"
 	"geodns/internal/base/osfile"
 )
 
@@ -159,7 +160,7 @@ func (d *Device) mmap() error {
 
 func (d *Device) frames(queue int) []byte { return d.memory[headerSize+queue*MemorySize:][:MemorySize] }
 
-var errRemoved = errors.New("the interface was removed; restart when it is back")
+var errRemoved = lasting.WithKind("removed", errors.New("the interface was removed; restart when it is back"))
 
 // MTU returns the interface's current MTU, or why the program can no longer serve the interface.
 func (d *Device) MTU() (int, error) {
@@ -172,7 +173,8 @@ func (d *Device) MTU() (int, error) {
 		return 0, errRemoved
 	}
 	if was := net.HardwareAddr(d.mac[:]); !slices.Equal(all[i].HardwareAddr, was) {
-		return 0, fmt.Errorf("the hardware address changed from %s to %s; restart the server", was, all[i].HardwareAddr)
+		err := fmt.Errorf("the hardware address changed from %s to %s; restart the server", was, all[i].HardwareAddr)
+		return 0, lasting.WithKind("readdressed", err)
 	}
 	return all[i].MTU, nil
 }

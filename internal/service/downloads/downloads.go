@@ -14,6 +14,7 @@ import (
 
 	"geodns/internal/base/due"
 	"geodns/internal/base/humanize"
+	"geodns/internal/base/lasting"
 	"geodns/internal/base/problem"
 	"geodns/internal/change/gitdir"
 	"geodns/internal/config"
@@ -48,6 +49,7 @@ type outcome struct {
 	err          error
 	failingSince time.Time
 	pause        time.Duration
+	fault        lasting.Fault
 }
 
 // New returns a Downloader that calls update for each attempt.
@@ -106,6 +108,10 @@ func (d *Downloader) recordAttempt(ctx context.Context, cfg *config.Config, err 
 		err = errOtherSettings
 	}
 	now := time.Now()
+	change := d.last.fault.Update(lasting.KindOf(err))
+	if change == lasting.Ended {
+		d.log.Info("geolocation data can be downloaded again", "event", "geography-download-recovered")
+	}
 	if err == nil {
 		d.last = outcome{next: nextRenewal(now, &cfg.Fleet)}
 		return
@@ -114,8 +120,10 @@ func (d *Downloader) recordAttempt(ctx context.Context, cfg *config.Config, err 
 	d.last.failingSince = due.First(d.last.failingSince, now)
 	d.last.pause = min(max(2*d.last.pause, firstRetry), lastRetry)
 	d.last.next = now.Add(d.last.pause)
-	d.log.Warn("cannot download geolocation data: keeping the data in use", "event", "geography-download-failed",
-		"error", err, "retry", d.last.pause.String())
+	if change == lasting.Began {
+		d.log.Warn("cannot download geolocation data: keeping the data in use", "event", "geography-download-failed",
+			"error", err, "retry", d.last.pause.String())
+	}
 }
 
 // nextRenewal returns a time within about a day. A fleet's members share the hour, so that they soon have the same

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"geodns/internal/base/due"
+	"geodns/internal/base/lasting"
 	"geodns/internal/base/storelayout"
 	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
@@ -148,6 +149,7 @@ func (ld *Loader) Run(ctx context.Context) {
 		}
 	}
 	ld.first = nil
+	var fault lasting.Fault
 	// The watcher's first scan coincides with storing and checking the new zones, which makes much garbage.
 	for firstScan := true; ; {
 		select {
@@ -169,12 +171,27 @@ func (ld *Loader) Run(ctx context.Context) {
 		case b := <-ld.watcher.Batches():
 			o := Options{ScanOptions: b, collect: firstScan}
 			firstScan = false
-			r := ld.Serially(false, func(*control.Reload) ([]zonedir.Result, error) { return ld.loadWatched(o) })
-			if r.Error != "" {
-				ld.Log.Error("cannot read zone files: still serving the previous versions",
-					"event", "zone-files-read-failed", "error", r.Error)
-			}
+			ld.loadBatch(o, &fault)
 		}
+	}
+}
+
+// loadBatch loads what the watcher has reported. The watcher also polls, so fault keeps an error from being logged each time.
+func (ld *Loader) loadBatch(o Options, fault *lasting.Fault) {
+	var err error
+	ld.Serially(false, func(*control.Reload) (results []zonedir.Result, _ error) {
+		results, err = ld.loadWatched(o)
+		return results, err
+	})
+	kind := lasting.KindOf(err)
+	if file, changed := ld.config.findChange(); err != nil && changed {
+		kind += lasting.Kind(file.ModTime().String()) // each version of the configuration has its own errors
+	}
+	switch fault.Update(kind) {
+	case lasting.Began:
+		ld.Log.Error("cannot read zone files: still serving the previous versions", "event", "zone-files-read-failed", "error", err)
+	case lasting.Ended:
+		ld.Log.Info("zone files can be read again", "event", "zone-files-read-recovered")
 	}
 }
 

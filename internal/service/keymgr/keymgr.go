@@ -23,6 +23,7 @@ import (
 	"time"
 
 	"geodns/internal/base/due"
+	"geodns/internal/base/lasting"
 	"geodns/internal/base/problem"
 	"geodns/internal/change/publish"
 	"geodns/internal/config"
@@ -98,7 +99,9 @@ type entry struct {
 	seen     observation
 	// serial is the first version that was seen to be signed by the data key alone.
 	serial *uint32
-	logged string // the problems that were last logged
+
+	problems string // those of the last check
+	fault    lasting.Fault
 
 	reading sync.Mutex    // held while the key files are checked
 	intact  []fileVersion // the .private files that were last found intact
@@ -256,7 +259,7 @@ func (k *KeyKeeper) commit(e *entry, s state, pairs ...*pair) error {
 	return nil
 }
 
-var errStoreLocked = errors.New("another process has the store and its keys; stop that process")
+var errStoreLocked = lasting.WithKind("store locked", errors.New("another process has the store and its keys; stop that process"))
 
 // save writes a state and its keys. While another server owns the directory, the state stays in memory, so that
 // the zone is still signed. A key that has no file is then refused, because it would be lost.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"geodns/internal/base/lasting"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/service/outboundquery"
@@ -18,9 +19,10 @@ import (
 // A rehearsal is a zone that another provider still serves and signs. Resolvers do not ask our servers for it,
 // so it is served unsigned, for the operator to test. Its gate stays closed.
 
-var errRehearsal = errors.New("the zone is still delegated to other servers, and the parent has their DS, so it is served unsigned here " +
-	"for testing; before you change the delegation, remove the DS at the registrar and wait for its TTL, " +
-	`or move the keys (see "Move a signed zone here" in dnssec.md)`)
+var errRehearsal = lasting.WithKind("rehearsal", errors.New(
+	"the zone is still delegated to other servers, and the parent has their DS, so it is served unsigned here "+
+		"for testing; before you change the delegation, remove the DS at the registrar and wait for its TTL, "+
+		`or move the keys (see "Move a signed zone here" in dnssec.md)`))
 
 // signedAtProvider describes a zone that has a key all the same, as when it was added while the resolver was away.
 const signedAtProvider = "the zone is delegated to other servers, and the parent has their DS, so resolvers would reject the key here; " +

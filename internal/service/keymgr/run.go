@@ -3,11 +3,13 @@ package keymgr
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"strings"
 	"sync"
 	"time"
 
 	"geodns/internal/base/humanize"
+	"geodns/internal/base/lasting"
 	"geodns/internal/base/lists"
 	"geodns/internal/config"
 	"geodns/internal/control"
@@ -214,13 +216,25 @@ func (k *KeyKeeper) checkFiles(e *entry) {
 
 func (k *KeyKeeper) logProblems(e *entry) {
 	s := k.status(e, false)
-	if text := strings.Join(s.Problems, "; "); text != e.logged {
-		e.logged = text
+	text := strings.Join(s.Problems, "; ")
+	if text != e.problems {
+		e.problems = text
 		k.zones.changes.Add(1)
-		if text != "" {
-			k.Log.Error("DNSSEC needs attention", "event", "dnssec-problem-found", "zone", s.Zone, "state", s.State, "problems", text)
-		}
 	}
+	switch e.fault.Update(classifyProblems(&s)) {
+	case lasting.Began:
+		k.Log.Error("DNSSEC needs attention", "event", "dnssec-problem-found", "zone", s.Zone, "state", s.State, "problems", text)
+	case lasting.Ended:
+		k.Log.Info("DNSSEC no longer needs attention", "event", "dnssec-problem-ended", "zone", s.Zone, "state", s.State)
+	}
+}
+
+// classifyProblems returns the kind of a zone's problems. Their texts change as the signatures age.
+func classifyProblems(s *control.Signing) lasting.Kind {
+	if len(s.Problems) == 0 {
+		return lasting.None
+	}
+	return lasting.Kind(fmt.Sprint(s.State, len(s.Problems), s.Bogus, s.Overdue, s.KeyOnlyInMemory))
 }
 
 // follows reports whether a zone is signed or unsigned as its "dnssec" setting says. e is nil if it has no entry.

@@ -14,6 +14,7 @@ import (
 
 	"geodns/internal/base/due"
 	"geodns/internal/base/humanize"
+	"geodns/internal/base/lasting"
 	"geodns/internal/base/problem"
 	"geodns/internal/cluster/fleet"
 	"geodns/internal/cluster/role"
@@ -81,6 +82,7 @@ type signers struct {
 	keeper   *role.RoleKeeper
 	takeover *takeover // nil without fleet.etcd
 	zones    *zoneSet
+	unstored lasting.Faults[string] // parcels, by sender
 
 	mu    sync.Mutex
 	peers map[string]*signer
@@ -246,8 +248,14 @@ func (sg *signers) receiveKeys(message fleet.DirectMessage) {
 			p.Zones[i].State = nil
 		}
 	}
-	if err := sg.Keys.StoreCopies(p.Zones, fromPrimary); err != nil {
+	err := sg.Keys.StoreCopies(p.Zones, fromPrimary)
+	switch sg.unstored.Update(message.From, lasting.KindOf(err)) {
+	case lasting.Ended:
+		sg.Log.Info("the signing keys from another server are stored again", "event", "key-copy-recovered", "from", message.From)
+	case lasting.Began:
 		sg.Log.Error("cannot store the signing keys from another server", "event", "key-copy-failed", "from", message.From, "error", err)
+	}
+	if err != nil {
 		return
 	}
 	sg.editReport(func(r *keyReport) {

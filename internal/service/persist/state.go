@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"geodns/internal/base/lasting"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/health"
 	"geodns/internal/steer"
@@ -26,6 +27,7 @@ type stateStore struct {
 	spill    bool              // true if the last write included spill
 	current  bool              // true if the last write succeeded, so that it can be amended
 	leftOut  bool              // true if the last save omitted the health of some nodes
+	fault    lasting.Fault     // of saveVerdicts
 }
 
 // State restores the stored node health to m, and returns the storage for the other runtime state, or
@@ -242,7 +244,12 @@ func (s *stateStore) saveVerdicts(all *conditions.SavedState) {
 	s.healthUnstored.Store(err != nil)
 	if err != nil {
 		s.CountError()
+	}
+	switch s.fault.Update(lasting.KindOf(err)) {
+	case lasting.Began:
 		s.Log.Warn("cannot store node health", "event", "verdicts-store-failed", "error", err)
+	case lasting.Ended:
+		s.Log.Info("node health is stored again", "event", "verdicts-store-recovered")
 	}
 }
 

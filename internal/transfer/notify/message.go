@@ -9,6 +9,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"geodns/internal/base/lasting"
 	"geodns/internal/dns/tsig"
 	"geodns/internal/dns/wire"
 )
@@ -81,11 +82,12 @@ func (n *Notifier) receive(msg []byte, from netip.AddrPort, now time.Time) {
 			t.err = what
 			n.drop(t)
 		} else {
-			n.fail(t, now, what, "")
+			n.fail(t, now, lasting.Kind("rcode "+strconv.Itoa(code)), what, "")
 		}
 		return
 	}
 	t.acked, t.ackedAt = t.zone.serial, stamp(now.UnixNano())
+	n.noteSuccess(t)
 	n.drop(t)
 }
 

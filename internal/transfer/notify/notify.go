@@ -14,6 +14,7 @@ import (
 
 	"geodns/internal/base/due"
 	"geodns/internal/base/egress"
+	"geodns/internal/base/lasting"
 	"geodns/internal/config"
 	"geodns/internal/control"
 	"geodns/internal/dns/tsig"
@@ -39,7 +40,7 @@ type Settings interface {
 // Options configures a Notifier.
 type Options struct {
 	Settings Settings
-	// Log, if not nil, records failures, at most once a minute per peer.
+	// Log, if not nil, records when a peer's failures begin and end, with at most one warning a minute.
 	Log *slog.Logger
 
 	listen func(network string, source netip.AddrPort) (Conn, error) // replaced in tests
@@ -76,7 +77,7 @@ type Notifier struct {
 	unpaused int       // messages since the last pause
 	asked    map[question]*target
 	windows  map[netip.AddrPort]*window // only for peers with a slot in use
-	warned   map[netip.AddrPort]time.Time
+	warned   map[netip.AddrPort]*warning
 	failures []failure
 
 	// There is one socket and reader per source address. Only Run's goroutine opens and closes them.
@@ -153,7 +154,7 @@ func New(o Options) *Notifier {
 	}
 	return &Notifier{
 		o: o, loop: due.NewLoop(), zones: map[wire.Domain]*zoneState{}, asked: map[question]*target{},
-		warned: map[netip.AddrPort]time.Time{}, windows: map[netip.AddrPort]*window{}, conns: map[netip.Addr]Conn{},
+		warned: map[netip.AddrPort]*warning{}, windows: map[netip.AddrPort]*window{}, conns: map[netip.Addr]Conn{},
 	}
 }
 
@@ -300,7 +301,7 @@ func (n *Notifier) compose(now time.Time) (batch []outgoing, wait time.Duration)
 // step builds the next NOTIFY for a target, or gives up after the last attempt.
 func (n *Notifier) step(t *target, now time.Time) (outgoing, bool) {
 	if t.attempts == attempts {
-		n.fail(t, now, "no answer after "+fmt.Sprint(attempts)+" attempts", t.err)
+		n.fail(t, now, lasting.NoResponse, "no answer after "+fmt.Sprint(attempts)+" attempts", t.err)
 		return outgoing{}, false
 	}
 	switch t.attempts {
@@ -323,7 +324,7 @@ func (n *Notifier) step(t *target, now time.Time) (outgoing, bool) {
 	}
 	msg, exchange, err := n.message(t)
 	if err != nil {
-		n.fail(t, now, err.Error(), "")
+		n.fail(t, now, lasting.KindOf(err), err.Error(), "")
 		return outgoing{}, false
 	}
 	t.flight.exchange = exchange
@@ -360,42 +361,4 @@ func (n *Notifier) release(t *target) {
 func (n *Notifier) drop(t *target) {
 	n.release(t)
 	n.queue.Set(&t.Item, time.Time{})
-}
-
-// fail abandons a NOTIFY and queues a rate-limited warning.
-func (n *Notifier) fail(t *target, now time.Time, what, last string) {
-	if last != "" {
-		what += "; last error: " + last
-	}
-	t.err = what
-	n.drop(t)
-	if last, ok := n.warned[t.addr()]; ok && now.Sub(last) < warnInterval {
-		return
-	}
-	if len(n.warned) > 4096 {
-		clear(n.warned) // bound memory under peer churn
-	}
-	n.warned[t.addr()] = now
-	n.failures = append(n.failures, failure{t.addr(), t.zone.apex, t.zone.serial, what})
-}
-
-// failure is a failed NOTIFY that has not been logged yet.
-type failure struct {
-	peer   netip.AddrPort
-	apex   wire.Domain
-	serial uint32
-	cause  string
-}
-
-// logFailures logs the warnings queued by fail, outside the lock.
-func (n *Notifier) logFailures() {
-	n.mu.Lock()
-	failures := n.failures
-	n.failures = nil
-	n.mu.Unlock()
-	for _, f := range failures {
-		n.o.Log.Warn("cannot notify secondary; it will catch up at its next refresh (logged at most once a minute per peer)",
-			"event", "notify-failed",
-			"peer", f.peer, "zone", f.apex.String(), "serial", f.serial, "cause", f.cause)
-	}
 }
