@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 func TestNotify(t *testing.T) {
@@ -52,6 +54,21 @@ func TestNotify(t *testing.T) {
 	m.Ready("nobody listens")
 	if !strings.Contains(logged.String(), "cannot notify") {
 		t.Errorf("a socket that is not there logs %q", &logged)
+	}
+}
+
+// Regression: each ping that failed was logged.
+func TestFailingWatchdogIsLoggedOnce(t *testing.T) {
+	t.Setenv("NOTIFY_SOCKET", filepath.Join(t.TempDir(), "missing"))
+	t.Setenv("WATCHDOG_USEC", "30000000")
+	t.Setenv("WATCHDOG_PID", "")
+	var logged bytes.Buffer
+	synctest.Test(t, func(*testing.T) {
+		defer FeedWatchdog(func() (Manager, bool) { return Manager{Log: slog.New(slog.NewTextHandler(&logged, nil))}, true })()
+		time.Sleep(time.Minute)
+	})
+	if got := strings.Count(logged.String(), "systemd-notify-failed"); got != 1 {
+		t.Errorf("the failure was logged %d times, want once", got)
 	}
 }
 

@@ -7,6 +7,8 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -25,6 +27,7 @@ type rig struct {
 	cfg      atomic.Pointer[config.Config]
 	attempts atomic.Int32
 	failing  atomic.Bool
+	logged   strings.Builder // guarded by Downloader.mu
 }
 
 func startRig(t *testing.T) *rig {
@@ -36,7 +39,7 @@ func startRig(t *testing.T) *rig {
 			return errors.New("HTTP 503")
 		}
 		return os.WriteFile(filepath.Join(r.dir, "city.mmdb"), nil, 0o644)
-	}, slog.New(slog.DiscardHandler))
+	}, slog.New(slog.NewTextHandler(&r.logged, nil)))
 	r.setPaused(false)
 	go r.Run(t.Context())
 	return r
@@ -93,5 +96,12 @@ func TestSchedule(t *testing.T) {
 
 		r.setPaused(true)
 		r.expect(7*day, 0, 0, "[]")
+
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		got := regexp.MustCompile(`download-\w+`).FindAllString(r.logged.String(), -1)
+		if want := []string{"download-failed", "download-recovered", "download-failed"}; !slices.Equal(got, want) {
+			t.Errorf("the log has %q, want %q", got, want)
+		}
 	})
 }

@@ -37,6 +37,7 @@ func TestUncleanStopIsLogged(t *testing.T) {
 	m.Kill()
 	killed := time.Now()
 	m.Start()
+	m.AwaitLog("server-started")
 	found := regexp.MustCompile(`"WARN".*"unclean-stop","last-running":"(.*?)"`).FindStringSubmatch(m.Log())
 	if found == nil {
 		t.Fatalf("after a kill, the log is\n%s\nwant the warning unclean-stop", m.Log())
@@ -45,6 +46,7 @@ func TestUncleanStopIsLogged(t *testing.T) {
 		t.Errorf("last-running = %s (%v), want a time from %v to %v", found[1], err, began, killed)
 	}
 	m.Restart()
+	m.AwaitLog("server-started")
 	if got := m.Log(); strings.Contains(got, "unclean-stop") {
 		t.Errorf("after the next restart, the log is\n%s\nwant no unclean-stop", got)
 	}
