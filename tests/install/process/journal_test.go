@@ -54,12 +54,14 @@ func (j journal) serve(m *harness.Machine) *exec.Cmd {
 		return err
 	}))
 	defer stream.Close()
-	// The identifier, the unit and the default priority; lines may have a priority prefix; nothing is forwarded.
-	_, err := stream.Write([]byte("geodns\ngeodns.service\n6\n1\n0\n0\n0\n"))
-	must(j.t, err)
 	file, err := stream.File()
 	must(j.t, err)
 	defer file.Close()
+	// journald takes the unit only from root, and a header that arrives just after its accept would have no credentials.
+	must(j.t, syscall.SetsockoptInt(int(file.Fd()), syscall.SOL_SOCKET, syscall.SO_PASSCRED, 1))
+	// The identifier, the unit and the default priority; lines may have a priority prefix; nothing is forwarded.
+	_, err = file.WriteString("geodns\ngeodns.service\n6\n1\n0\n0\n0\n")
+	must(j.t, err)
 	var id syscall.Stat_t
 	must(j.t, syscall.Fstat(int(file.Fd()), &id))
 
@@ -80,12 +82,16 @@ func kill(cmd *exec.Cmd) {
 func (j journal) await(command, pattern string) (out string) {
 	j.t.Helper()
 	harness.Await(j.t, command+" prints "+pattern, func() bool {
-		// journalctl fails if -g finds nothing.
-		text, _ := j.Command("nsenter", "--mount", "--target", strconv.Itoa(j.Pid()), "sh", "-c", command).CombinedOutput()
-		out = string(text)
+		out = j.run(command)
 		return regexp.MustCompile(pattern).MatchString(out)
-	}, func() string { return out })
+	}, func() string { return "it prints:\n" + out + "the whole journal is:\n" + j.run("journalctl -o with-unit") })
 	return out
+}
+
+// run ignores the exit code, because journalctl fails if -g finds nothing.
+func (j journal) run(command string) string {
+	out, _ := j.Command("nsenter", "--mount", "--target", strconv.Itoa(j.Pid()), "sh", "-c", command).CombinedOutput()
+	return string(out)
 }
 
 // newPackagedServer has the package's configuration, with other ports and paths.
