@@ -84,7 +84,9 @@ func (j journal) await(command, pattern string) (out string) {
 	harness.Await(j.t, command+" prints "+pattern, func() bool {
 		out = j.run(command)
 		return regexp.MustCompile(pattern).MatchString(out)
-	}, func() string { return "it prints:\n" + out + "the whole journal is:\n" + j.run("journalctl -o with-unit") })
+	}, func() string {
+		return "it prints:\n" + out + "the whole journal is:\n" + j.run("journalctl -o with-unit")
+	})
 	return out
 }
 
