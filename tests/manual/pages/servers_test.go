@@ -82,7 +82,7 @@ func TestServers(t *testing.T) {
 
 	// The keys travel apart from the zone, and may arrive later.
 	run("geodns status"+ns2+" >/dev/null; find ns2 -name '*.private' | wc -l", "1")
-	members[0].Stop()
+	members[0].Kill()
 	run("geodns status"+ns2, "The name server ns1 is silent.\n- The primary is lost: ns1 is silent.\ngeodns promote"+ns2+"\n...")
 	run("curl 127.0.0.2:8001/metrics", "geodns_primary_term{primary=\"ns1\"} 1\ngeodns_is_primary 0\ngeodns_role_problems{problem=\"primary-silent\"} 1\n...")
 	run("geodns promote"+ns2, "ns2 is the primary now (term 2), in place of ns1\n...")
