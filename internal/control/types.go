@@ -38,7 +38,7 @@ type Status struct {
 	// Incidents is the summary that the status page shows: see Overview.
 	Incidents []Incident `json:"incidents"`
 	// Problems holds the entries of Reasons and Warnings, each with its code.
-	Problems []problem.Problem `json:"problems"`
+	Problems problem.List `json:"problems"`
 	// AllProblems also has those that Problems only counts. It is nil outside the server.
 	AllProblems []problem.Problem `json:"-"`
 	// Reasons lists why the server is degraded, as in /readyz.

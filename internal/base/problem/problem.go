@@ -21,11 +21,13 @@ type Problem struct {
 	Code    Code   `json:"code"` // the log's event name, where there is one
 	Zone    string `json:"zone,omitempty"`
 	Text    string `json:"text"`
-	Remedy  string `json:"remedy,omitempty"` // empty if there is none, or if Text quotes an error that has one
+	Remedy  string `json:"remedy,omitempty"` // one next step; empty if there is none, or if Text quotes an error that has one
 	Unready bool   `json:"unready"`          // it fails /readyz; otherwise it is a warning. Arrange sets it
 	Peer    string `json:"-"`                // the address or URL of the fleet's or etcd's server that it is about, if known
 	Node    string `json:"-"`                // the address or host of the node that it is about, if any
 	File    string `json:"-"`                // the name of the exported file that it is about, if any
+	// Command is the part of Remedy that the operator runs, if any. See Advise and Step.
+	Command string `json:"-"`
 	// Serial is the last version that had the records which it reports as lost.
 	Serial uint32 `json:"-"`
 	// Held is true for a change that waits for a confirmation. Its remedy is complete, because it asks for no new edit.
