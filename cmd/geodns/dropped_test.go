@@ -41,7 +41,7 @@ func TestGitAfterPromotion(t *testing.T) {
 			} else {
 				s.says("geodns zone rollback a.example. "+serial, "reload")
 			}
-			s.says("192.0.2.77; to keep them, run geodns zone rollback a.example. "+serial, "status")
+			s.says("192.0.2.77; to keep them, run:\n    geodns zone rollback a.example. "+serial, "status")
 			s.must("zone", "rollback", "a.example", serial)
 			s.answers("dyn", "192.0.2.77")
 		})

@@ -73,7 +73,7 @@ func TestCheckoutAfterExport(t *testing.T) {
 	s.healthy()
 	s.must("zone", "export", "a.example", "--write")
 	s.edit("")
-	s.says("192.0.2.77; to keep them, run geodns zone rollback a.example. 12", "status")
+	s.says("192.0.2.77; to keep them, run:\n    geodns zone rollback a.example. 12", "status")
 	s.must("zone", "rollback", "a.example", "12")
 	s.must("zone", "export", "a.example", "--write")
 	s.answers("dyn", "192.0.2.77")

@@ -66,17 +66,21 @@ func formatAdvice(w *printer, list []control.Advice, limit int) (lines []styled)
 	return lines
 }
 
-// formatRunbook names the section apart from the file, so that the path can be given to a pager.
 func formatRunbook(w *printer, link string) []styled {
 	if link == "" {
 		return nil
 	}
+	return formatAnswer(w, "Runbook", locateSection(link), unlimited)
+}
+
+// locateSection names a link's section apart from the file, so that the path can be given to a pager.
+func locateSection(link string) string {
 	page, anchor, hasSection := strings.Cut(link, "#")
 	text := installedDocs() + "/" + page
 	if hasSection {
 		text += fmt.Sprintf(" under %q", strings.ReplaceAll(anchor, "-", " "))
 	}
-	return formatAnswer(w, "Runbook", text, unlimited)
+	return text
 }
 
 // formatAnswer puts a text beside its question, or below it if the terminal is too narrow for that, or for a path.

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/term"
 
 	"geodns/internal/base/humanize"
+	"geodns/internal/base/problem"
 )
 
 // printer writes human-readable output and keeps the first write error. Like printf, it cleans what it is given.
@@ -20,8 +21,8 @@ type printer struct {
 	// width, if set, is the number of columns at which remarks and incidents are wrapped.
 	width int
 	err   error
-	// onRemark, if set, gets the text of each remark.
-	onRemark func(text string)
+	// onRemark, if set, gets each remark.
+	onRemark func(problem.Problem)
 }
 
 func newPrinter(out io.Writer) *printer { return &printer{w: out, colour: colours(out)} }
@@ -105,10 +106,14 @@ func (p *printer) paint(code, text string) styled {
 func (p *printer) line(code, text string) { p.printf("%s\n", p.paint(code, text)) }
 
 // remark prints a line that needs the operator's attention.
-func (p *printer) remark(code, text string) {
-	p.printMarked(code, text)
+func (p *printer) remark(code, text string) { p.remarkOn(code, problem.Problem{Text: text}) }
+
+// remarkOn is like remark for a problem, whose command gets a line of its own.
+func (p *printer) remarkOn(code string, x problem.Problem) {
+	p.printMarked(code, x.Lead())
+	p.printLines(formatAfterLead(p, x))
 	if p.onRemark != nil {
-		p.onRemark(text)
+		p.onRemark(x)
 	}
 }
 
@@ -117,7 +122,7 @@ func (p *printer) remarkWith(code, text, snippet string) {
 	p.printMarked(code, text)
 	p.printf("  %s\n", snippet)
 	if p.onRemark != nil {
-		p.onRemark(text + " " + snippet)
+		p.onRemark(problem.Problem{Text: text + " " + snippet})
 	}
 }
 

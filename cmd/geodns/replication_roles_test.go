@@ -149,7 +149,7 @@ func TestOldPrimaryReturns(t *testing.T) {
 	old.begin()
 	await(t, "the newer version is reported", func() bool {
 		return slices.ContainsFunc(old.status().Warnings, func(w string) bool {
-			return strings.Contains(w, "has a newer version of 1 zone than this server (for example, serial 11 of a.example.; local serial 10)")
+			return strings.Contains(w, "has a newer version of a.example. (serial 11; local serial 10)")
 		})
 	})
 	old.awaitLog("check whether it was promoted to primary")
@@ -229,7 +229,7 @@ func overtakenWith(t *testing.T, records string, serial int) (primary, secondary
 	}
 	primary.restart()
 	await(t, "the newer version is known", func() bool {
-		return strings.Contains(fmt.Sprint(primary.status().Warnings), "has a newer version of 1 zone")
+		return strings.Contains(fmt.Sprint(primary.status().Warnings), "has a newer version of a.example.")
 	})
 	return primary, secondary
 }

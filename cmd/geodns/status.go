@@ -163,12 +163,7 @@ const maxRemoved = 20
 
 func detailsText(w *printer, s *control.Status, now time.Time) {
 	w.columns(func() { serverText(w, s, now) })
-	for _, reason := range s.Reasons {
-		w.remark(red, reason)
-	}
-	for _, text := range s.Warnings {
-		w.remark(yellow, text)
-	}
+	printProblems(w, s)
 	if len(s.Restart) > 0 {
 		w.remark(yellow, "restart required for: "+strings.Join(s.Restart, ", "))
 	}

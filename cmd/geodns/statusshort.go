@@ -29,8 +29,8 @@ func shortStatus(w *printer, s *control.Status, now time.Time) {
 			rest = append(rest, wrap(w, levelColour(o.Level), "Also: ", briefly(&o), 2))
 		}
 	}
-	for _, text := range unexplained(s, now) {
-		rest = append(rest, wrap(w, "", "! ", text, paragraphRoom))
+	for _, p := range unexplained(s, now) {
+		rest = append(rest, formatBriefly(w, p))
 	}
 	footer := formatFooter(w, s)
 	// A narrow terminal scrolls, instead of showing less. One line counts the messages that do not fit.
@@ -66,7 +66,7 @@ func briefly(o *control.Outage) string {
 }
 
 // unexplained returns the remarks of the long status, without the problems that an incident explains.
-func unexplained(s *control.Status, now time.Time) (list []string) {
+func unexplained(s *control.Status, now time.Time) (list []problem.Problem) {
 	// The other outages show only their headlines, so their remedies stay.
 	worst := control.Outages(s.Incidents)[0]
 	var explained []problem.Code
@@ -75,10 +75,10 @@ func unexplained(s *control.Status, now time.Time) (list []string) {
 	}
 	rest := *s
 	if len(explained) > 0 { // early releases send only the lines, and explain nothing
-		problems := slices.DeleteFunc(slices.Clone(s.Problems), func(p problem.Problem) bool { return slices.Contains(explained, p.Code) })
-		rest.Reasons, rest.Warnings = problem.Lines(problems)
+		rest.Problems = slices.DeleteFunc(slices.Clone(s.Problems), func(p problem.Problem) bool { return slices.Contains(explained, p.Code) })
+		rest.Reasons, rest.Warnings = problem.Lines(rest.Problems)
 	}
-	detailsText(&printer{w: io.Discard, onRemark: func(text string) { list = append(list, text) }}, &rest, now)
+	detailsText(&printer{w: io.Discard, onRemark: func(p problem.Problem) { list = append(list, p) }}, &rest, now)
 	return list
 }
 

@@ -30,7 +30,7 @@ func (s *site) must(args ...string) string {
 	s.t.Helper()
 	code, out, errs := s.geodns(args...)
 	// Removing a zone gets this warning if anyone has queried it, which may be a secondary's poll.
-	removal := regexp.MustCompile(`.* removes the zone, so its clients get REFUSED; .*\n`)
+	removal := regexp.MustCompile(`.* removes the zone, so its clients get REFUSED; .*\n(  .*\n)*`)
 	if code != exitOK || removal.ReplaceAllString(errs, "") != "" {
 		s.t.Fatalf("geodns %s: %d %s%s", strings.Join(args, " "), code, out, errs)
 	}

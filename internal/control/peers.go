@@ -92,7 +92,10 @@ type PeerZone struct {
 
 // Repair returns the advice for a zone in the state PeerDiffers.
 func (z *PeerZone) Repair() string {
-	cli := OnPrimary() // no flags for a socket, since this is another server too
-	return "on the secondary, save its version (" + cli.CommandOn("zone export", z.Zone) +
-		"), then run " + cli.CommandOn("zone retransfer --full", z.Zone)
+	return "on the secondary, save its version (" + OnPrimary().CommandOn("zone export", z.Zone) + "), then run " + z.RepairCommand()
+}
+
+// RepairCommand ends the result of Repair. It has no flags for a socket, because it runs on another server.
+func (z *PeerZone) RepairCommand() string {
+	return OnPrimary().CommandOn("zone retransfer --full", z.Zone)
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/base/problem"
 )
 
@@ -153,6 +154,16 @@ type Zone struct {
 // Broken reports whether the zone's file is broken.
 func (z *Zone) Broken() bool { return z.State == StateKept || z.State == StateBroken }
 
+// Explain returns one of the zone's findings as a problem, so that the command that accepts a held change can be set apart.
+func (z *Zone) Explain(f Finding) problem.Problem {
+	if z.Confirm == "" {
+		return problem.Problem{Text: f.String()}
+	}
+	remedy := f.Remedy
+	f.Remedy = ""
+	return problem.Problem{Text: f.String(), Remedy: remedy, Command: z.Confirm}
+}
+
 // Finding is an error or warning in a file.
 type Finding struct {
 	At       string `json:"at"`       // file:line:column
@@ -216,7 +227,7 @@ func (r *Reload) SecondaryWarning() string {
 // CheckoutWarnings returns the warnings for a reload that follows a checkout. The primary gets the same commit by
 // itself, so SecondaryWarning is left out.
 func (r *Reload) CheckoutWarnings() []string {
-	return slices.DeleteFunc(slices.Clone(r.Warnings), func(text string) bool { return text == r.SecondaryWarning() })
+	return slices.DeleteFunc(lists.Map(r.Warnings, problem.JoinBlock), func(text string) bool { return text == r.SecondaryWarning() })
 }
 
 // options is the body of a reload request.

@@ -13,19 +13,18 @@ import (
 // applying matches the words for applying an edit. A forced reload only accepts what the server already has,
 // and the reload of a service concerns a node.
 var applying = regexp.MustCompile(`(?i)(?:run|and|then)\s+(?:geodns\s+)?reload\b(?: --force| \w+ service)?|Command\(reload|` +
+	`run,geodns reload(?: --force)?|` +
 	`zone export --write|run geodns zone restore|in your clone|and push`)
 
 // ownWording counts the texts in each file that do not come from problem.Workflow, because they are right with and without git.
 var ownWording = map[string]int{
 	// The repair is to something that git does not hold, such as a key, a certificate or a dynamic record.
 	"internal/base/trust/trust.go":             1,
-	"internal/change/zonedir/judge.go":         2,
+	"internal/change/zonedir/judge.go":         1,
 	"internal/change/zonedir/read.go":          1,
 	"internal/cluster/fleet/problems.go":       1,
 	"internal/status/overview/simple_fleet.go": 2,
 	"internal/service/keymgr/directory.go":     4,
-	"internal/service/persist/restore.go":      1,
-	"internal/service/persist/store.go":        1,
 	"internal/server/certs/certs.go":           3,
 	// The repair may be an edit, and Workflows.Redirect then says where it belongs.
 	"internal/status/api/server.go":          1,
@@ -91,12 +90,13 @@ func TestOnePlaceSaysHowToApply(t *testing.T) {
 
 func TestFindApplying(t *testing.T) {
 	for source, want := range map[string]int{
-		`return "raise it and reload"`:            1,
-		`return "run geodns " + "reload"`:         1,
-		`s.CLI.Command("reload")`:                 1,
-		`f("edit it in your clone")`:              1,
-		`f("run geodns reload --force")`:          0,
-		`w.Apply("raise it") // and then reload.`: 0,
+		`return "raise it and reload"`:                    1,
+		`return "run geodns " + "reload"`:                 1,
+		`p.Advise("raise it, then run", "geodns reload")`: 1,
+		`s.CLI.Command("reload")`:                         1,
+		`f("edit it in your clone")`:                      1,
+		`f("run geodns reload --force")`:                  0,
+		`w.Apply("raise it") // and then reload.`:         0,
 	} {
 		if got := findApplying([]byte(source)); len(got) != want {
 			t.Errorf("findApplying(%s) = %q, want %d matches", source, got, want)

@@ -2,8 +2,11 @@ package problem
 
 import (
 	"encoding/json"
+	"errors"
 	"slices"
 	"strings"
+
+	"geodns/internal/base/humanize"
 )
 
 // stepBreak separates a command from the rest of a remedy that follows it.
@@ -22,6 +25,16 @@ func (p Problem) Then(rest string) Problem {
 	return p
 }
 
+// Quote returns p with an error at the end of its text. The error's own remedy, which may have the given command,
+// becomes that of p.
+func (p Problem) Quote(err error, command string) Problem {
+	p.Text += err.Error()
+	if e, ok := errors.AsType[humanize.Advised](err); ok && strings.HasSuffix(p.Text, e.Error()) {
+		p.Text, p.Remedy, p.Command = strings.TrimSuffix(p.Text, "; "+e.Remedy), e.Remedy, command
+	}
+	return p
+}
+
 // Step is a remedy in the parts that are printed on separate lines. Without a command, Intro is the whole remedy.
 type Step struct{ Intro, Command, Rest string }
 
@@ -34,17 +47,51 @@ func (p Problem) Step() Step {
 	return Step{Intro: intro, Command: p.Command, Rest: strings.TrimSuffix(rest, stepBreak)}
 }
 
-// Lines returns the problem for a command's output, with the remedy's command on a line of its own.
-func (p Problem) Lines() []string {
+// Lead returns the intro, with a colon if a command follows.
+func (s Step) Lead() string {
+	if s.Command == "" {
+		return s.Intro
+	}
+	return s.Intro + ":"
+}
+
+// Lead is like String, but ends before the command, if the remedy has one.
+func (p Problem) Lead() string {
+	p.Remedy = p.Step().Lead()
+	return p.String()
+}
+
+// These begin the later lines of a block.
+const (
+	commandLine = "\n    "
+	restLine    = "\n  "
+)
+
+// Block is like String, with the command on a line of its own. It is for the warnings that a command prints.
+func (p Problem) Block() string {
 	step := p.Step()
 	if step.Command == "" {
-		return []string{p.String()}
+		return p.String()
 	}
-	lines := []string{p.Text + "; " + step.Intro + ":", "    " + step.Command}
+	block := humanize.Text(p.Lead()) + commandLine + humanize.Text(step.Command)
 	if step.Rest != "" {
-		lines = append(lines, "  "+step.Rest)
+		block += restLine + humanize.Text(step.Rest)
 	}
-	return lines
+	return block
+}
+
+// SplitBlock returns the lines of a warning that may be a block. Other line breaks stay, for the printer to replace.
+func SplitBlock(warning string) []string {
+	head, tail, found := strings.Cut(warning, ":"+commandLine)
+	if !found {
+		return []string{warning}
+	}
+	return append([]string{head + ":"}, strings.SplitN(commandLine[1:]+tail, "\n", 2)...)
+}
+
+// JoinBlock returns a warning that may be a block as one line, for a log.
+func JoinBlock(warning string) string {
+	return strings.NewReplacer(":"+commandLine, " ", restLine, stepBreak).Replace(warning)
 }
 
 // List is the problems of a status. In its JSON, the lines of a remedy are the parts of a Step.

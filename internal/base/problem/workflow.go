@@ -54,6 +54,14 @@ func (w Workflow) Update(inPlace string) string {
 	return w.Apply(inPlace)
 }
 
+// Command returns the command in the result of Update.
+func (w Workflow) Command() string {
+	if w == Pulled {
+		return "geodns pull"
+	}
+	return "geodns reload"
+}
+
 // Revert says how to undo an edit. inPlace is the way without git.
 func (w Workflow) Revert(inPlace string) string {
 	if w == Pulled {
@@ -68,9 +76,17 @@ func (w Workflow) RestoreZone(zone string) string { return w.Revert("run geodns 
 // SaveZone says how to make a zone's file match the served version.
 func (w Workflow) SaveZone(zone string) string {
 	if w == Pulled {
-		return "replace the file with the output of geodns zone export " + zone
+		return "replace the file with the output of " + w.SaveCommand(zone)
 	}
-	return "run geodns zone export --write " + zone
+	return "run " + w.SaveCommand(zone)
+}
+
+// SaveCommand returns the command in the result of SaveZone.
+func (w Workflow) SaveCommand(zone string) string {
+	if w == Pulled {
+		return "geodns zone export " + zone
+	}
+	return "geodns zone export --write " + zone
 }
 
 // Redirect returns p with a remedy that says where its edits belong.

@@ -79,10 +79,8 @@ func (s State) Problems() []problem.Problem {
 		return nil
 	}
 	if s.Overdue {
-		return []problem.Problem{{
-			Code: problem.PullFailed, Text: "this server has not pulled for " + humanize.Span(time.Since(s.Since)),
-			Remedy: TimerRemedy, Since: s.Since,
-		}}
+		p := problem.Problem{Code: problem.PullFailed, Text: "this server has not pulled for " + humanize.Span(time.Since(s.Since)), Since: s.Since}
+		return []problem.Problem{p.Advise("to see why, run", TimerCommand)}
 	}
 	return []problem.Problem{{
 		Code: problem.PullFailed, Text: "geodns pull has been failing since " + s.Since.UTC().Format(time.DateTime) + " UTC: " + s.Failure,

@@ -9,8 +9,8 @@ import (
 
 const (
 	timerUnit = "geodns-pull.timer"
-	// TimerRemedy is for a checkout whose pull is overdue.
-	TimerRemedy = "check systemctl status " + timerUnit
+	// TimerCommand shows why the pull of a checkout is overdue.
+	TimerCommand = "systemctl status " + timerUnit
 	// overdueAfter is generous, because the timer fires every minute.
 	overdueAfter = 15 * time.Minute
 
@@ -44,7 +44,7 @@ func observe(root, path string, now time.Time, uptime time.Duration) State {
 		return s
 	}
 	// Members with an earlier release show only this text.
-	s.Failure = "no pull has finished; " + TimerRemedy
+	s.Failure = "no pull has finished; check " + TimerCommand
 	s.Since = last
 	s.Overdue = true
 	return s

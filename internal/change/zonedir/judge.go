@@ -24,6 +24,8 @@ const RuleVersion = "version"
 const (
 	NotUsed       = "the zone is configured as a secondary or catalog zone, so this file is not used"
 	NotUsedRemedy = "remove either the file or the zone's entry in the configuration"
+	// ConflictAdvice leads to the reload that ends a RuleConflict.
+	ConflictAdvice = "delete the conflicting records with a dynamic update, then run"
 )
 
 // Change returns the change that publishes the zone in r.
@@ -53,7 +55,7 @@ func Check(p *publish.Publisher, list []*Result) []publish.Checked {
 func (r *Result) judge(c *publish.Checked) {
 	for _, conflict := range c.Conflicts {
 		r.Warn(RuleConflict, "records in the file are ignored because they conflict with dynamic updates: "+conflict.Error(),
-			"delete the conflicting records with a dynamic update, then run geodns reload")
+			ConflictAdvice+" geodns reload")
 	}
 	var serial *publish.SerialError
 	var steering *publish.SteeringError

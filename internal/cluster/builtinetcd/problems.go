@@ -71,14 +71,16 @@ func (v *Voter) Problems() (list []problem.Problem) {
 func (v *Voter) assess(view role.View, reports map[string]report) *standing {
 	f, s := v.o.Fleet(), &standing{}
 	v.attendance.note(reports)
-	note := func(key, text, remedy string) {
-		x := fault{key, time.Now(), problem.Problem{Code: problem.EtcdUnusable, Text: text, Remedy: remedy}}
+	add := func(key string, p problem.Problem) {
+		p.Code = problem.EtcdUnusable
+		x := fault{key, time.Now(), p}
 		before := v.standing.Load().faults
 		if i := slices.IndexFunc(before, func(b fault) bool { return b.key == key }); i >= 0 {
 			x.since = before[i].since
 		}
 		s.faults = append(s.faults, x)
 	}
+	note := func(key, text, remedy string) { add(key, problem.Problem{Text: text, Remedy: remedy}) }
 	if v.token == "" {
 		if s.awaited = v.unheard(reports); len(s.awaited) == 0 && view.Term == 0 {
 			note("lists", "automatic takeover cannot be set up, because the servers have different lists in fleet.servers",
@@ -98,8 +100,7 @@ func (v *Voter) assess(view role.View, reports map[string]report) *standing {
 			v.o.Dir, portsAfter(v.o.Listen.Port())))
 	}
 	if !listed {
-		note("majority", "no server can take over, because this server reaches no majority of the servers that run etcd",
-			v.majorityRemedy(view, reports))
+		add("majority", v.describeLostMajority(view, reports))
 		return s
 	}
 	for _, w := range f.Voters() {
@@ -133,20 +134,22 @@ func (v *Voter) works(at netip.AddrPort) bool {
 	return votes && !slices.Contains(v.o.Client.Unreachable(), v.clientURLs([]netip.AddrPort{at})[0])
 }
 
-func (v *Voter) majorityRemedy(view role.View, reports map[string]report) string {
+func (v *Voter) describeLostMajority(view role.View, reports map[string]report) problem.Problem {
+	p := problem.Problem{Text: "no server can take over, because this server reaches no majority of the servers that run etcd"}
 	where := cmp.Or(view.Primary, v.o.Fleet().Self)
 	if _, heard := reports[where]; !heard {
 		where = "one server"
 	}
-	repair := "open " + portsAfter(v.o.Address.Port()) + " between the servers; if most servers have lost their disks"
+	repair := "open " + portsAfter(v.o.Address.Port()) + " between the servers; only if most servers have lost their disks"
 	command := "geodns promote --new-etcd"
 	if silent := v.unheard(reports); len(silent) > 0 {
 		repair = "start or reconnect " + humanize.Join(silent, "and") + "; only if they are permanently lost"
 		command += " --force"
 	} else if slices.ContainsFunc(v.o.Fleet().Voters(), func(m config.Member) bool { return v.attendance.wasMissing(m.Name) }) {
-		return "wait a minute, because the servers have only just heard each other again"
+		p.Remedy = "wait a minute, because the servers have only just heard each other again"
+		return p
 	}
-	return fmt.Sprintf("%s, run %s on %s", repair, command, where)
+	return p.Advise(repair+", on "+where+", run", command)
 }
 
 func portsAfter(fleet uint16) string {

@@ -132,7 +132,7 @@ func (c *Client) probeAll(ctx context.Context, servers []*clientv3.Client) (list
 		if _, err := c.decode(keys); err != nil {
 			list = append(list, problem.Problem{
 				Code: problem.EtcdPrefixTaken, Text: humanize.Text(err.Error()),
-				Remedy: "give this fleet its own fleet.etcd.prefix and restart, or delete that key if nothing uses it",
+				Remedy: "give this fleet its own fleet.etcd.prefix, and restart the servers",
 			})
 		}
 		if len(clusters) > 1 {
@@ -197,7 +197,7 @@ func (c *Client) explain(server *clientv3.Client, err error) problem.Problem {
 	case has("no leader"):
 		remedy = "start or reconnect a majority of etcd's members"
 	case has("database space exceeded"):
-		remedy = "etcd is full; delete what is not needed, then run etcdctl compaction, etcdctl defrag --cluster and etcdctl alarm disarm"
+		remedy = `etcd is full; compact it, as "When etcd is full" in docs/etcd.md describes`
 	case has("etcdserver:"):
 		remedy = "see etcd's log; this server must be allowed to read and write below fleet.etcd.prefix"
 	case has(trust.UnknownCA):

@@ -18,7 +18,7 @@ func TestStoppedTimerIsNamed(t *testing.T) {
 	ns3 := control.Standby{PullFailure: "x", PullOverdue: true, PullSince: time.Now().Add(-3 * time.Hour)}
 	servers := []control.RoleServer{{Name: "ns1"}, {Name: "ns3", Standby: ns3}}
 	got := Problems(&control.Role{Self: "ns1", Primary: "ns1", Servers: servers})
-	const want = "ns3 has not pulled for 3 hours; check systemctl status geodns-pull.timer on ns3"
+	const want = "ns3 has not pulled for 3 hours; on ns3, run systemctl status geodns-pull.timer"
 	if len(got) != 1 || got[0].Code != problem.MemberPullFailed || got[0].String() != want {
 		t.Errorf("got the warnings %+v, want only %q", got, want)
 	}

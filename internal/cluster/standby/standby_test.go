@@ -179,10 +179,10 @@ func TestWarnsAfterTenMinutes(t *testing.T) {
 		time.Sleep(time.Second)
 		warns("10m", "ns2 has been out of step for 10m0s: its configuration differs in api, shrink-limit; give ns2 and ns1 the same")
 		ns1.write("geodns.yaml", withTokens(1))
-		warns("an edit on the primary", "run geodns reload on ns1")
+		warns("an edit on the primary", "on ns1, run geodns reload")
 		ns1.write("geodns.yaml", withTokens(2))
 		ns2.write("geodns.yaml", withTokens(2))
-		warns("an edit on ns2", "run geodns reload on ns2")
+		warns("an edit on ns2", "on ns2, run geodns reload")
 		ns2.reload("geodns.yaml", withTokens(2))
 		warns("the reload", "")
 		ns2.checkout = control.MatchDiffers
@@ -295,7 +295,7 @@ func TestNoPullIsAdvisedAtOneCommit(t *testing.T) {
 		{Name: "ns2", Standby: control.Standby{Commit: "abc", Checkout: control.MatchDiffers, DriftSeconds: 600}},
 	}
 	got := Problems(&control.Role{Self: "ns2", Primary: "ns1", Servers: servers})
-	if len(got) != 1 || strings.Contains(got[0].Remedy, "pull") || !strings.Contains(got[0].Remedy, "geodns status on ns1") {
+	if len(got) != 1 || strings.Contains(got[0].Remedy, "pull") || !strings.Contains(got[0].Remedy, "on ns1, run geodns status") {
 		t.Errorf("got the warnings %+v, want one that advises geodns status on ns1, and no pull", got)
 	}
 }
@@ -304,7 +304,7 @@ func TestNoPullIsAdvisedAtOneCommit(t *testing.T) {
 func TestRemedyOfFailedPullEndsWithPull(t *testing.T) {
 	servers := []control.RoleServer{{Name: "ns1"}, {Name: "ns2", Standby: control.Standby{PullFailure: "restart required for: workers"}}}
 	got := Problems(&control.Role{Self: "ns1", Primary: "ns1", Servers: servers})
-	const want = "then run geodns pull on ns2"
+	const want = "then, on ns2, run geodns pull"
 	if len(got) != 1 || !strings.HasSuffix(got[0].Remedy, want) {
 		t.Errorf("got the warnings %+v, want one whose remedy ends with %q", got, want)
 	}

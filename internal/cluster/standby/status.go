@@ -72,15 +72,13 @@ func Problems(r *control.Role) (list []problem.Problem) {
 		s := &r.Servers[i]
 		drift := time.Duration(s.DriftSeconds) * time.Second
 		if drift >= warnAfter {
-			list = append(list, problem.Problem{
-				Code: problem.MemberDrifted, Remedy: remedy(s, primary),
-				Text: fmt.Sprintf("%s has been out of step for %s: %s", s.Name, humanize.Age(drift), strings.Join(s.Drift(), "; ")),
-			})
+			text := fmt.Sprintf("%s has been out of step for %s: %s", s.Name, humanize.Age(drift), strings.Join(s.Drift(), "; "))
+			list = append(list, adviseOnDrift(problem.Problem{Code: problem.MemberDrifted, Text: text}, s, primary))
 		} else if r.Self == r.Primary && otherCommit(s, primary) && drift >= pulledWithin {
 			list = append(list, problem.Problem{
-				Code: problem.CommitDiffers, Remedy: "run geodns pull here and on " + s.Name,
+				Code: problem.CommitDiffers,
 				Text: fmt.Sprintf("%s has commit %.8s, but this primary has %.8s", s.Name, s.Commit, primary.Commit),
-			})
+			}.Advise("here and on "+s.Name+", run", "geodns pull"))
 		}
 		if s.PullFailure != "" && s.Name != r.Self {
 			list = append(list, pullProblem(s))
@@ -94,15 +92,14 @@ func pullProblem(s *control.RoleServer) problem.Problem {
 	age := time.Since(s.PullSince)
 	if s.PullOverdue {
 		return problem.Problem{
-			Code: problem.MemberPullFailed, Remedy: gitdir.TimerRemedy + " on " + s.Name, Since: s.PullSince,
+			Code: problem.MemberPullFailed, Since: s.PullSince,
 			Text: s.Name + " has not pulled for " + humanize.Span(age),
-		}
+		}.Advise("on "+s.Name+", run", gitdir.TimerCommand)
 	}
-	repair := "repair the cause on " + s.Name + " or in the repository, then run geodns pull on " + s.Name
 	return problem.Problem{
-		Code: problem.MemberPullFailed, Remedy: repair, Since: s.PullSince,
+		Code: problem.MemberPullFailed, Since: s.PullSince,
 		Text: fmt.Sprintf("geodns pull has been failing on %s for %s: %s", s.Name, humanize.Age(age), s.PullFailure),
-	}
+	}.Advise("repair the cause on "+s.Name+" or in the repository; then, on "+s.Name+", run", "geodns pull")
 }
 
 // AwaitsPull reports whether this server's files may differ from the primary's only because a push has not
@@ -136,32 +133,26 @@ func serverNamed(r *control.Role, name string) *control.RoleServer {
 	return &control.RoleServer{Name: name}
 }
 
-// remedy does not assume that the primary is right: it may be the one that missed a change.
-func remedy(s, primary *control.RoleServer) string {
-	var steps []string
+// adviseOnDrift does not assume that the primary is right: it may be the one that missed a change. The zone files come
+// after the configuration, which may be the cause of both differences.
+func adviseOnDrift(p problem.Problem, s, primary *control.RoleServer) problem.Problem {
 	both := s.Name + " and " + primary.Name
 	switch {
 	case s.Unreloaded:
-		steps = append(steps, "run geodns reload on "+s.Name)
-	case s.Config != control.MatchDiffers:
-	case primary.Unreloaded:
-		steps = append(steps, "run geodns reload on "+primary.Name)
-	default:
-		steps = append(steps, "give "+both+" the same geodns.yaml and key files, and run geodns reload on both "+
-			"(with git, geodns pull brings geodns.yaml)")
-	}
-	switch {
+		return p.Advise("on "+s.Name+", run", "geodns reload")
+	case s.Config == control.MatchDiffers && primary.Unreloaded:
+		return p.Advise("on "+primary.Name+", run", "geodns reload")
+	case s.Config == control.MatchDiffers:
+		return p.Advise("give "+both+" the same geodns.yaml (with git, by a pull) and key files; then, on both, run", "geodns reload")
 	case s.Checkout != control.MatchDiffers:
+		return p
 	case s.Commit != "" && s.Commit == primary.Commit:
-		steps = append(steps, SameCommitRemedy(s.Name, primary.Name))
-	default:
-		steps = append(steps, "give "+both+" the same zone files (with git, run geodns pull on both)")
+		return AdviseOnSameCommit(p, primary.Name)
 	}
-	return strings.Join(steps, "; ")
+	return p.Advise("give "+both+" the same zone files; with git, on both, run", "geodns pull")
 }
 
-// SameCommitRemedy is for a member whose files differ from the primary's zones, although no pull would change either.
-func SameCommitRemedy(member, primary string) string {
-	return fmt.Sprintf("%s has the same commit, so it may have refused the change: run geodns status on %[1]s; "+
-		"otherwise, look for uncommitted edits on %[1]s and %s", primary, member)
+// AdviseOnSameCommit is for a member whose files differ from the primary's zones, although no pull would change either.
+func AdviseOnSameCommit(p problem.Problem, primary string) problem.Problem {
+	return p.Advise(primary+" has the same commit, so it may have refused the change; on "+primary+", run", "geodns status")
 }

@@ -62,10 +62,10 @@ func (t *Tracker) TakeoverProblems() []problem.Problem {
 	if len(c.Revived) > 0 {
 		text += ", and accepts what that server had revoked or never had: " + humanize.List(c.Revived, humanize.MaxListed)
 	}
-	update := t.o.Settings.Workflows().Config.Update("update it")
-	remedy := "if this geodns.yaml is older, " + update + "; if it is newer, run geodns reload --force"
+	workflow := t.o.Settings.Workflows().Config
+	remedy := "if this geodns.yaml is older, " + workflow.Update("update it")
 	if slices.Contains(c.Differing, "keys") {
 		remedy = "first compare the key files, which a pull does not bring, and install the newer ones; " + remedy
 	}
-	return []problem.Problem{{Code: problem.TakeoverConfig, Text: text, Remedy: remedy}}
+	return []problem.Problem{{Code: problem.TakeoverConfig, Text: text, Remedy: remedy, Command: workflow.Command()}}
 }

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+
+	"geodns/internal/base/humanize"
 )
 
 // Changes is the difference between two versions of a catalog. All lists are sorted by name.
@@ -80,6 +82,6 @@ func CheckLoss(old, new *Catalog, percent int, force string) error {
 	if lost*100 <= percent*had {
 		return nil
 	}
-	return fmt.Errorf("%d of the %d zones in the catalog would be removed or reset, which exceeds \"shrink-limit\" (%d%%); "+
-		"if that is intended, run %s", lost, had, percent, force)
+	err := fmt.Errorf(`%d of the %d zones in the catalog would be removed or reset, which exceeds "shrink-limit" (%d%%)`, lost, had, percent)
+	return humanize.Advised{Err: err, Remedy: "if that is intended, run " + force}
 }

@@ -115,6 +115,10 @@ func Validity(cfg config.TLS, cert *tls.Certificate, now time.Time) string {
 	if cert == nil {
 		return ""
 	}
+	return describeValidity(cfg, cert, now).String()
+}
+
+func describeValidity(cfg config.TLS, cert *tls.Certificate, now time.Time) (p problem.Problem) {
 	var effects []string
 	if len(cfg.Listen) > 0 {
 		effects = append(effects, "secondaries that verify it cannot transfer zones")
@@ -125,13 +129,16 @@ func Validity(cfg config.TLS, cert *tls.Certificate, now time.Time) string {
 	effect := ": " + strings.Join(effects, ", and ")
 	switch leaf := cert.Leaf; {
 	case now.After(leaf.NotAfter):
-		return "the certificate expired at " + leaf.NotAfter.UTC().Format(time.RFC3339) + effect + "; renew it and run geodns reload"
+		p.Text = "the certificate expired at " + leaf.NotAfter.UTC().Format(time.RFC3339) + effect
+		return p.Advise("renew it and run", "geodns reload")
 	case now.Before(leaf.NotBefore):
-		return "the certificate is not valid before " + leaf.NotBefore.UTC().Format(time.RFC3339) + effect + "; check this machine's clock, or wait"
+		p.Text = "the certificate is not valid before " + leaf.NotBefore.UTC().Format(time.RFC3339) + effect
+		p.Remedy = "check this machine's clock, or wait"
 	case now.After(leaf.NotAfter.Add(-renewal)):
-		return "the certificate expires at " + leaf.NotAfter.UTC().Format(time.RFC3339) + "; renew it and run geodns reload"
+		p.Text = "the certificate expires at " + leaf.NotAfter.UTC().Format(time.RFC3339)
+		return p.Advise("renew it and run", "geodns reload")
 	}
-	return ""
+	return p
 }
 
 // Open loads the certificate at startup.
@@ -167,10 +174,13 @@ func (c *Current) Problems() (list []problem.Problem) {
 	cfg := *c.uses.Load()
 	onlyForAPI := len(cfg.Listen) == 0 // DNS does not depend on the API
 	if text := c.refused.Load(); text != nil {
-		list = append(list, problem.Problem{Code: problem.TLSReloadFailed, Text: *text, Remedy: "then run geodns reload", StaysReady: onlyForAPI})
+		p := problem.Problem{Code: problem.TLSReloadFailed, Text: *text, StaysReady: onlyForAPI}
+		list = append(list, p.Advise("correct the files, then run", "geodns reload"))
 	}
 	if now := time.Now(); now.After(cert.Leaf.NotAfter) || now.Before(cert.Leaf.NotBefore) {
-		list = append(list, problem.Problem{Code: problem.TLSInvalid, Text: "TLS: " + Validity(cfg, cert, now), StaysReady: onlyForAPI})
+		p := describeValidity(cfg, cert, now)
+		p.Code, p.Text, p.StaysReady = problem.TLSInvalid, "TLS: "+p.Text, onlyForAPI
+		list = append(list, p)
 	}
 	return list
 }

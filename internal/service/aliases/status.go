@@ -104,8 +104,7 @@ func (f *Follower) Problems() (list []problem.Problem) {
 				Target: host.String(), State: control.AliasGone, Addresses: texts(x.addrs), Names: x.names,
 				Error: "the primary found no usable address", Until: x.gone.Add(Grace),
 			}, x.apexes)
-			p.Remedy = "run geodns status on the primary for the cause"
-			list = append(list, p)
+			list = append(list, p.Advise("for the cause, on the primary, run", "geodns status"))
 		}
 	}
 	list = append(list, f.zoneProblems()...)

@@ -12,8 +12,10 @@ import (
 	"time"
 
 	"geodns/internal/base/humanize"
+	"geodns/internal/base/problem"
 	"geodns/internal/base/riskychange"
 	"geodns/internal/change/publish"
+	"geodns/internal/control"
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
 	"geodns/internal/service"
@@ -123,7 +125,7 @@ func (j *Judge) Review(p *publish.Proposal) (served func(), err error) {
 		}
 		for _, h := range harms {
 			h.rollback = p.Kind == publish.KindRollback
-			j.warn(p.After.Zone.Domain(), author(p), h, j.undo(p, h))
+			j.warnWith(p.After.Zone.Domain(), author(p), h, j.undo(p, h))
 		}
 	}, nil
 }
@@ -256,19 +258,20 @@ func author(p *publish.Proposal) string {
 }
 
 // undo says how to get the last good version back.
-func (j *Judge) undo(p *publish.Proposal, h *harm) string {
+func (j *Judge) undo(p *publish.Proposal, h *harm) problem.Problem {
 	z := p.After.Zone
 	rules := j.Settings.ZoneSettings(z.Domain())
-	text := fmt.Sprintf("run geodns zone rollback %s %d", wire.NameString(z.Apex()), h.good)
+	rollback := control.OnPrimary().CommandOn("zone rollback", wire.NameString(z.Apex()), fmt.Sprint(h.good))
+	run := "run"
 	if rules.Member {
-		text += " on the primary"
+		run = "on the primary, run"
 	}
-	text += ", which also undoes all later changes"
+	revert := "to undo it, " + j.Settings.Workflows().Zones.Revert("revert the file")
 	switch {
 	case p.Kind != publish.KindFile:
-		return text
+		return problem.Problem{}.Advise("to undo it and all later changes, "+run, rollback)
 	case rules.Strict && !rules.Updates, dnssec.Presigned(z), j.Settings.Start.Store == "": // a rollback is not possible
-		return j.Settings.Workflows().Zones.Revert("revert the file") + ", with a newer serial"
+		return problem.Problem{Remedy: revert + ", with a newer serial"}
 	}
-	return j.Settings.Workflows().Zones.Revert("revert the file") + ", or " + text
+	return problem.Problem{}.Advise(revert+"; or, to undo all later changes too, "+run, rollback)
 }

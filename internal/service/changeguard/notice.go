@@ -20,6 +20,8 @@ type Notice struct {
 	Needs   int  `json:"needs,omitempty"` // see harm
 	// Broken is as in harm. Release 1.2 ignores it.
 	Broken string `json:"broken,omitempty"`
+	// Run is the problem's Command. Release 1.7 ignores it.
+	Run string `json:"run,omitempty"`
 }
 
 // maxBroken keeps a long name from making a notice too large to be sent.
@@ -28,7 +30,7 @@ const maxBroken = 80
 // Received returns the problem with the fields that its JSON omits.
 func (n Notice) Received() problem.Problem {
 	p := n.Problem
-	p.Names = n.Broken
+	p.Names, p.Command = n.Broken, n.Run
 	if n.At != 0 {
 		p.Since = time.Unix(n.At, 0)
 	}
@@ -64,7 +66,7 @@ func (j *Judge) Adopt(apex wire.Domain, n Notice) {
 	}
 	n.Remedy, _, _ = strings.Cut(n.Remedy, ifIntended)
 	if len(apex) > 0 {
-		j.raise(&warning{Problem: n.Problem, harm: h, apex: apex, at: time.Unix(n.At, 0), adopted: true})
+		j.raise(&warning{Problem: n.Received(), harm: h, apex: apex, at: time.Unix(n.At, 0), adopted: true})
 	}
 }
 

@@ -24,10 +24,10 @@ func (j *Judge) warnRefused(p *publish.Proposal, h *harm, e *publish.RiskError) 
 		moot:  func() bool { return (wasGranted && !granted()) || lifted() },
 	}
 	if h.earlier != nil {
-		j.warn(apex, "before "+by+" was refused, other updates", h.earlier, j.undo(p, h))
+		j.warnWith(apex, "before "+by+" was refused, other updates", h.earlier, j.undo(p, h))
 		refusal.lasts = h.earlier.lasts
 	}
-	j.report(apex, refusal, problem.RiskyRefused, by+" was refused because it "+e.Harm, e.Remedy)
+	j.report(apex, refusal, problem.RiskyRefused, by+" was refused because it "+e.Harm, problem.Problem{Remedy: e.Remedy})
 }
 
 // lifted returns a function that reports whether the rule behind a refusal has changed. If the new rule

@@ -93,7 +93,12 @@ func (w *warning) expired() bool { return time.Since(w.at) >= shownFor }
 func (w *warning) isDue() bool { return w.grace == 0 || !time.Now().Before(w.at) }
 
 func (j *Judge) warn(apex wire.Domain, author string, h *harm, undo string) {
-	j.report(apex, h, problem.RiskyChange, author+" "+h.text, "to undo it, "+undo)
+	j.warnWith(apex, author, h, problem.Problem{Remedy: "to undo it, " + undo, Command: problem.InPlace.Command()}) // undo may end in a reload
+}
+
+// warnWith is like warn, with the remedy and the command of advice.
+func (j *Judge) warnWith(apex wire.Domain, author string, h *harm, advice problem.Problem) {
+	j.report(apex, h, problem.RiskyChange, author+" "+h.text, advice)
 }
 
 const ifIntended = "; if it is intended, run "
@@ -117,9 +122,9 @@ func (j *Judge) problem(w *warning) problem.Problem {
 	return p
 }
 
-func (j *Judge) report(apex wire.Domain, h *harm, code problem.Code, text, remedy string) {
+func (j *Judge) report(apex wire.Domain, h *harm, code problem.Code, text string, advice problem.Problem) {
 	name := apex.String()
-	p := problem.Problem{Code: code, Zone: name, Text: humanize.Text(name + ": " + text), Remedy: remedy}
+	p := problem.Problem{Code: code, Zone: name, Text: humanize.Text(name + ": " + text), Remedy: advice.Remedy, Command: advice.Command}
 	j.raise(&warning{Problem: p, harm: h, apex: apex, at: time.Now().Add(h.grace)})
 }
 
@@ -167,7 +172,7 @@ func (j *Judge) Lines(zone wire.Domain) (lines []string) {
 	}
 	for _, p := range j.Problems() {
 		if p.Code == problem.RiskyChange && (zone == "" || p.Zone == zone.String()) {
-			lines = append(lines, p.String())
+			lines = append(lines, p.Block())
 		}
 	}
 	return lines

@@ -12,6 +12,7 @@ import (
 
 	"geodns/internal/base/humanize"
 	"geodns/internal/base/limit"
+	"geodns/internal/base/problem"
 	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/dns/dnssec"
@@ -91,8 +92,7 @@ func (ld *Loader) acceptZones(list []*zonedir.Result) {
 				fmt.Sprintf("loading this file deletes %s added by dynamic updates or a former primary (served in serial %d, "+
 					"but missing from the file), starting with: %s",
 					humanize.Count(len(c.Dropped), "record"), c.Before.Serial(), zonefile.Lines(c.Dropped, 1)[0]),
-				fmt.Sprintf("to keep them, run geodns zone rollback %s %d, then %s",
-					r.Apex.String(), c.Before.Serial(), ld.Settings.Workflows().Zones.SaveZone(r.Apex.String())))
+				ld.adviseOnDropped(problem.Problem{Zone: r.Apex.String(), Serial: c.Before.Serial()}).Remedy)
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"os"
 	"sync/atomic"
 
+	"geodns/internal/base/problem"
 	"geodns/internal/change/gitdir"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/control"
@@ -88,8 +89,8 @@ func (ld *Loader) loadCommit(o Options) ([]zonedir.Result, error) {
 	if err == nil {
 		ld.History.restartNeeded(r.Restart)
 	}
-	for _, text := range r.Warnings {
-		ld.Log.Warn("configuration warning", "event", "config-warning", "warning", text) // no command is there to print it
+	for _, text := range r.Warnings { // no command is there to print them
+		ld.Log.Warn("configuration warning", "event", "config-warning", "warning", problem.JoinBlock(text))
 	}
 	if err != nil && ld.config.awaited {
 		return nil, fmt.Errorf("git has changed %s, so the zone files wait until geodns reload succeeds: %w", ld.config.Path, err)

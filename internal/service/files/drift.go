@@ -10,6 +10,7 @@ import (
 	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/config"
+	"geodns/internal/control"
 	"geodns/internal/dns/alias"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
@@ -38,31 +39,31 @@ func (ld *Loader) problemsOf(apex wire.Domain, d publish.Drift) (list []problem.
 		}
 		return wire.NameString(rr.Owner)
 	}
-	add := func(code problem.Code, records []wire.RR, text, remedy string) {
-		p := problem.Problem{Code: code, Zone: name, Text: humanize.Text(name + ": " + text), Remedy: remedy}
+	add := func(code problem.Code, records []wire.RR, text, intro, command string) {
+		p := problem.Problem{Code: code, Zone: name, Text: humanize.Text(name + ": " + text)}.Advise(intro, command)
 		if len(records) <= maxNamed {
 			p.Names = strings.Join(lists.Map(records, nameOf), "\n")
 		}
 		list = append(list, p)
 	}
-	revert, where := "geodns zone revert "+name, ""
+	cli, run := control.OnPrimary(), "run"
 	if ld.Settings.Start.Fleet.Self != "" {
-		where = " on the primary"
+		run = "on the primary, run"
 	}
-	revertName := func(rr wire.RR) string { return revert + " " + nameOf(rr) + where }
+	revertName := func(rr wire.RR) string { return cli.CommandOn("zone revert", name, nameOf(rr)) }
 	if n := len(d.Missing); n > 0 {
 		add(problem.RecordsMissing, d.Missing,
 			fmt.Sprintf("updates have deleted or changed %s of its file: %s", humanize.Count(n, "record"), firstOf(d.Missing)),
-			"run "+revert+where+" to put the file's records back, or delete them from the file too; geodns zone diff "+name+" lists them")
+			"if that is intended, delete them from the file too; otherwise, "+run, cli.CommandOn("zone revert", name))
 	}
 	if len(d.StandIns) > 0 {
 		add(problem.StandInServed, d.StandIns, standInText(d.StandIns),
-			"run "+revertName(d.StandIns[0])+" to serve only the file's address, or add this one to the file")
+			"to serve only the file's address, "+run, revertName(d.StandIns[0]))
 	}
 	if n := len(d.Replaced); n > 0 {
 		add(problem.AddressReplaced, d.Replaced,
 			fmt.Sprintf("updates have replaced %s of its file: %s", humanize.Count(n, "record"), firstOf(d.Replaced)),
-			"if that is intended, delete them from the file; otherwise run "+revertName(d.Replaced[0]))
+			"if that is intended, delete them from the file; otherwise, "+run, revertName(d.Replaced[0]))
 	}
 	return list
 }

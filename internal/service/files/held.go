@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"geodns/internal/base/humanize"
@@ -113,6 +114,10 @@ func (ld *Loader) Vouch(apex wire.Domain, newer, older zone.Digest) {
 	ld.zones.Edit(apex, func(z *zoneState) { z.vouched = [2]zone.Digest{newer, older} })
 }
 
+func adviseOnKept(p problem.Problem) problem.Problem {
+	return p.Advise("delete outdated records with a dynamic update; then, to end this warning, run", control.OnPrimary().CommandOn("zone reload", p.Zone))
+}
+
 // warnKept names the records that stay although a file lacks them, because no baseline tells its deletions
 // from dynamic records.
 func warnKept(r *zonedir.Result, kept []wire.RR) {
@@ -120,8 +125,7 @@ func warnKept(r *zonedir.Result, kept []wire.RR) {
 		r.Warn(ruleKept,
 			fmt.Sprintf("this file lacks %s that the zone keeps, including %s",
 				humanize.Count(len(kept), "record"), strings.Join(zonefile.Lines(kept[:shown], shown), ", ")),
-			fmt.Sprintf("compare the file with geodns zone export %s, delete outdated records with a dynamic update, "+
-				"then run geodns zone reload %[1]s to end this warning", r.Apex.String()))
+			adviseOnKept(problem.Problem{Zone: r.Apex.String()}).Remedy)
 	}
 }
 
@@ -156,33 +160,36 @@ func (ld *Loader) noteHold(apex wire.Domain, why hold) {
 		ld.store.Marks(storelayout.Unlisted).Set(apex, persist.Mark{})
 	}
 	if why != notHeld {
-		p := ld.heldProblem(apex, why)
+		p := ld.heldProblem(apex, why, ld.Settings.Workflows().Zones)
 		ld.Log.Warn(p.Text, "event", "zone-file-held", "zone", p.Zone, "remedy", p.Remedy)
 	}
 }
 
-func (ld *Loader) heldProblem(apex wire.Domain, why hold) problem.Problem {
-	const update = "run geodns pull; without git, update an older checkout; "
+func (ld *Loader) heldProblem(apex wire.Domain, why hold, w problem.Workflow) problem.Problem {
 	name := apex.String()
 	p := problem.Problem{
 		Code: problem.FileHeld, Zone: name,
-		Text:   fmt.Sprintf("the file of %s is not loaded, because it differs from the one that the former primary loaded", name),
-		Remedy: update + "if it is newer, accept the file with geodns zone reload " + name,
+		Text: fmt.Sprintf("the file of %s is not loaded, because it differs from the one that the former primary loaded", name),
 	}
-	if why == heldDiffers && ld.zones.Get(apex).shrinks {
+	intro, accept := "update an older checkout; only if the file is newer, accept it", control.OnPrimary().CommandOn("zone reload", name)
+	shrinks := why == heldDiffers && ld.zones.Get(apex).shrinks
+	if shrinks {
 		p.Text += ", and would remove more records than shrink-limit allows"
-		p.Remedy = update + "if it is newer, undo the edit or revert the commit; " +
-			"if the loss is intended, accept the file with " + publish.ConfirmCommand(name)
+		intro = "update an older checkout, or revert the commit or edit; only if the loss is intended, accept the file"
+		accept = publish.ConfirmCommand(name)
 	}
 	switch {
 	case why == heldUnlisted:
 		p.Text = fmt.Sprintf("the file of %s is not loaded, because this server got no copy of that zone from the former primary", name)
 	case ld.Merges(apex) && ld.Publisher.Storage.MustGuess(ld.Publisher.Serving(apex)):
-		p.Remedy += ", which may then keep records that git has removed, because no server has sent the former primary's file"
+		p.Text += "; accepting it may keep records that git has removed, because no server has sent the former primary's file"
 	case ld.Merges(apex):
-		p.Remedy += ", which keeps dynamic records"
+		intro += " (which keeps dynamic records)"
 	}
-	return p
+	if w == problem.Pulled && !shrinks {
+		return p.Advise("run", "geodns pull") // it accepts a file that is up to date
+	}
+	return p.Advise(intro+" with", accept)
 }
 
 // Fileless returns the names of the local zones that are served without a file, sorted.
@@ -224,9 +231,10 @@ func (ld *Loader) unloadedWarnings(r *control.Reload) (list []string) {
 		r.Primary = s.Primary
 		return []string{r.SecondaryWarning()}
 	}
+	workflows := sync.OnceValue(ld.Settings.Workflows)
 	for _, f := range ld.Held() {
 		apex := zonefile.Apex(f.Zone)
-		list = append(list, ld.heldProblem(apex, ld.zones.Get(apex).held).String())
+		list = append(list, ld.heldProblem(apex, ld.zones.Get(apex).held, workflows().Zones).Block())
 	}
 	return humanize.Top(list)
 }
@@ -236,18 +244,18 @@ func (ld *Loader) HeldFiles() (list []problem.Problem) {
 	if !ld.Settings.Role().Phase.Writes() {
 		return nil
 	}
+	workflows := sync.OnceValue(ld.Settings.Workflows)
 	for apex, z := range ld.zones.Where(func(z zoneState) bool { return z.held != notHeld }) {
 		name := apex.String()
 		if !ld.Dir.HasZone(name) {
 			continue
 		}
-		list = append(list, ld.heldProblem(apex, z.held))
+		list = append(list, ld.heldProblem(apex, z.held, workflows().Zones))
 		if z.held != heldUnlisted && z.shrinks {
 			list = append(list, problem.Problem{
 				Code: problem.HeldFileShrinks, Zone: name,
-				Text:   "the file of " + name + " would remove more records than shrink-limit allows, so geodns pull does not accept it",
-				Remedy: "compare it with geodns zone export " + name + " before you accept it",
-			})
+				Text: "the file of " + name + " would remove more records than shrink-limit allows, so geodns pull does not accept it",
+			}.Advise("before you accept the file, compare it with the output of", control.OnPrimary().CommandOn("zone export", name)))
 		}
 	}
 	return list
@@ -262,12 +270,15 @@ func (ld *Loader) heldProblems() []problem.Problem {
 	if ld.unread.Load() {
 		return list // the failed scan is reported
 	}
+	workflows := sync.OnceValue(ld.Settings.Workflows)
 	for _, name := range ld.Fileless() {
-		list = append(list, problem.Problem{
-			Code: problem.FileMissing, Zone: name, Text: name + " is served without a file",
-			Remedy: "run geodns pull; without git, update the checkout, " +
-				"or save the output of geodns zone export " + name + " in the zones directory",
-		})
+		p := problem.Problem{Code: problem.FileMissing, Zone: name, Text: name + " is served without a file"}
+		if workflows().Zones == problem.Pulled {
+			p = p.Advise("run", "geodns pull")
+		} else {
+			p = p.Advise("update the zones directory, or create the file there from the output of", control.OnPrimary().CommandOn("zone export", name))
+		}
+		list = append(list, p)
 	}
 	return list
 }

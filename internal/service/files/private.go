@@ -164,8 +164,9 @@ func (ld *Loader) privacyProblems() (list []problem.Problem) {
 			name := wire.NameString(s.Apex())
 			list = append(list, problem.Problem{
 				Code: problem.ZoneOpened, Zone: name, Since: opened,
-				Text:   name + " was private, and is now open to everyone" + ld.zones.Get(s.Domain()).opening,
-				Remedy: "if that is a mistake, " + workflows().Config.Revert(problem.InPlace.Apply("restore its query-allow")),
+				Text:    name + " was private, and is now open to everyone" + ld.zones.Get(s.Domain()).opening,
+				Remedy:  "if that is a mistake, " + workflows().Config.Revert(problem.InPlace.Apply("restore its query-allow")),
+				Command: workflows().Config.Command(),
 			})
 		}
 	}
@@ -180,16 +181,16 @@ func (ld *Loader) explainNarrowed(s *snapshot.Served, w problem.Workflow) []prob
 	switch {
 	case ld.Settings.Secondary(s.Domain()) && publish.CarriedList(s.Zone) == nil:
 		p.Text += "because this server lacks the file that the primary loaded"
-		p.Remedy = "unless the zone is being removed, " + w.Update("copy that file here")
+		p.Remedy, p.Command = "unless the zone is being removed, "+w.Update("copy that file here"), w.Command()
 	case ld.Settings.Secondary(s.Domain()):
 		p.Text += "because the primary's version has that list"
-		p.Remedy = "if this lasts once all servers have the same configuration, see geodns status on the primary, or upgrade it"
+		p = p.Advise("if this lasts once all servers have the same configuration, on the primary, run", "geodns status")
 	case !ld.Settings.Role().Phase.Writes():
 		return nil
 	case ld.Publisher.QueryACLs.IsInherited(s.Domain()):
 		p.Code = problem.QueryAllowInherited
 		p.Text += "because the former primary may have had a newer geodns.yaml"
-		p.Remedy = w.Update("check that this server's geodns.yaml is up to date,")
+		p.Remedy, p.Command = w.Update("check that this server's geodns.yaml is up to date,"), w.Command()
 	case state.File == "" || ld.IsHeld(s.Domain()):
 		return nil // the status says that the former primary's version is served
 	case !state.Broken.IsZero():
@@ -200,11 +201,11 @@ func (ld *Loader) explainNarrowed(s *snapshot.Served, w problem.Workflow) []prob
 		}
 	case ld.ConfigAwaitsReload():
 		p.Text += "because an edit of geodns.yaml is not applied yet"
-		p.Remedy = reloadRemedy
+		p.Remedy, p.Command = reloadRemedy, problem.InPlace.Command()
 	default:
 		p.Text += "because a rollback has restored private records"
-		p.Remedy = "only if the configured clients may see the file and all dynamic records, run geodns zone reload " + name +
-			"; saving the restored records in the file would disclose them too"
+		p.Text += ", and saving them in the file would disclose them"
+		p = p.Advise("only if the configured clients may see the file and all dynamic records, run", control.OnPrimary().CommandOn("zone reload", name))
 	}
 	return []problem.Problem{p}
 }
@@ -213,7 +214,7 @@ func (ld *Loader) explainNarrowed(s *snapshot.Served, w problem.Workflow) []prob
 func (ld *Loader) PrivacyWarnings(zone wire.Domain) (lines []string) {
 	for _, p := range problem.Arrange(ld.privacyProblems()) {
 		if zone == "" || p.Zone == zone.String() {
-			lines = append(lines, p.String())
+			lines = append(lines, p.Block())
 		}
 	}
 	return lines

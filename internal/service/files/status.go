@@ -40,7 +40,7 @@ func (ld *Loader) ZoneOf(s *zonedir.State) control.Zone {
 	}
 	held := ld.zones.Get(zonefile.Apex(z.Name)).held
 	if held != notHeld {
-		z.Differs = ld.heldProblem(zonefile.Apex(z.Name), held).String()
+		z.Differs = ld.heldProblem(zonefile.Apex(z.Name), held, ld.Settings.Workflows().Zones).String()
 		path, _ := filepath.Abs(s.File) // the server's working directory is not the client's
 		z.Held = &control.Hold{Path: path}
 	}

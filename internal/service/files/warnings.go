@@ -28,9 +28,7 @@ import (
 func (ld *Loader) Problems(scope problem.Scope) (list []problem.Problem) {
 	if err := ld.History.Reloads().Err(); err != nil {
 		text := "the last reload failed: " + strings.ReplaceAll(err.Error(), "\n", " ")
-		list = append(list, problem.Problem{
-			Code: problem.ReloadFailed, Text: text, Remedy: "correct that, then run geodns reload",
-		})
+		list = append(list, problem.Problem{Code: problem.ReloadFailed, Text: text}.Advise("correct that, then run", "geodns reload"))
 	}
 	list = append(list, ld.brokenProblems()...)
 	if scope == problem.OnlyUnready {
@@ -43,13 +41,14 @@ func (ld *Loader) Problems(scope problem.Scope) (list []problem.Problem) {
 		}
 		name, served := apex.String(), ld.Publisher.Serving(apex)
 		if z.conflict != "" {
-			merges = append(merges, problem.Problem{Code: problem.UpdatesConflict, Zone: name, Text: z.conflict})
+			p := problem.Problem{Code: problem.UpdatesConflict, Zone: name, Text: z.conflict}
+			merges = append(merges, p.Advise(zonedir.ConflictAdvice, "geodns reload"))
 		}
 		if z.dropped != "" && !z.merged.allRestored(served) {
-			merges = append(merges, problem.Problem{Code: problem.UpdatesDropped, Zone: name, Text: z.dropped, Serial: z.droppedFrom})
+			merges = append(merges, ld.adviseOnDropped(problem.Problem{Code: problem.UpdatesDropped, Zone: name, Text: z.dropped, Serial: z.droppedFrom}))
 		}
 		if z.kept != "" && !z.merged.allDeleted(served) {
-			merges = append(merges, problem.Problem{Code: problem.RecordsKept, Zone: name, Text: z.kept})
+			merges = append(merges, adviseOnKept(problem.Problem{Code: problem.RecordsKept, Zone: name, Text: z.kept}))
 		}
 		if len(rollbacks) < humanize.MaxListed { // each one reads the store
 			rollbacks = append(rollbacks, ld.rollbackWarning(apex)...)
@@ -79,10 +78,13 @@ func (ld *Loader) brokenProblems() (list []problem.Problem) {
 		if held && !z.Missing {
 			text += ", and later edits of this zone wait too"
 		}
+		p := problem.Problem{Text: text}
 		if len(z.Findings) > 0 {
-			text += ": " + z.Findings[0].String()
+			p = z.Explain(z.Findings[0])
+			p.Text = text + ": " + p.Text
 		}
-		list = append(list, problem.Problem{Code: problem.FileBroken, Zone: z.Name, Text: text, Held: held})
+		p.Code, p.Zone, p.Held = problem.FileBroken, z.Name, held
+		list = append(list, p)
 	}
 	if more := len(broken) - len(list); more > 0 {
 		text := fmt.Sprintf("%d more zone files are broken or held", more)
@@ -123,7 +125,9 @@ func (m *mergedRecords) allDeleted(z *zone.Zone) bool {
 func (ld *Loader) noteMerge(r *zonedir.Result) {
 	first := func(rule string) string {
 		if i := slices.IndexFunc(r.Findings, func(f zonefile.Finding) bool { return f.Rule == rule }); i >= 0 && r.Zone != nil {
-			return new(findingOf(r.Findings[i])).String()
+			f := findingOf(r.Findings[i])
+			f.Remedy = "" // Problems adds it, with its command
+			return f.String()
 		}
 		return ""
 	}
@@ -164,12 +168,18 @@ func (ld *Loader) rollbackWarning(apex wire.Domain) []problem.Problem {
 	}
 	name := apex.String()
 	text := name + " was changed by a rollback or dynamic updates: its file differs and will replace the served version when next edited"
-	remedy := "fix the file or " + ld.Settings.Workflows().Zones.SaveZone(name)
+	workflow := ld.Settings.Workflows().Zones
 	if merged {
 		text = name + " was rolled back: its file still has the reverted edits, which will be reapplied the next time the file changes"
-		remedy = "if the file is right, run geodns zone reload " + name + "; otherwise " + remedy
 	}
-	return []problem.Problem{{Code: problem.FileDiffers, Zone: name, Text: text, Remedy: remedy}}
+	p := problem.Problem{
+		Code: problem.FileDiffers, Zone: name, Text: text,
+		Remedy: "to keep the served version, " + workflow.SaveZone(name), Command: workflow.SaveCommand(name),
+	}
+	if merged { // the rollback has also undone later edits, which may be right
+		p = p.Then("if the file is right, run " + control.OnPrimary().CommandOn("zone reload", name))
+	}
+	return []problem.Problem{p}
 }
 
 // Merges reports whether loading a zone's file keeps its dynamic updates.
@@ -184,9 +194,13 @@ func (ld *Loader) hasUngrantedUpdates(apex wire.Domain) bool {
 func (ld *Loader) describeUngranted(name string) problem.Problem {
 	return problem.Problem{
 		Code: problem.UpdatesUngranted, Zone: name, Text: name + " still serves dynamic updates, although no key may update it any more",
-		Remedy: fmt.Sprintf("to see them, run geodns zone diff %s; to drop them, run geodns zone revert %[1]s --drop-updates; "+
-			"to keep them, make the same changes in the zone file", name),
-	}
+	}.Advise("to keep them, make the same changes in the zone file; to list them, run", control.OnPrimary().CommandOn("zone diff", name))
+}
+
+// adviseOnDropped says how to get the records of p.Serial back.
+func (ld *Loader) adviseOnDropped(p problem.Problem) problem.Problem {
+	rollback := control.OnPrimary().CommandOn("zone rollback", p.Zone, fmt.Sprint(p.Serial))
+	return p.Advise("to keep them, run", rollback).Then("then " + ld.Settings.Workflows().Zones.SaveZone(p.Zone))
 }
 
 // updatesEnded handles a reload that disables dynamic updates. It returns a warning for each
@@ -231,8 +245,7 @@ func (ld *Loader) withWarnings() (list []problem.Problem) {
 			}
 			list = append(list, problem.Problem{
 				Code: problem.PolicyOutdated, Zone: name, Text: "the steering policy " + rules[i].SteerName + " " + why,
-				Remedy: "run geodns check on the primary to see the error",
-			})
+			}.Advise("to see the error, on the primary, run", "geodns check"))
 		}
 	}
 	return list

@@ -220,7 +220,8 @@ func (k *KeyKeeper) warnOfDoubtedSetting(name wire.Domain) []problem.Problem {
 		Code: problem.DNSSECOffInherited, Zone: name.String(),
 		Text: "DNSSEC is still being turned off for " + name.String() +
 			`, because this server's "dnssec: on" may be older than the former primary's command`,
-		Remedy: k.Settings.Workflows().Config.Update("check that this server's geodns.yaml is up to date,"),
+		Remedy:  k.Settings.Workflows().Config.Update("check that this server's geodns.yaml is up to date,"),
+		Command: k.Settings.Workflows().Config.Command(),
 	}}
 }
 

@@ -152,9 +152,9 @@ func (t *takeover) explainFounding(p *problem.Problem) {
 	if t.voter == nil || p.Code != problem.NoPrimary {
 		return
 	}
-	p.Remedy = "wait a few seconds for a server to become the primary; if your zones were signed before, " +
-		"run geodns promote on the server that has their keys"
+	*p = p.Advise("wait a few seconds for a server to become the primary; only if your zones were signed before, "+
+		"on the server that has their keys, run", "geodns promote")
 	if awaited := t.voter.Awaited(); len(awaited) > 0 {
-		p.Remedy = "start or reconnect " + humanize.Join(awaited, "and") + "; one server then becomes the primary by itself"
+		p.Remedy, p.Command = "start or reconnect "+humanize.Join(awaited, "and")+"; one server then becomes the primary by itself", ""
 	}
 }

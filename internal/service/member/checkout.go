@@ -298,12 +298,13 @@ func (c *checkout) problems(r *control.Role) (list []problem.Problem) {
 	if c.zones.servedCatalog() == nil { // it is not known yet which zones the primary has
 		return nil
 	}
-	remedy := "run geodns pull here and on " + s.Primary + ", or update the older files; if this persists, see geodns status there"
+	p := problem.Problem{Code: problem.CheckoutDiffers}.Advise("update the older files; with git, here and on "+s.Primary+", run", "geodns pull")
 	if commit := commitOf(r, r.Self); commit != "" && commit == commitOf(r, s.Primary) {
-		remedy = standby.SameCommitRemedy(r.Self, s.Primary)
+		p = standby.AdviseOnSameCommit(p, s.Primary)
 	}
 	add := func(zone, text string) {
-		list = append(list, problem.Problem{Code: problem.CheckoutDiffers, Zone: zone, Text: text, Remedy: remedy})
+		p.Zone, p.Text = zone, text
+		list = append(list, p)
 	}
 	if d.err != nil {
 		add("", d.err.Error())

@@ -161,9 +161,9 @@ func (dr *drainReview) problems(r *control.Role) []problem.Problem {
 	if r.Primary == r.Self {
 		when = "took newer zones from the others"
 	}
-	return []problem.Problem{{
-		Code:   problem.DrainsEnded,
-		Text:   "these drains ended when this server " + when + ": " + humanize.List(names, humanize.MaxListed),
-		Remedy: "if they are still needed, repeat them on " + r.Primary + ", starting with " + drainCommand(&list[0]),
-	}}
+	p := problem.Problem{
+		Code: problem.DrainsEnded,
+		Text: "these drains ended when this server " + when + ": " + humanize.List(names, humanize.MaxListed),
+	}
+	return []problem.Problem{p.Advise("if they are still needed, repeat them on "+r.Primary+", starting with", drainCommand(&list[0]))}
 }

@@ -275,9 +275,10 @@ func (ex *exports) problems(code problem.Code, who string) (list []problem.Probl
 	paths := ex.exported()
 	for _, path := range paths[:min(len(paths), humanize.MaxListed)] {
 		text := who + " had changes that are no longer served" + humanize.Aside(namesIn(path)) + ", and exported its copy to " + path
-		remedy := "compare it with " + control.OnPrimary().CommandOn("zone export", originOf(path)) +
-			", and pull the commits or repeat the updates that you need; if you do not need them all, then delete the file"
-		list = append(list, problem.Problem{Code: code, File: filepath.Base(path), Text: text, Remedy: remedy})
+		p := problem.Problem{Code: code, File: filepath.Base(path), Text: text}.
+			Advise("compare that file with the output of", control.OnPrimary().CommandOn("zone export", originOf(path))).
+			Then("then pull the commits or repeat the updates that you need")
+		list = append(list, p)
 	}
 	if more := len(paths) - len(list); more > 0 {
 		list = append(list, problem.Problem{Code: code, Text: fmt.Sprintf("%s has %d more exports in %s", who, more, ex.exportDirectory())})

@@ -62,6 +62,7 @@ func (n *notices) run(ctx context.Context) {
 func (n *notices) share(list []changeguard.Notice) {
 	byPosition := map[string]sharedNotice{}
 	for i, p := range list {
+		p.Run = p.Command
 		byPosition[strconv.Itoa(i)] = sharedNotice{Notice: p, Export: p.File}
 	}
 	topicNotices.SetEach(n.Fleet, byPosition, topicNoticeCount.Entry(len(list)))
@@ -75,8 +76,7 @@ func (n *notices) own() (list []problem.Problem) {
 	if isWriting(n.Settings) && n.Store.AnyLost() {
 		list = append(list, problem.Problem{
 			Code: problem.PrimaryDamaged, Text: "the store of the primary " + f.Self + " has lost a zone, so changes to it are refused",
-			Remedy: "see geodns status on " + f.Self,
-		})
+		}.Advise("on "+f.Self+", run", "geodns status"))
 	}
 	return list
 }

@@ -172,45 +172,43 @@ func (t *takeover) problems(r *control.Role, ofRole []problem.Problem) []problem
 
 // explainWait says why no server has taken over.
 func explainWait(p *problem.Problem, obstacle error, silence time.Duration) {
-	const force = "changes resume once that is repaired; if it cannot be, geodns promote --force goes ahead, and can lose updates"
+	const lastResort = "repair that, and changes resume; only if you cannot, and accept that updates may be lost, run"
 	switch {
 	case p.Code == problem.PrimaryWaiting && obstacle != nil:
 		p.Text = "this primary makes no changes until it has a new term: " + oneLine(obstacle)
-		p.Remedy = force
+		*p = p.Advise(lastResort, "geodns promote --force")
 	case p.Code == problem.PrimarySilent && obstacle != nil:
 		p.Text += ", and this server cannot take over: " + oneLine(obstacle)
-		p.Remedy = force
+		*p = p.Advise(lastResort, "geodns promote --force")
 	case p.Code == problem.PrimarySilent && silence < takeoverWithin:
-		p.Remedy = "wait a few seconds for another server to take over"
+		p.Remedy, p.Command = "wait a few seconds for another server to take over", ""
 	}
 }
 
 // protectionProblems lists the risks that have lasted long enough to need a person.
 func protectionProblems(p role.Protection, r *control.Role, unprotected time.Duration, builtIn bool) (list []problem.Problem) {
-	diagnose := "geodns check --etcd"
+	diagnose, command := "to find the cause, run", "geodns check --etcd"
 	if builtIn {
-		diagnose = "geodns status on each server"
+		diagnose, command = "to find the cause, on each server, run", "geodns status"
 	}
 	if p.Stalled && p.WhyNot != nil {
 		list = append(list, problem.Problem{
-			Code:   problem.PrimaryWaiting,
-			Text:   "updates fail while this primary waits for " + strings.Join(append(p.Awaited, "etcd"), " or ") + ": " + oneLine(p.WhyNot),
-			Remedy: "run " + diagnose + "; to go on without etcd and a standby, restart this server and run geodns promote --force",
-		})
+			Code: problem.PrimaryWaiting,
+			Text: "updates fail while this primary waits for " + strings.Join(append(p.Awaited, "etcd"), " or ") + ": " + oneLine(p.WhyNot),
+		}.Advise(diagnose, command))
 	}
 	if alone := time.Since(p.AloneSince); !p.AloneSince.IsZero() && alone >= aloneAfter {
 		list = append(list, problem.Problem{
 			Code:   problem.PrimaryAlone,
 			Text:   fmt.Sprintf("this primary has had no standby for %s, so it may have the only copy of acknowledged updates", humanize.Age(alone)),
-			Remedy: "start or reconnect another server with fleet.etcd, and see geodns status there",
+			Remedy: "start or reconnect another server with fleet.etcd",
 		})
 	}
 	if p.WhyNot != nil && unprotected >= unprotectedAfter {
 		list = append(list, problem.Problem{
-			Code:   problem.Unprotected,
-			Text:   fmt.Sprintf("the fleet has not been protected for %s: %s", humanize.Age(unprotected), oneLine(p.WhyNot)),
-			Remedy: "another fault can stop changes; see geodns status --peers and " + diagnose,
-		})
+			Code: problem.Unprotected,
+			Text: fmt.Sprintf("the fleet has not been protected for %s: %s", humanize.Age(unprotected), oneLine(p.WhyNot)),
+		}.Advise("another fault can stop changes; "+diagnose, command))
 	}
 	if p.Loss != nil {
 		force := strings.Join(append([]string{"geodns reload --force"}, r.LocalFlags()...), " ")
@@ -218,18 +216,16 @@ func protectionProblems(p role.Protection, r *control.Role, unprotected time.Dur
 			Code: problem.UpdatesUnrecovered,
 			Text: fmt.Sprintf("%s came back with an empty or older store at %s, so the updates that it had acknowledged without a standby are lost",
 				p.Loss.Member, p.Loss.At.UTC().Format(time.RFC3339)),
-			Remedy: "repeat those updates, then run " + force + " here to end this warning",
-		})
+		}.Advise("repeat those updates; then, to end this warning, run", force))
 	}
 	if p.Takeovers >= manyTakeovers {
-		remedy := "look for takeover-started and lease-given-up in the logs, and check the disks and the network to etcd"
+		remedy := "check the disks and the network to etcd"
 		if builtIn {
-			remedy = "check the former primaries for crashes and slow disks, and check the network between the name servers; " +
-				"takeover-started in the logs names each former primary"
+			remedy = "check the former primaries for crashes and slow disks, and check the network between the name servers"
 		}
 		list = append(list, problem.Problem{
 			Code: problem.ManyTakeovers, Text: fmt.Sprintf("there have been %d takeovers in the last hour", p.Takeovers),
-			Remedy: "if you know why, do nothing, because this warning ends within an hour; otherwise " + remedy,
+			Remedy: "unless you know why, " + remedy,
 		})
 	}
 	return list

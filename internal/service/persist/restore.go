@@ -6,8 +6,10 @@ import (
 	"slices"
 	"strings"
 
+	"geodns/internal/base/problem"
 	"geodns/internal/change/publish"
 	"geodns/internal/change/update"
+	"geodns/internal/control"
 	"geodns/internal/dns/wire"
 	"geodns/internal/steer"
 	"geodns/internal/zonestore"
@@ -35,16 +37,17 @@ func (st *Store) AnyLost() bool {
 	return len(st.zones.Where(func(z zoneState) bool { return z.lost != nil })) > 0
 }
 
-// lostRemedy puts better remedies before a restore, which would replace the members' whole copies.
-func (st *Store) lostRemedy(apex wire.Domain, restore string) string {
+// adviseOnLost puts better remedies before a restore, which would replace the members' whole copies.
+func (st *Store) adviseOnLost(apex wire.Domain) (p problem.Problem) {
 	switch {
 	case !allowsLasting(st.Settings.Zones().Zone(apex).Granted) && !st.mayHaveUpdates(apex):
-		return "wait: this server takes it from another one, or from its file, once it accepts changes as the primary"
+		return problem.Problem{Remedy: "wait: this server takes it from another one, or from its file, once it accepts changes as the primary"}
 	case len(st.Settings.Config().Fleet.Servers) < 2:
-		return restore
+		return p.Advise("to see what can be recovered, run", control.OnPrimary().CommandOn("zone restore", apex.String(), "--dry-run")).
+			Then("to restore that, repeat the command without --dry-run")
 	}
-	return "this server takes it from any member that has the lost version; to use an older copy, run geodns promote on another server; " +
-		"if none has the zone, " + restore
+	return p.Advise("this server takes it from any member that has the lost version; to use an older copy, on another server, run",
+		"geodns promote")
 }
 
 // Recovered clears Lost.
@@ -73,7 +76,7 @@ func (st *Store) noteLost(apex wire.Domain, err error) {
 		}
 		st.Log.Error("dynamic updates lost to store corruption: the zone returns SERVFAIL until it is restored",
 			"event", "updates-lost", "zone", name, "error", err,
-			"remedy", st.lostRemedy(apex, "run geodns zone restore --dry-run "+name+" to see what can be recovered"))
+			"remedy", st.adviseOnLost(apex).Remedy)
 	case st.Settings.Secondary(apex):
 		st.Log.Error("secondary zone lost to store corruption: it will be transferred again",
 			"event", "copy-lost", "zone", name, "error", err)

@@ -202,9 +202,9 @@ func (st *Store) Problems() (list []problem.Problem) {
 		return list
 	}
 	for apex, z := range st.zones.Where(func(z zoneState) bool { return z.lost != nil }) {
-		name := apex.String()
-		remedy := st.lostRemedy(apex, "run geodns zone restore "+name+" (try --dry-run first)")
-		add(problem.UpdatesLost, name, z.lost.Error(), remedy)
+		p := st.adviseOnLost(apex)
+		p.Code, p.Zone, p.Text = problem.UpdatesLost, apex.String(), z.lost.Error()
+		list = append(list, p)
 	}
 	if st.DB == nil {
 		return list

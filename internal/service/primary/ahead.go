@@ -157,18 +157,22 @@ func (pr *Primary) serialToWrite(apex wire.Domain, theirs uint32) uint32 {
 	return theirs + 1
 }
 
-// aheadRemedy says how to pass the serial of a secondary that was not promoted.
-func (pr *Primary) aheadRemedy(peer netip.AddrPort, name string, theirs uint32) string {
-	apex := zonefile.Apex(name)
+// unlessPromoted precedes a step that would overwrite the versions of a new primary.
+const unlessPromoted = "unless another server is the primary now, "
+
+// adviseOnAhead says how to pass the serial of a secondary. condition is "" or unlessPromoted.
+func (pr *Primary) adviseOnAhead(p problem.Problem, condition string, peer netip.AddrPort, theirs uint32) problem.Problem {
+	apex := zonefile.Apex(p.Zone)
 	if pr.isCatalog(apex) {
-		return "list its zones with " + digCommand(peer, name) + ", and restore those that are missing here; " +
-			"geodns reload --force then raises the catalog's serial, and the secondaries delete all other zones"
+		return p.Advise(condition+"list the secondary's zones with", digCommand(peer, p.Zone)).
+			Then("restore those that are missing here, because geodns reload --force then makes the secondaries delete all other zones")
 	}
 	raise := fmt.Sprintf("raise the serial in the zone file here to %d or more", pr.serialToWrite(apex, theirs))
 	if pr.transferLogs.selectCopies(apex, func(c divergence.Copy) bool { return c.Peer == peer && c.IsSafe() }) != nil {
-		return "no record of " + name + " is at risk, so wait for its next change, or " + raise
+		p.Remedy = "no record of " + p.Zone + " is at risk, so wait for its next change; or, " + condition + raise
+		return p
 	}
-	return "save its version with " + digCommand(peer, name) + ", then " + raise
+	return p.Advise(condition+"save the secondary's version with", digCommand(peer, p.Zone)).Then("then " + raise)
 }
 
 // ceilingWarnings lists the zones that have no serial left below a secondary's.
@@ -185,8 +189,8 @@ func (pr *Primary) ceilingWarnings() (list []problem.Problem) {
 		}
 		text := fmt.Sprintf("%s has no serial left below serial %d on %s: drains, ALIAS addresses and new signatures wait, "+
 			"and failovers reach only the servers in fleet.servers", name, next, leads[i].Peer)
-		remedy := "unless another server is the primary now, " + pr.aheadRemedy(leads[i].Peer, name, next)
-		list = append(list, problem.Problem{Code: problem.SecondaryAhead, Zone: name, Text: text, Remedy: remedy})
+		p := problem.Problem{Code: problem.SecondaryAhead, Zone: name, Text: text}
+		list = append(list, pr.adviseOnAhead(p, unlessPromoted, leads[i].Peer, next))
 	}
 	return list
 }
@@ -207,29 +211,7 @@ func (pr *Primary) aheadWarnings(now time.Time) (list []problem.Problem) {
 			continue
 		}
 		z := &p.List[ahead]
-		text := fmt.Sprintf("%s has a newer version of %s than this server (for example, serial %d of %s; "+
-			"local serial %d) and is ignoring local changes, including drains and failovers. "+
-			"A file edit, update or rollback here would overwrite the newer version. "+
-			"If that server was promoted to primary, "+
-			"make this server its secondary (see \"When the old primary returns\" in docs/unlisted.md); "+
-			"if not, %s",
-			p.Address, humanize.Count(p.Ahead, "zone"), *z.Serial, z.Zone, z.Ours,
-			pr.aheadRemedy(netip.MustParseAddrPort(p.Address), z.Zone, *z.Serial))
-		harmless := pr.hasOnlySafeLeads(p)
-		if harmless {
-			text = fmt.Sprintf("%s has a higher serial in %s than this server (for example, serial %d of %s; local serial %d), "+
-				"so it is ignoring local changes, including drains and new signatures; %s",
-				p.Address, humanize.Count(p.Ahead, "zone"), *z.Serial, z.Zone, z.Ours,
-				pr.aheadRemedy(netip.MustParseAddrPort(p.Address), z.Zone, *z.Serial))
-			text += `; if that server was promoted to primary, see "When the old primary returns" in docs/unlisted.md instead`
-		}
-		if p.Ahead > 1 {
-			text += "; geodns status --peers has the serials for the other zones"
-		}
-		if pr.OnlyFromNS(p.Address) {
-			text += `; if it is not your secondary, replace "ns" in transfer.notify with the secondaries' addresses`
-		}
-		list = append(list, problem.Problem{Code: problem.SecondaryAhead, Zone: z.Zone, Text: text, Peer: p.Address, Harmless: harmless})
+		list = append(list, pr.describeAhead(p, z))
 	}
 	if anyAhead {
 		list = append(list, pr.ceilingWarnings()...)
@@ -242,4 +224,23 @@ func (pr *Primary) hasOnlySafeLeads(p *control.Peer) bool {
 	peer := netip.MustParseAddrPort(p.Address)
 	isSafe := func(c divergence.Copy) bool { return c.Peer == peer && c.Ahead && c.IsSafe() }
 	return len(collect(pr.transferLogs, func(x *divergence.TransferLog) []divergence.Copy { return x.Select(isSafe) })) >= p.Ahead
+}
+
+// describeAhead describes a secondary that ignores our changes, with z as the example.
+func (pr *Primary) describeAhead(peer *control.Peer, z *control.PeerZone) problem.Problem {
+	p := problem.Problem{Code: problem.SecondaryAhead, Zone: z.Zone, Peer: peer.Address, Harmless: pr.hasOnlySafeLeads(peer)}
+	zones := fmt.Sprintf("%s (serial %d; local serial %d)", z.Zone, *z.Serial, z.Ours)
+	if peer.Ahead > 1 {
+		zones += " and " + humanize.Count(peer.Ahead-1, "other zone")
+	}
+	p.Text = peer.Address + " has a newer version of " + zones + ", so it is ignoring local changes, including drains and failovers; " +
+		"an edit, update or rollback here would overwrite that version"
+	if p.Harmless {
+		p.Text = peer.Address + " has a higher serial in " + zones + ", so it is ignoring local changes, including drains and new signatures"
+	}
+	p = pr.adviseOnAhead(p, unlessPromoted, netip.MustParseAddrPort(peer.Address), *z.Serial)
+	if pr.OnlyFromNS(peer.Address) {
+		p.Text += `; it may not be your secondary, because only "ns" in transfer.notify names it`
+	}
+	return p
 }

@@ -98,7 +98,7 @@ func (ct *Catalog) AcceptRemoval(apex wire.Domain) { ct.produce(false, apex) }
 func (ct *Catalog) checkLoss(old, next *zone.Zone, confirmed wire.Domain) error {
 	was, _ := catalog.Members(old)
 	is, _ := catalog.Members(next)
-	err := catalog.CheckLoss(was, is, ct.Settings.Config().ShrinkLimit, "geodns reload --force")
+	err := catalog.CheckLoss(was, is, ct.Settings.Config().ShrinkLimit, forceReload)
 	if err == nil {
 		return nil
 	}
@@ -108,6 +108,9 @@ func (ct *Catalog) checkLoss(old, next *zone.Zone, confirmed wire.Domain) error 
 	ct.Reached.Add(limit.ZonesLost)
 	return err
 }
+
+// forceReload accepts a catalog that has lost too many zones.
+const forceReload = "geodns reload --force"
 
 func (ct *Catalog) produce(force bool, confirmed wire.Domain) {
 	ct.mu.Lock()
@@ -148,8 +151,8 @@ func (ct *Catalog) produce(force bool, confirmed wire.Domain) {
 		err = ct.checkLoss(old, z, confirmed)
 	}
 	if err != nil {
-		text := "catalog " + name + " was not updated: " + err.Error()
-		ct.held.Store(&problem.Problem{Code: problem.CatalogUpdateFailed, Zone: name, Text: text})
+		p := problem.Problem{Code: problem.CatalogUpdateFailed, Zone: name, Text: "catalog " + name + " was not updated: "}
+		ct.held.Store(new(p.Quote(err, forceReload)))
 		ct.Log.Error("cannot update the generated catalog zone", "event", "catalog-update-failed", "catalog", name, "error", err)
 		z = old
 	} else {

@@ -35,7 +35,7 @@ func differing(peers []control.Peer) (list []problem.Problem) {
 		if p.Differs > 1 {
 			text += fmt.Sprintf(" (geodns status --peers lists all %d zones)", p.Differs)
 		}
-		list = append(list, problem.Problem{Code: problem.SecondaryDiffers, Zone: z.Zone, Text: text, Remedy: z.Repair()})
+		list = append(list, problem.Problem{Code: problem.SecondaryDiffers, Zone: z.Zone, Text: text, Remedy: z.Repair(), Command: z.RepairCommand()})
 	}
 	return list
 }

@@ -1,12 +1,14 @@
 package primary
 
 import (
+	"errors"
 	"fmt"
 	"net/netip"
 
 	"geodns/internal/base/problem"
-	"geodns/internal/change/publish"
+	"geodns/internal/control"
 	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zonefile"
 	"geodns/internal/transfer/divergence"
 )
 
@@ -26,7 +28,7 @@ func (pr *Primary) diverge(apex wire.Domain, peer netip.AddrPort, serial uint32)
 	name := apex.String()
 	pr.Log.Error("secondary has a zone version unknown to this server: the local store may have been lost or restored from a backup",
 		"event", "zone-diverged",
-		"zone", name, "secondary", peer, "serial", serial, "remedy", pr.divergedRemedy(apex, serial))
+		"zone", name, "secondary", peer, "serial", serial, "remedy", pr.adviseOnDiverged(problem.Problem{Zone: name}, "", serial).Remedy)
 }
 
 // reviewDivergence ends a divergence once the copies of all listed secondaries are safe.
@@ -48,8 +50,9 @@ func (pr *Primary) reviewDivergences() {
 	}
 }
 
-func (pr *Primary) divergedRemedy(apex wire.Domain, serial uint32) string {
-	name := apex.String()
+// adviseOnDiverged is like adviseOnAhead, for a copy whose records are needed here.
+func (pr *Primary) adviseOnDiverged(p problem.Problem, condition string, serial uint32) problem.Problem {
+	apex := zonefile.Apex(p.Zone)
 	var peer netip.AddrPort
 	for _, c := range pr.transferLogs.selectCopies(apex, func(c divergence.Copy) bool { return c.Serial == serial }) {
 		if c.Origin == divergence.Foreign || !peer.IsValid() {
@@ -57,11 +60,10 @@ func (pr *Primary) divergedRemedy(apex wire.Domain, serial uint32) string {
 		}
 	}
 	if pr.isCatalog(apex) {
-		return pr.aheadRemedy(peer, name, serial)
+		return pr.adviseOnAhead(p, condition, peer, serial)
 	}
-	return fmt.Sprintf("unless geodns status names a saved copy, save the secondary's version with %s; copy the records that you need "+
-		"into the zone file here, and raise its serial to %d or more, or run %s",
-		digCommand(peer, name), pr.serialToWrite(apex, serial), publish.ConfirmCommand(name))
+	return p.Advise(condition+"save the secondary's version with", digCommand(peer, p.Zone)).
+		Then(fmt.Sprintf("copy the records that you need into the zone file here, and raise its serial to %d or more", pr.serialToWrite(apex, serial)))
 }
 
 // digCommand returns the command that prints a secondary's copy. peer is zero if it is unknown.
@@ -73,7 +75,7 @@ func digCommand(peer netip.AddrPort, name string) string {
 			server += fmt.Sprintf(" -p %d", peer.Port())
 		}
 	}
-	return fmt.Sprintf("dig AXFR %s @%s (add -k and a key file if it needs one)", name, server)
+	return control.CLI{Program: "dig"}.Command("AXFR", name) + " @" + server
 }
 
 // DivergenceError returns an error if a secondary's newer version may hold the only copy of a
@@ -83,10 +85,13 @@ func (pr *Primary) DivergenceError(apex wire.Domain) (theirs uint32, err error) 
 	if !refuses {
 		return 0, nil
 	}
-	name := apex.String()
-	return theirs,
-		fmt.Errorf("updates and edits to %s are refused: this server's store is new or may come from a backup, "+
-			"and serial %d on a secondary may be the only copy of the dynamic records; %s", name, theirs, pr.divergedRemedy(apex, theirs))
+	return theirs, errors.New(pr.describeRefusal(apex, theirs).String())
+}
+
+func (pr *Primary) describeRefusal(apex wire.Domain, theirs uint32) problem.Problem {
+	text := fmt.Sprintf("updates and edits to %s are refused: this server's store is new or may come from a backup, "+
+		"and serial %d on a secondary may be the only copy of the dynamic records", apex.String(), theirs)
+	return pr.adviseOnDiverged(problem.Problem{Code: problem.ZoneDiverged, Zone: apex.String(), Text: text}, "", theirs)
 }
 
 func (pr *Primary) findRefusal(apex wire.Domain) (theirs uint32, refuses bool) {
@@ -103,14 +108,13 @@ func (pr *Primary) divergedProblems() (list []problem.Problem) {
 	for _, apex := range pr.diverged.apexes() {
 		theirs := pr.diverged.serial(apex)
 		p := problem.Problem{Code: problem.ZoneDiverged, Zone: apex.String()}
-		if _, err := pr.DivergenceError(apex); err != nil {
-			p.Text = err.Error()
-			list = append(list, p)
+		if serial, refuses := pr.findRefusal(apex); refuses {
+			list = append(list, pr.describeRefusal(apex, serial))
 		} else if z := pr.Publisher.Serving(apex); z != nil &&
 			theirs == (optionalSerial{z.Serial(), true}) && !pr.Settings.Secondary(apex) {
 			p.Text = fmt.Sprintf("a secondary received serial %d of %s from another source and may have different records",
 				theirs.n, p.Zone)
-			p.Remedy = "unless another server is the primary now, " + pr.divergedRemedy(apex, z.Serial())
+			p = pr.adviseOnDiverged(p, unlessPromoted, z.Serial())
 			// A zone whose serial comes from its file usually has the same records under it.
 			p.StaysReady = pr.hasFixedSerial(z)
 			list = append(list, p)
@@ -129,7 +133,7 @@ func (pr *Primary) equalSerialWarnings() (list []problem.Problem) {
 				continue
 			}
 			text := fmt.Sprintf("%s may have other records under serial %d of %s, which the next change replaces", c.Peer, c.Serial, name)
-			list = append(list, problem.Problem{Code: problem.SecondaryDiffers, Zone: name, Text: text, Remedy: pr.aheadRemedy(c.Peer, name, c.Serial)})
+			list = append(list, pr.adviseOnAhead(problem.Problem{Code: problem.SecondaryDiffers, Zone: name, Text: text}, "", c.Peer, c.Serial))
 		}
 	}
 	return list

@@ -2,7 +2,6 @@ package primary
 
 import (
 	"fmt"
-	"net/netip"
 	"time"
 
 	"geodns/internal/base/problem"
@@ -18,13 +17,9 @@ import (
 // replacedShown is how long geodns status warns that a secondary's version was overwritten.
 const replacedShown = 24 * time.Hour
 
-func replacedRemedy(zone string, theirs uint32) string {
-	cli := control.OnPrimary()
-	return `if another server is the primary now, see "When the old primary returns" in docs/unlisted.md; ` +
-		"otherwise, look for missing records in any saved copy that geodns status names, " +
-		"with " + digCommand(netip.AddrPort{}, zone) + " if a secondary still has that serial, " +
-		"or with " + cli.CommandOn("zone export", zone, "--serial", fmt.Sprint(theirs)) + " on a geodns secondary that has kept its store, " +
-		"reapply the lost changes here, and end this warning with " + cli.CommandOn("zone reload", zone, "--force")
+func adviseOnReplaced(p problem.Problem, theirs uint32) problem.Problem {
+	export := control.OnPrimary().CommandOn("zone export", p.Zone, "--serial", fmt.Sprint(theirs))
+	return p.Advise("to see the lost version, on a geodns secondary, run", export).Then(unlessPromoted + "repeat its changes here")
 }
 
 // passCopies reports the copies that z replaces, and whether a secondary was ahead of the previous version.
@@ -67,7 +62,7 @@ func (pr *Primary) reportReplaced(apex wire.Domain, theirs, ours uint32) {
 	pr.replaced.Set(apex, persist.Mark{Value: fmt.Sprint(theirs, ours), Until: time.Now().Add(replacedShown)})
 	pr.Log.Warn("local change overwrote a secondary's newer zone version: the changes in that version are lost on all secondaries",
 		"event", "secondary-version-replaced",
-		"zone", name, "had", theirs, "serial", ours, "remedy", replacedRemedy(name, theirs))
+		"zone", name, "had", theirs, "serial", ours, "remedy", adviseOnReplaced(problem.Problem{Zone: name}, theirs).Remedy)
 }
 
 // AcceptZone gives up the secondaries' other versions of a zone, and ends the refusal and the warnings about them. Only
@@ -113,9 +108,7 @@ func (pr *Primary) replacedWarnings(now time.Time) (list []problem.Problem) {
 			continue
 		}
 		text := fmt.Sprintf("serial %d of %s replaced serial %d on a secondary, discarding any changes that only that copy had", ours, apex, theirs)
-		list = append(list, problem.Problem{
-			Code: problem.SecondaryReplaced, Zone: apex.String(), Text: text, Remedy: replacedRemedy(apex.String(), theirs),
-		})
+		list = append(list, adviseOnReplaced(problem.Problem{Code: problem.SecondaryReplaced, Zone: apex.String(), Text: text}, theirs))
 	}
 	return list
 }

@@ -18,7 +18,6 @@ import (
 	"geodns/internal/base/humanize"
 	"geodns/internal/base/problem"
 	"geodns/internal/change/publish"
-	"geodns/internal/control"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
@@ -136,13 +135,12 @@ func (pr *Primary) savedWarnings() (list []problem.Problem) {
 		p := problem.Problem{
 			Code: problem.CopySaved, Zone: name,
 			Text: "a secondary had other records in " + name + " than this server, which has saved that copy as " + humanize.List(paths, maxSaved),
-			Remedy: "compare the saved copy with " + control.OnPrimary().CommandOn("zone export", name) +
-				", and repeat the changes that you need; then ",
 		}
+		const repeat = "repeat the changes that you need from that copy; then"
 		if pr.HasZone(apex) && !pr.Settings.Secondary(apex) {
-			p.Remedy += "run " + publish.ConfirmCommand(name) + ", unless another server is the primary now"
+			p = p.Advise(repeat+", "+unlessPromoted+"run", publish.ConfirmCommand(name))
 		} else {
-			p.Remedy += "delete the saved copy"
+			p.Remedy = repeat + " delete the saved copy"
 		}
 		if _, refuses := pr.findRefusal(apex); refuses {
 			p.Text += "; until you confirm, the zone's edits are held, and its updates are refused"

@@ -151,24 +151,26 @@ func (sec *Secondary) delegatesHere(apex wire.Domain, name []byte) bool {
 
 // logChanged records the skipped members for status, and logs them if they changed.
 func (o *overlaps) logChanged() {
+	force := o.sec.Settings.Config().Mistakes().ForceHere()
 	for i, kind := range [...]struct {
-		found        map[wire.Domain][]string
-		code         problem.Code
-		text, remedy string
+		found                 map[wire.Domain][]string
+		code                  problem.Code
+		text, remedy, command string
 	}{
 		{
 			o.found, problem.CatalogMembersRefused,
 			"catalog members are not served: they would override names in zones from another source",
 			"configure them as secondary zones, or delegate them to one of the parent zone's name servers and run geodns reload",
+			"geodns reload",
 		},
 		{
 			o.hidden, problem.CatalogMembersShadowed, "catalog members are served from local files, not from their primaries",
-			"if this server used to be their primary, remove their files from " + o.sec.Settings.Start.Zones,
+			"if this server used to be their primary, remove their files from " + o.sec.Settings.Start.Zones, "",
 		},
 		{
 			o.erasing, problem.CatalogMembersRefused,
 			"catalog members are not served: they would overwrite the stored dynamic updates of removed local zones with the same names",
-			"if that is intended, run " + o.sec.Settings.Config().Mistakes().ForceHere(),
+			"if that is intended, run " + force, force,
 		},
 	} {
 		for apex := range o.order {
@@ -177,7 +179,7 @@ func (o *overlaps) logChanged() {
 			var warning problem.Problem
 			if zones != "" {
 				text := fmt.Sprintf("%s: %s (catalog %s)", kind.text, zones, name)
-				warning = problem.Problem{Code: kind.code, Zone: name, Text: text, Remedy: kind.remedy}
+				warning = problem.Problem{Code: kind.code, Zone: name, Text: text, Remedy: kind.remedy, Command: kind.command}
 			}
 			o.sec.mu.Lock()
 			before := o.sec.catalogs[apex].skipped[i]

@@ -74,15 +74,11 @@ func (sec *Secondary) unserved(states []refresh.State) (list []problem.Problem) 
 		if s.LastError != "" {
 			text += ": " + s.LastError
 		}
-		list = append(list, problem.Problem{
-			Code: code, Zone: name, Text: "zone " + name + " " + text, Remedy: refreshRemedy(name),
-		})
+		list = append(list, adviseRetransfer(problem.Problem{Code: code, Zone: name, Text: "zone " + name + " " + text}, name))
 	}
 	if more > 0 {
 		text := fmt.Sprintf("%d more secondary zones have expired or have not been transferred yet", more)
-		list = append(list, problem.Problem{
-			Code: problem.MoreZonesUnserved, Text: text, Remedy: "geodns zone status lists them",
-		})
+		list = append(list, problem.Problem{Code: problem.MoreZonesUnserved, Text: text}.Advise("to list them, run", "geodns zone status"))
 	}
 	return list
 }
@@ -108,8 +104,10 @@ func (sec *Secondary) catalogProblems() (list []problem.Problem) {
 	for apex, c := range sec.catalogs {
 		name := apex.String()
 		if c.held != nil {
-			text := "catalog " + name + " was not updated: " + c.held.Error() + c.describeDropped()
-			list = append(list, problem.Problem{Code: problem.CatalogApplyFailed, Zone: name, Text: text})
+			p := problem.Problem{Code: problem.CatalogApplyFailed, Zone: name, Text: "catalog " + name + " was not updated: "}
+			p = p.Quote(c.held, sec.Settings.Config().Mistakes().ForceHere())
+			p.Text += c.describeDropped()
+			list = append(list, p)
 		}
 		list = append(list, c.skipped[:]...)
 	}
@@ -157,20 +155,20 @@ func (sec *Secondary) unrefreshed(states []refresh.State, now time.Time, lost bo
 	if n == 0 {
 		return nil
 	}
-	code, means, remedy := problem.RefreshFailed, "", refreshRemedy(first.Apex.String())
-	if lost {
-		code, means = problem.PrimaryLost, ", so the primary is considered lost"
-		remedy = "this server keeps trying, and catches up by itself once a primary responds" // a lost primary is polled
+	p, means := adviseRetransfer(problem.Problem{Code: problem.RefreshFailed}, first.Apex.String()), ""
+	if lost { // a lost primary is polled
+		p = problem.Problem{Code: problem.PrimaryLost, Remedy: "this server keeps trying, and catches up by itself once a primary responds"}
+		means = ", so the primary is considered lost"
 	}
-	text := fmt.Sprintf("%s not refreshed for %s%s; the first to expire is %s, in %s: %s",
+	p.Text = fmt.Sprintf("%s not refreshed for %s%s; the first to expire is %s, in %s: %s",
 		humanize.Count(n, "zone"), humanize.Age(now.Sub(since)), means, first.Apex.String(),
 		humanize.Age(first.Expires.Sub(now)), first.LastError)
-	return []problem.Problem{{Code: code, Text: text, Remedy: remedy}}
+	return []problem.Problem{p}
 }
 
-// refreshRemedy follows an error that has its own remedy. The next attempt may be a whole retry interval away.
-func refreshRemedy(zone string) string {
-	return "once that is repaired, run " + control.OnPrimary().CommandOn("zone retransfer", zone)
+// adviseRetransfer follows an error that has its own remedy. The next attempt may be a whole retry interval away.
+func adviseRetransfer(p problem.Problem, zone string) problem.Problem {
+	return p.Advise("once that is repaired, run", control.OnPrimary().CommandOn("zone retransfer", zone))
 }
 
 // Zones returns the status of the secondary zones selected by want.

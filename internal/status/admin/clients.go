@@ -166,7 +166,6 @@ func (t *clientTally) problems(now time.Time, known func(netip.Addr) bool) []pro
 		Code: problem.ClientsHidden,
 		Text: "most queries for names that are steered by place come from " + from + ", so geodns cannot locate clients, " +
 			"and sticky answers and rate limits cannot tell clients apart",
-		Remedy: "preserve the clients' addresses with --network host (container), externalTrafficPolicy: Local (Kubernetes), " +
-			"or the PROXY protocol and proxy-allow (load balancer); if these are your own resolvers, add them to geo.networks",
+		Remedy: "make the container's network or the load balancer pass on the clients' addresses",
 	}}
 }

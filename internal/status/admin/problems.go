@@ -61,8 +61,8 @@ func (pc *ProblemCollector) trialProblems() (list []problem.Problem) {
 		p := t.Problem()
 		if i < maxUndos {
 			if serial, ok := pc.Versions.SerialWith(t.Zone, t.IsPrevious); ok {
-				p.Remedy = fmt.Sprintf("revert the edit, or run geodns zone rollback %s %d to undo it and all later changes",
-					t.Zone, serial)
+				rollback := control.OnPrimary().CommandOn("zone rollback", t.Zone, fmt.Sprint(serial))
+				p = p.Advise("revert the edit; or, to undo it and all later changes, run", rollback)
 			}
 		}
 		list = append(list, p)

@@ -99,9 +99,7 @@ func (rd *Readiness) serverProblems() (list []problem.Problem) {
 		})
 	}
 	if failure != "" {
-		list = append(list, problem.Problem{
-			Code: problem.UpgradeFailed, Text: failure, Remedy: "repair the cause, then run geodns upgrade again",
-		})
+		list = append(list, problem.Problem{Code: problem.UpgradeFailed, Text: failure}.Advise("repair the cause, then run", "geodns upgrade"))
 	}
 	if i := rd.Isolation(); i != nil && i.Isolated {
 		list = append(list, i.Problem())

@@ -116,13 +116,13 @@ func (rt *Routing) routeProblems() []problem.Problem {
 		return nil
 	}
 	p := problem.Problem{
-		Code: problem.RouteWithdrawn, Remedy: "to put it back, run geodns route in",
+		Code: problem.RouteWithdrawn,
 		Text: "this server was taken out at " + info.ModTime().UTC().Format(time.RFC3339) + ", so /routez fails",
 	}
 	if rt.noOtherRoutable() {
 		p.Code = problem.RouteNone
 	}
-	return []problem.Problem{p}
+	return []problem.Problem{p.Advise("to put it back, run", "geodns route in")}
 }
 
 // Route implements control.Commands.

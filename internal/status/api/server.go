@@ -187,6 +187,6 @@ func (s *Server) Problems() []problem.Problem {
 		return nil
 	}
 	text := fmt.Sprintf("remote commands are unavailable: %s", humanize.Text(s.failure.Error()))
-	const remedy = "free the address or correct api.listen, then run geodns reload"
-	return []problem.Problem{{Code: problem.APIListenFailed, Text: text, Remedy: remedy}}
+	p := problem.Problem{Code: problem.APIListenFailed, Text: text}
+	return []problem.Problem{p.Advise("free the address or correct api.listen, then run", "geodns reload")}
 }

@@ -105,9 +105,10 @@ func (j *Job) accept(ctx context.Context, server *control.Client, held problem.P
 	if err != nil || !res.OK() {
 		return err
 	}
-	outdated := append([]string{held.String()}, res.Warnings...)
+	warnings := res.CheckoutWarnings()
+	outdated := append([]string{held.String()}, warnings...)
 	j.warnings = slices.DeleteFunc(j.warnings, func(text string) bool { return slices.Contains(outdated, text) })
-	j.warnings = append(j.warnings, res.Warnings...)
+	j.warnings = append(j.warnings, warnings...)
 	j.Note("loaded the file of " + zone + ", because this checkout is up to date")
 	for _, changed := range res.Changed {
 		for _, f := range changed.Findings {

@@ -35,7 +35,10 @@ The column "reported by" says how you learn of a problem without reading the sta
 - A name such as ~store~ is a [kind of incident](incidents.md#all-kinds), whose level decides who gets a message.
   With "possibly", that incident begins only if the fault does harm or lasts.
 
-~geodns status~ prints a remedy with each problem. A problem ends with its cause, and a zone that you have removed raises
+~geodns status~ prints one next step with each problem, and its command on a line of its own. In the JSON output, ~remedy~ has the same lines.
+Where the table has a link, the linked page covers the other cases.
+
+A problem ends with its cause, and a zone that you have removed raises
 none, apart from a warning about the removal itself. For a problem that geodns remembers, the last column says what ends
 it. The column is empty if the problem only describes the present state.
 `
@@ -50,7 +53,7 @@ func TestProblemReference(t *testing.T) {
 			area = row.Area
 			fmt.Fprintf(&want, "\n## %s\n\n| code | meaning | reported by | what ends it |\n|---|---|---|---|\n", area)
 		}
-		fmt.Fprintf(&want, "| `%s` | %s | %s | %s |\n", row.Code, row.Meaning, describeAudience(row.Audience), row.Ends)
+		fmt.Fprintf(&want, "| `%s` | %s | %s | %s |\n", row.Code, describeMeaning(row), describeAudience(row.Audience), row.Ends)
 	}
 	const page = "docs/problems.md"
 	if suite.Writes() {
@@ -59,6 +62,13 @@ func TestProblemReference(t *testing.T) {
 	if markdown.Read(t, page, strings.NewReplacer()) != want.String() {
 		t.Errorf("%s differs from the table in package problem; run make generate", page)
 	}
+}
+
+func describeMeaning(row problem.Row) string {
+	if link := row.Code.Runbook(); link != "" && !strings.Contains(row.Meaning, "("+link+")") {
+		return row.Meaning + " See [what to do](" + link + ")."
+	}
+	return row.Meaning
 }
 
 func describeAudience(a problem.Audience) string {

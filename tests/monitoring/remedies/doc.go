@@ -15,7 +15,8 @@
 //
 // "run" takes the beginning of a command, and runs it with the arguments that the status prints. If the remedy is not a
 // command, "says" checks its words, and the case repairs the cause. In moot_test.go, a case calls "ignore", and removes
-// the cause in another way, such as by removing the zone. Mark a case "quick" only if it has one server and waits for
+// the cause in another way, such as by removing the zone. An alternative comes from "runbook", and wording_test.go has the rules
+// for every remedy's length and command. Mark a case "quick" only if it has one server and waits for
 // no timer.
 //
 // A case that edits a file fails unless its row in base/problem/codes.go says so. TestRemediesWithGit follows such remedies

@@ -90,8 +90,12 @@ func endpoints(port int, addresses ...string) string {
 // listen runs a mail server until stop is called. With a certificate, it offers STARTTLS.
 func (l *lab) listen(address, certificate string) (stop func()) {
 	l.Helper()
-	listener, err := net.Listen("tcp", address)
-	l.must(err)
+	var listener net.Listener
+	// A command that another case is just starting holds a copy of a closed listener for a moment.
+	l.await(address+" is free", func() (err error) {
+		listener, err = net.Listen("tcp", address)
+		return err
+	})
 	secure := new(tls.Config)
 	if certificate != "" {
 		pair, err := tls.X509KeyPair([]byte(certificate), []byte(certificate))

@@ -66,8 +66,9 @@ func TestRemedies(t *testing.T) {
 
 // report is a problem as one server's status prints it.
 type report struct {
-	from *server
-	line string
+	from    *server
+	line    string
+	problem problem.Problem
 }
 
 // reports waits until the status has the problem of the case.
@@ -81,12 +82,15 @@ func (s *server) reportsOther(code problem.Code) report {
 	s.lab.Helper()
 	var p problem.Problem
 	s.lab.awaitFor(patience+s.lab.remedy.delay, fmt.Sprintf("%s reports %s", s.Name, code), func() (err error) {
-		p, err = s.problem(code)
-		return err
+		if p, err = s.problem(code); err != nil {
+			return err
+		}
+		return s.checkPrinted(p)
 	})
 	s.lab.Logf("%s reports %s: %s", s.Name, code, p)
+	s.lab.checkWording(p)
 	s.noteFiles(code)
-	return report{from: s, line: p.String()}
+	return report{from: s, line: p.String(), problem: p}
 }
 
 var errNotReported = errors.New("the problem is not listed")

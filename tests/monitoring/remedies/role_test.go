@@ -60,7 +60,9 @@ var roleCases = []remedy{
 	}},
 	{code: problem.MemberExported, play: func(l *lab) {
 		ns1, ns2 := l.forked(func(ns1 *server) { l.must(ns1.add("lost A 192.0.2.1")) })
-		ns1.sh("rm " + ns2.reports().find(`exported its copy to ([^\s;]+).* delete the file`))
+		r := ns2.reports()
+		r.runbook().says("delete the file from the old primary")
+		ns1.sh("rm " + r.find(`exported its copy to ([^\s;]+)`))
 	}},
 	{code: problem.DrainsEnded, play: func(l *lab) {
 		ns1, ns2 := l.forked(func(ns1 *server) { ns1.sh("geodns drain site1") })

@@ -59,7 +59,9 @@ var steeringCases = []remedy{
 		for range 1000 { // the server samples them, so leave a margin
 			s.awaitName("www")
 		}
-		source := s.reports().find(`private address ([\d.]+),.* add them to geo.networks`)
+		r := s.reports()
+		r.runbook().says("list it in [your own networks]")
+		source := r.find(`private address ([\d.]+),`)
 		s.Write("networks.csv", "192.168.0.0/16,DE,,,\n"+source+",DE,,,\n")
 	}},
 	{code: problem.TagIgnored, quick: true, play: func(l *lab) {

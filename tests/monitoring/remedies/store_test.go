@@ -3,6 +3,7 @@ package remedies
 import (
 	"fmt"
 	"os"
+	"strings"
 
 	"golang.org/x/sys/unix"
 
@@ -108,7 +109,10 @@ var storeCases = []remedy{
 		s := l.server(acceptsUpdates).start()
 		l.must(s.add("first A 192.0.2.1"))
 		s.loseUpdate()
-		s.start().reports().run("geodns zone restore")
+		r := s.start().reports()
+		r.run("geodns zone restore")
+		r.says("repeat the command without --dry-run")
+		s.sh(strings.TrimSuffix(r.problem.Command, " --dry-run"))
 		s.reportsOther(problem.StoreRebuilt).says("restart")
 		s.restart()
 	}},

@@ -34,8 +34,9 @@ var takeoverCases = []remedy{
 		e := l.withEtcd()
 		e.control("put /geodns/state other")
 		l.startAll()
-		key := l.servers[0].reports().find(`(/geodns/state).* delete that key`)
-		e.control("del " + key)
+		r := l.servers[0].reports()
+		r.runbook().says("delete that key")
+		e.control("del " + r.find("/geodns/state"))
 		l.servers[0].eventually("geodns promote")
 	}},
 	{code: problem.Unprotected, delay: 10 * time.Minute, play: func(l *lab) {
@@ -75,7 +76,7 @@ var takeoverCases = []remedy{
 	}},
 	{code: problem.TakeoverConfig, variant: "newer", play: func(l *lab) {
 		_, primary := l.withChangedConfiguration()
-		primary.reports().run("geodns reload --force")
+		primary.reports().runbook().run("geodns reload --force")
 	}},
 	{code: problem.UpdatesUnrecovered, play: func(l *lab) {
 		l.withEtcd()

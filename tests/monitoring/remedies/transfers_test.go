@@ -30,7 +30,7 @@ var primaryCases = []remedy{
 		r.run("dig AXFR")
 		primary.Write("zones/shop.example.zone", zoneText(r.find(`zone file here to (\d+)`), "newer A 192.0.2.1"))
 		primary.reload()
-		primary.reportsOther(problem.SecondaryReplaced).run("geodns zone reload")
+		primary.reportsOther(problem.SecondaryReplaced).runbook().run("geodns zone reload")
 	}},
 	{code: problem.SecondaryReplaced, play: func(l *lab) {
 		primary, secondary := l.restoredPair()
@@ -39,7 +39,7 @@ var primaryCases = []remedy{
 		secondary.awaitName("other")
 		r := primary.reports()
 		primary.Write("zones/shop.example.zone", r.runOn(secondary, "geodns zone export")+"other.shop.example. 60 A 192.0.2.2\n")
-		r.run("geodns zone reload")
+		r.runbook().run("geodns zone reload")
 		secondary.awaitName("newer")
 	}},
 	{code: problem.SecondaryDiffers, play: func(l *lab) {
@@ -59,14 +59,14 @@ var primaryCases = []remedy{
 		r.run("dig AXFR")
 		primary.Write("zones/shop.example.zone", zoneText(r.find(`raise its serial to (\d+)`), "dynamic A 192.0.2.1"))
 		primary.reload()
-		primary.reportsOther(problem.SecondaryReplaced).run("geodns zone reload")
+		primary.reportsOther(problem.SecondaryReplaced).runbook().run("geodns zone reload")
 	}},
 	{code: problem.CopySaved, play: func(l *lab) {
 		primary, secondary := l.divergedPair()
 		secondary.reload(allowsTransfers)
 		primary.restart()
 		r := primary.reports()
-		r.run("geodns zone export")
+		r.runbook().run("geodns zone export")
 		primary.sh("grep ^dynamic " + r.find(`as (\S+\.zone)`) + " >> zones/shop.example.zone")
 		r.run("geodns zone reload")
 		primary.awaitName("dynamic")

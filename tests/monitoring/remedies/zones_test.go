@@ -63,7 +63,7 @@ var zoneCases = []remedy{
 		s.awaitName("dynamic")
 	}},
 	{code: problem.UpdatesUngranted, variant: "dropped", quick: true, play: func(l *lab) {
-		l.withUngrantedUpdate().reports().run("geodns zone revert")
+		l.withUngrantedUpdate().reports().runbook().run("geodns zone revert")
 	}},
 	{code: problem.UpdatesUngranted, variant: "kept", play: func(l *lab) {
 		s := l.withUngrantedUpdate()
@@ -73,7 +73,7 @@ var zoneCases = []remedy{
 	{code: problem.RecordsKept, play: func(l *lab) {
 		s := l.withKeptRecords()
 		r := s.reports()
-		r.run("geodns zone export")
+		r.runbook().run("geodns zone export")
 		r.says("delete outdated records with a dynamic update")
 		l.must(s.remove("old A 192.0.2.1"))
 		r.run("geodns zone reload")
@@ -81,7 +81,7 @@ var zoneCases = []remedy{
 	{code: problem.RecordsMissing, variant: "reverted", quick: true, play: func(l *lab) {
 		s := l.server(acceptsUpdates).zone(oldAddress).start()
 		l.must(s.remove(oldAddress))
-		s.reports().run("geodns zone diff")
+		s.reports().runbook().run("geodns zone diff")
 		s.reports().run("geodns zone revert")
 	}},
 	{code: problem.RecordsMissing, variant: "intended", play: func(l *lab) {

@@ -121,7 +121,7 @@ func (c *cluster) rehearseFullEtcd() {
 			return hasAll(status.Role.Takeover.Summary(), []string{"not protected", "database space exceeded"})
 		})
 	}
-	c.servers[0].awaitOutput("check --etcd", "database space exceeded", "alarm disarm")
+	c.servers[0].awaitOutput("check --etcd", "database space exceeded", "When etcd is full")
 	repair()
 }
 

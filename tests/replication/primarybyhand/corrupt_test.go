@@ -85,7 +85,7 @@ func TestDamagedZonesComeFromMembers(t *testing.T) {
 // The other servers have an older but whole zone, so the remedy is to promote one of them.
 func TestCorruptPrimaryHandsOver(t *testing.T) {
 	c, ns1, ns2 := corruptPrimary(t)
-	ns1.says("status", "The store has lost its latest version.", "run geodns promote on another server")
+	ns1.says("status", "The store has lost its latest version.", "on another server, run", "geodns promote")
 	ns1.says("zone restore --dry-run "+origin, "geodns promote there keeps it")
 	c.awaitProblem(ns2, problem.PrimaryDamaged, true)
 	ns2.MustRun("promote")

@@ -171,7 +171,7 @@ func TestNewerCheckout(t *testing.T) {
 		return s.shows("status", "shop.example.zone differs", "static.example.zone differs")
 	}, ns2)
 	ns2.says("promote", "if it is newer, accept", "old."+origin+" 0 IN A 192.0.2.100\n", added+" (kept if you accept the file)")
-	c.note(ns2.shows("status", "if it is newer, accept", "keeps dynamic records"))
+	c.note(ns2.shows("status", "if the file is newer, accept", "keeps dynamic records"))
 	for _, zone := range []string{origin, "static.example."} {
 		if out := ns2.MustRun("zone", "reload", zone); strings.Contains(out, "rollback") {
 			t.Errorf("accepting the file of %s printed %q, want no mention of a rollback", zone, out)

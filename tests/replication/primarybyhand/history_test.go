@@ -305,7 +305,7 @@ func (h *history) runPull() {
 	var held []problem.Problem
 	h.await("the baselines are here", func(s *server) error {
 		held = s.problems(problem.FileHeld)
-		return unless(!slices.ContainsFunc(held, func(p problem.Problem) bool { return strings.Contains(p.Remedy, "no server has sent") }), held)
+		return unless(!slices.ContainsFunc(held, func(p problem.Problem) bool { return strings.Contains(p.Text, "no server has sent") }), held)
 	}, h.primary)
 	if h.primary.Binary == target.Binary {
 		h.Log("  " + h.primary.MustShell(`geodns pull --config geodns.yaml`))

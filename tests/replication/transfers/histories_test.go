@@ -229,8 +229,8 @@ func restoreAfterUpdate(t *testing.T, script string) {
 		t.Fatal("the restored primary accepted an update, want it refused")
 	}
 	text := h.awaitProblem(problem.ZoneDiverged, dynamicZone)
-	dig := regexp.MustCompile(`dig AXFR [^(]*`).FindString(text)
-	if out := h.main.MustShell(dig + "-y hmac-sha256:" + keyName + ":" + secret); !strings.Contains(out, h.updates[0]+".") {
+	dig := regexp.MustCompile(`dig AXFR [^;]*`).FindString(text)
+	if out := h.main.MustShell(dig + " -y hmac-sha256:" + keyName + ":" + secret); !strings.Contains(out, h.updates[0]+".") {
 		t.Fatalf("%q printed %q, want the lost record", dig, out)
 	}
 	h.hosts[dynamicZone] = h.updates

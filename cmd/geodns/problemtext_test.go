@@ -1,0 +1,44 @@
+package main
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"geodns/internal/base/problem"
+	"geodns/internal/control"
+)
+
+// Regression: the short status cut a long problem off before its command.
+func TestStatusKeepsRemedyWhole(t *testing.T) {
+	const command = "geodns zone export shop.example. --serial 2"
+	p := problem.Problem{Code: problem.SecondaryReplaced, Text: strings.Repeat("many words ", 90)}.
+		Advise("only if it is safe, run", command).Then("then repeat its changes")
+	s := control.Status{Incidents: []control.Incident{{Headline: "All sites are up."}}, Problems: problem.List{p}}
+	s.Reasons, s.Warnings = problem.Lines(s.Problems)
+	for _, short := range []bool{false, true} {
+		for _, width := range []int{0, minColumns, usualColumns} {
+			var out strings.Builder
+			statusText(&printer{w: &out, width: width}, &s, time.Now(), short)
+			before, after, found := strings.Cut(out.String(), "\n    "+command+"\n  then repeat its changes\n")
+			hasCondition := strings.HasSuffix(strings.Join(strings.Fields(before), " "), "only if it is safe, run:")
+			if !found || !hasCondition || !strings.Contains(after, "runbooks/remedies.md") {
+				t.Errorf("short=%t, width %d: got\n%s\nwant the condition, the command on its own line, the rest and the runbook", short, width, &out)
+			}
+		}
+	}
+}
+
+func TestReloadSetsCommandsApart(t *testing.T) {
+	const confirm = "geodns zone reload a.example. --force"
+	res := control.Reload{
+		Warnings: []string{problem.Problem{Text: "risky"}.Advise("run", "geodns pull").Block(), "odd\nname"},
+		Broken:   []control.Zone{{Confirm: confirm, Findings: []control.Finding{{At: "a.zone", Message: "shrinks", Remedy: "if intended, run " + confirm}}}},
+	}
+	var out strings.Builder
+	reloadText(newPrinter(&out), &out, &res)
+	want := "risky; run:\n    geodns pull\nodd?name\na.zone: shrinks; if intended, run:\n    " + confirm + "\n"
+	if !strings.HasPrefix(out.String(), want) {
+		t.Errorf("got\n%s\nwant it to begin with\n%s", &out, want)
+	}
+}
