@@ -12,6 +12,7 @@ import (
 	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/config"
+	"geodns/internal/control"
 	"geodns/internal/dns/wire"
 	"geodns/internal/service/settings"
 	"geodns/internal/steer/snapshot"
@@ -27,8 +28,9 @@ func (j *Judge) Removed(was *snapshot.Served, file string) {
 	hadClients := was != nil && was.Zone != nil && was.QueryCount() > 0
 	if hadClients && j.Snapshot.Load().Zones.Get(was.Apex()) == nil {
 		h := &harm{id: removesZone, text: removesZone, lasts: func(s *snapshot.Served) bool { return s == nil }}
-		undo := j.Settings.Workflows().Zones.Revert("restore the file, or " + problem.InPlace.RestoreZone(wire.NameString(was.Apex())))
-		j.warn(was.Domain(), "deleting or editing "+file, h, undo)
+		restore := control.OnPrimary().CommandOn("zone restore", wire.NameString(was.Apex()))
+		undo := "to undo it, " + j.Settings.Workflows().Zones.Revert("restore the file, or run "+restore)
+		j.warnWith(was.Domain(), "deleting or editing "+file, h, problem.Problem{Remedy: undo, Command: restore})
 	}
 }
 

@@ -148,7 +148,7 @@ func (d *Downloader) Problems(awaited []string) []problem.Problem {
 		case cfg.Geo.Update.Paused:
 			p.Remedy = "copy it from another server, because geo.update.paused stops downloads"
 		case !followsGit(cfg):
-			p.Remedy = "as the server's user, run geodns geo update"
+			p = p.Advise("as the server's user, run", "geodns geo update")
 		case last.err != nil:
 			p.Text += "; the download failed: " + last.err.Error()
 			p.Remedy = retryRemedy

@@ -473,12 +473,9 @@ func (sg *signers) problems(r *control.Role) []problem.Problem {
 	var names []string
 	for _, x := range r.Servers {
 		if x.Keys == control.KeysNone && x.Name == r.Primary {
-			return []problem.Problem{{
-				Code: problem.KeysNotCopied,
-				Text: fmt.Sprintf("the primary %s is not a signer, so signed zones cannot change and their signatures will expire",
-					x.Name),
-				Remedy: "run geodns promote on a server that has the keys",
-			}}
+			text := "the primary " + x.Name + " is not a signer, so signed zones cannot change and their signatures will expire"
+			p := problem.Problem{Code: problem.KeysNotCopied, Text: text}
+			return []problem.Problem{p.Advise("on a server that has the keys, run", "geodns promote")}
 		}
 		if x.Keys == control.KeysSome && sg.overdue(x.Name) {
 			names = append(names, x.Name)

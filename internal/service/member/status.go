@@ -121,20 +121,17 @@ func (sr *statusReader) roleProblems(r *control.Role) []problem.Problem {
 	case r.Term == 0:
 		p = problem.Problem{
 			Code: problem.NoPrimary, Text: "there is no primary yet, so zone files and updates are not accepted",
-			Remedy: "run geodns promote on one server",
-		}
+		}.Advise("on one server, run", "geodns promote")
 	case waiting && v.Obstacle != nil:
 		p = problem.Problem{
 			Code: problem.PrimaryWaiting, Text: "this primary holds updates, zone files and new keys: " + oneLine(v.Obstacle),
-			Remedy: "repair that, or stop that server and run geodns promote --force here",
-		}
+		}.Advise("repair that; only if you cannot, stop that server, and on this one, run", "geodns promote --force")
 	case waiting && time.Since(v.Since) > role.HeardFor:
 		p = problem.Problem{
 			Code: problem.PrimaryWaiting,
 			Text: "this primary holds updates, zone files and new keys until it hears another server, which may have been promoted",
-			Remedy: checkFirst + "start or reconnect another server; if you are sure that none was promoted, run geodns promote --force here " +
-				"(with a store from a backup, that can drop later updates)",
-		}
+		}.Advise(checkFirst+"start or reconnect another server; only if none was promoted, and this store is not from a backup, run",
+			"geodns promote --force")
 	case r.Heard || silence < silentAfter || sr.Fleet.IsStopped(r.Primary):
 		return nil
 	case len(r.HeardBy) > 0:
@@ -146,10 +143,9 @@ func (sr *statusReader) roleProblems(r *control.Role) []problem.Problem {
 		}
 	default:
 		p = problem.Problem{
-			Code:   problem.PrimarySilent,
-			Text:   fmt.Sprintf("the primary %s has not been heard for %s, so zones cannot be changed", r.Primary, humanize.Age(silence)),
-			Remedy: checkFirst + "if it will not return soon, run geodns promote on one server",
-		}
+			Code: problem.PrimarySilent,
+			Text: fmt.Sprintf("the primary %s has not been heard for %s, so zones cannot be changed", r.Primary, humanize.Age(silence)),
+		}.Advise(checkFirst+"if the primary will not return soon, on one server, run", "geodns promote")
 	}
 	return []problem.Problem{p}
 }

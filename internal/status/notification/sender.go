@@ -437,15 +437,13 @@ func (s *Sender) Problems() (list []problem.Problem) {
 		if f := s.failures[to.Name]; err == nil && f.concerns(to) {
 			err = f.err
 		}
-		remedy := "fix that, then run geodns notifications test"
+		test := "geodns notifications test"
 		if lowestOf(to) > info {
-			remedy += " --critical"
+			test += " --critical"
 		}
 		if err != nil {
-			list = append(list, problem.Problem{
-				Code: problem.NotificationFailed, Text: fmt.Sprintf("cannot notify %s: %v", to.Name, err),
-				Remedy: remedy,
-			})
+			p := problem.Problem{Code: problem.NotificationFailed, Text: fmt.Sprintf("cannot notify %s: %v", to.Name, err)}
+			list = append(list, p.Advise("fix that, then run", test))
 		}
 	}
 	return list

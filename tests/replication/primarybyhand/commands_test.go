@@ -133,7 +133,7 @@ func TestCommandsOnAPrimaryWithoutKeys(t *testing.T) {
 	ns3.says("drain fra --for 1h", "reaches no other server", "promote on a server that has the keys")
 	c.must(ns3.expect("www", "192.0.2.17"))
 	c.awaitOutput("the status has the remedy", func(s *server) error {
-		return s.shows("status", "the primary ns3 is not a signer", "run geodns promote on a server that has the keys")
+		return s.shows("status", "the primary ns3 is not a signer", "on a server that has the keys, run:\n    geodns promote\n")
 	})
 	ns1.says("promote", "ns3 lacks signing keys", "repeat them here")
 	c.awaitPrimary(ns1, 3)

@@ -37,7 +37,7 @@ func TestStatusNamesTheReadyMember(t *testing.T) {
 	c.awaitAnswer("new", "192.0.2.100")
 	c.awaitReady("primary", "no: its zone files differ", "yes")
 	c.awaitOutput("it explains what differing files mean", func(s *server) error {
-		return cmp.Or(s.shows("status --peers", "do not prevent a takeover"), ns2.shows("status", "run geodns pull here and on ns1"))
+		return cmp.Or(s.shows("status --peers", "do not prevent a takeover"), ns2.shows("status", "here and on ns1, run:\n    geodns pull\n"))
 	})
 
 	commit := ns2.MustShell("git init -qb main; git commit -qm first --allow-empty; git rev-parse HEAD")
