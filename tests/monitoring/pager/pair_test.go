@@ -99,11 +99,13 @@ func (p *pair) awaitMatch(pattern string, read func() []string) string {
 
 func (p *pair) awaitMessage(pattern string) string {
 	p.t.Helper()
-	return p.awaitMatch(pattern, func() []string {
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		return slices.Clone(p.messages)
-	})
+	return p.awaitMatch(pattern, p.readMessages)
+}
+
+func (p *pair) readMessages() []string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.Clone(p.messages)
 }
 
 func (p *pair) awaitOutput(m *harness.Machine, command, pattern string) {
