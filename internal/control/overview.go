@@ -74,6 +74,8 @@ type Incident struct {
 	FailedTruncated bool     `json:"-"`
 	// FailedFor lists the kinds of incident for which those parts count as failed. If it is nil, they count for all.
 	FailedFor []string `json:"-"`
+	// PartsByAddress has the entry in Failed for each address of a node. That entry changes with the node's name.
+	PartsByAddress map[string]string `json:"-"`
 	// Cause is the ID of the incident that explains this one. That one has no Cause.
 	Cause string `json:"cause,omitempty"`
 	// Continues is the ID of the incident that this drain replaces, as long as its site stays down.
@@ -93,6 +95,7 @@ type Incident struct {
 	// Next is what to do first about it and its consequences. It is nil if there is a Cause.
 	Next    *Advice `json:"next,omitempty"`
 	Runbook string  `json:"runbook,omitempty"` // a page of the manual, relative to docs/
+	Brief   Brief   `json:"-"`
 }
 
 // Questions that Advice answers.
@@ -109,6 +112,10 @@ type Advice struct {
 	Short    string   `json:"short"`
 	Long     string   `json:"long"`
 	Commands []string `json:"commands,omitempty"` // quoted for a POSIX shell
+	// Brief, if set, replaces Short and Long in a notification.
+	Brief string `json:"-"`
+	// NamesServer is set if the words say on which server to run the commands.
+	NamesServer bool `json:"-"`
 }
 
 // Event is a past or expected change. Subject and Text together form a sentence.
@@ -120,6 +127,8 @@ type Event struct {
 	Text    string `json:"text"`
 	By      string `json:"by,omitempty"`   // the user or mechanism that made the change
 	Site    string `json:"site,omitempty"` // the ID of the affected site
+	// Pinned is set for a change that the page must show without a click.
+	Pinned bool `json:"-"`
 }
 
 // ByIncident is the Event.By of the start, change or end of an incident. Such an event has no Subject.

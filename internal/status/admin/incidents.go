@@ -107,6 +107,11 @@ func (fi *IncidentFinder) findForSender(thorough bool) []control.Incident {
 	return all
 }
 
+// findAftermath implements notification.Uses.Aftermath.
+func (fi *IncidentFinder) findAftermath(q control.AftermathQuery) control.Aftermath {
+	return overview.FindAftermath(fi.surveyor.overviewInput(new(fi.prompt.readStatus())), q)
+}
+
 // LogIncidents logs when incidents begin, change and end, until ctx is done.
 func (fi *IncidentFinder) LogIncidents(ctx context.Context, log *slog.Logger) {
 	incidentlog.Run(ctx, incidentlog.Uses{

@@ -12,6 +12,7 @@ func newSender(o *Services, incidents *IncidentFinder) *notification.Sender {
 	}
 	u.Workflows = o.Settings.Workflows
 	u.Incidents = incidents.findForSender
+	u.Aftermath = incidents.findAftermath
 	u.Stalled = incidents.prompt.isStalled
 	return notification.New(u)
 }

@@ -3,6 +3,7 @@ package notification
 import (
 	"encoding/base64"
 	"hash/fnv"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -22,6 +23,8 @@ type failures struct {
 	forKind  map[kindPart]bool
 	// truncated holds the incidents that may have more parts than the status lists.
 	truncated map[string]bool
+	// byAddress has the part for each address of a failed node.
+	byAddress map[string]string
 }
 
 type kindPart struct{ kind, name string }
@@ -29,8 +32,10 @@ type kindPart struct{ kind, name string }
 func failuresOf(all []control.Incident) failures {
 	f := failures{
 		byIncident: map[string][]string{}, anywhere: map[string]bool{}, forKind: map[kindPart]bool{}, truncated: map[string]bool{},
+		byAddress: map[string]string{},
 	}
 	for _, x := range all {
+		maps.Copy(f.byAddress, x.PartsByAddress)
 		for _, name := range x.Failed {
 			if x.FailedFor == nil {
 				f.anywhere[name] = true
@@ -172,6 +177,16 @@ func (all parts) reported() (names []string) {
 	}
 	slices.Sort(names)
 	return names
+}
+
+// followRenames moves what a receiver knows about a failed node to the node's present name.
+func (all parts) followRenames(f failures) {
+	for _, name := range all.reported() {
+		if now, isNode := f.byAddress[control.AddressOfPart(name)]; isNode && !f.anywhere[name] && now != name {
+			all[now] = all[name]
+			delete(all, name)
+		}
+	}
 }
 
 // change is how the parts of an incident differ from the last message.

@@ -57,6 +57,8 @@ type Uses struct {
 	Workflows func() problem.Workflows
 	// Incidents waits for what the secondaries answer only if thorough is set.
 	Incidents func(thorough bool) []control.Incident
+	// Aftermath, if set, says what has become of failed names and nodes.
+	Aftermath func(control.AftermathQuery) control.Aftermath
 	// Stalled, if set, reports whether Incidents has long had to do without some of its facts.
 	Stalled func() bool
 }
@@ -290,7 +292,11 @@ func (s *Sender) send(ctx context.Context, to config.Receiver, id string, r reco
 	t := s.trackers[to.Name]
 	m, current := t.compose(id, &r, t.keepUnsent(t.restoreLevels(t.dropHearsay(all))))
 	onlyFell := t.entries[id].reminding == levelFell
+	previous := time.UnixMilli(t.entries[id].Last.At)
 	s.mu.Unlock()
+	if s.Aftermath != nil && current && m.needsAftermath() {
+		m.aftermath = s.Aftermath(control.AftermathQuery{Parts: m.Ended, FailedAt: previous})
+	}
 
 	var err error
 	if !current {

@@ -17,6 +17,7 @@ func (t *tracker) keepUnsent(all []control.Incident) []control.Incident {
 		outage := e.incident
 		outage.Advice = drain.Advice
 		outage.Next = drain.Next
+		outage.Brief.Headline = ""              // the drain knows better who is hit
 		all = append(slices.Clone(all), outage) // the other receivers share the list
 		for i := range all {
 			if all[i].ID == drain.ID || all[i].Cause == drain.ID {

@@ -101,10 +101,13 @@ func staysOnRecoveringNodes(n *name) bool {
 	return needsCommand(n) && n.census.Stage == steer.Reached && n.recovering()
 }
 
+// someClients ends the entry in Incident.Failed of a name that is dead for only some of its clients.
+const someClients = " (some clients)"
+
 // asFailed returns the entry of a dead name in Incident.Failed.
 func (n *name) asFailed() string {
 	if n.loss() == stranded {
-		return n.Name + " " + n.Type + " (some clients)"
+		return n.Name + " " + n.Type + someClients
 	}
 	return n.Name + " " + n.Type
 }

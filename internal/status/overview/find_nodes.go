@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"geodns/internal/base/due"
-	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
 	"geodns/internal/control"
 )
@@ -14,6 +13,7 @@ func findLostSites(s *survey) []finding {
 	return lists.Map(s.failedSites(), func(at *site) finding {
 		m := s.impact(where(at.nodes, (*node).down), at)
 		f := examineNodes(s, kindSiteDown, m.nodes, at.ID)
+		f.impact = &m
 		switch {
 		case len(m.dead) > 0, m.lacksHosts():
 			f.effect = unserved
@@ -53,6 +53,7 @@ func findFailedNodes(s *survey) []finding {
 	}
 	m := s.impact(nodes)
 	f := examineNodes(s, kindNodesDown, nodes, distinct(nodes)...)
+	f.impact = &m
 	leaveTheirSite := slices.ContainsFunc(nodes, func(n *node) bool { return len(n.site.movedTo) > 0 })
 	othersAreDrained := slices.ContainsFunc(s.Status.Nodes.Drains, func(d control.Drain) bool { return d.Active })
 	othersAreBusy := usedBy(nodes, func(n *name) bool { return n.census.Spread })
@@ -72,7 +73,7 @@ func findFailedNodes(s *survey) []finding {
 // examineNodes begins the finding for nodes that are down.
 func examineNodes(s *survey, kind string, nodes []*node, subjects ...string) finding {
 	f := newFinding(kind, lastFailure(nodes), subjects...)
-	f.Failed = failedNodes(nodes)
+	setFailedNodes(&f.Incident, nodes)
 	f.Hides = hiddenByFailure(nodes, f.Since)
 	s.recovery.noteReturning(&f, nodes)
 	return f
@@ -90,14 +91,19 @@ func lastFailure(nodes []*node) (since time.Time) {
 	return since
 }
 
-// failedNodes returns the entries of nodes in Incident.Failed. They include an address, because zones can share a label.
+// failedNodes returns the entries of nodes in Incident.Failed.
 func failedNodes(nodes []*node) []string {
-	return lists.Map(nodes, func(n *node) string {
-		if address := slices.Min(n.Addresses); address != n.Name {
-			return n.Name + humanize.Aside(address)
+	return lists.Map(nodes, func(n *node) string { return control.NodePart(n.Name, slices.Min(n.Addresses)) })
+}
+
+func setFailedNodes(x *control.Incident, nodes []*node) {
+	x.Failed = failedNodes(nodes)
+	x.PartsByAddress = map[string]string{}
+	for i, n := range nodes {
+		for _, address := range n.Addresses {
+			x.PartsByAddress[address] = x.Failed[i]
 		}
-		return n.Name
-	})
+	}
 }
 
 // sameFault is how far apart the probes may notice the nodes that one fault has taken down.
@@ -128,7 +134,7 @@ func findBusyNodes(s *survey) []finding {
 	})
 	f := newFinding(kindBusy, time.Time{}, distinct(nodes)...)
 	// Nodes that are up again still count as failed, because they take turns at failing, and that is no news.
-	f.Failed = failedNodes(where(nodes, func(n *node) bool { return n.troubled }))
+	setFailedNodes(&f.Incident, where(nodes, func(n *node) bool { return n.troubled }))
 	for _, n := range names {
 		f.Since = due.First(f.Since, n.inputs.Cascade(n.rule).Since)
 	}
@@ -149,7 +155,7 @@ func findFlakyNodes(s *survey) []finding {
 	}
 	oldest := slices.MinFunc(nodes, func(a, b *node) int { return a.flaky.Flaky.Since.Compare(b.flaky.Flaky.Since) })
 	f := newFinding(kindFlaky, oldest.flaky.Flaky.Since, distinct(nodes)...)
-	f.Failed = failedNodes(nodes)
+	setFailedNodes(&f.Incident, nodes)
 	f.outvoted = allAre(nodes, func(n *node) bool { return n.flaky.Flaky.Outvoted && !n.flaky.Flaky.Avoided })
 	f.describe = func(x *control.Incident) { describeFlakyNodes(s, x, nodes, oldest) }
 	return []finding{f}

@@ -17,6 +17,8 @@ type finding struct {
 	facts
 	// awaitsSwitch is set if the next step is to switch a name with failover=manual.
 	awaitsSwitch bool
+	// impact is set for a lost site and for failed nodes.
+	impact *impact
 	// describe adds the words. It is nil if the incident came with them: see withoutFacts.
 	describe func(*control.Incident)
 }
@@ -71,10 +73,12 @@ func addWords(s *survey, list []finding) {
 			x.describe(&x.Incident)
 		}
 		s.kinds[x.Kind].complete(s, &x.Incident)
+		x.Brief.Detail = briefDetail(s, &x.Incident)
 		x.Detail = strings.TrimSpace(s.clock.since(x.Since) + x.Detail)
 		fromProbes := slices.Contains([]string{kindWriter, kindNameDown, kindSplit, kindSiteDown, kindNodesDown}, x.Kind)
 		if list[0].Kind == kindIsolated && fromProbes {
 			x.Headline, x.Advice = fromHere+x.Headline, nil
+			x.Brief.Headline = ""
 		}
 	}
 }
@@ -90,6 +94,7 @@ func arrangeIncidents(s *survey, list []finding, limit int) []control.Incident {
 	calmStops(s, list)
 	mentionTakeover(s, list)
 	mentionWaitingFollowers(s, list)
+	shortenOutages(list)
 	return lists.Map(list, func(f finding) control.Incident { return f.Incident })
 }
 

@@ -50,8 +50,8 @@ func findFailbacks(s *survey) []control.Incident {
 }
 
 func adviseOnReturn(s *survey, names []*name) control.Advice {
-	cli, at := s.adviser.failbackAt(names[0])
-	fix := todo("Switch back when you are ready.", at)
+	cli, on := s.adviser.failbackAt(names[0])
+	fix := todoOnServer("Switch back when you are ready.", "Run this"+on+":")
 	for _, n := range first(distinct(s.adviser.switchedAlike(names)), 3) {
 		fix.Commands = append(fix.Commands, cli.CommandOn("failback", n))
 	}

@@ -55,7 +55,7 @@ func fleetProblem(s *survey, p control.FleetProblem, names []string, one control
 		b := draftAdvice{
 			Users: users("Unknown.", "A silent server may be down, or just unreachable from here. Resolvers try the other name servers."),
 			Done:  done("It carries on with the servers that it hears.", "It keeps trying to reach the others."),
-			Todo: todo("Check that geodns runs there.",
+			Todo: todo("Check that geodns runs on "+join(names)+".",
 				"Then check that "+cmp.Or(one.Address, "its fleet port")+
 					" is open for UDP and TCP, and that fleet.key-file has the same keys."),
 		}
@@ -277,21 +277,24 @@ func findMissingPrimary(s *survey) []control.Incident {
 		}
 		if r.Takeover != nil && r.Takeover.BuiltIn {
 			x.Headline = "There is no primary yet. This fleet waits until all its servers hear each other."
-			x.Advice[1] = todo(sentence(p.Remedy), "")
+			x.Advice[1] = adviseOnRemedy(p)
 		}
 	case problem.PrimaryWaiting:
 		x.Headline, x.Since = "Changes on this primary are waiting.", r.Since
-		x.Advice = []control.Advice{answers, done("It waits.", sentence(p.Text)), todo(sentence(p.Remedy), "")}
+		x.Advice = []control.Advice{answers, done("It waits.", sentence(p.Text)), adviseOnRemedy(p)}
 	default:
 		x.Headline, x.Since = "The primary is lost: "+r.Primary+" is silent.", r.LastHeard
 		x.Subjects, x.Runbook = []string{r.Primary}, lostPrimary
+		x.Brief = briefLostPrimary(s, answers)
 		x.Advice = []control.Advice{answers, done("It serves its copies.", "It never promotes a server by itself."), promoteAdvice(s)}
 		if r.Takeover != nil {
-			x.Advice = []control.Advice{answers, done("It serves its copies.", sentence(p.Text)), todo(sentence(p.Remedy), "")}
+			x.Advice = []control.Advice{answers, done("It serves its copies.", sentence(p.Text)), adviseOnRemedy(p)}
 		}
 	}
 	return []control.Incident{x}
 }
+
+const notByItself = "Not by itself."
 
 // usersOfMissingPrimary promises answers only if this server has its zones.
 func usersOfMissingPrimary(s *survey) control.Advice {
@@ -301,7 +304,7 @@ func usersOfMissingPrimary(s *survey) control.Advice {
 	case s.problems.listed(problem.StoreOpenFailed) != nil:
 		return users("Possibly.", "Zones cannot be changed, and this server may lack some, because it cannot open its store.")
 	}
-	return users("Not by itself.", "Queries are answered, but zones cannot be changed.")
+	return users(notByItself, "Queries are answered, but zones cannot be changed.")
 }
 
 // hasZonesOfUsers reports whether this server has a zone besides the fleet's catalog.
@@ -383,7 +386,7 @@ func findLocalDrains(s *survey) (list []control.Incident) {
 			Detail: "After an undrain there, this report stays for up to 30 seconds.",
 			Advice: []control.Advice{
 				users("Possibly.", "The name servers can give different answers."),
-				todo("Cancel it there, unless it is intended.", "An undrain on the primary does not end it. Run this on "+on+":",
+				todoOnServer("Cancel it there, unless it is intended.", "An undrain on the primary does not end it. Run this on "+on+":",
 					command(control.OnPrimary(), "undrain", name, "", s.Status.Role.LocalFlags()...)),
 			},
 		})

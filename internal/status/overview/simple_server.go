@@ -116,8 +116,28 @@ func adviseOnFile(s *survey, z *control.Zone) draftAdvice {
 	return draftAdvice{
 		Users: users(affected, effect),
 		Done:  done("Kept the last good version.", fmt.Sprintf("Its serial is %d.", z.Serial)),
-		Todo:  todo(remedy, z.Findings[0].String()),
+		Todo:  adviseOnFinding(s, z, remedy),
 	}
+}
+
+// adviseOnFinding follows a summary with the file's first finding. The command that confirms a change gets a line of its own.
+func adviseOnFinding(s *survey, z *control.Zone, summary string) control.Advice {
+	f := z.Findings[0]
+	step := problem.Problem{Remedy: f.Remedy, Command: z.Confirm}.Step()
+	if step.Command == "" || step.Rest != "" {
+		return todo(summary, f.String())
+	}
+	found := f.At + ": " + strings.TrimSuffix(f.Message, ".") + "."
+	if z.Missing {
+		fix := todo(summary, found+" "+leadIn(step.Intro), z.Confirm)
+		fix.Brief = fix.Long
+		return fix
+	}
+	const confirm = " Only if the change is intended, run:"
+	undo := sentence(s.Status.Workflows.Zones.Revert("undo the edit of the file"))
+	fix := todo(summary, found+" "+undo+confirm, z.Confirm)
+	fix.Brief = sentence(f.Message) + " " + undo + confirm
+	return fix
 }
 
 func fileFault(z *control.Zone) string {
@@ -155,6 +175,7 @@ func findDegradation(s *survey) (list []control.Incident) {
 		list[0].Headline = count + " are missing or have errors."
 		b := adviseOnFile(s, &broken[0])
 		b.Done = done("Kept the last good versions.", "")
+		b.Todo.Brief = ""
 		b.Todo.Short = "Restore or correct the files. The first problem:"
 		if !slices.ContainsFunc(broken, func(z control.Zone) bool { return z.Confirm == "" }) {
 			list[0].Headline = count + " are missing or have held changes."
@@ -166,6 +187,7 @@ func findDegradation(s *survey) (list []control.Incident) {
 	for _, x := range messages(kindDegraded, "This name server is degraded.", texts) {
 		x.Failed = lists.Map(reasons, func(p problem.Problem) string { return string(p.Code) + humanize.Aside(subjectOf(p)) })
 		x.FailedTruncated = len(reasons) > humanize.MaxListed
+		x.Brief = control.Brief{Next: new(adviseOnProblem(reasons[0])), OmitsDetail: true}
 		if len(s.problems.listed(problem.ReloadFailed)) > 0 {
 			x.Advice = append([]control.Advice{users(rightsMayRemain, "")}, x.Advice...)
 		}

@@ -64,14 +64,16 @@ func findUnprobed(s *survey) []control.Incident {
 	if len(others) > 0 {
 		detail = clause(others, "is", "are") + " not being probed either."
 	}
-	return []control.Incident{{
-		Kind: kindUnprobed, Failed: failedNodes(nodes), Headline: clause(nodes, "is", "are") + " not being probed.", Detail: detail,
+	x := control.Incident{
+		Kind: kindUnprobed, Headline: clause(nodes, "is", "are") + " not being probed.", Detail: detail,
 		Advice: []control.Advice{
 			users("Unknown.", "A failure there would go unnoticed."),
 			done("It treats unprobed nodes as up.", "Private and local addresses are probed only with permission."),
 			s.adviser.addSteps(s.Status.Workflows.Config, todo("Add the addresses to probe-allow.", "It is a list in geodns.yaml.")),
 		},
-	}}
+	}
+	setFailedNodes(&x, nodes)
+	return []control.Incident{x}
 }
 
 // findUnchecked reports probes that fail on this machine, so that their nodes' health is not known.

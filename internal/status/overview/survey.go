@@ -48,6 +48,6 @@ func assembleSurvey(tp *topology) *survey {
 	}
 	s.poll = serverPoll{topology: tp, fleet: &s.fleet, clock: s.clock}
 	s.tracer = tracer{topology: tp, fleet: &s.fleet, poll: &s.poll, problems: s.problems}
-	s.adviser = adviser{tp.Input, &s.fleet}
+	s.adviser = adviser{tp, &s.fleet}
 	return s
 }

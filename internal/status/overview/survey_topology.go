@@ -170,6 +170,20 @@ func (n *name) addresses() bool { return n.census.Type == wire.TypeA || n.census
 
 func (n *name) activeStep() string { return n.inputs.ActiveStep(n.rule).Step }
 
+// firstStep returns the preferred step of a failover.
+func (n *name) firstStep() string {
+	step, _ := n.rule.StepAt(0)
+	return step
+}
+
+// placeOf returns the title of the site that a step stands for, or else the step.
+func (n *name) placeOf(step string) string {
+	if i := slices.IndexFunc(n.nodes, func(x *node) bool { return x.site.Label == step }); i >= 0 {
+		return n.nodes[i].site.Name
+	}
+	return step
+}
+
 // bestStep returns the step that geodns failback would choose.
 func (n *name) bestStep() string {
 	best, _, _ := n.inputs.Failback(n.inputs.Verdicts, n.rule, "", false) // only a named step can be unknown

@@ -20,18 +20,62 @@ const mergeWindow = 10 * time.Second
 func listChanges(s *survey, edits []control.Event) []control.Event {
 	var incidents []control.Event
 	others := edits
-	for _, e := range s.Journal.newest() {
-		if event := describe(s, e); event.By == control.ByIncident {
+	entries := s.Journal.newest()
+	pinned := choosePinned(entries, s.Now)
+	for i, e := range entries {
+		event := describe(s, e)
+		if event.Pinned = slices.Contains(pinned, i); event.By == control.ByIncident {
 			incidents = append(incidents, event)
 		} else {
 			others = append(others, event)
 		}
 	}
+	slices.SortStableFunc(incidents, func(a, b control.Event) int { return trueFirst(a.Pinned, b.Pinned) }) // to survive the limit
 	newestFirst := func(a, b control.Event) int { return b.At.Compare(a.At) }
 	slices.SortStableFunc(others, newestFirst)
 	list := append(dated(s, incidents), dated(s, mergeChanges(others))...)
 	slices.SortStableFunc(list, newestFirst)
 	return list
+}
+
+// pinLasts is how long the page keeps an incident in view after its last line.
+const pinLasts = 24 * time.Hour
+
+// choosePinned returns the positions of the lines about the latest critical incident, or else the latest warning: that
+// with which it reached the level, and that of its end. The newest entries must come first.
+func choosePinned(entries []entry, now time.Time) []int {
+	for _, level := range []control.Level{control.LevelCritical, control.LevelWarning} {
+		hasLevel := func(e entry) bool {
+			return wordings[e.fields["event"]].by == control.ByIncident && e.fields["severity"] == string(level)
+		}
+		latest := slices.IndexFunc(entries, hasLevel)
+		if latest < 0 || now.Sub(entries[latest].at) > pinLasts {
+			continue
+		}
+		// A cause tells the story better than its consequence, which is logged later.
+		lines := findStartAndEnd(entries, entries[latest].fields["incident"], hasLevel)
+		cause := entries[lines[0]].fields["cause"]
+		ofCause := findStartAndEnd(entries, cause, hasLevel)
+		if len(ofCause) > 0 && hasLevel(entries[ofCause[0]]) && now.Sub(entries[slices.Min(ofCause)].at) <= pinLasts {
+			return ofCause
+		}
+		return lines
+	}
+	return nil
+}
+
+// findStartAndEnd returns the positions of the latest matching line that opens or changes an incident, and of the end after it.
+func findStartAndEnd(entries []entry, id string, matches func(entry) bool) (lines []int) {
+	for i, e := range entries {
+		switch {
+		case id == "" || e.fields["incident"] != id:
+		case e.fields["event"] == EventIncidentEnded:
+			lines = []int{i}
+		case matches(e):
+			return append([]int{i}, lines...)
+		}
+	}
+	return lines
 }
 
 // mergeChanges joins equal changes to several subjects. The newest must come first.

@@ -71,6 +71,16 @@ func todo(short, long string, commands ...string) control.Advice {
 	return control.Advice{Question: control.TodoQuestion, Short: short, Long: long, Commands: commands}
 }
 
+// todoOnServer is like todo, for words that say where to run the commands.
+func todoOnServer(short, long string, commands ...string) control.Advice {
+	fix := todo(short, long, commands...)
+	fix.NamesServer = true
+	return fix
+}
+
+// leadIn turns the words before a command into a sentence that ends in a colon.
+func leadIn(words string) string { return strings.TrimSuffix(sentence(words), ".") + ":" }
+
 // sentence keeps the case of a leading name, such as etcd or a key, and does not double the dot of a zone's name.
 func sentence(text string) string {
 	if word, _, _ := strings.Cut(text, " "); !strings.Contains(word, ".") && !strings.HasPrefix(word, "etcd") {

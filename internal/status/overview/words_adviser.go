@@ -16,34 +16,47 @@ import (
 
 // adviser knows on which server a command belongs, and what to check before it.
 type adviser struct {
-	*Input
+	*topology
 	fleet *fleetView
 }
 
 // outsideWarning returns sentences and a space if no third site can tell whether the other one is lost, or else "".
 func (ad *adviser) outsideWarning() string {
-	silent := ad.fleet.unheardHalf()
-	if len(silent) == 0 {
-		return ""
+	if check := ad.checkOtherHalf(control.Advice{}); check.Short != "" {
+		return check.Short + " " + check.Long + " "
 	}
-	check := checkOutsideFirst(silent[0].Name, control.Advice{})
-	return check.Short + " " + check.Long + " "
+	return ""
 }
 
 // checkOtherHalf applies checkOutsideFirst if the other of two sites is silent.
 func (ad *adviser) checkOtherHalf(fix control.Advice) control.Advice {
 	if silent := ad.fleet.unheardHalf(); len(silent) > 0 {
-		return checkOutsideFirst(silent[0].Name, fix)
+		return checkOutsideFirst(ad.siteOf(silent[0]), silent[0].Name, fix)
 	}
 	return fix
+}
+
+// siteOf returns the title of a name server's site, or words that stand for it.
+func (ad *adviser) siteOf(server control.FleetServer) string {
+	if at := ad.siteNamed(strings.ToLower(server.Site), ""); at != nil {
+		return at.Name
+	}
+	return "the site of " + server.Name
 }
 
 // checkBeforeSwitch is like checkOtherHalf, but also covers a secondary without a fleet.
 func (ad *adviser) checkBeforeSwitch(n *name, fix control.Advice) control.Advice {
 	if len(allServers(ad.Status)) < 2 && n.inputs.Link == failoversync.Lost {
-		return checkOutsideFirst("the primary", fix)
+		return checkOutsideFirst("the primary's site", "the primary", fix)
 	}
 	return ad.checkOtherHalf(fix)
+}
+
+// mayOnlySeemLost reports whether the active choice of a failover is the other of two sites, and all of it is silent.
+func (ad *adviser) mayOnlySeemLost(n *name) bool {
+	silent := ad.fleet.unheardHalf()
+	at := ad.siteNamed(n.activeStep(), n.zone)
+	return len(silent) > 0 && at != nil && at.down() && strings.EqualFold(silent[0].Site, at.Label)
 }
 
 // addSteps completes advice to edit a file with the steps that apply the edit.
@@ -67,19 +80,27 @@ func (ad *adviser) switchedAlike(names []*name) []*name {
 	})
 }
 
-// failbackAt returns how and where to run geodns failback for a name.
-func (ad *adviser) failbackAt(n *name) (cli control.CLI, sentence string) {
+// failbackAt returns how to run geodns failback for a name, and a space and the words that say where.
+func (ad *adviser) failbackAt(n *name) (cli control.CLI, on string) {
 	switch {
 	case !n.rule.Shared():
-		return ad.onEach(), "Run this here, and the same on each other name server:"
+		return ad.onEach(), " on " + ad.self() + ", and the same on each other name server"
 	case !n.inputs.Copy:
-		return ad.here(), "Run this here, on the primary:"
+		return ad.here(), " on " + ad.self()
 	case n.inputs.Link == failoversync.Lost && ad.Status.Role != nil && len(ad.Status.Role.Servers) == 2:
-		return ad.onEach(), "Run this here, on " + ad.Status.Role.Self + ":"
+		return ad.onEach(), " on " + ad.self()
 	case n.inputs.Link == failoversync.Lost:
-		return ad.onEach(), "The primary is unreachable. Run this here, and the same on each other secondary:"
+		return ad.onEach(), " on " + ad.self() + " and each other secondary, because the primary is unreachable"
 	}
-	return control.OnPrimary(), "Run this" + ad.onPrimary(n.zone) + ":"
+	return control.OnPrimary(), ad.onPrimary(n.zone)
+}
+
+// self returns the name of this server.
+func (ad *adviser) self() string {
+	if r := ad.Status.Role; r != nil {
+		return r.Self
+	}
+	return ad.Server
 }
 
 // onEach returns the command line for a command that acts on each server where it is run, and never follows the primary.
@@ -113,7 +134,7 @@ func (ad *adviser) cliFor(d *control.Drain) (cli control.CLI, on string) {
 // cliToDrain is like cliFor, for a new drain. Without fleet.servers, that can do without the primary.
 func (ad *adviser) cliToDrain(x *site) (cli control.CLI, on string) {
 	if r := ad.Status.Role; !x.Secondary && r != nil {
-		return ad.here(), " here, on " + r.Self
+		return ad.here(), " on " + r.Self
 	} else if !x.Secondary {
 		return ad.here(), ""
 	}
@@ -123,7 +144,7 @@ func (ad *adviser) cliToDrain(x *site) (cli control.CLI, on string) {
 	}
 	zones := slices.Sorted(maps.Keys(x.zones))
 	if trouble := ad.fleet.primaryTrouble(zones...); trouble != "" {
-		return ad.onEach(), " here and on each other name server, because " + trouble
+		return ad.onEach(), " on " + ad.self() + " and each other name server, because " + trouble
 	}
 	return control.OnPrimary(), ad.onPrimary(zones...)
 }
@@ -181,14 +202,13 @@ func redirect(w problem.Workflow, edit string) string {
 }
 
 // checkOutsideFirst puts the check of a silent server's site before a promotion or a switch.
-func checkOutsideFirst(server string, fix control.Advice) control.Advice {
-	why := "This server cannot tell a lost site from a cut link. If " + server +
-		" still answers queries, repair the link, or users can end up at both sites."
+func checkOutsideFirst(site, server string, fix control.Advice) control.Advice {
+	why := "If " + server + " still answers queries, only the link is cut: repair that instead, or users can end up at both sites."
 	fix.Long = sentences(why, fix.Long)
 	if fix.Short != "" {
 		fix.Short = "Then " + strings.ToLower(fix.Short[:1]) + fix.Short[1:]
 	}
-	fix.Short = sentences("First check the site of "+server+" from outside.", fix.Short)
+	fix.Short = sentences("First check "+site+" from outside.", fix.Short)
 	return fix
 }
 

@@ -168,5 +168,5 @@ func describeSwitchOff(s *survey, d *control.Drain, state *drainState) (short, l
 	if cached && !d.Until.IsZero() && d.Until.Before(e.spareExpires) {
 		long += " The drain ends before that: extend it."
 	}
-	return short, sentences(long, e.plainText())
+	return short, sentences(long, e.plainText("there"))
 }

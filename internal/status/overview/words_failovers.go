@@ -28,14 +28,15 @@ func describeSplits(s *survey, x *control.Incident, splits []split, failed []*no
 // adviseOnStuck says why the first of some failovers has not switched to a live step, and how to switch it.
 func adviseOnStuck(s *survey, names []*name) (did, fix control.Advice) {
 	n := names[0]
-	cli, at := s.adviser.failbackAt(n)
+	cli, on := s.adviser.failbackAt(n)
 	condition := "Failover: " + report.SwitchCondition(n.rule, new(n.inputs.ActiveStep(n.rule))) + "."
 	failback := cli.CommandOn("failback", n.Name)
 	if s.moves.aboutToSwitch(names) {
-		byHand := "geodns switches by itself. If it has not done so within a minute, switch by hand. " + at
-		return done("It has not switched yet.", condition), todo("Wait a few seconds.", s.adviser.outsideWarning()+byHand, failback)
+		byHand := "geodns switches by itself. If it has not done so within a minute, run this" + on + ":"
+		return done("It has not switched yet.", condition), todoOnServer("Wait a few seconds.", s.adviser.outsideWarning()+byHand, failback)
 	}
-	return done("It did not switch.", condition), s.adviser.checkBeforeSwitch(n, todo("Switch to a live choice.", at, failback))
+	fix = todoOnServer("Switch to a live choice.", "Run this"+on+":", failback)
+	return done("It did not switch.", condition), s.adviser.checkBeforeSwitch(n, fix)
 }
 
 // adviseOnSwitch gives the commands for names with failover=manual. Each has --to, because without it the same line
@@ -44,18 +45,27 @@ func adviseOnSwitch(s *survey, names []*name) (did, fix control.Advice) {
 	n := names[0]
 	did = done("It did not switch "+join(names)+".", "The policy has failover=manual.")
 	if s.recovery.allOnlyWait(names) || allAre(names, staysOnRecoveringNodes) {
-		return did, todo("Wait.", "The nodes at "+n.activeStep()+" pass their probes again.")
+		return did, todo("Wait.", "The nodes at "+n.placeOf(n.activeStep())+" pass their probes again.")
 	}
-	fix = todo("Repair "+n.activeStep()+", or switch to "+n.bestStep()+".", "")
+	cli, on := s.adviser.failbackAt(n)
+	from, to := n.placeOf(n.activeStep()), n.placeOf(n.bestStep())
+	condition := "the data at " + to + " is recent enough, run this" + on + ":"
+	fix = todoOnServer("Repair "+from+", or switch to "+to+".", "If "+condition)
 	if staysOnWorkingNodes(n) {
-		fix.Short = "Cancel the drain, or switch to " + n.bestStep() + "."
+		fix.Short = "Cancel the drain, or switch to " + to + "."
+	} else if len(n.failed) == 1 && !n.failed[0].site.down() {
+		fix.Short = "Repair " + n.failed[0].Name + ", or switch to " + to + "."
 	}
-	cli, at := s.adviser.failbackAt(n)
-	fix.Long = "Switch only if the data at " + n.bestStep() + " is recent enough. " + at
 	for _, x := range first(s.adviser.switchedAlike(names), humanize.MaxListed) {
 		fix.Commands = lists.AppendNew(fix.Commands, cli.CommandOn("failback", x.Name, "--to", x.bestStep()))
 	}
-	return did, s.adviser.checkBeforeSwitch(n, addCompanions(fix, cli, s.adviser.switchedAlike(names)))
+	if s.adviser.mayOnlySeemLost(n) {
+		fix.Short = "First check " + from + " from outside, because " + s.adviser.self() + " cannot tell a lost site from a cut link."
+		fix.Long = "If " + from + " is lost, and " + condition
+	} else {
+		fix = s.adviser.checkBeforeSwitch(n, fix)
+	}
+	return did, addCompanions(fix, cli, s.adviser.switchedAlike(names))
 }
 
 // addCompanions adds the working manual failovers that a switch of some names would leave behind, with their commands.
@@ -83,13 +93,14 @@ func addCompanions(fix control.Advice, cli control.CLI, names []*name) control.A
 // describeStays says where names with failover=manual stay, and what is wrong there.
 func describeStays(names []*name) (text string) {
 	describePlace := func(n *name) string {
+		place := " at " + n.placeOf(n.activeStep())
 		if staysOnRecoveringNodes(n) {
-			return " at " + n.activeStep() + ", whose recovery is in progress."
+			return place + ", whose recovery is in progress."
 		}
 		if staysOnWorkingNodes(n) {
-			return " at " + n.activeStep() + " until you switch, although the nodes there are drained."
+			return place + " until you switch, although the nodes there are drained."
 		}
-		return " at " + n.activeStep() + " until you switch, although the nodes there are down" + n.overFamily() + "."
+		return place + " until you switch, although the nodes there are down" + n.overFamily() + "."
 	}
 	for _, group := range first(groupBy(names, describePlace), maxNames) {
 		text = sentences(text, clause(group, "stays", "stay")+describePlace(group[0]))

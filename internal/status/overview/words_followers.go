@@ -45,7 +45,12 @@ func mentionWaitingFollowers(s *survey, list []finding) {
 	}
 	if waiting := findWaitingFollowers(s); waiting != nil {
 		list[i].Headline += " " + clause(waiting, "waits", "wait") + " for geodns promote."
-		*list[i].Answer(control.UsersQuestion) = users("Yes, some.", describeFollowers(waiting, "to failed nodes"))
+		affected := list[i].Answer(control.UsersQuestion)
+		*affected = users("Yes, some.", describeFollowers(waiting, "to failed nodes"))
+		if b := &list[i].Brief; b.Headline != "" {
+			b.Headline += " " + affected.Long
+			b.Impact = ""
+		}
 	}
 }
 

@@ -35,7 +35,7 @@ func describeLostSite(s *survey, x *control.Incident, at *site, m *impact) {
 	drain, on := s.adviser.drainCommand(at)
 	fix := todo("Repair the site.", "Traffic returns once its checks pass. To keep it out until you are done, drain it"+on+":", drain)
 	if usedBy(nodes, func(n *name) bool { return n.rule.Shared() }) {
-		fix.Long = "Manual failovers stay where they are; other names return by themselves. To keep it out, drain it" + on + ":"
+		fix.Long = "Traffic returns once its checks pass, except for manual failovers. To keep it out until you are done, drain it" + on + ":"
 	}
 	if !s.fleet.needsPromotion(at) { // promoteFirst has its own warning
 		fix = s.adviser.checkOtherHalf(fix)
@@ -79,9 +79,11 @@ func describeLostSite(s *survey, x *control.Incident, at *site, m *impact) {
 	case len(at.movedTo) > 0 && m.isOver():
 		x.Headline += " Users are served from " + join(at.movedTo) + "."
 	}
+	fix.NamesServer = fix.NamesServer || (on != "" && slices.Contains(fix.Commands, drain))
 	if slices.Contains(fix.Commands, drain) && s.fleet.needsPromotion(at) {
 		promoteFirst(s, &fix)
 	}
+	x.Brief = briefLostSite(s, x, at, m)
 	b := draftAdvice{Users: describeImpact(s, m), Done: did, Todo: adviseOnResponding(fix, m)}
 	qualify(s, x, b, claim, nodes)
 }
@@ -109,6 +111,7 @@ func describeFailedNodes(s *survey, x *control.Incident, m *impact) {
 		did = done(movedSome, keptText(nodes))
 	} else if m.isOver() {
 		x.Headline += " Other nodes serve the users."
+		x.Brief = briefFailedNodes(s, x, m)
 	}
 	x.Headline = sentences(x.Headline, describeLack(m))
 	b := draftAdvice{Users: describeImpact(s, m), Done: did, Todo: adviseOnResponding(fix, m)}
@@ -209,7 +212,7 @@ func describeBusyNodes(s *survey, x *control.Incident, names []*name, struggle b
 
 func describeFlakyNodes(s *survey, x *control.Incident, nodes []*node, oldest *node) {
 	x.Headline = clause(nodes, "fails many of its", "fail many of their") + " probes."
-	x.Detail = sentence(oldest.Name + " is " + oldest.flaky.Flaky.String())
+	x.Detail = oldest.Name + " is " + oldest.flaky.Flaky.String() + "."
 	repair := todo("Repair "+join(nodes)+".", "Look for overload, restarts or packet loss.")
 	unprotected := where(nodes, func(n *node) bool { return !n.flaky.Flaky.Avoided && !n.flaky.Flaky.Outvoted })
 	switch {
@@ -250,6 +253,7 @@ func qualify(s *survey, x *control.Incident, b draftAdvice, claim string, failed
 	x.Advice = b.list()
 	inDoubt := func(why string, fix control.Advice) {
 		x.Headline = claim + " " + why
+		x.Brief = control.Brief{}
 		if !isIsolated(s.Status) { // otherwise addWords adds it
 			x.Headline = fromHere + x.Headline
 		}
@@ -290,6 +294,7 @@ func describeRecovery(x *control.Incident, b draftAdvice, claim string, nodes []
 		}
 	}
 	x.Headline = claim + cmp.Or(dampingNote(nodes), " The probes pass again, and the recovery is in progress.")
+	x.Brief = control.Brief{}
 	b.Users = usersOfRecovery()
 	if back := where(nodes, func(n *node) bool { return n.restarted }); len(back) > 0 {
 		b.Done = done("Added "+join(back)+" to the answers again.", "After a restart, a node first serves beside those that replaced it.")

@@ -11,6 +11,7 @@ import (
 
 // promoteFirst puts the promotion before the drain in fix. A drain on a secondary would outlast the next primary's undrain.
 func promoteFirst(s *survey, fix *control.Advice) {
+	fix.NamesServer = true
 	if r := s.Status.Role; r.Takeover != nil {
 		fix.Long = strings.TrimSuffix(fix.Long, ":") + ". The primary " + r.Primary + s.fleet.describeAbsence() +
 			". Run this on the server that takes over:"
@@ -27,14 +28,20 @@ func promoteFirst(s *survey, fix *control.Advice) {
 func promoteAdvice(s *survey) control.Advice {
 	r := s.Status.Role
 	next, cli := s.adviser.nextPrimary()
-	fix := todo("Restart "+r.Primary+", or promote another server.", "Run this on "+next+":", cli.Command("promote"))
-	if next == r.Self {
-		fix.Long = "Run this here, on " + next + ":"
-	} else if slices.ContainsFunc(r.Servers, func(x control.RoleServer) bool { return x.Name == next && x.Keys == control.KeysAll }) {
-		fix.Long = "Run this on " + next + ", which has the signing keys:"
+	on := " on " + next + ":"
+	hasKeys := func(x control.RoleServer) bool { return x.Name == next && x.Keys == control.KeysAll }
+	if next != r.Self && slices.ContainsFunc(r.Servers, hasKeys) {
+		on = " on " + next + ", which has the signing keys:"
 	}
+	fix := todoOnServer("Restart "+r.Primary+", or promote another server.", "", cli.Command("promote"))
 	risk := "If " + r.Primary + " still runs, the updates that it accepts meanwhile will be set aside. "
-	fix.Long = cmp.Or(cutOffWarning(s), risk) + unreadyWarning(r, next) + fix.Long
+	fix.Long = cmp.Or(cutOffWarning(s), risk) + unreadyWarning(r, next) + "To promote, run this" + on
+	if silent := s.fleet.unheardHalf(); slices.ContainsFunc(silent, func(x control.FleetServer) bool { return x.Name == r.Primary }) {
+		fix.Short = "First check " + r.Primary + " and its site from outside."
+		fix.Long = "If " + r.Primary + " still answers queries, repair the link, and do not promote. " + unreadyWarning(r, next) +
+			"If it is down, and you cannot restart it soon, run this" + on
+		return fix
+	}
 	return s.adviser.checkOtherHalf(fix)
 }
 

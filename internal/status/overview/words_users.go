@@ -11,15 +11,26 @@ import (
 // describeImpact answers control.UsersQuestion.
 func describeImpact(s *survey, m *impact) control.Advice {
 	a := summariseImpact(s, m)
-	a.Long = sentences(describeFollowers(m.trailing, "there"), a.Long, needsIPv4Text(m.nodes), m.plainText(), m.otherMXText())
-	if len(m.queued) > 0 {
-		a.Long = sentences(a.Long, "The backup MX keeps the mail for "+join(m.queued)+" while it cannot reach the main one.")
-	}
-	if m.assumedOff != nil && m.isOver() {
-		labels := lists.Map(m.assumedOff, func(a absentee) string { return a.label })
-		a.Long = sentences(a.Long, "This assumes that "+clause(labels, "is down with its site.", "are down with their sites."))
-	}
+	a.Long = sentences(describeSideEffects(m, "there", a.Long), describeAssumptions(m))
 	return a
+}
+
+// describeSideEffects adds to the main effect what else still leads to the nodes, which place stands for.
+func describeSideEffects(m *impact, place, main string) string {
+	text := sentences(describeFollowers(m.trailing, place), main, needsIPv4Text(m.nodes), m.plainText(place), m.otherMXText())
+	if len(m.queued) > 0 {
+		text = sentences(text, "The backup MX keeps the mail for "+join(m.queued)+" while it cannot reach the main one.")
+	}
+	return text
+}
+
+// describeAssumptions names the silent servers on whose loss an all-clear rests, or returns "".
+func describeAssumptions(m *impact) string {
+	if m.assumedOff == nil || !m.isOver() {
+		return ""
+	}
+	labels := lists.Map(m.assumedOff, func(a absentee) string { return a.label })
+	return "This assumes that " + clause(labels, "is down with its site.", "are down with their sites.")
 }
 
 // programsKeep qualifies the claim that old answers have expired. Chromium keeps an address for a minute,
@@ -37,9 +48,9 @@ func summariseImpact(s *survey, m *impact) control.Advice {
 	case len(m.dead) > 0:
 		return users("Yes.", noneLive(m.dead, "no live node"))
 	case len(m.unchecked) > 0 && len(m.trailing) > 0:
-		return users("Yes, some.", m.uncheckedText())
+		return users("Yes, some.", m.uncheckedText("there"))
 	case len(m.unchecked) > 0:
-		return users("Possibly.", m.uncheckedText())
+		return users("Possibly.", m.uncheckedText("there"))
 	case m.byOthers(), len(m.trailing) > 0:
 		return users("Yes, some.", m.elsewhere)
 	case len(m.withoutIPv6) > 0 && cached:
@@ -76,19 +87,22 @@ func describeLack(m *impact) string {
 	return needsIPv4Text(m.nodes)
 }
 
-func (e *exposure) uncheckedText() string {
-	return clause(e.unchecked, "has", "have") + " no health check and can still send users there."
+func (e *exposure) uncheckedText(place string) string {
+	if len(e.unchecked) == 0 {
+		return ""
+	}
+	return clause(e.unchecked, "has", "have") + " no health check and can still send users " + place + "."
 }
 
 // plainText names the unsteered names. The cache tracker keeps only the first few of an address.
-func (e *exposure) plainText() string {
+func (e *exposure) plainText(place string) string {
 	if len(e.plain) == 0 {
 		return ""
 	}
 	if names := distinct(e.plain); names[len(names)-1] == otherNames {
-		return names[0] + " and other unsteered names still point there."
+		return names[0] + " and other unsteered names still point " + place + "."
 	}
-	return clause(e.plain, "is not steered and still points", "are not steered and still point") + " there."
+	return clause(e.plain, "is not steered and still points", "are not steered and still point") + " " + place + "."
 }
 
 // otherMXText names the unsteered MX sets that have another host. It returns "" if there are none.

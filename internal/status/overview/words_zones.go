@@ -31,11 +31,37 @@ func headlineOf(s *survey, kind string) string {
 	return s.kinds[kind].headline
 }
 
+// maxReported limits the text of a problem in a message, so that the remedy after it is never cut.
+const maxReported = 500
+
 func adviseOnProblem(p problem.Problem) control.Advice {
-	if p.Code == problem.UpdatesDropped { // its text has the commands
+	if p.Code == problem.UpdatesDropped && p.Remedy == "" { // its text has the commands
 		p.Remedy = "restore the records if you need them"
 	}
-	return todo(sentence(cmp.Or(p.Remedy, "fix the cause")), "Reported: "+strings.TrimSuffix(p.Text, ".")+".")
+	fix := adviseOnRemedy(p)
+	reported := strings.TrimSuffix(p.Text, ".")
+	fix.Long = "Reported: " + reported + "."
+	if p.Remedy == "" { // the text has it
+		fix.Brief = fix.Long
+	} else {
+		fix.Brief = "Reported: " + humanize.Clip(reported, maxReported, "..") + ". " + cmp.Or(fix.Brief, fix.Short)
+	}
+	return fix
+}
+
+// adviseOnRemedy gives the command of a problem's remedy a line of its own.
+func adviseOnRemedy(p problem.Problem) control.Advice {
+	step := p.Step()
+	if step.Command == "" {
+		return todo(sentence(cmp.Or(p.Remedy, "fix the cause")), "")
+	}
+	fix := todo(sentence(step.Intro+" the command below"), "", step.Command)
+	fix.Brief = leadIn(step.Intro)
+	if step.Rest != "" {
+		fix.Short += " " + sentence(step.Rest)
+		fix.Brief = fix.Short
+	}
+	return fix
 }
 
 func describeUnsteered(st *control.Status, x *control.Incident) {
@@ -140,7 +166,7 @@ func describeUnrefreshed(s *survey, x *control.Incident, next *control.TransferS
 		users("Not yet, but they miss recent changes.",
 			zone+" expires in "+humanize.Span(next.Expires.Sub(s.Now))+", and this server then returns SERVFAIL."),
 		done("It serves its copy, and keeps trying.", ""),
-		todo("Repair the primary, the link or the TSIG key.", "Then run this on "+s.Server+":", s.CLI.CommandOn("zone retransfer", zone)),
+		todoOnServer("Repair the primary, the link or the TSIG key.", "Then run this on "+s.Server+":", s.CLI.CommandOn("zone retransfer", zone)),
 	}
 }
 

@@ -56,11 +56,22 @@ func (v *view) Clock(t time.Time) string {
 
 func (v *view) Age(t time.Time) string { return duration(v.At.Sub(t)) }
 
-func (v *view) ChangeList() folded[control.Event] { return fold(v.Changes, shownEvents-1) }
-func (v *view) NextList() folded[control.Event]   { return fold(v.Next, shownEvents-1) }
-func (v *view) ServerList() folded[string]        { return fold(v.NameServers.Details, shownEvents) }
-func (v *view) SiteList() folded[site]            { return fold(v.Main, shownRows) }
-func (v *view) WallSites() folded[site]           { return fold(v.Main, wallSites) }
+// ChangeList shows the pinned changes besides the newest.
+func (v *view) ChangeList() (list folded[control.Event]) {
+	for i, e := range v.Changes {
+		if i < shownEvents-1 || e.Pinned {
+			list.Shown = append(list.Shown, e)
+		} else {
+			list.More = append(list.More, e)
+		}
+	}
+	return list
+}
+
+func (v *view) NextList() folded[control.Event] { return fold(v.Next, shownEvents-1) }
+func (v *view) ServerList() folded[string]      { return fold(v.NameServers.Details, shownEvents) }
+func (v *view) SiteList() folded[site]          { return fold(v.Main, shownRows) }
+func (v *view) WallSites() folded[site]         { return fold(v.Main, wallSites) }
 
 // SiteSummary counts the sites by health, as in "1 down, 2 up".
 func (v *view) SiteSummary() string {

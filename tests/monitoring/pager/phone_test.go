@@ -28,6 +28,7 @@ func startEstate(t *testing.T, members int, wait time.Duration) *estate {
 		addresses: map[string]string{"web1": p.Web[0], "web2": p.Web[1], "mail1": p.Address(1, 25), "mail2": p.Address(2, 25)},
 	}
 	p.Clone.Replace("geodns.yaml", "wait: 2s", "wait: "+wait.String())
+	p.Clone.Set("probe-allow: [" + p.Address(0, 0) + "/16]")
 	p.Clone.MustShell(`sed -i '/^box/d; s/^lon._site TXT "v=site1;/& name=London;/; s/^nyc._site TXT "v=site1;/& name=New York;/' ` + p.ZoneFile)
 	for _, node := range []string{"mail1", "mail2"} {
 		harness.MustRun(t, "ip", "address", "add", e.addresses[node]+"/32", "dev", "lo")
@@ -167,11 +168,10 @@ func loseAllNodes(e *estate) {
 func losePrimary(e *estate) {
 	e.ns1.Kill()
 	if len(e.Members) == 3 {
-		e.expectFirst([]string{"ns1 is silent", `has replaced (ns1|it) as the primary`, "Check that geodns runs on ns1"}, "not protected", since)
+		e.expectFirst([]string{"ns1 is silent", `has replaced (ns1|it) as the primary`, "Check that geodns runs on ns1"}, since)
 	} else {
 		top := []string{"ns1 is silent", "zones cannot be changed", "still answer(s|ed)", "from outside", "repair the link", `(?m)^\S*geodns promote`}
 		e.obey(e.expectFirst(top, since))
-		e.expectLater("IMPROVED|ENDED", "ns1 is silent")
 	}
 	e.ns1.Start()
 	e.expectLater("ENDED", "ns1 is silent")

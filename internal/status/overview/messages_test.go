@@ -1,0 +1,65 @@
+package overview
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"geodns/internal/config"
+	"geodns/internal/control"
+	"geodns/internal/status/notification"
+	"geodns/tests/harness/phone"
+)
+
+// receiveFirstMessages returns the plain texts that a real sender delivers about lasting incidents.
+func receiveFirstMessages(t *testing.T, server string, all []control.Incident) (texts []string) {
+	file := filepath.Join(t.TempDir(), "messages")
+	synctest.Test(t, func(t *testing.T) {
+		receiver := config.Receiver{Name: "pager", Command: []string{"/bin/sh", "-c", `printf '%s\n\n' "$GEODNS_TEXT" >>"$0"`, file}}
+		cfg := &config.Config{Notifications: config.Notifications{Wait: 30 * time.Second, Receivers: []config.Receiver{receiver}}}
+		ctx, stop := context.WithTimeout(t.Context(), time.Minute)
+		defer stop()
+		notification.New(notification.Uses{
+			Log: slog.New(slog.DiscardHandler), Name: server, Config: func() *config.Config { return cfg },
+			Incidents: func(bool) []control.Incident { return slices.Clone(all) },
+		}).Run(ctx)
+	})
+	text, _ := os.ReadFile(file) // it exists only after a message
+	return where(strings.Split(string(text), "\n\n"), func(text string) bool { return text != "" })
+}
+
+func TestFirstMessagesCanBeReadOnAPhone(t *testing.T) {
+	var b strings.Builder
+	var seen []string
+	for _, sc := range scenes(t) {
+		o := sc.overview(t)
+		for _, text := range receiveFirstMessages(t, o.Server, o.Incidents) {
+			if faults := phone.FindFaults(text); faults != nil {
+				t.Errorf("%s: the message is\n%s\nbut %s", sc.name, text, strings.Join(faults, "; "))
+			}
+			text = regexp.MustCompile(`[a-e]\.example and other`).ReplaceAllString(text, "a.example and other") // any of them
+			if !slices.Contains(seen, text) {
+				seen = append(seen, text)
+				fmt.Fprintf(&b, "# %s\n%s\n\n", sc.name, text)
+			}
+		}
+	}
+	const golden = "testdata/messages.txt"
+	if *update {
+		_ = os.WriteFile(golden, []byte(b.String()), 0o644) // a failure shows below
+	}
+	want, _ := os.ReadFile(golden)
+	if diff := cmp.Diff(string(want), b.String()); diff != "" {
+		t.Errorf("%s differs; if that is intended, run this test with -update (-want +got):\n%s", golden, diff)
+	}
+}
