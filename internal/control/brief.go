@@ -14,7 +14,7 @@ type Brief struct {
 	Headline, Impact string
 	// Detail has the facts that can wait until after the next step.
 	Detail string
-	// OmitsDetail is set if Next has all that the Detail of the status has.
+	// OmitsDetail is set if the other words have all that the Detail of the status has.
 	OmitsDetail bool
 	// Next is the next step, or nil.
 	Next *Advice
@@ -31,8 +31,8 @@ func (x *Incident) Summarise() Brief {
 		b.Headline = x.Headline
 		b.Impact = x.Answer(UsersQuestion).WithQuestion()
 	}
-	if b.Detail = cmp.Or(b.Detail, x.Detail); b.OmitsDetail {
-		b.Detail = ""
+	if !b.OmitsDetail {
+		b.Detail = cmp.Or(b.Detail, x.Detail)
 	}
 	b.Next = cmp.Or(b.Next, x.Next)
 	return b

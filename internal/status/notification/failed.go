@@ -138,6 +138,8 @@ type part struct {
 	withheld bool
 	// outdated is set if that recovery outlasted the last message, whose sketch is then about the previous failure.
 	outdated bool
+	// renamed is set if the sketch of the last message has it under another name.
+	renamed bool
 }
 
 // report notes what a message said about the part.
@@ -184,6 +186,7 @@ func (all parts) followRenames(f failures) {
 	for _, name := range all.reported() {
 		if now, isNode := f.byAddress[control.AddressOfPart(name)]; isNode && !f.anywhere[name] && now != name {
 			all[now] = all[name]
+			all[now].renamed = true
 			delete(all, name)
 		}
 	}
@@ -264,7 +267,7 @@ func (all parts) learn(c change, sent sketch, now time.Time) {
 		}
 	}
 	for _, name := range c.ended {
-		if own.agrees(sent, name) {
+		if own.agrees(sent, name) && !all.get(name).renamed {
 			all.get(name).report(false, now)
 		}
 	}

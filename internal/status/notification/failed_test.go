@@ -3,6 +3,7 @@ package notification
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -111,6 +112,30 @@ func TestSubjectNamesTheChange(t *testing.T) {
 		c.m.Server, c.m.Incident = "ns1", x
 		if got := strings.Join(c.m.lines(), "\n"); got != c.want {
 			t.Errorf("the message reads %q, want %q", got, c.want)
+		}
+	}
+}
+
+// Regression: a _node record for a dead address sent WORSENED.
+func TestNamingAFailedNodeIsNoNews(t *testing.T) {
+	nodesDown := func(partsByAddress map[string]string) []control.Incident {
+		failed := slices.Compact(slices.Sorted(maps.Values(partsByAddress)))
+		return []control.Incident{{ID: "nodes-down", Level: control.LevelWarning, Failed: failed, PartsByAddress: partsByAddress}}
+	}
+	const v4, v6, other = "192.0.2.1", "2001:db8::1", "192.0.2.2"
+	web1, www1 := control.NodePart("web1", v4), control.NodePart("www1", v4)
+	tr, now := &tracker{self: "ns1", entries: map[string]*entry{}}, time.Now()
+	hold(tr, &now, nodesDown(map[string]string{v4: v4, v6: v6}))
+	for _, step := range []struct {
+		parts map[string]string
+		want  []string
+	}{
+		{map[string]string{v4: web1, v6: web1}, nil},
+		{map[string]string{v4: www1, v6: www1}, nil},
+		{map[string]string{other: other}, []string{"nodes-down +[192.0.2.2] -[www1 (192.0.2.1)]"}},
+	} {
+		if got := hold(tr, &now, nodesDown(step.parts)); !slices.Equal(got, step.want) {
+			t.Errorf("with the parts %v, the messages are %q, want %q", step.parts, got, step.want)
 		}
 	}
 }

@@ -16,22 +16,26 @@ func textOf(m message) string {
 func TestWordsForParts(t *testing.T) {
 	const empty = "www (no records)"
 	x := control.Incident{Kind: "name-down", Level: control.LevelCritical, Headline: "H."}
+	outcomes := control.Aftermath{Switches: "db has been switched to nyc.", Outcomes: map[string]control.Outcome{
+		"web1": control.OutcomeDrained, "www A": control.OutcomeRecovered, "db A": control.OutcomeSwitched, "old A": control.OutcomeRemoved,
+	}}
 	for _, c := range []struct {
 		m    message
 		want string
 	}{
 		{message{Event: eventStarted, New: []string{"www A", "www AAAA", empty}}, "CRITICAL (geodns on ns1): H."},
 		{
-			message{Event: eventWorsened, New: []string{empty}, Ended: []string{"web1"}},
-			"CRITICAL, WORSENED (geodns on ns1): H. Now empty: www.\nRecovered, drained or removed: web1.",
+			message{Event: eventWorsened, New: []string{empty}, Ended: []string{"web1"}, aftermath: outcomes},
+			"CRITICAL, WORSENED (geodns on ns1): H. Now empty: www.\ndb has been switched to nyc. Drained: web1.",
 		},
 		{
 			message{Event: eventImproved, New: []string{"web1"}, Ended: []string{empty}},
 			"IMPROVED (geodns on ns1): No longer empty: www. Still open: H.\nFailed: web1.",
 		},
 		{
-			message{Event: eventEnded, Ended: []string{empty, "www A"}},
-			"ENDED (geodns on ns1): This alert is over: \"H.\"\nRecovered, drained or removed: www A.",
+			message{Event: eventEnded, Ended: []string{empty, "db A", "old A", "web2", "www A"}, aftermath: outcomes},
+			"ENDED (geodns on ns1): db has been switched to nyc. This alert is over: \"H.\"\n" +
+				"Recovered: www A. No longer steered: old A. Ended for web2.",
 		},
 	} {
 		c.m.Incident = x
@@ -60,11 +64,21 @@ func TestCommandNamesItsServer(t *testing.T) {
 		{Program: "geodns", Local: true}:    true,
 		{Program: "geodns", Socket: "/a b"}: true,
 	} {
-		next := &control.Advice{Commands: []string{cli.Command("zone", "history", "example")}}
+		next := &control.Advice{Short: "Run this:", Commands: []string{cli.Command("zone", "history", "example")}}
 		got := textOf(message{Event: eventStarted, Incident: control.Incident{Next: next}})
-		if strings.HasSuffix(got, "\nThat command is for the server ns1.") != want {
-			t.Errorf("the message reads %q; want the server after the command: %t", got, want)
+		if strings.Contains(got, "\nRun this (on ns1):\ngeodns") != want {
+			t.Errorf("the message reads %q; want the server before the command: %t", got, want)
 		}
+	}
+}
+
+// Regression: a long remedy was cut off before its command.
+func TestLongStepKeepsItsEnd(t *testing.T) {
+	long := strings.Repeat("word ", 200)
+	next := &control.Advice{Long: long + "If it is safe, run:", Commands: []string{"geodns promote"}}
+	x := control.Incident{Headline: long, Detail: long, Next: next, Advice: []control.Advice{{Question: control.UsersQuestion, Long: long}}}
+	if got, want := textOf(message{Event: eventStarted, Incident: x}), "If it is safe, run:\ngeodns promote"; !strings.Contains(got, want) {
+		t.Errorf("the message reads %q, want %q in it", got, want)
 	}
 }
 

@@ -62,7 +62,7 @@ func TestQuickDrainStillReportsOutage(t *testing.T) {
 
 func TestMessageOmitsCountOfWarnings(t *testing.T) {
 	m := message{Consequences: []control.Incident{{Headline: "ns1 is silent."}, {Kind: control.KindWarnings, Headline: "3 warnings."}}}
-	if got, want := fmt.Sprint(m.lines()[1:]), "[As a result: ns1 is silent.]"; got != want {
+	if got, want := fmt.Sprint(m.lines()[1:]), "[ns1 is silent.]"; got != want {
 		t.Errorf("the consequences are %s, want %s", got, want)
 	}
 }

@@ -50,9 +50,10 @@ func (m *message) subject() string {
 		added, emptied := splitParts(m.New)
 		text += listed(" New: ", added, maxPartsInSubject) + listed(" Now empty: ", emptied, maxPartsInSubject)
 	case eventImproved:
-		text = cmp.Or(m.endedParts(maxPartsInSubject), "The level is now "+string(m.Incident.Level)+".") + " Still open: " + text
+		news := strings.TrimSpace(m.aftermath.Switches + " " + m.endedParts(maxPartsInSubject))
+		text = cmp.Or(news, "The level is now "+string(m.Incident.Level)+".") + " Still open: " + text
 	case eventEnded:
-		text = `This alert is over: "` + firstSentence(m.Incident.Headline) + `"`
+		text = strings.TrimSpace(m.aftermath.Switches + ` This alert is over: "` + firstSentence(m.Incident.Headline) + `"`)
 		text += listed(" Another incident still affects ", slices.Concat(splitParts(m.absorbed)), maxPartsInSubject)
 	}
 	return fmt.Sprintf("%s (geodns on %s): %s", m.label(), m.Server, text)
@@ -85,7 +86,7 @@ func splitParts(all []string) (others, empty []string) {
 	return others, slices.DeleteFunc(empty, func(name string) bool { return listed[name] })
 }
 
-// endedParts returns the sentences about the parts that no longer count, with up to limit names in each.
+// endedParts returns the sentences about the parts that no longer count and have not switched, with up to limit names in each.
 func (m *message) endedParts(limit int) string {
 	others, refilled := splitParts(m.Ended)
 	with := map[control.Outcome][]string{}
@@ -93,8 +94,7 @@ func (m *message) endedParts(limit int) string {
 		outcome := m.aftermath.Outcomes[part]
 		with[outcome] = append(with[outcome], part)
 	}
-	return strings.TrimSpace(m.aftermath.Switches +
-		listed(" Recovered: ", with[control.OutcomeRecovered], limit) +
+	return strings.TrimSpace(listed("Recovered: ", with[control.OutcomeRecovered], limit) +
 		listed(" Drained: ", with[control.OutcomeDrained], limit) +
 		listed(" No longer steered: ", with[control.OutcomeRemoved], limit) +
 		listed(" Ended for ", with[control.OutcomeUnknown], limit) +
@@ -115,8 +115,8 @@ func (m *message) lines() []string {
 	b := m.Incident.Summarise()
 	text.add(m.subject())
 	if m.Event == eventEnded {
-		text.add(m.endedParts(maxPartsInLine))
 		text.addStep(m.aftermath.WayBack, m.Server)
+		text.add(m.endedParts(maxPartsInLine))
 	} else {
 		text.add(b.Impact)
 		text.addStep(b.Next, m.Server)
@@ -143,10 +143,13 @@ func (m *message) changedParts(b control.Brief) (text string) {
 	if mayBeOmitted || m.Event == eventImproved {
 		text = listed("Failed: ", failed, maxPartsInLine)
 	}
+	if m.Event != eventImproved {
+		text += " " + m.aftermath.Switches
+	}
 	if m.Event != eventImproved || len(m.Ended) > maxPartsInSubject {
 		text += " " + m.endedParts(maxPartsInLine)
 	}
-	return text
+	return strings.Join(strings.Fields(text), " ")
 }
 
 // effects returns the worst consequences that add something to their cause. The JSON has them all.

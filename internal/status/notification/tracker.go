@@ -284,6 +284,7 @@ func (e *entry) adopt(r record) {
 		p.reported = p.reported && r.Open
 		p.withheld = p.withheld && r.Open
 		p.outdated = false
+		p.renamed = false
 	}
 }
 

@@ -134,7 +134,7 @@ func TestAdviceOnAFailoverThatWillSwitch(t *testing.T) {
 		{"it follows the primary", followsPrimary, followsPrimary, 5 * time.Second, wait},
 		{"no proof has come", waitsForProbes, waitsForProbes, 2 * time.Minute, act},
 		{"the primary has not switched", followsPrimary, followsPrimary, 2 * time.Minute, act},
-		{"the primary is lost", lostPrimary, lostPrimary, 5 * time.Second, "First check the site of the primary from outside. Then switch to a live choice."},
+		{"the primary is lost", lostPrimary, lostPrimary, 5 * time.Second, "First check the primary's site from outside. Then switch to a live choice."},
 	} {
 		stay := func(in *Input) {
 			b := in.Snapshot.Zones.Get([]byte("\x07example\x00")).Steering

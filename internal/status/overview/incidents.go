@@ -94,7 +94,7 @@ func arrangeIncidents(s *survey, list []finding, limit int) []control.Incident {
 	calmStops(s, list)
 	mentionTakeover(s, list)
 	mentionWaitingFollowers(s, list)
-	shortenOutages(list)
+	shortenOutages(s, list)
 	return lists.Map(list, func(f finding) control.Incident { return f.Incident })
 }
 

@@ -60,3 +60,38 @@ func TestPromotionIsNoChangeOfConfiguration(t *testing.T) {
 		t.Errorf("the changes are %q, want %q", got, want)
 	}
 }
+
+func TestWorstIncidentIsPinnedForADay(t *testing.T) {
+	journal := &Journal{}
+	at := time.Now()
+	log := func(event, id, cause string, level control.Level) {
+		at = at.Add(time.Second)
+		journal.add(event, event+" "+id, at, []slog.Attr{
+			slog.String("event", event), slog.String("incident", id), slog.String("cause", cause), slog.Any("severity", level),
+		})
+	}
+	expect := func(when string, want ...string) {
+		t.Helper()
+		events := listChanges(&survey{topology: &topology{Input: &Input{Journal: journal, Now: at}}}, nil)
+		got := lists.Map(where(events, func(e control.Event) bool { return e.Pinned }), func(e control.Event) string { return e.Text })
+		if !slices.Equal(got, want) {
+			t.Errorf("%s, the pinned changes are %q, want %q", when, got, want)
+		}
+	}
+	log(EventIncidentStarted, "site", "", control.LevelWarning)
+	expect("during a warning", "incident-started site")
+	log(EventIncidentChanged, "site", "", control.LevelCritical)
+	log(EventIncidentStarted, "name", "site", control.LevelCritical)
+	log(EventIncidentEnded, "site", "", control.LevelCritical)
+	log(EventIncidentEnded, "name", "site", control.LevelCritical)
+	at = at.Add(time.Hour)
+	for range maxEvents {
+		log(EventIncidentStarted, "site", "", control.LevelWarning)
+		log(EventIncidentEnded, "site", "", control.LevelWarning)
+	}
+	expect("after many warnings", "incident-ended site", "incident-changed site")
+	at = at.Add(pinLasts - time.Hour)
+	expect("a day after the critical incident", "incident-ended site", "incident-started site")
+	at = at.Add(2 * time.Hour)
+	expect("a day after the last warning")
+}

@@ -35,7 +35,7 @@ func TestRole(t *testing.T) {
 		role          *control.Role
 		want, not     string
 	}{
-		{"lost", "", problem.PrimarySilent, roleOf("ns2", "ns1", "kKK"), "Run this here, on ns2: [geodns promote]", "cut off"},
+		{"lost", "", problem.PrimarySilent, roleOf("ns2", "ns1", "kKK"), "Run this on ns2: [geodns promote]", "cut off"},
 		{"lost, on the other survivor", "", problem.PrimarySilent, roleOf("ns3", "ns1", "kKK"), "Run this on ns2", "here"},
 		{"lost, and no keys anywhere", "", problem.PrimarySilent, roleOf("ns3", "ns1", "kNN"), "Run this on ns2:", "here"},
 		{"lost, without keys", "", problem.PrimarySilent, roleOf("ns3", "ns1", "kKN"), "Run this on ns2, which has the signing keys", "here"},

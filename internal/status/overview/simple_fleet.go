@@ -90,13 +90,13 @@ func fleetProblem(s *survey, p control.FleetProblem, names []string, one control
 		x.Advice = []control.Advice{
 			users("Not by itself.", "But zones need a direct link, so a secondary may fall behind."),
 			done("It gets their probe results through the others.", ""),
-			todo("Repair the link.", "UDP from "+one.Address+" must reach the fleet's port here."),
+			todo("Repair the link.", "UDP from "+one.Address+" must reach the fleet's port on "+s.Server+"."),
 		}
 	case control.FleetDeaf:
 		x.Headline = the + clause(names, "does", "do") + " not hear this one."
 		x.Advice = []control.Advice{
 			mayDiffer, todo("Open the fleet's port in that direction.",
-				"UDP from here must reach "+one.Address+", and this server's first key must be in the key file there."),
+				"UDP from "+s.Server+" must reach "+one.Address+", and this server's first key must be in the key file there."),
 		}
 	case control.FleetDuplicate:
 		x.Headline, x.Detail = "Two name servers are called "+one.Name+".", "They are at "+one.Address+" and "+one.Duplicate+"."
@@ -142,7 +142,7 @@ func findMisaddressed(s *survey) (list []control.Incident) {
 			Advice: []control.Advice{
 				users("Possibly.", "Zones and updates are sent to the listed address, so they may not arrive."),
 				s.adviser.addSteps(s.Status.Workflows.Config, todo("Correct the entry of "+x.Name+" in fleet.servers.",
-					"All servers need the same list. If the list is right, run geodns upgrade on "+x.Name+" instead. Otherwise correct it.")),
+					"If the entry is right, run geodns upgrade on "+x.Name+" instead. All servers need the same list.")),
 			},
 		})
 	}
@@ -169,6 +169,7 @@ func findDisputes(s *survey) []control.Incident {
 	x := control.Incident{
 		Kind: kindDispute, Subjects: nodes, Since: oldest.Since,
 		Headline: "The name servers disagree about " + which + ".", Detail: nodes[0] + " is " + oldest.String() + ".",
+		Brief: control.Brief{OmitsDetail: true},
 	}
 	b := draftAdvice{
 		Users: users("Possibly.", "Clients on the same network path as a failing probe may fail too."),
@@ -223,8 +224,12 @@ func findCutOff(s *survey) []control.Incident {
 		"; if they have stopped, start them. Do not promote or drain until you know: "+drainMovesMore+ifOthersAreLost(s))
 	if waiting := where(s.names, needsCommand); len(waiting) > 0 && !s.recovery.allOnlyWait(waiting) {
 		_, move := adviseOnSwitch(s, waiting)
-		fix.Long += " If a check from outside shows that they are lost, switch " + join(waiting) + ", and any name with the same data, here:"
+		byHand := "If a check from outside shows that the other sites are lost, and the data is recent enough, switch " + join(waiting) +
+			" and any name with the same data. Run this on " + s.adviser.self() + ":"
+		fix.Long += " " + byHand
+		fix.Brief = "First run geodns status at another site. " + byHand
 		fix.Commands = move.Commands
+		fix.NamesServer = true
 	}
 	return []control.Incident{{
 		Kind: kindCutOff, Headline: s.Server + " hears no name server at another site, so it may be cut off.",
@@ -320,7 +325,7 @@ func hasZonesOfUsers(s *survey) bool {
 func findSecondaryFaults(s *survey) (list []control.Incident) {
 	for _, p := range s.Peers.Peers {
 		if fault, since := s.fleet.judgePeer(&p); fault != noPeerFault {
-			next := todo("Read that server's log.", "Check its network, its TSIG key and transfer.allow here. For details:",
+			next := todo("Read that server's log.", "Check its network, its TSIG key, and transfer.allow on "+s.Server+". For details:",
 				s.CLI.Command("status", "--peers"))
 			if p.Name != "" { // fleet.servers gives it its key and its permission
 				next.Long = cutOffWarning(s) +

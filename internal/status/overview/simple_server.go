@@ -93,10 +93,14 @@ func keptZone(s *survey, z *control.Zone) control.Incident {
 		headline = "A change of " + short(z.Name) + " is held."
 	}
 	b := adviseOnFile(s, z)
-	return control.Incident{
+	x := control.Incident{
 		Kind: kindZoneFile, Subjects: []string{short(z.Name)}, Since: z.Since,
 		Headline: headline, Advice: b.list(),
 	}
+	if f := z.Findings[0]; b.Todo.Brief != "" { // it omits the finding
+		x.Brief = control.Brief{Headline: headline, Impact: sentence(f.Message) + " " + b.Users.WithQuestion(), Detail: "See " + f.At + "."}
+	}
+	return x
 }
 
 func adviseOnFile(s *survey, z *control.Zone) draftAdvice {
@@ -106,7 +110,7 @@ func adviseOnFile(s *survey, z *control.Zone) draftAdvice {
 		effect = "The zone is still served, because its removal is held."
 		remedy = "Restore the file, or confirm the removal."
 	} else if z.Confirm != "" {
-		effect = "But this change is not served, and later edits of this zone wait too."
+		effect = "This change is not served, and later edits of this zone wait too."
 		remedy = "Revert the change, or confirm it."
 	}
 	affected := "No."
@@ -130,13 +134,13 @@ func adviseOnFinding(s *survey, z *control.Zone, summary string) control.Advice 
 	found := f.At + ": " + strings.TrimSuffix(f.Message, ".") + "."
 	if z.Missing {
 		fix := todo(summary, found+" "+leadIn(step.Intro), z.Confirm)
-		fix.Brief = fix.Long
+		fix.Brief = leadIn(step.Intro)
 		return fix
 	}
-	const confirm = " Only if the change is intended, run:"
+	confirm := " Only if the change is intended, run this on " + s.adviser.self() + ":"
 	undo := sentence(s.Status.Workflows.Zones.Revert("undo the edit of the file"))
 	fix := todo(summary, found+" "+undo+confirm, z.Confirm)
-	fix.Brief = sentence(f.Message) + " " + undo + confirm
+	fix.Brief = undo + confirm
 	return fix
 }
 
@@ -182,6 +186,7 @@ func findDegradation(s *survey) (list []control.Incident) {
 			b.Todo.Short = "Restore the files, or confirm the changes. The first one:"
 		}
 		list[0].Advice = b.list()
+		list[0].Brief = control.Brief{}
 	}
 	texts, _ := problem.Lines(reasons)
 	for _, x := range messages(kindDegraded, "This name server is degraded.", texts) {

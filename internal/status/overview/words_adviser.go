@@ -203,7 +203,7 @@ func redirect(w problem.Workflow, edit string) string {
 
 // checkOutsideFirst puts the check of a silent server's site before a promotion or a switch.
 func checkOutsideFirst(site, server string, fix control.Advice) control.Advice {
-	why := "If " + server + " still answers queries, only the link is cut: repair that instead, or users can end up at both sites."
+	why := "If " + server + " still answers queries, repair the link, or users can end up at both sites."
 	fix.Long = sentences(why, fix.Long)
 	if fix.Short != "" {
 		fix.Short = "Then " + strings.ToLower(fix.Short[:1]) + fix.Short[1:]

@@ -2,9 +2,7 @@ package overview
 
 import (
 	"slices"
-	"strings"
 
-	"geodns/internal/base/lists"
 	"geodns/internal/control"
 	"geodns/internal/steer"
 )
@@ -14,44 +12,62 @@ import (
 // maxJoined is how many items join names.
 const maxJoined = 3
 
-// briefLostSite says in one sentence which names a lost site takes with it. What happened to the others can wait.
+// briefLostSite says in the first line which users a lost site harms. What happened to the others can wait.
 func briefLostSite(s *survey, x *control.Incident, at *site, m *impact) (b control.Brief) {
-	moved := ""
-	if len(at.movedTo) > 0 {
-		moved = "Traffic has moved to " + join(at.movedTo) + "."
+	describeMove := func(subject string) string {
+		if len(at.movedTo) == 0 {
+			return ""
+		}
+		return subject + " has moved to " + join(at.movedTo) + "."
 	}
+	toSite := "to " + at.Name
+	notes := dampingNote(m.nodes) + expiryNote(m.nodes)
 	switch {
 	case len(m.dead) > 0:
-		b = briefDeadNames(at.Name+" is down", m.dead)
-		b.Headline += dampingNote(m.nodes) + expiryNote(m.nodes)
-		if moved != "" {
-			moved = "Other traffic has moved to " + join(at.movedTo) + "."
-		}
-		b.Detail = sentences(moved, m.uncheckedText("to "+at.Name), describeSideEffects(m, "to "+at.Name, ""))
-	case m.isOver() && (m.endsWithCaches(s.Now) || moved != ""):
+		b = briefDeadNames(s, at.Name+" is down", m.dead)
+		b.Headline += notes
+		b.Detail = sentences(describeMove("Other traffic"), describeUnchecked(s, m, toSite), describeFollowers(m.trailing, toSite),
+			describeSideEffects(m, toSite))
+	case m.isOngoing(), m.lacksHosts(), m.keepsHosts: // the answer about users says it all
+	case m.byOthers(), len(m.trailing) > 0:
+		b.Headline = sentences(at.Name+" is down."+notes, describeFollowers(m.trailing, "there"), m.elsewhere)
+		b.Detail = sentences(describeMove("Other traffic"), describeSideEffects(m, toSite))
+	case m.endsWithCaches(s.Now):
+		b = control.Brief{Headline: x.Headline, Detail: sentences(describeMove("Traffic"), describeAssumptions(m))}
+	case m.isOver() && len(at.movedTo) > 0:
 		b = control.Brief{Headline: x.Headline, Detail: describeAssumptions(m)}
-		if m.endsWithCaches(s.Now) { // otherwise the headline says where the users are
-			b.Detail = sentences(moved, b.Detail)
-		}
-	case !m.isOngoing() && !m.keepsHosts:
-		b.Detail = moved
+	case len(m.plain) > 0:
+		b.Detail = describeMove("Other traffic")
+	default:
+		b.Detail = describeMove("Traffic")
 	}
 	return b
 }
 
+// describeUnchecked is like uncheckedText, but leaves out the names that stay at the nodes for lack of live ones.
+func describeUnchecked(s *survey, m *impact, place string) string {
+	checked := setOf(distinct(where(s.names, func(n *name) bool { return n.probed })))
+	rest := exposure{unchecked: where(m.unchecked, func(name string) bool { return !checked[name] })}
+	return rest.uncheckedText(place)
+}
+
 // briefDeadNames continues a clause about a fault, such as "London is down", with the names that it leaves without a live node.
-func briefDeadNames(fault string, names []*name) control.Brief {
-	if allAre(names, failsUntilSwitch) {
+func briefDeadNames(s *survey, fault string, names []*name) control.Brief {
+	if failUntilSwitch(s, names) {
 		return control.Brief{Headline: fault + ", and the users of " + join(names) + " get errors until you switch."}
 	}
 	affected, _ := fallbackOfFirst(failingFirst(names))
 	return control.Brief{Headline: fault + ", and " + noneLive(names, "no live node"), Impact: affected.WithQuestion()}
 }
 
-// failsUntilSwitch reports whether a name with failover=manual sends all its users to nodes that do not respond.
-func failsUntilSwitch(n *name) bool {
-	isPlainlyDown := n.census.Stage != steer.Reached && !n.onlyDeadFamily && len(n.failed) > 0
-	return needsCommand(n) && !staysOnWorkingNodes(n) && isPlainlyDown
+// failUntilSwitch reports whether failovers leave all their users without a working node until a person moves them.
+func failUntilSwitch(s *survey, names []*name) bool {
+	return allAre(names, func(n *name) bool {
+		needsPerson := needsCommand(n) || (isStuck(n) && !s.moves.aboutToSwitch([]*name{n}))
+		hasNoFallback := n.census.Stage == steer.AsIfLive || n.census.Stage == steer.Nothing
+		isDown := len(n.failed) > 0 && !staysOnWorkingNodes(n) && n.census.Narrowed != steer.Late && !n.onlyDeadFamily
+		return needsPerson && hasNoFallback && isDown
+	})
 }
 
 // briefFailedNodes returns the words for nodes whose failure only cached answers can bring to a user.
@@ -63,9 +79,12 @@ func briefFailedNodes(s *survey, x *control.Incident, m *impact) control.Brief {
 	return b
 }
 
+func describeSilentPrimary(s *survey) string {
+	return "The primary " + s.Status.Role.Primary + " is silent, so zones cannot change."
+}
+
 func briefLostPrimary(s *survey, affected control.Advice) control.Brief {
-	b := control.Brief{Headline: "The primary " + s.Status.Role.Primary + " is silent, so zones cannot be changed."}
-	b.Impact = "Queries are still answered."
+	b := control.Brief{Headline: describeSilentPrimary(s), Impact: "Queries are still answered."}
 	if affected.Short != notByItself {
 		b.Impact = affected.WithQuestion()
 	}
@@ -73,7 +92,7 @@ func briefLostPrimary(s *survey, affected control.Advice) control.Brief {
 }
 
 // shortenOutages decides what the message about each cause says of its consequences.
-func shortenOutages(list []finding) {
+func shortenOutages(s *survey, list []finding) {
 	for i := range list {
 		root := &list[i]
 		if root.Cause != "" {
@@ -91,7 +110,7 @@ func shortenOutages(list []finding) {
 		root.Brief.NamesAllParts = namesAllParts(root) && !slices.ContainsFunc(effects, func(x *finding) bool {
 			return len(x.Failed) > 0 && !namesAllParts(x)
 		})
-		absorbEffects(root, effects)
+		absorbEffects(s, root, effects)
 	}
 }
 
@@ -129,21 +148,33 @@ func isOnlySilentServer(primary, silent *finding) bool {
 	return primary.Kind == kindPrimary && silent.Kind == kindSilent && slices.Equal(primary.Subjects, silent.Subjects)
 }
 
-// absorbEffects moves into the first line of a message what its restating consequences say better.
-func absorbEffects(root *finding, effects []*finding) {
+// absorbEffects moves into the first line of a message the consequences that a reader needs before the next step.
+func absorbEffects(s *survey, root *finding, effects []*finding) {
 	var sites []*site
 	for _, x := range effects {
-		if isOnlySilentServer(x, root) {
-			primary := x.Summarise()
-			root.Brief.Headline, root.Brief.Impact = primary.Headline, primary.Impact
-		} else if x.Kind == kindSiteDown && x.Brief.RestatesCause && !root.Recovering {
-			sites = lists.AppendNew(sites, x.impact.nodes[0].site)
+		leadsToPromotion := x.Kind == kindPrimary && root.Next == x.Answer(control.TodoQuestion) && x.Brief.Headline != ""
+		switch {
+		case isOnlySilentServer(x, root):
+			root.Brief.Headline, root.Brief.Impact = describeSilentPrimary(s), x.Summarise().Impact
+		case leadsToPromotion && root.Kind == kindSiteDown && len(root.impact.trailing) > 0:
+			root.extendBrief(describeSilentPrimary(s)) // the site's words name the followers
+			x.Brief.RestatesCause = true
+		case leadsToPromotion:
+			root.extendBrief(x.Brief.Headline)
+			x.Brief.RestatesCause = true
+		case x.Kind == kindSiteDown && x.Brief.RestatesCause && !allAre(x.impact.nodes, (*node).recovering):
+			sites = append(sites, x.impact.nodes[0].site)
 		}
 	}
 	if sites != nil {
-		b := root.Summarise()
-		root.Brief.Headline, root.Brief.Impact = b.Headline+" "+clause(sites, "is", "are")+" down.", b.Impact
+		root.extendBrief(clause(sites, "is", "are") + " down.")
 	}
+}
+
+// extendBrief adds a sentence to the first line of the finding's message.
+func (f *finding) extendBrief(sentence string) {
+	b := f.Summarise()
+	f.Brief.Headline, f.Brief.Impact = b.Headline+" "+sentence, b.Impact
 }
 
 // briefDetail returns an incident's Detail for a message. That omits the duration, because it is read later.
@@ -152,5 +183,8 @@ func briefDetail(s *survey, x *control.Incident) string {
 	if !x.Since.IsZero() {
 		since = "Since " + s.clock.format(x.Since) + "."
 	}
-	return sentences(x.Brief.Detail, since, strings.TrimSpace(x.Detail))
+	if x.Brief.OmitsDetail {
+		return since
+	}
+	return sentences(x.Brief.Detail, since, x.Detail)
 }

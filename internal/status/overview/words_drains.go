@@ -74,6 +74,7 @@ func describeUnmatchedDrain(s *survey, x *control.Incident, d *control.Drain, re
 	case d.Owner != "":
 		x.Detail = "That name does not use it any more."
 	}
+	x.Brief = control.Brief{Headline: x.Headline, Impact: x.Detail, OmitsDetail: true} // its condition comes before the command
 	cli, on := s.adviser.cliFor(d)
 	x.Advice = []control.Advice{todo("Cancel this drain"+on+".", "", commandOn(cli, "undrain", d, s.drains.zoneFlag(d)))}
 }

@@ -30,12 +30,15 @@ func adviseOnStuck(s *survey, names []*name) (did, fix control.Advice) {
 	n := names[0]
 	cli, on := s.adviser.failbackAt(n)
 	condition := "Failover: " + report.SwitchCondition(n.rule, new(n.inputs.ActiveStep(n.rule))) + "."
-	failback := cli.CommandOn("failback", n.Name)
+	var commands []string
+	for _, x := range first(distinct(s.adviser.switchedAlike(names)), humanize.MaxListed) {
+		commands = append(commands, cli.CommandOn("failback", x))
+	}
 	if s.moves.aboutToSwitch(names) {
 		byHand := "geodns switches by itself. If it has not done so within a minute, run this" + on + ":"
-		return done("It has not switched yet.", condition), todoOnServer("Wait a few seconds.", s.adviser.outsideWarning()+byHand, failback)
+		return done("It has not switched yet.", condition), todoOnServer("Wait a few seconds.", s.adviser.outsideWarning()+byHand, commands...)
 	}
-	fix = todoOnServer("Switch to a live choice.", "Run this"+on+":", failback)
+	fix = todoOnServer("Switch to a live choice.", "Run this"+on+":", commands...)
 	return done("It did not switch.", condition), s.adviser.checkBeforeSwitch(n, fix)
 }
 
@@ -49,7 +52,7 @@ func adviseOnSwitch(s *survey, names []*name) (did, fix control.Advice) {
 	}
 	cli, on := s.adviser.failbackAt(n)
 	from, to := n.placeOf(n.activeStep()), n.placeOf(n.bestStep())
-	condition := "the data at " + to + " is recent enough, run this" + on + ":"
+	condition := to + "'s data is recent enough, run this" + on + ":"
 	fix = todoOnServer("Repair "+from+", or switch to "+to+".", "If "+condition)
 	if staysOnWorkingNodes(n) {
 		fix.Short = "Cancel the drain, or switch to " + to + "."

@@ -44,12 +44,13 @@ func mentionWaitingFollowers(s *survey, list []finding) {
 		return
 	}
 	if waiting := findWaitingFollowers(s); waiting != nil {
-		list[i].Headline += " " + clause(waiting, "waits", "wait") + " for geodns promote."
+		note := " " + clause(waiting, "waits", "wait") + " for geodns promote."
+		list[i].Headline += note
 		affected := list[i].Answer(control.UsersQuestion)
 		*affected = users("Yes, some.", describeFollowers(waiting, "to failed nodes"))
 		if b := &list[i].Brief; b.Headline != "" {
-			b.Headline += " " + affected.Long
-			b.Impact = ""
+			b.Headline += note
+			b.Impact = affected.WithQuestion()
 		}
 	}
 }

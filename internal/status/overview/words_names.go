@@ -36,8 +36,8 @@ func describeLoss(s *survey, x *control.Incident, why loss, names []*name, faile
 		did, fix = adviseOnSwitch(s, names)
 		if allAre(names, staysOnWorkingNodes) {
 			affected = usersOfDrainedChoice()
-		} else if allAre(names, failsUntilSwitch) {
-			x.Brief = briefDeadNames(clause(failed, "is", "are")+" down", names)
+		} else if failUntilSwitch(s, names) {
+			x.Brief = briefDeadNames(s, clause(failed, "is", "are")+" down", names)
 		}
 	case why == vacant:
 		x.Runbook = "runbooks/everything-is-down.md#a-name-has-no-address"

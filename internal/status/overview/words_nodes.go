@@ -37,8 +37,8 @@ func describeLostSite(s *survey, x *control.Incident, at *site, m *impact) {
 	if usedBy(nodes, func(n *name) bool { return n.rule.Shared() }) {
 		fix.Long = "Traffic returns once its checks pass, except for manual failovers. To keep it out until you are done, drain it" + on + ":"
 	}
-	if !s.fleet.needsPromotion(at) { // promoteFirst has its own warning
-		fix = s.adviser.checkOtherHalf(fix)
+	if s.fleet.unheardHalf() != nil && !s.fleet.needsPromotion(at) { // promoteFirst has its own warning
+		fix = s.adviser.checkOtherHalf(todo("Repair "+at.Name+".", "To keep it out until you are done, drain it"+on+":", drain))
 	}
 	if allAre(nodes, func(n *node) bool { return n.strained }) {
 		fix = todo("Check the load.", "The site still gives right replies, late or now and then. "+
@@ -347,7 +347,10 @@ func waitFor(targets []*control.Target) control.Advice {
 	for _, t := range targets {
 		missing = max(missing, t.Rise-t.Successes)
 	}
-	return todo("Wait.", "The probes pass again. The recovery needs "+humanize.Count(missing, "more good probe")+".")
+	needed := "The recovery needs " + humanize.Count(missing, "more good probe") + "."
+	fix := todo("Wait.", "The probes pass again. "+needed)
+	fix.Brief = "Wait. " + needed
+	return fix
 }
 
 // adviseOnResponding corrects the remedy for nodes that are down although all of them respond.

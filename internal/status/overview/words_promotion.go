@@ -33,9 +33,9 @@ func promoteAdvice(s *survey) control.Advice {
 	if next != r.Self && slices.ContainsFunc(r.Servers, hasKeys) {
 		on = " on " + next + ", which has the signing keys:"
 	}
-	fix := todoOnServer("Restart "+r.Primary+", or promote another server.", "", cli.Command("promote"))
-	risk := "If " + r.Primary + " still runs, the updates that it accepts meanwhile will be set aside. "
-	fix.Long = cmp.Or(cutOffWarning(s), risk) + unreadyWarning(r, next) + "To promote, run this" + on
+	fix := todoOnServer("Restart "+r.Primary+", or promote "+next+".", "", cli.Command("promote"))
+	risk := "If " + r.Primary + " still runs, its new updates will be set aside. "
+	fix.Long = cmp.Or(cutOffWarning(s), risk) + unreadyWarning(r, next) + "Run this" + on
 	if silent := s.fleet.unheardHalf(); slices.ContainsFunc(silent, func(x control.FleetServer) bool { return x.Name == r.Primary }) {
 		fix.Short = "First check " + r.Primary + " and its site from outside."
 		fix.Long = "If " + r.Primary + " still answers queries, repair the link, and do not promote. " + unreadyWarning(r, next) +

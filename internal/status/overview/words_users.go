@@ -11,13 +11,13 @@ import (
 // describeImpact answers control.UsersQuestion.
 func describeImpact(s *survey, m *impact) control.Advice {
 	a := summariseImpact(s, m)
-	a.Long = sentences(describeSideEffects(m, "there", a.Long), describeAssumptions(m))
+	a.Long = sentences(describeFollowers(m.trailing, "there"), a.Long, describeSideEffects(m, "there"), describeAssumptions(m))
 	return a
 }
 
-// describeSideEffects adds to the main effect what else still leads to the nodes, which place stands for.
-func describeSideEffects(m *impact, place, main string) string {
-	text := sentences(describeFollowers(m.trailing, place), main, needsIPv4Text(m.nodes), m.plainText(place), m.otherMXText())
+// describeSideEffects says what the loss of the nodes, which place stands for, means for unsteered names, IPv6 and mail.
+func describeSideEffects(m *impact, place string) string {
+	text := sentences(needsIPv4Text(m.nodes), m.plainText(place), m.otherMXText())
 	if len(m.queued) > 0 {
 		text = sentences(text, "The backup MX keeps the mail for "+join(m.queued)+" while it cannot reach the main one.")
 	}

@@ -129,7 +129,7 @@ func TestPageHoldsTheSwitch(t *testing.T) {
 	p := startPair(t, "failover=manual")
 	p.stopLon()
 	p.ns1.Kill()
-	command := p.awaitMessage(`^CRITICAL.*First check the site of ns1 from outside.*\n([^\n]*failback box.example.org --to nyc --local[^\n]*)`)
+	command := p.awaitMessage(`^CRITICAL.*First check lon from outside.*\n([^\n]*failback box.example.org --to nyc --local[^\n]*)`)
 	p.awaitOutput(p.ns2, "status --short", "failback box.example.org --to nyc --local.*The primary is lost|The primary is lost.*--to nyc --local")
 	if out := p.ns2.MustRun("promote", "--dry-run"); strings.Contains(out, "would move") {
 		t.Errorf("the dry run printed %q, want no move", out)
@@ -167,7 +167,7 @@ func TestPromotionOfAPairIsExplained(t *testing.T) {
 	p := startPair(t, "failback=manual")
 	p.ns1.Kill()
 	p.stopLon()
-	p.awaitOutput(p.ns2, "status --short", `First check the site of ns1 from outside\. Then restart ns1, or promote`)
+	p.awaitOutput(p.ns2, "status --short", `First check ns1 and its site from outside\..*do not promote.*geodns promote`)
 	p.awaitOutput(p.ns2, "promote --dry-run", "from outside.*box.example.org. would move from lon to nyc")
 	p.Clone.Append(p.ZoneFile, "pushed A 192.0.2.77")
 	p.Push()

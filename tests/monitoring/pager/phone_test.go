@@ -127,20 +127,20 @@ func loseNode(e *estate) {
 
 func loseMailboxNode(e *estate) {
 	e.stop("mail1")
-	top := []string{"mail1 is down", "get errors", "until you switch", "data is recent enough[^\n]*:\n", switchCommand}
+	top := []string{"mail1 is down", "get errors", "until you switch", "recent enough[^\n]*:\n", switchCommand}
 	e.obey(e.expectFirst(top, "connection refused", since))
 	e.AwaitAnswer("imap", e.addresses["mail2"])
-	e.expectLater("ENDED", `imap.example.org has been switched to New York.*:\n\S*geodns failback imap.example.org --to lon`)
+	e.expectLater("ENDED", `^[^\n]*imap.example.org has been switched to New York.*:\n\S*geodns failback imap.example.org --to lon`)
 }
 
 func loseSite(e *estate) {
 	e.stop("web1", "mail1")
 	e.ns1.Kill()
-	top := []string{"London is down", "get errors", "until you switch", "data is recent enough[^\n]*:\n", switchCommand}
+	top := []string{"London is down", "get errors", "until you switch", "recent enough[^\n]*:\n", switchCommand}
 	others := []string{"moved to New York", "vpn.example.org is not steered", "ns1 is silent", since}
 	if len(e.Members) == 2 {
 		top = append(top, "First check London from outside")
-		others = append(others, "zones cannot be changed")
+		others = append(others, "zones cannot (be )?change")
 	} else {
 		others = append(others, `has replaced (ns1|it) as the primary`)
 	}
@@ -170,7 +170,7 @@ func losePrimary(e *estate) {
 	if len(e.Members) == 3 {
 		e.expectFirst([]string{"ns1 is silent", `has replaced (ns1|it) as the primary`, "Check that geodns runs on ns1"}, since)
 	} else {
-		top := []string{"ns1 is silent", "zones cannot be changed", "still answer(s|ed)", "from outside", "repair the link", `(?m)^\S*geodns promote`}
+		top := []string{"ns1 is silent", "zones cannot (be )?change", "Queries are (still )?answered", "from outside", "repair the link", `(?m)^\S*geodns promote`}
 		e.obey(e.expectFirst(top, since))
 	}
 	e.ns1.Start()
@@ -183,11 +183,25 @@ func holdChange(e *estate) {
 	for _, m := range e.Members {
 		_, _ = m.RunWithConfig("pull") // it fails where the change is held
 	}
-	e.expectFirst([]string{"is held", "imap.example.org", "[Rr]evert", `(?m)^\S*geodns (reload|pull|zone)`}, since)
+	e.expectFirst([]string{"is held", "imap.example.org", "Revert", "if the change is intended", `(?m)^geodns zone reload`}, since)
 	e.Clone.Append(e.ZoneFile, mailboxPolicy)
 	e.Push()
 	e.Pull()
 	e.expectLater("ENDED", "is held")
+}
+
+// Regression: a _node record for a dead address sent WORSENED.
+func TestNamingADeadNodeSendsNothing(t *testing.T) {
+	suite.Outages.Only(t) // TestNamingAFailedNodeIsNoNews of package notification stays
+	e := startEstate(t, 2, 2*time.Second)
+	e.stop("web1")
+	e.awaitMessage("web1 is down")
+	e.Clone.Replace(e.ZoneFile, "web1._node", "www1._node")
+	e.Push()
+	e.Pull()
+	e.awaitOutput(e.ns2, "status", "www1 is down")
+	e.stop("mail2")
+	e.expectLater(`\w+, WORSENED`, `^[^\n]* New: mail2 \([\d.]+\)\.\n`)
 }
 
 // With -v, it prints all messages.

@@ -1,0 +1,62 @@
+package overview
+
+import (
+	"maps"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"geodns/internal/base/paged"
+	"geodns/internal/control"
+	"geodns/internal/steer"
+)
+
+// switchedToNewYork is an edit after which an operator has moved all failovers at the onset.
+func switchedToNewYork(in *Input) {
+	b := in.Snapshot.Zones.Get([]byte(simApex)).Steering
+	states := make([]*steer.RuleState, len(b.Rules()))
+	now := make([]*steer.QueryState, len(states))
+	for i, r := range b.Rules() {
+		if r.FailsOver() {
+			now[i] = &steer.QueryState{Active: 2}
+			states[i] = &steer.RuleState{}
+			states[i].FailoverState = steer.FailoverState{Step: "nyc", By: steer.ByCommand, Since: onset()}
+		}
+	}
+	b.States, b.Now = paged.Of(states), paged.Of(now)
+}
+
+func TestAftermath(t *testing.T) {
+	const db = "db A 10.0.1.1\ndb A 10.0.2.1\n" +
+		`db._steer TXT "v=steer2; policy=failover; order=lon,nyc; check=web; failback=manual; failover=manual"` + "\n"
+	const wayBack = "Nothing moves back by itself. When London works and has the latest data, run this on ns1: geodns failback db.example --to lon"
+	parts := []string{"db.example A", "gone.example A", "web1 (10.0.1.1)", "10.0.2.2"}
+	for _, c := range []struct {
+		name              string
+		failedAt          time.Time
+		want              control.Outcome
+		switches, waiting string
+	}{
+		{"a switch during the outage", onset().Add(-time.Minute), control.OutcomeSwitched, "db.example has been switched to New York.", ""},
+		{"an earlier switch", onset().Add(time.Minute), control.OutcomeRecovered, "", "db.example is still at New York."},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			in := scene{records: db, drained: "lon", after: time.Hour, edit: switchedToNewYork}.input(t)
+			got := FindAftermath(in, control.AftermathQuery{Parts: parts, FailedAt: c.failedAt})
+			want := map[string]control.Outcome{
+				parts[0]: c.want, parts[1]: control.OutcomeRemoved, parts[2]: control.OutcomeDrained, parts[3]: control.OutcomeRecovered,
+			}
+			if !maps.Equal(got.Outcomes, want) || got.Switches != c.switches {
+				t.Errorf("after %s, got %v and %q, want %v and %q", c.name, got.Outcomes, got.Switches, want, c.switches)
+			}
+			if b := got.WayBack; b == nil || b.Short != c.waiting || sentences(b.Long, sentences(b.Commands...)) != wayBack {
+				t.Errorf("after %s, the way back is %+v, want %q and %q", c.name, b, c.waiting, wayBack)
+			}
+		})
+	}
+	synctest.Test(t, func(t *testing.T) {
+		if got := FindAftermath(scene{records: db, edit: atFirstStep(false)}.input(t), control.AftermathQuery{}); got.WayBack != nil {
+			t.Errorf("at the first choice, the way back is %+v, want none", got.WayBack)
+		}
+	})
+}
