@@ -153,8 +153,8 @@ func TestAdviceOnAFailoverThatWillSwitch(t *testing.T) {
 		}
 		list := scene{records: records, down: "10.0.1.1", after: c.after, edit: stay}.overview(t).Incidents
 		x := list[slices.IndexFunc(list, func(x control.Incident) bool { return x.Kind == kindNameDown })]
-		if got := x.Answer(control.TodoQuestion); got.Short != c.want || len(got.Commands) != 1 {
-			t.Errorf("%s: the advice is %+v, want %q and the command", c.name, got, c.want)
+		if got := x.Answer(control.TodoQuestion); got.Short != c.want || len(got.Commands) != 2 {
+			t.Errorf("%s: the advice is %+v, want %q and a command for each name", c.name, got, c.want)
 		}
 	}
 }

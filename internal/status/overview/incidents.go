@@ -160,7 +160,7 @@ func mentionTakeover(s *survey, list []finding) {
 	if i < 0 || !hearsNewPrimary || !slices.ContainsFunc(s.Status.Fleet.Servers, replaced) {
 		return
 	}
-	list[i].Headline += " " + r.Primary + " has replaced " + r.Former + " as the primary."
+	list[i].extendHeadline(r.Primary + " has replaced " + r.Former + " as the primary.")
 	for _, x := range list {
 		if did := x.Answer(control.DoneQuestion); did != nil && x.ID == cmp.Or(list[i].Cause, list[i].ID) {
 			did.Long = sentences(did.Long, r.Primary+" took over as the primary.")

@@ -30,6 +30,7 @@ func accountForStoppedPrimary(s *survey, list []finding) {
 	primary := s.Status.Role.Primary
 	waitsForPrimary := func(n *name) bool { return isStuck(n) && n.rule.Shared() && n.inputs.Copy }
 	waiting := setOf(distinct(where(s.names, waitsForPrimary)))
+	reason := "The failover waits for the primary " + primary + ", which was stopped."
 	for i := range list {
 		switch x := &list[i]; {
 		case x.Kind == kindStopped:
@@ -38,7 +39,9 @@ func accountForStoppedPrimary(s *survey, list []finding) {
 			isAbsent := func(code problem.Code) bool { return s.problems.listed(code) == nil }
 			x.Explains = append(x.Explains, slices.DeleteFunc(staleCodes(), isAbsent)...)
 		case x.Kind == kindNameDown && slices.ContainsFunc(x.Subjects, func(name string) bool { return waiting[name] }):
-			x.Headline = sentences(x.Headline, "The failover waits for the primary "+primary+", which was stopped.")
+			x.extendHeadline(reason)
+		case x.Kind == kindSiteDown && x.Brief.Headline != "" && slices.ContainsFunc(x.impact.dead, waitsForPrimary):
+			x.extendBrief(reason) // its message stands in for that about the names
 		}
 	}
 }

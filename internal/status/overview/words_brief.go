@@ -171,6 +171,14 @@ func absorbEffects(s *survey, root *finding, effects []*finding) {
 	}
 }
 
+// extendHeadline adds a sentence to the finding's headline, both in the status and in its message.
+func (f *finding) extendHeadline(sentence string) {
+	if f.Brief.Headline != "" {
+		f.extendBrief(sentence)
+	}
+	f.Headline = sentences(f.Headline, sentence)
+}
+
 // extendBrief adds a sentence to the first line of the finding's message.
 func (f *finding) extendBrief(sentence string) {
 	b := f.Summarise()

@@ -44,12 +44,10 @@ func mentionWaitingFollowers(s *survey, list []finding) {
 		return
 	}
 	if waiting := findWaitingFollowers(s); waiting != nil {
-		note := " " + clause(waiting, "waits", "wait") + " for geodns promote."
-		list[i].Headline += note
+		list[i].extendHeadline(clause(waiting, "waits", "wait") + " for geodns promote.")
 		affected := list[i].Answer(control.UsersQuestion)
 		*affected = users("Yes, some.", describeFollowers(waiting, "to failed nodes"))
 		if b := &list[i].Brief; b.Headline != "" {
-			b.Headline += note
 			b.Impact = affected.WithQuestion()
 		}
 	}

@@ -95,7 +95,7 @@ func TestDrainAdviceChecksFromOutside(t *testing.T) {
 	p := newPair(t, "", manual).start()
 	p.awaitJudgedAnswer()
 	p.setCut(true)
-	p.awaitStatus(p.lon, "from outside. Then repair the site")
+	p.awaitStatus(p.lon, "from outside. Then repair nyc")
 }
 
 // Regression: once the site's other node had failed, a critical page said that the drained name had no health check.

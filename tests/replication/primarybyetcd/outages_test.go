@@ -63,7 +63,7 @@ func outages() []outage {
 		{"primary", false, server(0), "fleet-silent:ns1", []int{2, 3}, "geodns promote"},
 		{"site with the primary and etcd", true, site(0), "site-down:lon", []int{2, 3}, "drain lon"},
 		{"zone file", false, (*estate).breakFile, "zone-file:shop.example", []int{1}, "Correct the file"},
-		{"secondary", false, server(2), "fleet-silent:ns3", []int{1, 2}, "geodns runs there"},
+		{"secondary", false, server(2), "fleet-silent:ns3", []int{1, 2}, "geodns runs on ns3"},
 		{"every node", false, everyNode, "name-down", all, "Bring back a node"},
 		{"member of etcd", true, etcd(2), "etcd-member", all, checkEtcd},
 	}

@@ -51,7 +51,7 @@ func TestStatusNamesTheReadyMember(t *testing.T) {
 
 	ns1.Kill()
 	c.awaitOutput("it recommends ns3", func(s *server) error { return s.shows("status", "Run this on ns3") }, ns2)
-	c.awaitOutput("it recommends itself", func(s *server) error { return s.shows("status", "Run this here, on ns3") }, ns3)
+	c.awaitOutput("it recommends itself", func(s *server) error { return s.shows("status", "Run this on ns3") }, ns3)
 	ns3.Kill()
 	c.awaitOutput("it warns of the only choice", func(s *server) error {
 		return s.shows("status", "so it may be cut off", "If they are lost, run geodns promote on ns2", "is ns2, but its zone files differ")
