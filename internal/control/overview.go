@@ -112,8 +112,9 @@ type Advice struct {
 	Short    string   `json:"short"`
 	Long     string   `json:"long"`
 	Commands []string `json:"commands,omitempty"` // quoted for a POSIX shell
-	// Brief, if set, replaces Short and Long in a notification.
-	Brief string `json:"-"`
+	// Brief, if set, replaces Short and Long in a notification. BriefRest then follows the commands.
+	Brief     string `json:"-"`
+	BriefRest string `json:"-"`
 	// NamesServer is set if the words say on which server to run the commands.
 	NamesServer bool `json:"-"`
 }

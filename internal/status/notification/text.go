@@ -198,6 +198,7 @@ func (d *draft) addStep(a *control.Advice, server string) {
 	for _, command := range a.Commands {
 		d.add(command)
 	}
+	d.add(a.BriefRest)
 }
 
 // formatForChat makes each line a code span, the only way to disable markup in both Slack and Mattermost. They

@@ -15,6 +15,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"geodns/internal/base/problem"
 	"geodns/internal/config"
 	"geodns/internal/control"
 	"geodns/internal/status/notification"
@@ -36,6 +37,18 @@ func receiveFirstMessages(t *testing.T, server string, all []control.Incident) (
 	})
 	text, _ := os.ReadFile(file) // it exists only after a message
 	return where(strings.Split(string(text), "\n\n"), func(text string) bool { return text != "" })
+}
+
+// Regression: the remedy of a problem was cut off before its command.
+func TestRemedyKeepsItsCommand(t *testing.T) {
+	p := problem.Problem{Code: problem.RecordsMissing, Zone: "example.", Text: strings.Repeat("a long report ", 200)}
+	o := scene{edit: func(in *Input) {
+		in.Status.Problems = []problem.Problem{p.Advise("if the file is right, run", "geodns reload").Then("then check the zone")}
+	}}.overview(t)
+	const want = " If the file is right, run:\ngeodns reload\nThen check the zone."
+	if got := receiveFirstMessages(t, o.Server, o.Incidents); len(got) != 1 || !strings.Contains(got[0], want) {
+		t.Errorf("the messages are %q, want one with %q", got, want)
+	}
 }
 
 func TestFirstMessagesCanBeReadOnAPhone(t *testing.T) {

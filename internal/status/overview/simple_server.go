@@ -65,7 +65,10 @@ func findUnavailableZones(s *survey) []control.Incident {
 	fix := todo("Fix the zone's file or transfer.", "This shows the cause:", s.CLI.CommandOn("zone status", names[0]))
 	if lost := s.problems.listed(problem.UpdatesLost); len(lost) > 0 {
 		p := slices.MinFunc(lost, func(a, b problem.Problem) int { return cmp.Compare(a.Zone, b.Zone) })
-		fix = todo("Recover "+short(p.Zone)+".", "The store has lost its latest version. "+sentence(p.Remedy))
+		const why = "The store has lost its latest version. "
+		fix = adviseOnRemedy(p)
+		fix.Brief = "Recover " + short(p.Zone) + ". " + why + cmp.Or(fix.Brief, fix.Short)
+		fix.Short, fix.Long = "Recover "+short(p.Zone)+".", why+fix.Short
 	}
 	hidden := s.ids.hiddenWithSteering()
 	if s.problems.listed(problem.ZoneExpired) != nil {

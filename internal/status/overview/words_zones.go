@@ -58,8 +58,8 @@ func adviseOnRemedy(p problem.Problem) control.Advice {
 	fix := todo(sentence(step.Intro+" the command below"), "", step.Command)
 	fix.Brief = leadIn(step.Intro)
 	if step.Rest != "" {
-		fix.Short += " " + sentence(step.Rest)
-		fix.Brief = fix.Short
+		fix.BriefRest = sentence(step.Rest)
+		fix.Short += " " + fix.BriefRest
 	}
 	return fix
 }
