@@ -3,6 +3,7 @@ package pager
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -105,10 +106,12 @@ func (e *estate) obey(text string) {
 	e.t.Helper()
 	names := regexp.MustCompile(`(ns\d)\)?:\n|\(geodns on (ns\d)\)`).FindAllStringSubmatch(text, -1)
 	last := names[len(names)-1]
-	for _, m := range e.Members {
-		if m.Name == last[1]+last[2] {
-			m.MustShell(strings.Join(phone.Commands(text), "\n"))
+	m := e.Members[slices.IndexFunc(e.Members, func(m *harness.Machine) bool { return m.Name == last[1]+last[2] })]
+	for _, command := range phone.Commands(text) {
+		if !strings.Contains(command, "--socket") { // the sender does not know another server's
+			command += " --socket " + m.Socket
 		}
+		m.MustShell(command)
 	}
 }
 

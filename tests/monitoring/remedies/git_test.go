@@ -208,7 +208,7 @@ func (g guideFleet) deleteBaker() report {
 }
 
 func (g guideFleet) readRemovalAdvice() report {
-	return g.primary().prints("geodns status --short", "the zone file for baker.example. is missing.*")
+	return g.primary().prints("geodns status --short", `the zone file for baker.example. is missing.*\n +geodns .*`)
 }
 
 func (g guideFleet) restoreZone() {
