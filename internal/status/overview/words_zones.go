@@ -13,7 +13,7 @@ import (
 )
 
 func describeProblems(x *control.Incident, headline, affected string, problems []problem.Problem) {
-	x.Headline = headline
+	x.Headline, x.Runbook = headline, problems[0].Code.Runbook()
 	x.Advice = []control.Advice{users(affected, ""), adviseOnProblem(problems[0])}
 	if len(problems) > 1 {
 		x.Detail = "The long status has " + humanize.Count(len(problems), "message") + " about this."
@@ -35,9 +35,6 @@ func headlineOf(s *survey, kind string) string {
 const maxReported = 500
 
 func adviseOnProblem(p problem.Problem) control.Advice {
-	if p.Code == problem.UpdatesDropped && p.Remedy == "" { // its text has the commands
-		p.Remedy = "restore the records if you need them"
-	}
 	fix := adviseOnRemedy(p)
 	reported := strings.TrimSuffix(p.Text, ".")
 	fix.Long = "Reported: " + reported + "."
