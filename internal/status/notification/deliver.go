@@ -17,6 +17,7 @@ import (
 
 	"geodns/internal/base/child"
 	"geodns/internal/base/humanize"
+	"geodns/internal/base/lasting"
 	"geodns/internal/base/trust"
 	"geodns/internal/config"
 )
@@ -52,7 +53,7 @@ func deliver(ctx context.Context, to config.Receiver, m message, connected func(
 		_, err = call(postJSON(encodeOwnFormat(m)))
 	}
 	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		return fmt.Errorf("timed out after %v", timeout)
+		return lasting.WithKind(lasting.NoResponse, fmt.Errorf("timed out after %v", timeout))
 	}
 	return err
 }
@@ -112,13 +113,14 @@ func callWebhook(ctx context.Context, to config.Receiver, r request, connected f
 	if errors.Is(err, errOutdated) {
 		return nil, err
 	} else if err != nil {
-		return nil, errors.New(withoutURL(err, req.URL.Hostname()))
+		return nil, lasting.WithKind(lasting.KindOf(err), errors.New(withoutURL(err, req.URL.Hostname())))
 	}
 	defer res.Body.Close()
 	if res.StatusCode/100 == 2 {
 		return res.Header, nil
 	}
 	err = fmt.Errorf("the webhook returned %d %s", res.StatusCode, http.StatusText(res.StatusCode))
+	err = lasting.WithKind(lasting.Kind(strconv.Itoa(res.StatusCode)), err)
 	if pause := retryAfter(res.Header, time.Now()); pause > 0 {
 		return nil, &busyError{err, pause}
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"geodns/internal/base/lasting"
 	"geodns/internal/config"
 	"geodns/internal/control"
 )
@@ -81,18 +82,36 @@ func (s *Sender) isDiskHung() bool {
 	return s.Stalled != nil && s.Stalled()
 }
 
-// mayBeat reports whether to send a heartbeat, and logs each that is withheld.
+// The reasons for withholding the heartbeat.
+const (
+	hungDisk  lasting.Kind = "hung disk"
+	stuckPage lasting.Kind = "stuck page"
+)
+
+// mayBeat reports whether to send a heartbeat, and logs when that changes.
 func (s *Sender) mayBeat(c config.Notifications) bool {
-	if s.isDiskHung() {
+	reason := s.findObstacle(c)
+	switch change := s.withheld.Update(reason); {
+	case change == lasting.Ended:
+		s.Log.Info("sending the heartbeat again", "event", "heartbeat-resumed")
+	case change == lasting.Began && reason == hungDisk:
 		s.Log.Warn("sending no heartbeat, because the status cannot be read, or a file cannot be written", "event", "heartbeat-withheld",
 			"remedy", "check whether a disk hangs")
-		return false
+	case change == lasting.Began:
+		s.Log.Warn("sending no heartbeat, because a critical message cannot be delivered", "event", "heartbeat-withheld")
+	}
+	return reason == lasting.None
+}
+
+// findObstacle returns the reason for withholding the heartbeat, if there is one.
+func (s *Sender) findObstacle(c config.Notifications) lasting.Kind {
+	if s.isDiskHung() {
+		return hungDisk
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	stuck := hasStuckPage(c, s.backlogs, time.Now())
-	if stuck {
-		s.Log.Warn("sending no heartbeat, because a critical message cannot be delivered", "event", "heartbeat-withheld")
+	if hasStuckPage(c, s.backlogs, time.Now()) {
+		return stuckPage
 	}
-	return !stuck
+	return lasting.None
 }

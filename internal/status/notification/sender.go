@@ -25,6 +25,7 @@ import (
 	"geodns/internal/base/atomicfile"
 	"geodns/internal/base/due"
 	"geodns/internal/base/humanize"
+	"geodns/internal/base/lasting"
 	"geodns/internal/base/problem"
 	"geodns/internal/cluster/fleet"
 	"geodns/internal/config"
@@ -70,6 +71,9 @@ type Sender struct {
 	Changed due.Signal
 	// atDiskSince is nil unless doDiskWork is at work.
 	atDiskSince atomic.Pointer[time.Time]
+	// undelivered and withheld keep the log from repeating a failed delivery, or a withheld heartbeat. Only Run uses withheld.
+	undelivered lasting.Faults[string] // by receiver
+	withheld    lasting.Fault
 
 	mu       sync.Mutex
 	saved    []byte              // the contents of File
@@ -383,6 +387,9 @@ func (s *Sender) attempt(ctx context.Context, to config.Receiver, m message) err
 	}
 	if err == nil {
 		delete(s.failures, to.Name)
+		if s.undelivered.Update(to.Name, lasting.None) == lasting.Ended {
+			s.Log.Info("the receiver accepts notifications again", "event", "notification-recovered", "receiver", to.Name)
+		}
 		if t != nil {
 			t.pause = time.Time{}
 		}
@@ -391,7 +398,9 @@ func (s *Sender) attempt(ctx context.Context, to config.Receiver, m message) err
 		}
 	} else if ctx.Err() == nil && !errors.Is(err, errOutdated) {
 		s.failures[to.Name] = failure{err, time.Now(), alone, to}
-		log.Warn("cannot send a notification", "event", "notification-failed", "error", err)
+		if s.undelivered.Update(to.Name, lasting.KindOf(err)) == lasting.Began {
+			log.Warn("cannot send a notification", "event", "notification-failed", "error", err)
+		}
 	}
 	return err
 }
