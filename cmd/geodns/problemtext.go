@@ -2,10 +2,8 @@ package main
 
 import (
 	"slices"
-	"strings"
 
 	"geodns/internal/base/humanize"
-	"geodns/internal/base/lists"
 	"geodns/internal/base/problem"
 	"geodns/internal/control"
 )
@@ -54,7 +52,15 @@ func formatAfterLead(w *printer, p problem.Problem) (lines []styled) {
 	return lines
 }
 
-// cleanWarning keeps the line breaks around the command in a server's warning, and no others.
-func cleanWarning(text string) styled {
-	return styled(strings.Join(lists.Map(problem.SplitBlock(text), humanize.Text), "\n"))
+// formatWarning gives the command in a server's warning a line of its own. commands lists the candidates.
+func formatWarning(warning string, commands ...string) styled {
+	step := problem.FindStep(warning, commands...)
+	text := humanize.Text(step.Lead())
+	if step.Command != "" {
+		text += "\n    " + humanize.Text(step.Command)
+	}
+	if step.Rest != "" {
+		text += "\n  " + humanize.Text(step.Rest)
+	}
+	return styled(text)
 }

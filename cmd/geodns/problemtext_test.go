@@ -14,7 +14,7 @@ func TestStatusKeepsRemedyWhole(t *testing.T) {
 	const command = "geodns zone export shop.example. --serial 2"
 	p := problem.Problem{Code: problem.SecondaryReplaced, Text: strings.Repeat("many words ", 90)}.
 		Advise("only if it is safe, run", command).Then("then repeat its changes")
-	s := control.Status{Incidents: []control.Incident{{Headline: "All sites are up."}}, Problems: problem.List{p}}
+	s := control.Status{Incidents: []control.Incident{{Headline: "All sites are up."}}, Problems: []problem.Problem{p}}
 	s.Reasons, s.Warnings = problem.Lines(s.Problems)
 	for _, short := range []bool{false, true} {
 		for _, width := range []int{0, minColumns, usualColumns} {
@@ -32,9 +32,9 @@ func TestStatusKeepsRemedyWhole(t *testing.T) {
 func TestReloadSetsCommandsApart(t *testing.T) {
 	const confirm = "geodns zone reload a.example. --force"
 	res := control.Reload{
-		Warnings: []string{problem.Problem{Text: "risky"}.Advise("run", "geodns pull").Block(), "odd\nname"},
-		Broken:   []control.Zone{{Confirm: confirm, Findings: []control.Finding{{At: "a.zone", Message: "shrinks", Remedy: "if intended, run " + confirm}}}},
+		Broken: []control.Zone{{Confirm: confirm, Findings: []control.Finding{{At: "a.zone", Message: "shrinks", Remedy: "if intended, run " + confirm}}}},
 	}
+	res.Warn(problem.Problem{Text: "risky"}.Advise("run", "geodns pull"), problem.Problem{Text: "odd\nname"})
 	var out strings.Builder
 	reloadText(newPrinter(&out), &out, &res)
 	want := "risky; run:\n    geodns pull\nodd?name\na.zone: shrinks; if intended, run:\n    " + confirm + "\n"

@@ -71,7 +71,7 @@ func (r *remote) showReload(cmd *cobra.Command, res *control.Reload, err error) 
 
 func reloadText(w *printer, stderr io.Writer, res *control.Reload) {
 	for _, text := range res.Warnings {
-		notef(stderr, "%s\n", cleanWarning(text))
+		notef(stderr, "%s\n", formatWarning(text, res.WarningCommands...))
 	}
 	if res.Error != "" {
 		fmt.Fprintln(stderr, cleanLines(res.Error))
@@ -105,7 +105,7 @@ func reloadText(w *printer, stderr io.Writer, res *control.Reload) {
 // brokenText prints what is wrong with a zone file and what is served instead.
 func brokenText(w *printer, z *control.Zone) {
 	for _, f := range z.Findings {
-		w.printf("%s\n", cleanWarning(z.Explain(f).Block()))
+		w.printf("%s\n", formatWarning(f.String(), z.Confirm))
 	}
 	w.more(z.FindingsAll-len(z.Findings), "findings: see geodns check")
 	state := control.StateBroken

@@ -86,6 +86,6 @@ func rollbackText(w *printer, res *control.RollbackResult, primary string) {
 
 func rollbackWarnings(w *printer, res *control.RollbackResult) {
 	for _, text := range res.Warnings {
-		w.printf("warning: %s\n", cleanWarning(text))
+		w.printf("warning: %s\n", formatWarning(text, res.WarningCommands...))
 	}
 }

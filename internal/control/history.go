@@ -132,6 +132,8 @@ type RollbackResult struct {
 	OnlyUpdates bool `json:"only-updates"`
 	// Warnings lists the zone's risky changes that are in service afterwards.
 	Warnings []string `json:"warnings,omitempty"`
+	// WarningCommands is as in Reload.
+	WarningCommands []string `json:"warning-commands,omitempty"`
 	// Workflow is "git" if the server pulls its zone files.
 	Workflow problem.Workflow `json:"workflow,omitempty"`
 }

@@ -5,7 +5,6 @@ import (
 	"strings"
 	"time"
 
-	"geodns/internal/base/lists"
 	"geodns/internal/base/problem"
 )
 
@@ -39,7 +38,7 @@ type Status struct {
 	// Incidents is the summary that the status page shows: see Overview.
 	Incidents []Incident `json:"incidents"`
 	// Problems holds the entries of Reasons and Warnings, each with its code.
-	Problems problem.List `json:"problems"`
+	Problems []problem.Problem `json:"problems"`
 	// AllProblems also has those that Problems only counts. It is nil outside the server.
 	AllProblems []problem.Problem `json:"-"`
 	// Reasons lists why the server is degraded, as in /readyz.
@@ -154,16 +153,6 @@ type Zone struct {
 // Broken reports whether the zone's file is broken.
 func (z *Zone) Broken() bool { return z.State == StateKept || z.State == StateBroken }
 
-// Explain returns one of the zone's findings as a problem, so that the command that accepts a held change can be set apart.
-func (z *Zone) Explain(f Finding) problem.Problem {
-	if z.Confirm == "" {
-		return problem.Problem{Text: f.String()}
-	}
-	remedy := f.Remedy
-	f.Remedy = ""
-	return problem.Problem{Text: f.String(), Remedy: remedy, Command: z.Confirm}
-}
-
 // Finding is an error or warning in a file.
 type Finding struct {
 	At       string `json:"at"`       // file:line:column
@@ -201,6 +190,8 @@ type Reload struct {
 	BrokenAll  int `json:"broken-all"`
 	// Warnings lists configuration warnings, including RestartWarning.
 	Warnings []string `json:"warnings"`
+	// WarningCommands lists the commands that Warnings advise, so that each can be printed on a line of its own.
+	WarningCommands []string `json:"warning-commands,omitempty"`
 	// Keys lists the changed configuration keys that took effect, and Restart those that require a
 	// restart.
 	Keys    []string `json:"keys"`
@@ -224,10 +215,15 @@ func (r *Reload) SecondaryWarning() string {
 	return "zone files were not read: only the primary, " + r.Primary + ", loads them"
 }
 
+// Warn adds problems to the warnings.
+func (r *Reload) Warn(list ...problem.Problem) {
+	problem.AppendWarnings(&r.Warnings, &r.WarningCommands, list...)
+}
+
 // CheckoutWarnings returns the warnings for a reload that follows a checkout. The primary gets the same commit by
 // itself, so SecondaryWarning is left out.
 func (r *Reload) CheckoutWarnings() []string {
-	return slices.DeleteFunc(lists.Map(r.Warnings, problem.JoinBlock), func(text string) bool { return text == r.SecondaryWarning() })
+	return slices.DeleteFunc(slices.Clone(r.Warnings), func(text string) bool { return text == r.SecondaryWarning() })
 }
 
 // options is the body of a reload request.

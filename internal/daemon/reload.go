@@ -78,8 +78,8 @@ func (d *instance) reload(o control.ReloadRequest) control.Reload {
 	r := d.files.Reload(o)
 	r.Warnings = append(r.Warnings, caWarnings...)
 	r.Warnings = append(r.Warnings, d.judge.AnnounceClosed()...)
-	r.Warnings = append(r.Warnings, d.judge.Lines("")...)
-	r.Warnings = append(r.Warnings, d.files.PrivacyWarnings("")...)
+	r.Warn(d.judge.RiskWarnings("")...)
+	r.Warn(d.files.PrivacyWarnings("")...)
 	r.Warnings = append(r.Warnings, d.files.RenameWarnings()...)
 	for _, p := range d.admin.Problems.MountProblems() {
 		d.Log.Warn("cannot reload a mount that the host has replaced", "event", "mount-replaced", "problem", p.Text, "remedy", p.Remedy)

@@ -1,7 +1,6 @@
 package problem
 
 import (
-	"encoding/json"
 	"errors"
 	"slices"
 	"strings"
@@ -61,75 +60,22 @@ func (p Problem) Lead() string {
 	return p.String()
 }
 
-// These begin the later lines of a block.
-const (
-	commandLine = "\n    "
-	restLine    = "\n  "
-)
-
-// Block is like String, with the command on a line of its own. It is for the warnings that a command prints.
-func (p Problem) Block() string {
-	step := p.Step()
-	if step.Command == "" {
-		return p.String()
-	}
-	block := humanize.Text(p.Lead()) + commandLine + humanize.Text(step.Command)
-	if step.Rest != "" {
-		block += restLine + humanize.Text(step.Rest)
-	}
-	return block
-}
-
-// SplitBlock returns the lines of a warning that may be a block. Other line breaks stay, for the printer to replace.
-func SplitBlock(warning string) []string {
-	head, tail, found := strings.Cut(warning, ":"+commandLine)
-	if !found {
-		return []string{warning}
-	}
-	return append([]string{head + ":"}, strings.SplitN(commandLine[1:]+tail, "\n", 2)...)
-}
-
-// JoinBlock returns a warning that may be a block as one line, for a log.
-func JoinBlock(warning string) string {
-	return strings.NewReplacer(":"+commandLine, " ", restLine, stepBreak).Replace(warning)
-}
-
-// List is the problems of a status. In its JSON, the lines of a remedy are the parts of a Step.
-type List []Problem
-
-// MarshalJSON implements json.Marshaler.
-func (l List) MarshalJSON() ([]byte, error) {
-	list := slices.Clone([]Problem(l))
-	for i, p := range list {
-		step := p.Step()
-		parts := []string{step.Intro, step.Command, step.Rest}
-		for j := range parts {
-			parts[j] = strings.ReplaceAll(parts[j], "\n", " ") // a quoted name must not become a command
-		}
-		list[i].Remedy = strings.TrimRight(strings.Join(parts, "\n"), "\n")
-	}
-	var out strings.Builder
-	e := json.NewEncoder(&out)
-	e.SetEscapeHTML(false) // the caller's encoder decides that
-	err := e.Encode(list)
-	return []byte(out.String()), err
-}
-
-// UnmarshalJSON implements json.Unmarshaler.
-func (l *List) UnmarshalJSON(data []byte) error {
-	var list []Problem
-	if err := json.Unmarshal(data, &list); err != nil {
-		return err
-	}
-	for i, p := range list {
-		parts := strings.SplitN(p.Remedy, "\n", 3)
-		if len(parts) > 1 {
-			list[i] = p.Advise(parts[0], parts[1])
-		}
-		if len(parts) > 2 {
-			list[i] = list[i].Then(parts[2])
+// FindStep returns a warning with its command set apart, if that is one of commands.
+func FindStep(warning string, commands ...string) Step {
+	for _, command := range commands {
+		if step := (Problem{Remedy: warning, Command: command}).Step(); step.Command != "" {
+			return step
 		}
 	}
-	*l = list
-	return nil
+	return Step{Intro: warning}
+}
+
+// AppendWarnings adds problems to the warnings of a command's result, and their commands to its commands.
+func AppendWarnings(warnings, commands *[]string, list ...Problem) {
+	for _, p := range list {
+		*warnings = append(*warnings, p.String())
+		if p.Command != "" && !slices.Contains(*commands, p.Command) {
+			*commands = append(*commands, p.Command)
+		}
+	}
 }

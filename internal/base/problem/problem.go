@@ -27,7 +27,7 @@ type Problem struct {
 	Node    string `json:"-"`                // the address or host of the node that it is about, if any
 	File    string `json:"-"`                // the name of the exported file that it is about, if any
 	// Command is the part of Remedy that the operator runs, if any. See Advise and Step.
-	Command string `json:"-"`
+	Command string `json:"command,omitempty"`
 	// Serial is the last version that had the records which it reports as lost.
 	Serial uint32 `json:"-"`
 	// Held is true for a change that waits for a confirmation. Its remedy is complete, because it asks for no new edit.

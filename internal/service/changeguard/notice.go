@@ -20,8 +20,6 @@ type Notice struct {
 	Needs   int  `json:"needs,omitempty"` // see harm
 	// Broken is as in harm. Release 1.2 ignores it.
 	Broken string `json:"broken,omitempty"`
-	// Run is the problem's Command. Release 1.7 ignores it.
-	Run string `json:"run,omitempty"`
 }
 
 // maxBroken keeps a long name from making a notice too large to be sent.
@@ -30,7 +28,7 @@ const maxBroken = 80
 // Received returns the problem with the fields that its JSON omits.
 func (n Notice) Received() problem.Problem {
 	p := n.Problem
-	p.Names, p.Command = n.Broken, n.Run
+	p.Names = n.Broken
 	if n.At != 0 {
 		p.Since = time.Unix(n.At, 0)
 	}

@@ -164,18 +164,18 @@ func (j *Judge) current() (list []*warning) {
 	return list
 }
 
-// Lines returns the warnings about served changes for a command's output: those of one zone, or all for "".
+// RiskWarnings returns the warnings about served changes for a command's output: those of one zone, or all for "".
 // It reads the expectations again.
-func (j *Judge) Lines(zone wire.Domain) (lines []string) {
+func (j *Judge) RiskWarnings(zone wire.Domain) (list []problem.Problem) {
 	for _, w := range j.warnings.remove((*warning).expired) {
 		w.confirmed.Store(nil)
 	}
 	for _, p := range j.Problems() {
 		if p.Code == problem.RiskyChange && (zone == "" || p.Zone == zone.String()) {
-			lines = append(lines, p.Block())
+			list = append(list, p)
 		}
 	}
-	return lines
+	return list
 }
 
 // AcceptZone is like Accept for one zone.

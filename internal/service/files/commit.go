@@ -5,7 +5,6 @@ import (
 	"os"
 	"sync/atomic"
 
-	"geodns/internal/base/problem"
 	"geodns/internal/change/gitdir"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/control"
@@ -90,7 +89,7 @@ func (ld *Loader) loadCommit(o Options) ([]zonedir.Result, error) {
 		ld.History.restartNeeded(r.Restart)
 	}
 	for _, text := range r.Warnings { // no command is there to print them
-		ld.Log.Warn("configuration warning", "event", "config-warning", "warning", problem.JoinBlock(text))
+		ld.Log.Warn("configuration warning", "event", "config-warning", "warning", text)
 	}
 	if err != nil && ld.config.awaited {
 		return nil, fmt.Errorf("git has changed %s, so the zone files wait until geodns reload succeeds: %w", ld.config.Path, err)

@@ -221,22 +221,24 @@ func (ld *Loader) Held() (list []control.HeldFile) {
 	return list
 }
 
-// unloadedWarnings tells a reload which files it has not loaded. On a secondary, it also sets r.Primary.
-func (ld *Loader) unloadedWarnings(r *control.Reload) (list []string) {
+// warnOfUnloaded tells a reload which files it has not loaded. On a secondary, it also sets r.Primary.
+func (ld *Loader) warnOfUnloaded(r *control.Reload) {
 	switch s, self := ld.Settings.Role(), ld.Settings.Start.Fleet.Self; {
 	case s.Phase.Writes():
 	case s.Term == 0 || s.Primary == self:
-		return []string{"zone files were not read, because this server is not accepting changes as the primary; see geodns status"}
+		r.Warnings = append(r.Warnings, "zone files were not read, because this server is not accepting changes as the primary; see geodns status")
+		return
 	default:
 		r.Primary = s.Primary
-		return []string{r.SecondaryWarning()}
+		r.Warnings = append(r.Warnings, r.SecondaryWarning())
+		return
 	}
 	workflows := sync.OnceValue(ld.Settings.Workflows)
-	for _, f := range ld.Held() {
+	held := ld.Held()
+	for _, f := range held[:min(len(held), humanize.MaxListed)] {
 		apex := zonefile.Apex(f.Zone)
-		list = append(list, ld.heldProblem(apex, ld.zones.Get(apex).held, workflows().Zones).Block())
+		r.Warn(ld.heldProblem(apex, ld.zones.Get(apex).held, workflows().Zones))
 	}
-	return humanize.Top(list)
 }
 
 // HeldFiles lists the files that are held.

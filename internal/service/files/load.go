@@ -244,7 +244,7 @@ func (ld *Loader) reloadAll(r *control.Reload, o control.ReloadRequest) ([]zoned
 		r.Warnings = append(r.Warnings, p.String())
 	}
 	r.Warnings = append(r.Warnings, ld.awaitedWarnings()...)
-	r.Warnings = append(r.Warnings, ld.unloadedWarnings(r)...)
+	ld.warnOfUnloaded(r)
 	if o.Force && err == nil {
 		ld.primary.Catalog.Produce(true)
 		r.Warnings = append(r.Warnings, ld.secondary.Force()...)

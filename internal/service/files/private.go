@@ -211,11 +211,11 @@ func (ld *Loader) explainNarrowed(s *snapshot.Served, w problem.Workflow) []prob
 }
 
 // PrivacyWarnings returns the same messages for a command's output: those of one zone, or all for "".
-func (ld *Loader) PrivacyWarnings(zone wire.Domain) (lines []string) {
+func (ld *Loader) PrivacyWarnings(zone wire.Domain) (list []problem.Problem) {
 	for _, p := range problem.Arrange(ld.privacyProblems()) {
 		if zone == "" || p.Zone == zone.String() {
-			lines = append(lines, p.Block())
+			list = append(list, p)
 		}
 	}
-	return lines
+	return list
 }

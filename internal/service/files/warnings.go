@@ -80,7 +80,7 @@ func (ld *Loader) brokenProblems() (list []problem.Problem) {
 		}
 		p := problem.Problem{Text: text}
 		if len(z.Findings) > 0 {
-			p = z.Explain(z.Findings[0])
+			p = explainFinding(z.Confirm, z.Findings[0])
 			p.Text = text + ": " + p.Text
 		}
 		p.Code, p.Zone, p.Held = problem.FileBroken, z.Name, held
@@ -368,4 +368,14 @@ func (ld *Loader) Ineffective() (list []control.Unsteered) {
 	}
 	slices.SortFunc(list, func(a, b control.Unsteered) int { return strings.Compare(a.Zone, b.Zone) })
 	return list
+}
+
+// explainFinding returns a finding as a problem. confirm is the command that accepts a held change, or "".
+func explainFinding(confirm string, f control.Finding) problem.Problem {
+	if confirm == "" {
+		return problem.Problem{Text: f.String()}
+	}
+	remedy := f.Remedy
+	f.Remedy = ""
+	return problem.Problem{Text: f.String(), Remedy: remedy, Command: confirm}
 }

@@ -62,7 +62,6 @@ func (n *notices) run(ctx context.Context) {
 func (n *notices) share(list []changeguard.Notice) {
 	byPosition := map[string]sharedNotice{}
 	for i, p := range list {
-		p.Run = p.Command
 		byPosition[strconv.Itoa(i)] = sharedNotice{Notice: p, Export: p.File}
 	}
 	topicNotices.SetEach(n.Fleet, byPosition, topicNoticeCount.Entry(len(list)))

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"geodns/internal/base/humanize"
+	"geodns/internal/base/problem"
 	"geodns/internal/change/publish"
 	"geodns/internal/control"
 	"geodns/internal/dns/dnssec"
@@ -64,7 +65,7 @@ func (vs *Commands) Rollback(name string, o control.RollbackRequest, by string) 
 		vs.Publisher.Storage.WaitStored(apex)
 		res.Merged = vs.Files.Merges(apex)
 		res.OnlyUpdates = res.Merged && !vs.Publisher.Storage.Rewound(apex)
-		res.Warnings = append(vs.Judge.Lines(apex), vs.Files.PrivacyWarnings(apex)...)
+		problem.AppendWarnings(&res.Warnings, &res.WarningCommands, append(vs.Judge.RiskWarnings(apex), vs.Files.PrivacyWarnings(apex)...)...)
 		res.Warnings = append(res.Warnings, before.WarnOfLostManual(editions[0].Zone, vs.servedProgram(apex))...)
 		vs.Publisher.State.Refresh() // drained sites may have been added or removed
 	}

@@ -59,7 +59,7 @@ func (zc *zoneCommands) Notify(name string) ([]control.NotifyStatus, error) {
 // ReloadZone reads one zone's file, whether it changed or not. force also confirms the removal of that zone.
 func (zc *zoneCommands) ReloadZone(name string, force bool) (control.Reload, error) {
 	zones, err := zc.zones.Zones([]string{name})
-	if gone, ok := errors.AsType[*control.NotServedError](err); ok && force && len(zc.Judge.Lines(zonefile.Apex(gone.Zone))) > 0 {
+	if gone, ok := errors.AsType[*control.NotServedError](err); ok && force && len(zc.Judge.RiskWarnings(zonefile.Apex(gone.Zone))) > 0 {
 		return zc.acceptRemoved(gone.Zone), nil
 	}
 	if err != nil {
@@ -95,8 +95,8 @@ func (zc *zoneCommands) ReloadZone(name string, force bool) (control.Reload, err
 	}
 	// Report problems with this zone only.
 	r.Broken = []control.Zone{}
-	r.Warnings = append(r.Warnings, zc.Judge.Lines(zonefile.Apex(zones[0].Name))...)
-	r.Warnings = append(r.Warnings, zc.Files.PrivacyWarnings(zonefile.Apex(zones[0].Name))...)
+	r.Warn(zc.Judge.RiskWarnings(zonefile.Apex(zones[0].Name))...)
+	r.Warn(zc.Files.PrivacyWarnings(zonefile.Apex(zones[0].Name))...)
 	r.Warnings = append(r.Warnings, zc.Files.RenameWarnings()...)
 	now, err := zc.zones.Zones([]string{name})
 	if err != nil && len(r.Gone) == 0 {
