@@ -57,7 +57,7 @@ func fleetProblem(s *survey, p control.FleetProblem, names []string, one control
 			Done:  done("It carries on with the servers that it hears.", "It keeps trying to reach the others."),
 			Todo: todo("Check that geodns runs on "+join(names)+".",
 				"Then check that "+cmp.Or(one.Address, "its fleet port")+
-					" is open for UDP and TCP, and that fleet.key-file has the same keys."),
+					" is open for UDP and TCP, and that all servers have the same fleet key."),
 		}
 		if one.Name == "" && s.Status.Role == nil { // none has ever been heard
 			x.Headline = "No name server was reached at " + join(names) + "."

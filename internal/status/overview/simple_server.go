@@ -101,7 +101,11 @@ func keptZone(s *survey, z *control.Zone) control.Incident {
 		Headline: headline, Advice: b.list(),
 	}
 	if f := z.Findings[0]; b.Todo.Brief != "" { // it omits the finding
-		x.Brief = control.Brief{Headline: headline, Impact: sentence(f.Message) + " " + b.Users.WithQuestion(), Detail: "See " + f.At + "."}
+		impact := sentence(f.Message) + " " + b.Users.WithQuestion()
+		if z.Confirm != "" && !z.Missing { // by itself, the finding would read as if the harm were done
+			impact = b.Users.WithQuestion() + " " + sentence("Reason: "+f.Message)
+		}
+		x.Brief = control.Brief{Headline: headline, Impact: impact, Detail: "See " + f.At + "."}
 	}
 	return x
 }
