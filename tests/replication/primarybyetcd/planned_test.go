@@ -55,7 +55,9 @@ func TestStoppedPrimaryIsQuiet(t *testing.T) {
 
 	c.startMembers().Kill()
 	s = secondary.awaitSilence()
-	isLostPrimary := func(x control.Incident) bool { return x.Kind == control.KindPrimary && x.Level == control.LevelCritical }
+	isLostPrimary := func(x control.Incident) bool {
+		return x.Kind == control.KindPrimary && x.Level == control.LevelCritical
+	}
 	if !hasProblem(s, problem.PrimarySilent) || !slices.ContainsFunc(s.Incidents, isLostPrimary) {
 		t.Errorf("after a crash, got the incidents %+v and the problems %v, want a lost primary", s.Incidents, s.Problems)
 	}
