@@ -77,12 +77,13 @@ func (f *Fleet) currentStops() (list []Stop) {
 	for _, name := range slices.Sorted(maps.Keys(f.stops)) {
 		s := f.stops[name]
 		p := f.named[name]
-		startedAgain := p != nil && p.boot != s.boot && p.LastHeard.After(s.At)
-		if startedAgain && s.ended.IsZero() {
+		// A new process is known a moment before its first report, and is still silent until then.
+		reportsAgain := p != nil && p.boot != s.boot && p.sequence != 0 && p.LastHeard.After(s.At)
+		if reportsAgain && s.ended.IsZero() {
 			s.ended = time.Now()
 			f.stops[name] = s
 		}
-		if !startedAgain && time.Since(s.At) < StopLasts {
+		if s.ended.IsZero() && time.Since(s.At) < StopLasts {
 			list = append(list, s)
 		}
 	}

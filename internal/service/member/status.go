@@ -132,7 +132,7 @@ func (sr *statusReader) roleProblems(r *control.Role) []problem.Problem {
 			Text: "this primary holds updates, zone files and new keys until it hears another server, which may have been promoted",
 		}.Advise(checkFirst+"start or reconnect another server; only if none was promoted, and this store is not from a backup, run",
 			"geodns promote --force")
-	case r.Heard || silence < silentAfter || sr.Fleet.IsStopped(r.Primary):
+	case r.Heard || silence < silentAfter || sr.isRestarting(r.Primary):
 		return nil
 	case len(r.HeardBy) > 0:
 		p = problem.Problem{
@@ -148,6 +148,13 @@ func (sr *statusReader) roleProblems(r *control.Role) []problem.Problem {
 		}.Advise(checkFirst+"if the primary will not return soon, on one server, run", "geodns promote")
 	}
 	return []problem.Problem{p}
+}
+
+// isRestarting reports whether a planned stop explains why a server reports no role. A server that returns is heard in
+// the fleet while it still loads its zones.
+func (sr *statusReader) isRestarting(name string) bool {
+	isHeard := func(x fleet.Server) bool { return x.Name == name && x.Heard && !x.Relayed }
+	return sr.Fleet.IsStopped(name) || (sr.Fleet.WasOffLately(name) && slices.ContainsFunc(sr.Fleet.Status().Servers, isHeard))
 }
 
 func oneLine(err error) string { return strings.ReplaceAll(err.Error(), "\n", "; ") }
