@@ -32,13 +32,19 @@ type Drain struct {
 	AllZones bool `json:"-"`
 }
 
-// Inherit returns a zone's copy of a drain as a drain of this server. Only another member is trusted with a drain of
-// all zones, because any other zone may be a customer's.
-func (d *Drain) Inherit(fromMember bool) Drain {
-	own := *d
-	own.AllZones = false
-	if d.AllZones && fromMember {
-		own.Zone = ""
+// WithoutZone returns the drain of all zones that d may be one zone's copy of.
+func (d *Drain) WithoutZone() Drain {
+	whole := *d
+	whole.Zone = ""
+	whole.AllZones = false
+	return whole
+}
+
+// Inherit returns a zone's copy of a drain as a drain of this server. ofAllZones lists those that may cover all zones.
+func (d *Drain) Inherit(ofAllZones Drains) Drain {
+	own := d.WithoutZone()
+	if !d.AllZones || !slices.Contains(ofAllZones, own) {
+		own.Zone = d.Zone
 	}
 	return own
 }

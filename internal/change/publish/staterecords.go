@@ -6,12 +6,14 @@ import (
 	"strings"
 	"time"
 
+	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/health"
 	"geodns/internal/steer"
+	"geodns/internal/steer/snapshot"
 )
 
 // allZonesLabel marks the second record of a drain that was set without --zone, as in lon.all-zones._state. Releases up to
@@ -91,15 +93,39 @@ func covered(list health.Drains, i int) bool {
 	d := &list[i]
 	for j := range list {
 		o := &list[j]
-		sameKind := o.Name == d.Name && o.Owner == d.Owner && o.Token == d.Token
-		endsNoEarlier := o.Until.IsZero() || (!d.Until.IsZero() && !o.Until.Before(d.Until))
-		spans := !o.From.After(d.From) && endsNoEarlier
 		equal := o.From.Equal(d.From) && o.Until.Equal(d.Until)
-		if sameKind && spans && (j < i || !equal) {
+		if spans(o, d) && (j < i || !equal) {
 			return true
 		}
 	}
 	return false
+}
+
+// spans reports whether o has the name, owner and token of d, and lasts for the whole period of d.
+func spans(o, d *health.Drain) bool {
+	sameKind := o.Name == d.Name && o.Owner == d.Owner && o.Token == d.Token
+	endsNoEarlier := o.Until.IsZero() || (!d.Until.IsZero() && !o.Until.Before(d.Until))
+	return sameKind && !o.From.After(d.From) && endsNoEarlier
+}
+
+// FindDrainsOfAllZones returns the drains that a new primary may apply to all zones, given the drains in the members' copies
+// of each zone. Other copies must not count, because they may be a customer's. All zones that would carry a drain must have
+// it, or one zone whose records could not be changed would bring a cancelled drain back to the others.
+func FindDrainsOfAllZones(copies map[*snapshot.Served]health.Drains) (list health.Drains) {
+	for _, drains := range copies {
+		for _, d := range drains {
+			if d.AllZones && !slices.Contains(list, d.WithoutZone()) {
+				list = append(list, d.WithoutZone())
+			}
+		}
+	}
+	for s, drains := range copies {
+		list = slices.DeleteFunc(list, func(d health.Drain) bool {
+			wouldCarry := s.Zone != nil && !dnssec.Presigned(s.Zone) && selectPublished(s.Zone, s.Program(), health.Drains{d}) != nil
+			return wouldCarry && !slices.ContainsFunc(drains, func(o health.Drain) bool { return spans(&o, &d) })
+		})
+	}
+	return list
 }
 
 func label(s string) []byte { return append([]byte{byte(len(s))}, s...) }

@@ -56,7 +56,7 @@ func (st *Store) InheritDrains(apex wire.Domain) {
 	}
 	if info, err := st.DB.Zone(apex); err == nil && publish.WasTransferred(&info) {
 		st.RestoreDrains(apex)
-		st.Conditions.TakeOver(apex.String(), false)
+		st.Conditions.TakeOver(apex.String(), nil)
 	}
 }
 
@@ -68,7 +68,7 @@ func (st *Store) NoteFormerCopies(copies []wire.Domain) {
 		}
 		name := apex.String()
 		if st.Snapshot.Load().Zones.Named(apex) != nil {
-			st.Conditions.TakeOver(name, false)
+			st.Conditions.TakeOver(name, nil)
 		}
 		st.Conditions.SetForeign(name, nil)
 	}

@@ -1,9 +1,11 @@
 package primary
 
 import (
+	"maps"
 	"net/netip"
 	"slices"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/change/publish"
 	"geodns/internal/config"
 	"geodns/internal/dns/wire"
@@ -94,8 +96,8 @@ func (cu *catchUp) recoverDrains(list []failoverreport.CatchUpState) {
 			one.Zone = name
 			one.Immediate = one.Unscheduled
 			one.Isolated = false
-			one.AllZones = one.Unlimited
-			theirs[s] = append(theirs[s], one.Inherit(cu.isMember(x.From)))
+			one.AllZones = one.Unlimited && cu.isMember(x.From)
+			theirs[s] = append(theirs[s], one.Drain)
 		}
 		if complete[apex] {
 			// An older release cannot tell whether its copy has the drains of single names.
@@ -104,8 +106,11 @@ func (cu *catchUp) recoverDrains(list []failoverreport.CatchUpState) {
 		}
 	}
 	local = local.Without(cancelled)
+	ofAllZones := cu.findDrainsOfAllZones(theirs)
 	for s, drains := range theirs {
-		missing = append(missing, unpublished(s, drains, local).Without(missing)...) // each zone has a drain of all zones
+		for _, d := range unpublished(s, drains, local) {
+			missing = lists.AppendNew(missing, d.Inherit(ofAllZones))
+		}
 	}
 	cu.Conditions.RecoverDrains(cancelled, missing)
 	cu.Publisher.State.Changed() // before a secondary transfers a version without the drains
@@ -114,6 +119,20 @@ func (cu *catchUp) recoverDrains(list []failoverreport.CatchUpState) {
 		cu.pr.recovered.setSerial(x.Apex, x.Serial)
 	}
 	_ = cu.pr.store.SaveMarks() // it logs a failure
+}
+
+// findDrainsOfAllZones counts a local zone without a newer copy as one that has no drains.
+func (cu *catchUp) findDrainsOfAllZones(theirs map[*snapshot.Served]health.Drains) health.Drains {
+	if len(theirs) == 0 {
+		return nil
+	}
+	copies := maps.Clone(theirs)
+	for s := range cu.Snapshot.Load().Zones.Each {
+		if copies[s] == nil && !cu.Settings.Secondary(s.Domain()) {
+			copies[s] = nil
+		}
+	}
+	return publish.FindDrainsOfAllZones(copies)
 }
 
 func (cu *catchUp) isMember(at netip.AddrPort) bool {

@@ -257,13 +257,14 @@ func (sec *Secondary) setSecondaries(list []config.Secondary) {
 // stay in the store as removed zones, and are returned.
 func (sec *Secondary) dropSecondaries(old, now []config.Secondary, keep func(apex wire.Domain) bool) (removed []wire.Domain) {
 	wanted := namesOf(now)
+	ofAllZones := sec.findDrainsOfAllZones(old)
 	for _, s := range old {
 		apex := zonefile.Apex(s.Zone)
 		if wanted[apex] {
 			continue
 		}
 		if sec.isLocal(sec.Settings.Config(), apex) {
-			sec.Conditions.TakeOver(s.Zone, sec.isFromMember(&s))
+			sec.Conditions.TakeOver(s.Zone, ofAllZones)
 			continue // the zone stays in service, now from its file
 		}
 		if s.Zone == sec.Settings.Config().Catalog.Produce {

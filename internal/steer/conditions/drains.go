@@ -120,8 +120,8 @@ func (k *SnapshotKeeper) SetForeign(zone string, list health.Drains) {
 }
 
 // TakeOver converts a zone's transferred drains to local ones when this server becomes its primary.
-// fromMember is as for health.Drain.Inherit.
-func (k *SnapshotKeeper) TakeOver(zone string, fromMember bool) {
+// ofAllZones is as for health.Drain.Inherit.
+func (k *SnapshotKeeper) TakeOver(zone string, ofAllZones health.Drains) {
 	k.replace(func(n *change) bool {
 		list := n.transferred[zone]
 		if len(list) == 0 {
@@ -133,7 +133,7 @@ func (k *SnapshotKeeper) TakeOver(zone string, fromMember bool) {
 			"event", "drains-taken-over", "zone", zone, "drains", len(list))
 		local := n.local
 		for _, d := range list {
-			local = local.With(d.Inherit(fromMember), n.clock)
+			local = local.With(d.Inherit(ofAllZones), n.clock)
 		}
 		n.setDrains(local)
 		return true
