@@ -10,6 +10,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"geodns/internal/base/lasting"
 	"geodns/internal/change/publish"
 	"geodns/internal/config"
 	"geodns/internal/control"
@@ -217,13 +218,16 @@ func (g *gate) choose(files *Files, was state, rival *witness, last *zone.Zone) 
 	switch {
 	case err != nil && rival != nil:
 		err = fmt.Errorf("%s answers with other keys: %w; to replace those keys instead, run %s", rival.from, err, was.command("confirm"))
+		err = lasting.WithKind("rival", err)
 	case err != nil: // it is returned as it is
 	case ev.wrongDS(&s) && g.override < forced:
 		err = fmt.Errorf(`the parent's DS names key %d, which is not here, so signing would break the zone; `+
 			`run geodns dnssec import with its key files, or see "A lost key" in dnssec.md`, ev.ds[0].KeyTag)
+		err = lasting.WithKind("other DS", err)
 	case was.Doubt == contradicted && unverified:
 		err = fmt.Errorf("its keys were found to be wrong, and neither the parent nor all name servers answer now; "+
 			"once you have checked the keys with dig, run %s", was.command("confirm"))
+		err = lasting.WithKind("unconfirmed", err)
 	}
 	return s, pairs, err
 }

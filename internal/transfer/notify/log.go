@@ -2,6 +2,7 @@ package notify
 
 import (
 	"net/netip"
+	"slices"
 	"time"
 
 	"geodns/internal/base/lasting"
@@ -40,6 +41,9 @@ func (n *Notifier) fail(t *target, now time.Time, kind lasting.Kind, what, last 
 		w = new(warning)
 		n.warned[t.addr()] = w
 	}
+	if w.refused != "" && !n.isNotified(w.refused, t.addr()) {
+		w.fault = lasting.Fault{} // no success in that zone can end it
+	}
 	if now.Sub(w.at) < warnInterval || w.fault.Update(kind) != lasting.Began {
 		return
 	}
@@ -49,6 +53,11 @@ func (n *Notifier) fail(t *target, now time.Time, kind lasting.Kind, what, last 
 		w.refused = ""
 	}
 	n.failures = append(n.failures, failure{t.addr(), t.zone.apex, t.zone.serial, what})
+}
+
+func (n *Notifier) isNotified(apex wire.Domain, peer netip.AddrPort) bool {
+	z := n.zones[apex]
+	return z != nil && slices.ContainsFunc(z.targets, func(t *target) bool { return t.addr() == peer })
 }
 
 // noteSuccess queues a line if an accepted NOTIFY ends the peer's fault.

@@ -215,7 +215,7 @@ func (a *attempt) install(got *fetch.Result, seen *fetch.SOAResult) (ok, done bo
 	}
 	if err := r.o.Copies.Accept(e.apex, got); err != nil {
 		err = fmt.Errorf("%s of %s from %s (serial %d) was rejected: %w", got.Kind, e.apex.String(), a.primary.Addr, got.Serial, err)
-		return false, false, lasting.WithKind("rejected "+lasting.KindOf(err), err)
+		return false, false, lasting.WithKind(lasting.Kind(fmt.Sprint("rejected ", got.Serial, " ", lasting.KindOf(err))), err)
 	}
 	// Mark the primary as reachable first, because Install depends on the link state.
 	r.mu.Lock()
