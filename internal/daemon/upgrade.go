@@ -38,6 +38,7 @@ type upgradeState struct {
 	carried     carriedState
 	stuck       atomic.Bool    // set if the server is paused and has failed to resume
 	terms       handover.Terms // set by pause, for resume
+	heldSince   time.Time      // set by hold
 	fleetPaused bool
 	successor   *handover.Successor // set once it has taken over
 	relay       *commandrelay.Relay // detached by hold; nil without fleet.servers
@@ -107,7 +108,7 @@ func (d *instance) runUpgrade(ctx context.Context, o control.UpgradeRequest, rep
 	timeout := cmp.Or(time.Duration(o.Timeout*float64(time.Second)), control.UpgradeTimeout)
 	warnings := d.describeHeldConfig()
 	next, err := d.startSuccessor(ctx, timeout, o.Force)
-	paused, sockets := time.Now(), &handover.Sockets{}
+	sockets := &handover.Sockets{}
 	if err == nil {
 		if err = d.hold(sockets, o.Force); err != nil {
 			next.Kill()
@@ -135,18 +136,18 @@ func (d *instance) runUpgrade(ctx context.Context, o control.UpgradeRequest, rep
 	d.release(next, sockets)
 	d.Log.Info("upgraded", "event", "upgrade-finished", "from", d.o.Version, "to", next.Version, "pid", next.PID)
 	reply(control.UpgradeResult{
-		From: d.o.Version, To: next.Version, PID: next.PID, Seconds: time.Since(began).Seconds(), Held: time.Since(paused).Seconds(),
+		From: d.o.Version, To: next.Version, PID: next.PID, Seconds: time.Since(began).Seconds(), Held: time.Since(d.upgrade.heldSince).Seconds(),
 		Warnings: warnings,
 	}, nil)
 	return next.PID
 }
 
-// describeHeldConfig returns a warning if a new process is about to apply the configuration that this one holds.
+// describeHeldConfig returns a warning if a new process is about to apply a configuration that a reload would hold.
 func (d *instance) describeHeldConfig() []string {
-	if !d.judge.HoldsConfig() {
-		return nil
+	if info, err := os.Stat(d.o.Config); err != nil || !info.Mode().IsRegular() {
+		return nil // only one process can read a pipe
 	}
-	cfg, err := d.configure() // the file may have been corrected since
+	cfg, err := d.configure()
 	if err != nil {
 		return nil // the upgrade will fail
 	}
@@ -207,6 +208,8 @@ func (d *instance) terms(force bool) handover.Terms {
 // hold holds back commands and updates, and adds the control socket to sockets. If the last commands
 // could not be stored, it undoes both and returns an error.
 func (d *instance) hold(sockets *handover.Sockets, force bool) error {
+	d.finishDeliveries(context.Background()) // first, so that no change waits for a receiver
+	d.upgrade.heldSince = time.Now()
 	ctx, cancel := context.WithTimeout(context.Background(), process.Grace)
 	defer cancel()
 	d.control.Export(sockets)
@@ -226,6 +229,7 @@ func (d *instance) hold(sockets *handover.Sockets, force bool) error {
 		return nil
 	}
 	defer sockets.Close()
+	d.admin.Notifications.Resume()
 	d.admin.Drills.Reopen()
 	d.upgrade.relay.Reattach()
 	d.gate.open(d.exchanger.Answer)
@@ -236,7 +240,6 @@ func (d *instance) hold(sockets *handover.Sockets, force bool) error {
 // pause permanently stops everything else that changes data, and closes the store. Queries are still
 // answered, and verdicts applied if overlap is set. It adds the remaining sockets, for resume.
 func (d *instance) pause(sockets *handover.Sockets, overlap bool) {
-	d.finishDeliveries(context.Background())
 	d.Dir.End()
 	d.files.Lock()
 	d.Paused.Store(true)

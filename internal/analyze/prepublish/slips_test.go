@@ -36,7 +36,7 @@ func TestLossBeforeRefusal(t *testing.T) {
 	}
 	r.update(hosts(46, 50), "", "50 of 99 records")
 	r.update("", hosts(101, 101), "")
-	for _, want := range []string{"45 of 99 records", "zone rollback example. 1\n"} {
+	for _, want := range []string{"45 of 99 records", "zone rollback example. 1;"} {
 		if got := fmt.Sprint(r.judge.RiskWarnings("")); !strings.Contains(got, want) {
 			t.Errorf("the warnings about served changes are %s, want %q", got, want)
 		}

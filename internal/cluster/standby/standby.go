@@ -86,10 +86,9 @@ func (t *Tracker) Refresh() {
 		git = gitdir.State{Commit: git.Commit}
 	}
 	own := control.Standby{
-		Config: change.Match, Differing: change.Differing, Unreloaded: change.Unreloaded,
+		Config: change.Match, Differing: change.Differing, Unreloaded: change.Unreloaded, ConfigHeld: t.local.held,
 		Checkout: t.o.Checkout(), Commit: git.Commit, PullFailure: git.Failure, PullSince: git.Since, PullOverdue: git.Overdue,
 	}
-	own.ConfigHeld = own.Unreloaded && t.o.File.IsHeld != nil && t.o.File.IsHeld()
 	passed := t.primary                    // the fingerprint that this server passes on
 	if current.Primary == cfg.Fleet.Self { // the primary is the reference, so it cannot differ
 		own.Config = control.MatchSame

@@ -8,7 +8,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"geodns/internal/base/humanize"
@@ -37,7 +36,6 @@ type Judge struct {
 	neighbours  neighbours
 	warnings    warnings
 	unannounced service.Notes[bool] // see AnnounceClosed
-	holdsConfig atomic.Bool
 }
 
 // New returns a Judge.

@@ -93,8 +93,11 @@ func (j *Judge) judgeConfig(cfg *config.Config) (closings []Closing, held string
 	return closings, held, open, err
 }
 
-// HoldsConfig reports whether the last configuration that was reviewed still waits for a confirmation.
-func (j *Judge) HoldsConfig() bool { return j.holdsConfig.Load() }
+// HoldsConfig reports whether a reload of cfg needs a confirmation.
+func (j *Judge) HoldsConfig(cfg *config.Config) bool {
+	_, held, _, _ := j.judgeConfig(cfg) // an invalid configuration is refused, and not held
+	return held != ""
+}
 
 // DescribeForcedConfig returns a warning if cfg needs a confirmation, for an upgrade that applies it without one.
 func (j *Judge) DescribeForcedConfig(cfg *config.Config) []string {
@@ -111,7 +114,6 @@ func (j *Judge) ReviewConfig(cfg *config.Config) (reloaded func(), err error) {
 	if err != nil {
 		return nil, err
 	}
-	j.holdsConfig.Store(held != "")
 	if held != "" {
 		return nil, fmt.Errorf("%s%s; the configuration is held, and later commits wait too; "+
 			"correct it before the next restart, or accept it with %s", held, describeOpen(open), j.Settings.Config().Mistakes().ForceHere())

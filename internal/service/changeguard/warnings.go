@@ -186,7 +186,6 @@ func (j *Judge) AcceptZone(apex wire.Domain) {
 
 // Accept ends all warnings, and forgets the losses of earlier updates.
 func (j *Judge) Accept() {
-	j.holdsConfig.Store(false)
 	// A closing by a carried list stays, because the operator has not seen it yet.
 	j.warnings.remove(func(w *warning) bool { return w.isDue() || w.grace != pullGrace })
 	for apex := range j.tallies.Where(func(*tally) bool { return true }) {

@@ -19,3 +19,11 @@ func (s *Sender) Finish(ctx context.Context) {
 	for isBusy() && due.Sleep(ctx, 10*time.Millisecond) {
 	}
 }
+
+// Resume undoes Finish.
+func (s *Sender) Resume() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.finishing = false
+	s.Changed.Wake()
+}

@@ -2,6 +2,7 @@ package primarybyetcd
 
 import (
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -63,6 +64,30 @@ func TestStoppedPrimaryIsQuiet(t *testing.T) {
 	}
 }
 
+// Regression: the quiet minutes ended when the primary began to start, and not when it had started.
+func TestSlowStartOfThePrimaryIsQuiet(t *testing.T) {
+	suite.Extra.Only(t) // TestStoppedPrimaryIsQuiet stays
+	t.Parallel()
+	c := newMembers(t, 2)
+	hung, err := net.Listen("tcp", c.mailAddress()+":80") // the start waits for its probes
+	c.must(err)
+	defer hung.Close()
+	c.clone.Set("probe-allow: [10.0.0.0/8]", "start-wait: 5s")
+	c.clone.Append(zoneFile, `slow._check TXT "v=check1; type=http; timeout=9s; every=10s"`,
+		"webmail A "+c.mailAddress(), "webmail A "+c.fleet.Web[1], `webmail._steer TXT "v=steer2; policy=all; check=slow"`)
+	primary, secondary := c.startMembers(), c.servers[1]
+	primary.Stop()
+	secondary.awaitSilence()
+	primary.startServer()
+	harness.Await(t, "the secondary hears the primary", func() bool {
+		s, err := secondary.status()
+		if hasProblem(s, problem.PrimarySilent) {
+			t.Fatalf("while the primary starts, got the problems %v, want no lost primary", s.Problems)
+		}
+		return err == nil && s.Role.Heard
+	})
+}
+
 // Regression: the next primary had one drain for each zone, so a zone that was added later used the drained site.
 func TestDrainKeepsItsScope(t *testing.T) {
 	t.Parallel()
@@ -90,6 +115,25 @@ func TestDrainKeepsItsScope(t *testing.T) {
 	for i := range 3 {
 		c.awaitEverywhere("www."+subjectZone(i), atBoth)
 	}
+}
+
+// A primary without keys cannot take a drain out of a signed zone. That zone alone must not bring it back to the others.
+func TestStaleZoneRevivesNoDrain(t *testing.T) {
+	t.Parallel()
+	c := newMembers(t, 2)
+	c.writeSubject(0, "")
+	c.writeSubject(1, "")
+	c.clone.Replace(configFile, "zone: {", "zone: {z1.example: {dnssec: on}, ")
+	c.clone.Replace(configFile, "site: nyc, signer: true", "site: nyc")
+	signer, keyless := c.startMembers(), c.servers[1]
+	c.awaitEverywhere("www.z1.example", atBoth)
+	signer.MustRun("drain", "one")
+	c.awaitEverywhere("www.z1.example", atSecond)
+	keyless.awaitSuccess("promote", "--force")
+	keyless.awaitSuccess("undrain", "one")
+	c.awaitEverywhere("www.z0.example", atBoth)
+	c.promote(signer)
+	c.must(signer.Expect("www.z0.example", atBoth))
 }
 
 func TestPreviousReleaseIgnoresTheScope(t *testing.T) {
@@ -128,11 +172,8 @@ func TestHeldConfigurationIsNotSafe(t *testing.T) {
 	c.awaitEverywhere("www.z0.example", atBoth)
 	open := secondary.Read(configFile)
 	closed := strings.Replace(open, "critical: true", "query-allow: [192.168.0.0/16]", 1)
-	holdOnSecondary := func() {
-		secondary.Write(configFile, closed)
-		secondary.awaitOutput("reload --local", "the configuration is held")
-	}
-	holdOnSecondary()
+	secondary.Write(configFile, closed)
+	secondary.awaitOutput("reload --local", "the configuration is held")
 	for _, m := range c.servers {
 		m.awaitOutput("status --wait-safe=1s", "not safe to stop a server: ns2 holds a change of its configuration",
 			"revert the change", "geodns reload --force --local")
@@ -140,7 +181,10 @@ func TestHeldConfigurationIsNotSafe(t *testing.T) {
 	secondary.Write(configFile, open)
 	primary.MustRun("status", "--wait-safe="+patience.String())
 
-	holdOnSecondary()
+	// A new process, as after a failed upgrade, has seen no reload.
+	secondary.MustRun("reload", "--local")
+	secondary.Write(configFile, closed)
+	primary.awaitOutput("status --wait-safe=1s", "ns2 holds a change of its configuration")
 	got := secondary.MustRun("upgrade")
 	c.must(hasAll(got, []string{"warning: the upgrade has applied the held configuration: z0.example.:"}))
 	c.must(secondary.AwaitExit())
