@@ -74,8 +74,8 @@ func FindStep(warning string, commands ...string) Step {
 func AppendWarnings(warnings, commands *[]string, list ...Problem) {
 	for _, p := range list {
 		*warnings = append(*warnings, p.String())
-		if p.Command != "" && !slices.Contains(*commands, p.Command) {
-			*commands = append(*commands, p.Command)
+		if command := p.Step().Command; command != "" && !slices.Contains(*commands, command) {
+			*commands = append(*commands, command)
 		}
 	}
 }

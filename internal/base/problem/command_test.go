@@ -3,6 +3,7 @@ package problem
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 
 	"geodns/internal/base/humanize"
@@ -36,6 +37,18 @@ func TestCommandIsSetApart(t *testing.T) {
 		AppendWarnings(&warnings, &commands, Problem{Text: "other"}.Advise("run", "z"), c.problem)
 		if got := FindStep(warnings[1], commands...); warnings[1] != c.line || got != c.step {
 			t.Errorf("got the warning %q with the step %q, want %q with %q", warnings[1], got, c.line, c.step)
+		}
+	}
+}
+
+// Regression: the JSON had a command that the remedy did not advise.
+func TestCommandOutsideRemedyIsDropped(t *testing.T) {
+	for remedy, want := range map[string]string{"run geodns reload": "geodns reload", "revert the commit and push": ""} {
+		p := Problem{Text: "down", Remedy: remedy, Command: "geodns reload"}
+		var warnings, commands []string
+		AppendWarnings(&warnings, &commands, p)
+		if got := Arrange([]Problem{p})[0].Command; got != want || strings.Join(commands, "") != want {
+			t.Errorf("with the remedy %q, got the commands %q and %q, want %q", remedy, got, commands, want)
 		}
 	}
 }

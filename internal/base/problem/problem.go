@@ -65,12 +65,13 @@ func Oldest(list []Problem) Problem {
 
 // Arrange groups problems by code, in the order in which the codes first appear, and sorts each group
 // by zone. A group ends with a count after humanize.MaxListed problems, unless it has only one more.
-// Each problem gets Unready from its row.
+// Each problem gets Unready from its row, and keeps its Command only if the remedy has it.
 func Arrange(all []Problem) []Problem {
 	var codes []Code
 	groups := map[Code][]Problem{}
 	for _, p := range all {
 		p.Unready = p.Code.Audience().Unready && !p.StaysReady
+		p.Command = p.Step().Command
 		if groups[p.Code] == nil {
 			codes = append(codes, p.Code)
 		}

@@ -35,7 +35,8 @@ The column "reported by" says how you learn of a problem without reading the sta
 - A name such as ~store~ is a [kind of incident](incidents.md#all-kinds), whose level decides who gets a message.
   With "possibly", that incident begins only if the fault does harm or lasts.
 
-~geodns status~ prints one next step with each problem, and its command on a line of its own. In the JSON output, ~remedy~ has the same lines.
+~geodns status~ prints one next step with each problem, and its command on a line of its own. In the JSON output, ~remedy~ is one line,
+and ~command~ repeats its command.
 Where the table has a link, the linked page covers the other cases.
 
 A problem ends with its cause, and a zone that you have removed raises
