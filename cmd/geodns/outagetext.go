@@ -55,7 +55,9 @@ func formatAdvice(w *printer, list []control.Advice, limit int) (lines []styled)
 	}
 	for _, a := range list {
 		room := limit
-		if a.Question == control.TodoQuestion {
+		if len(a.Commands) > 0 {
+			room = unlimited // the text ends with the condition for the commands
+		} else if a.Question == control.TodoQuestion {
 			room = max(limit, paragraphRoom)
 		}
 		lines = append(lines, formatAnswer(w, a.Question, a.Short+" "+a.Long, room)...)

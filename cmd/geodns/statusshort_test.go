@@ -85,3 +85,16 @@ func TestShortStatusPointsToTakeoverReason(t *testing.T) {
 		}
 	}
 }
+
+// Regression: a long finding displaced the condition, but the command with --force was printed.
+func TestShortStatusKeepsConditionOfCommand(t *testing.T) {
+	a := control.Advice{
+		Question: control.TodoQuestion, Short: "Revert the change, or confirm it.",
+		Long:     strings.Repeat("This change sends clients to a standby. ", 20) + "Only if the change is intended, run this on ns1:",
+		Commands: []string{"geodns zone reload example.org. --force"},
+	}
+	lines := formatAdvice(&printer{width: maxColumns}, []control.Advice{a}, 1)
+	if !slices.ContainsFunc(lines, func(line styled) bool { return strings.Contains(string(line), "intended") }) {
+		t.Errorf("got %q, want the condition before the command", lines)
+	}
+}
