@@ -130,7 +130,7 @@ func (sr *statusReader) roleProblems(r *control.Role) []problem.Problem {
 		p = problem.Problem{
 			Code: problem.PrimaryWaiting,
 			Text: "this primary holds updates, zone files and new keys until it hears another server, which may have been promoted",
-		}.Advise(checkFirst+"start or reconnect another server; only if none was promoted, and this store is not from a backup, run",
+		}.Advise(checkFirst+"start or reconnect another server; only if none was promoted, and this store is not from a backup, on this server, run",
 			"geodns promote --force")
 	case r.Heard || silence < silentAfter || sr.isRestarting(r.Primary):
 		return nil
