@@ -140,6 +140,8 @@ type part struct {
 	outdated bool
 	// renamed is set if the sketch of the last message has it under another name.
 	renamed bool
+	// keepsName is set if it only looks like a node, as the address of a certificate does.
+	keepsName bool
 }
 
 // report notes what a message said about the part.
@@ -182,9 +184,13 @@ func (all parts) reported() (names []string) {
 }
 
 // followRenames moves what a receiver knows about a failed node to the node's present name.
-func (all parts) followRenames(f failures) {
+func (all parts) followRenames(id string, f failures) {
+	kind, _, _ := strings.Cut(id, ":")
 	for _, name := range all.reported() {
-		if now, isNode := f.byAddress[control.AddressOfPart(name)]; isNode && !f.anywhere[name] && now != name {
+		p := all[name]
+		p.keepsName = p.keepsName || f.forKind[kindPart{kind, name}]
+		now, isNode := f.byAddress[control.AddressOfPart(name)]
+		if isNode && now != name && !p.keepsName && !f.anywhere[name] && !slices.Contains(f.byIncident[id], name) {
 			all[now] = all[name]
 			all[now].renamed = true
 			delete(all, name)

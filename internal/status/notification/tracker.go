@@ -186,7 +186,7 @@ func (t *tracker) mustWait(v view, catchUp time.Duration) bool {
 func (t *tracker) describe(id string, r *record, all []control.Incident) change {
 	e := t.entries[id]
 	failed := failuresOf(all)
-	e.parts.followRenames(failed)
+	e.parts.followRenames(id, failed)
 	e.sending = e.parts.compare(id, failed, !e.root.IsZero())
 	e.sending.refilled = onlyRefills(id, e.sending, all)
 	r.Failed = ""
@@ -231,7 +231,7 @@ func (t *tracker) observe(v view) {
 	}
 	failed := failuresOf(v.incidents)
 	for id, e := range t.entries {
-		e.parts.followRenames(failed)
+		e.parts.followRenames(id, failed)
 		e.incident, e.Sees = own[id]
 		e.hidden = !e.Sees && e.Last.Open && control.IsHidden(id, e.parts.reported(), v.incidents)
 		e.Sees = e.Sees || e.hidden // so that no other server ends it
