@@ -157,7 +157,7 @@ func (m *message) effects() string {
 	var list []string
 	for _, x := range m.Consequences {
 		if b := x.Summarise(); x.Kind != control.KindWarnings && !b.RestatesCause {
-			list = append(list, b.Headline)
+			list = append(list, cmp.Or(b.Effect, b.Headline))
 		}
 	}
 	if more := len(list) - maxEffects; more > 0 {

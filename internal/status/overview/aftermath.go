@@ -1,12 +1,17 @@
 package overview
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
 	"geodns/internal/control"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zonefile"
+	"geodns/internal/steer/failoversync"
 )
 
 // FindAftermath says what has become of the parts of an outage, and which failovers it may have left at a standby.
@@ -23,6 +28,7 @@ func FindAftermath(in *Input, q control.AftermathQuery) control.Aftermath {
 			nodes[address] = x
 		}
 	}
+	ended := setOf(q.Parts)
 	var switched []*name
 	for _, part := range q.Parts {
 		n := names[strings.TrimSuffix(part, someClients)]
@@ -31,6 +37,8 @@ func FindAftermath(in *Input, q control.AftermathQuery) control.Aftermath {
 			a.Outcomes[part] = control.OutcomeSwitched
 			switched = append(switched, n)
 		case n != nil && n.probed && !n.dead(), x != nil && x.Health == control.HealthUp:
+			a.Outcomes[part] = control.OutcomeRecovered
+		case n == nil && isRefilled(s, part, ended):
 			a.Outcomes[part] = control.OutcomeRecovered
 		case x != nil && x.Health == control.HealthDrained:
 			a.Outcomes[part] = control.OutcomeDrained
@@ -41,6 +49,17 @@ func FindAftermath(in *Input, q control.AftermathQuery) control.Aftermath {
 	a.Switches = describeSwitches(switched)
 	a.WayBack = adviseOnWayBack(s, where(s.names, staysAtStandby), setOf(distinct(switched)))
 	return a
+}
+
+// isRefilled reports whether a part is a name that was empty, and has records again. An ALIAS needs no policy for that.
+func isRefilled(s *survey, part string, ended map[string]bool) bool {
+	owner, typeName, _ := strings.Cut(part, " ")
+	t, isType := wire.TypeNamed([]byte(typeName))
+	if !isType || !ended[control.EmptyPart(owner)] {
+		return false
+	}
+	records, _ := s.Snapshot.Records([]byte(zonefile.Apex(owner)), t)
+	return len(records) > 0
 }
 
 func hasSwitchedSince(n *name, t time.Time) bool {
@@ -68,16 +87,11 @@ func adviseOnWayBack(s *survey, names []*name, announced map[string]bool) *contr
 	if len(names) == 0 {
 		return nil
 	}
-	var fix control.Advice
-	place := func(n *name) string { return " still at " + n.placeOf(n.activeStep()) + "." }
-	for _, group := range groupBy(where(names, func(n *name) bool { return !announced[n.Name] }), place) {
-		verb := " is"
-		if len(distinct(group)) > 1 {
-			verb = " are"
-		}
-		fix.Short = sentences(fix.Short, humanize.List(distinct(group), humanize.MaxListed)+verb+place(group[0]))
-	}
+	fix := control.Advice{Short: describeStandbys(where(names, func(n *name) bool { return !announced[n.Name] }))}
 	cli, on := s.adviser.failbackAt(names[0])
+	if names[0].inputs.Copy && names[0].inputs.Link == failoversync.Lost { // a secondary refuses the command once it has a primary again
+		cli, on = control.OnPrimary(), " on the primary, once there is one again"
+	}
 	homes := lists.Map(names, func(n *name) string { return n.placeOf(n.firstStep()) })
 	fix.Long = "Nothing moves back by itself. When " + clause(homes, "works and has", "work and have") + " the latest data, run this" + on + ":"
 	fix.NamesServer = true
@@ -87,4 +101,25 @@ func adviseOnWayBack(s *survey, names []*name, announced map[string]bool) *contr
 		}
 	}
 	return &fix
+}
+
+// maxStandbyText leaves room in a message for the condition of the way back.
+const maxStandbyText = 800
+
+// describeStandbys says at which standbys some failovers are.
+func describeStandbys(names []*name) (text string) {
+	place := func(n *name) string { return " still at " + n.placeOf(n.activeStep()) + "." }
+	groups := groupBy(names, place)
+	for _, group := range first(groups, maxJoined) {
+		verb := " is"
+		if len(distinct(group)) > 1 {
+			verb = " are"
+		}
+		text = sentences(text, humanize.List(distinct(group), humanize.MaxListed)+verb+place(group[0]))
+	}
+	text = humanize.Clip(text, maxStandbyText, "..")
+	if len(groups) > maxJoined {
+		text += fmt.Sprintf(" Other standbys still serve %d more.", len(distinct(slices.Concat(groups[maxJoined:]...))))
+	}
+	return text
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"geodns/internal/base/problem"
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
 )
@@ -107,4 +108,59 @@ func TestPrimaryThatStartedAloneDoubts(t *testing.T) {
 			t.Errorf("with the servers %s, the incident is %s; want doubt in place of a drain command: %v", heard, got, cutOff)
 		}
 	}
+}
+
+// silencePrimary is an edit after which this server is ns2, and hears ns3 but not the primary ns1.
+func silencePrimary(in *Input) {
+	in.Server = "ns2"
+	in.Status.Role = roleOf("ns2", "ns1", "kKK")
+	in.Status.Fleet = &control.Fleet{Heard: 2, Servers: []control.FleetServer{
+		{Name: "ns1", Site: "lon", Address: "10.0.1.53:7946", LastHeard: onset(), Problems: []control.FleetProblem{control.FleetSilent}},
+		{Name: "ns2", Site: "nyc", Self: true, Heard: true},
+		{Name: "ns3", Site: "tyo", Heard: true},
+	}}
+	in.Status.Problems = []problem.Problem{{Code: problem.PrimarySilent, Text: "text", Remedy: "remedy"}}
+}
+
+// Regression: the words about the primary replaced the reason for its silence.
+func TestMessageAboutSilentPrimaryNamesWrongKey(t *testing.T) {
+	o := scene{after: time.Hour, edit: func(in *Input) {
+		silencePrimary(in)
+		in.Status.Problems = append(in.Status.Problems, problem.Problem{Code: problem.FleetWrongKey, Peer: "10.0.1.53:7946"})
+	}}.overview(t)
+	expectFirstMessage(t, o, "ns1 is silent", "The fleet keys differ.")
+}
+
+// Regression: no message about a lost primary said when the zones expire.
+func TestLastingLossOfPrimaryNamesExpiry(t *testing.T) {
+	for after, want := range map[time.Duration]bool{time.Minute: false, 48 * time.Hour: true} {
+		o := scene{after: after, edit: func(in *Input) {
+			silencePrimary(in)
+			in.Snapshot.Zones.Get([]byte(simApex)).Steering.Copy = true
+			in.Status.Problems = append(in.Status.Problems, problem.Problem{Code: problem.PrimaryLost, Text: "lost"})
+			in.Copies = func() []*control.TransferStatus {
+				return []*control.TransferStatus{{
+					Zone: "example.", Primary: "10.0.1.53:53", Lost: true, Error: "timed out",
+					FailingSince: onset(), Confirmed: onset(), Expires: onset().Add(14 * 24 * time.Hour),
+				}}
+			}
+		}}.overview(t)
+		expectFirstMessage(t, o, "ns1 is silent")
+		if got := receiveFirstMessages(t, o.Server, o.Incidents); strings.Contains(got[0], "example expires on 4 Dec") != want {
+			t.Errorf("after %s, the message is %q; want the date of expiry: %t", after, got, want)
+		}
+	}
+}
+
+// Regression: the advice to switch displaced the warning, and each consequence repeated the doubt.
+func TestCutOffMessageWarnsBeforeSwitch(t *testing.T) {
+	o := scene{records: manualDatabase, down: "10.0.1.", after: time.Hour, edit: func(in *Input) {
+		atFirstStep(false)(in)
+		silencePrimary(in)
+		in.Status.Role = roleOf("ns2", "ns1", "kKk")
+		in.Status.Fleet.Heard = 1
+		in.Status.Fleet.Servers[2].Heard = false
+		in.Status.Fleet.Servers[2].Problems = []control.FleetProblem{control.FleetSilent}
+	}}.overview(t)
+	expectFirstMessage(t, o, "hears no", "Do not promote or drain until you know", "London is down", "geodns failback db.example --to nyc")
 }

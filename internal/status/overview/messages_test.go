@@ -23,16 +23,22 @@ import (
 )
 
 // receiveFirstMessages returns the plain texts that a real sender delivers about lasting incidents.
-func receiveFirstMessages(t *testing.T, server string, all []control.Incident) (texts []string) {
+func receiveFirstMessages(t *testing.T, server string, all []control.Incident) []string {
+	return receiveMessages(t, server, time.Minute, func(time.Duration) []control.Incident { return all })
+}
+
+// receiveMessages is like receiveFirstMessages, for incidents that depend on the time since the start.
+func receiveMessages(t *testing.T, server string, lasts time.Duration, after func(time.Duration) []control.Incident) []string {
 	file := filepath.Join(t.TempDir(), "messages")
 	synctest.Test(t, func(t *testing.T) {
 		receiver := config.Receiver{Name: "pager", Command: []string{"/bin/sh", "-c", `printf '%s\n\n' "$GEODNS_TEXT" >>"$0"`, file}}
 		cfg := &config.Config{Notifications: config.Notifications{Wait: 30 * time.Second, Receivers: []config.Receiver{receiver}}}
-		ctx, stop := context.WithTimeout(t.Context(), time.Minute)
+		ctx, stop := context.WithTimeout(t.Context(), lasts)
 		defer stop()
+		began := time.Now()
 		notification.New(notification.Uses{
 			Log: slog.New(slog.DiscardHandler), Name: server, Config: func() *config.Config { return cfg },
-			Incidents: func(bool) []control.Incident { return slices.Clone(all) },
+			Incidents: func(bool) []control.Incident { return slices.Clone(after(time.Since(began))) },
 		}).Run(ctx)
 	})
 	text, _ := os.ReadFile(file) // it exists only after a message
@@ -74,5 +80,54 @@ func TestFirstMessagesCanBeReadOnAPhone(t *testing.T) {
 	want, _ := os.ReadFile(golden)
 	if diff := cmp.Diff(string(want), b.String()); diff != "" {
 		t.Errorf("%s differs; if that is intended, run this test with -update (-want +got):\n%s", golden, diff)
+	}
+}
+
+// Regression: a certificate's address took the name of its dead node, which sent false IMPROVED and WORSENED messages.
+func TestCertificateDoesNotFollowItsDeadNode(t *testing.T) {
+	for _, code := range []problem.Code{problem.CertificateExpiring, problem.CertificateExpired} {
+		certificate := func(in *Input) {
+			in.Status.Problems = []problem.Problem{{Code: code, Zone: "example.", Node: "10.0.1.1", Text: "old", Remedy: "renew it"}}
+		}
+		up := scene{after: time.Hour, edit: certificate}.overview(t)
+		down := scene{down: "10.0.1.1", after: time.Hour, edit: certificate}.overview(t)
+		got := receiveMessages(t, up.Server, 20*time.Minute, func(passed time.Duration) []control.Incident {
+			if passed > 5*time.Minute && passed < 10*time.Minute {
+				return down.Incidents
+			}
+			return up.Incidents
+		})
+		if len(got) != 3 {
+			t.Errorf("%s: got the messages %q, want one about the certificate and two about the node", code, got)
+		}
+	}
+}
+
+// Regression: the message gave one reason, as if there were no other.
+func TestDegradedMessageCountsItsReasons(t *testing.T) {
+	o := scene{edit: func(in *Input) {
+		in.Status.Problems = problem.Arrange([]problem.Problem{
+			problem.Problem{Code: problem.ReloadFailed, Text: "the last reload failed"}.Advise("correct that, then run", "geodns reload"),
+			problem.Problem{Code: problem.TLSInvalid, Text: "the certificate expired"}.Advise("renew it and run", "geodns reload"),
+		})
+	}}.overview(t)
+	expectFirstMessage(t, o, "2 reasons")
+}
+
+// expectFirstMessage checks that there is one readable message, and that it has each fact once.
+func expectFirstMessage(t *testing.T, o control.Overview, facts ...string) {
+	t.Helper()
+	got := receiveFirstMessages(t, o.Server, o.Incidents)
+	if len(got) != 1 {
+		t.Fatalf("got the messages %q, want one", got)
+	}
+	faults := phone.FindFaults(got[0])
+	for _, fact := range facts {
+		if n := strings.Count(got[0], fact); n != 1 {
+			faults = append(faults, fmt.Sprintf("it has %q %d times, want once", fact, n))
+		}
+	}
+	if faults != nil {
+		t.Errorf("the message is\n%s\nbut %s", got[0], strings.Join(faults, "; "))
 	}
 }

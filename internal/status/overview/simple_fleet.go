@@ -67,7 +67,7 @@ func fleetProblem(s *survey, p control.FleetProblem, names []string, one control
 			x.Detail = fmt.Sprintf("%d of the %d listed servers heard.", f.Heard, len(r.Servers))
 		}
 		if hasOtherKey(s) {
-			x.Headline += " The fleet keys differ."
+			x.Headline += " " + keysDiffer
 			x.Explains = []problem.Code{problem.FleetWrongKey}
 			b.Todo = todo("Give all servers the same fleet.key-file, and do not promote.",
 				"One side missed a key rotation, or comes from a backup before it. "+
@@ -116,6 +116,8 @@ func fleetProblem(s *survey, p control.FleetProblem, names []string, one control
 	}
 	return x
 }
+
+const keysDiffer = "The fleet keys differ."
 
 // hasOtherKey reports whether the last message that could not be decrypted came from the host of a silent server.
 func hasOtherKey(s *survey) bool {
@@ -227,7 +229,7 @@ func findCutOff(s *survey) []control.Incident {
 		byHand := "If a check from outside shows that the other sites are lost, and the data is recent enough, switch " + join(waiting) +
 			" and any name with the same data. Run this on " + s.adviser.self() + ":"
 		fix.Long += " " + byHand
-		fix.Brief = "First run geodns status at another site. " + byHand
+		fix.Brief = "First run geodns status at another site. Do not promote or drain until you know. " + byHand
 		fix.Commands = move.Commands
 		fix.NamesServer = true
 	}

@@ -200,6 +200,9 @@ func findDegradation(s *survey) (list []control.Incident) {
 		x.Failed = lists.Map(reasons, func(p problem.Problem) string { return string(p.Code) + humanize.Aside(subjectOf(p)) })
 		x.FailedTruncated = len(reasons) > humanize.MaxListed
 		x.Brief = control.Brief{Next: new(adviseOnProblem(reasons[0])), OmitsDetail: true}
+		if len(reasons) > 1 {
+			x.Brief.Next.Brief = fmt.Sprintf("Start with the first of %d reasons. %s", len(reasons), x.Brief.Next.Brief)
+		}
 		if len(s.problems.listed(problem.ReloadFailed)) > 0 {
 			x.Advice = append([]control.Advice{users(rightsMayRemain, "")}, x.Advice...)
 		}

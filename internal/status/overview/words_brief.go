@@ -3,6 +3,7 @@ package overview
 import (
 	"slices"
 
+	"geodns/internal/base/problem"
 	"geodns/internal/control"
 	"geodns/internal/steer"
 )
@@ -105,7 +106,7 @@ func shortenOutages(s *survey, list []finding) {
 			}
 		}
 		for _, x := range effects {
-			x.Brief.RestatesCause = restates(root, x, effects)
+			x.Brief.RestatesCause = restates(s, root, x, effects)
 		}
 		root.Brief.NamesAllParts = namesAllParts(root) && !slices.ContainsFunc(effects, func(x *finding) bool {
 			return len(x.Failed) > 0 && !namesAllParts(x)
@@ -126,9 +127,15 @@ func namesAllParts(x *finding) bool {
 }
 
 // restates reports whether a consequence adds nothing to the words about its cause and the other effects.
-func restates(root, x *finding, effects []*finding) bool {
+func restates(s *survey, root, x *finding, effects []*finding) bool {
+	offersSwitch := root.Kind == kindCutOff && len(root.Answer(control.TodoQuestion).Commands) > 0 && !slices.Contains(root.Explains, problem.FleetWrongKey)
+	if offersSwitch && (x.awaitsSwitch || x.Kind == kindPrimary) {
+		return true // the next step names those failovers, and warns against a promotion
+	}
 	switch x.Kind {
-	case kindSecondary, kindRefresh, kindEtcdMember, kindDispute, kindDNSSECWaiting, kindDelegationSilent, kindDegraded, kindWarnings:
+	case kindRefresh: // its date matters once the fault lasts
+		return s.isYoung(kindRefresh, x.Since) && !x.deadlineIsNear
+	case kindSecondary, kindEtcdMember, kindDispute, kindDNSSECWaiting, kindDelegationSilent, kindDegraded, kindWarnings:
 		return true
 	case kindNameDown:
 		return root.Kind == kindSiteDown && root.Brief.Headline != "" && len(root.impact.dead) > 0
@@ -156,6 +163,9 @@ func absorbEffects(s *survey, root *finding, effects []*finding) {
 		switch {
 		case isOnlySilentServer(x, root):
 			root.Brief.Headline, root.Brief.Impact = describeSilentPrimary(s), x.Summarise().Impact
+			if slices.Contains(root.Explains, problem.FleetWrongKey) {
+				root.extendBrief(keysDiffer)
+			}
 		case leadsToPromotion && root.Kind == kindSiteDown && len(root.impact.trailing) > 0:
 			root.extendBrief(describeSilentPrimary(s)) // the site's words name the followers
 			x.Brief.RestatesCause = true
@@ -175,6 +185,9 @@ func absorbEffects(s *survey, root *finding, effects []*finding) {
 func (f *finding) extendHeadline(sentence string) {
 	if f.Brief.Headline != "" {
 		f.extendBrief(sentence)
+	}
+	if f.Brief.Effect != "" {
+		f.Brief.Effect += " " + sentence
 	}
 	f.Headline = sentences(f.Headline, sentence)
 }

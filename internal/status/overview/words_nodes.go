@@ -272,6 +272,7 @@ func qualify(s *survey, x *control.Incident, b draftAdvice, claim string, failed
 	} else if mayBeBeyondCut(s, failed) {
 		inDoubt("This server hears no other site.", todo("Run geodns status at another site before you drain anything.",
 			"If those name servers hear each other, this site is cut off."))
+		x.Brief.Effect = fromHere + claim // the cause explains the doubt
 	}
 }
 

@@ -160,6 +160,24 @@ func loseSite(e *estate) {
 	}
 }
 
+// Regression: the way back was a command for the secondary, which refuses it once the primary is back.
+func TestWayBackAfterLostPrimary(t *testing.T) {
+	e := startEstate(t, 2, 4*time.Second)
+	e.stop("mail1")
+	e.ns1.Kill()
+	e.obey(e.awaitMessage(`^(CRITICAL.*--to nyc --local.*)`))
+	end := e.awaitMessage(`^(ENDED.*--to lon.*)`)
+	if !strings.Contains(end, "on the primary") || strings.Contains(end, "--local") {
+		t.Fatalf("got\n%s\nwant a command for the primary", end)
+	}
+	e.repair("mail1")
+	e.ns1.Start()
+	e.awaitOutput(e.ns1, "status", "4 up, 0 down")
+	e.ns1.MustRun("status", "--wait-safe=60s")
+	e.ns1.MustShell(phone.Commands(end)[0] + " --socket " + e.ns1.Socket)
+	e.AwaitAnswer("imap", e.addresses["mail1"])
+}
+
 func loseAllNodes(e *estate) {
 	e.stop("web1", "web2", "mail1", "mail2")
 	top := []string{"have no live node", "London and New York are down", "get errors", "Bring back a node", "imap.example.org uses", "www.example.org uses"}
