@@ -87,6 +87,8 @@ type Report struct {
 	// as its successor. Both are sent only with fleet.etcd, and release 1.2 ignores them.
 	Stopping bool   `json:"stopping,omitempty"`
 	Invites  uint64 `json:"invites,omitempty"`
+	// LocalDrains is true if the sender has drains that would apply to all members if it became the primary.
+	LocalDrains bool `json:"local-drains,omitempty"`
 	// Relayed is set by the receiver if the report came by way of a third server.
 	Relayed bool `json:"-"`
 }

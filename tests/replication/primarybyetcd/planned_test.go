@@ -1,6 +1,7 @@
 package primarybyetcd
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"slices"
@@ -134,6 +135,24 @@ func TestStaleZoneRevivesNoDrain(t *testing.T) {
 	c.awaitEverywhere("www.z0.example", atBoth)
 	c.promote(signer)
 	c.must(signer.Expect("www.z0.example", atBoth))
+}
+
+// Regression: the standby took the role, and with it, its local drain applied to all servers.
+func TestHandoverSpreadsNoLocalDrain(t *testing.T) {
+	suite.Extra.Only(t) // TestDrainKeepsItsScope stays
+	t.Parallel()
+	c := newMembers(t, 3)
+	c.writeSubject(0, "")
+	primary := c.startMembers()
+	c.awaitEverywhere("www.z0.example", atBoth)
+	standby := c.named(slices.DeleteFunc(c.awaitProtected().Takeover.Set, func(name string) bool { return name == primary.Name })[0])
+	standby.MustRun("drain", "one", "--local")
+	primary.MustRun("status", "--wait-safe="+patience.String())
+	primary.Stop()
+	if got := c.fleet.AwaitPrimary(); got == standby.Machine {
+		t.Errorf("the next primary is %s, want the member without a local drain", got)
+	}
+	c.must(cmp.Or(standby.Expect("www.z0.example", atSecond), without(c.servers, primary, standby)[0].Expect("www.z0.example", atBoth)))
 }
 
 func TestPreviousReleaseIgnoresTheScope(t *testing.T) {
