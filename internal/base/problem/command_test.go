@@ -22,8 +22,8 @@ func TestCommandIsSetApart(t *testing.T) {
 		{down.Advise("run", "x").Then("then y"), "down; run x; then y", Step{"down; run", "x", "then y"}},
 		{
 			Workflows{Config: Pulled}.Redirect(Problem{Code: ReloadFailed, Text: "down"}.Advise("run", "x")),
-			"down; run x; make any edit in your clone, and push it",
-			Step{"down; run", "x", "make any edit in your clone, and push it"},
+			"down; run x; edit files only in your clone, and push",
+			Step{"down; run", "x", "edit files only in your clone, and push"},
 		},
 		// The beginning of another command is not the command.
 		{Problem{Text: "down", Remedy: "run x --force", Command: "x"}, "down; run x --force", Step{Intro: "down; run x --force"}},

@@ -31,17 +31,17 @@ func (w Workflow) Apply(edit string) string {
 // Steps is like Apply for an incident. It returns the words before a command, and the command's name.
 func (w Workflow) Steps() (text, command string) {
 	if w == Pulled {
-		return "Make any edit in your clone, and push it. To apply it at once, run this on each server:", "pull"
+		return "Make the edit in your clone, and push it. To apply it at once, run this on each server:", "pull"
 	}
 	return "Then run:", "reload"
 }
 
 // Redirect adds to a whole remedy where its edits belong, unless that is on the server.
-func (w Workflow) Redirect(remedy string) string { return w.redirect(remedy, "any edit") }
+func (w Workflow) Redirect(remedy string) string { return w.redirect(remedy, "files") }
 
-func (w Workflow) redirect(remedy, edits string) string {
+func (w Workflow) redirect(remedy, files string) string {
 	if w == Pulled {
-		return remedy + "; make " + edits + " in your clone, and push it"
+		return remedy + "; edit " + files + " only in your clone, and push"
 	}
 	return remedy
 }
@@ -100,7 +100,7 @@ func (w Workflows) Redirect(p Problem) Problem {
 	case p.Code.EditsConfig() && w.Config == Pulled:
 		*remedy = w.Config.Redirect(*remedy)
 	case p.Code.EditsConfig() && p.Code.EditsZones():
-		*remedy = w.Zones.redirect(*remedy, "any edit of a zone file")
+		*remedy = w.Zones.redirect(*remedy, "zone files")
 	case p.Code.EditsZones():
 		*remedy = w.Zones.Redirect(*remedy)
 	}

@@ -115,8 +115,7 @@ func (j *Judge) ReviewConfig(cfg *config.Config) (reloaded func(), err error) {
 		return nil, err
 	}
 	if held != "" {
-		return nil, fmt.Errorf("%s%s; the configuration is held, and later commits wait too; "+
-			"correct it before the next restart, or accept it with %s", held, describeOpen(open), j.Settings.Config().Mistakes().ForceHere())
+		return nil, problem.HeldConfigError{Reason: held + describeOpen(open), Accept: j.Settings.Config().Mistakes().ForceHere()}
 	}
 	return func() {
 		for _, c := range closings {

@@ -187,7 +187,8 @@ func (ld *Loader) heldProblem(apex wire.Domain, why hold, w problem.Workflow) pr
 		intro += " (which keeps dynamic records)"
 	}
 	if w == problem.Pulled && !shrinks {
-		return p.Advise("run", "geodns pull") // it accepts a file that is up to date
+		// A pull accepts a file that is up to date, but only if git tracks it.
+		return p.Advise("run", "geodns pull").Then("if the file stays held, and is up to date, run " + accept)
 	}
 	return p.Advise(intro+" with", accept)
 }

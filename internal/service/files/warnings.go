@@ -27,8 +27,7 @@ import (
 // their files, or whose with= zone is gone.
 func (ld *Loader) Problems(scope problem.Scope) (list []problem.Problem) {
 	if err := ld.History.Reloads().Err(); err != nil {
-		text := "the last reload failed: " + strings.ReplaceAll(err.Error(), "\n", " ")
-		list = append(list, problem.Problem{Code: problem.ReloadFailed, Text: text}.Advise("correct that, then run", "geodns reload"))
+		list = append(list, ld.describeFailedReload(err))
 	}
 	list = append(list, ld.brokenProblems()...)
 	if scope == problem.OnlyUnready {
@@ -55,6 +54,14 @@ func (ld *Loader) Problems(scope problem.Scope) (list []problem.Problem) {
 		}
 	}
 	return slices.Concat(list, ld.heldProblems(), ld.privacyProblems(), rollbacks, merges, ld.driftProblems(), ld.withWarnings())
+}
+
+func (ld *Loader) describeFailedReload(err error) problem.Problem {
+	if held, ok := errors.AsType[problem.HeldConfigError](err); ok {
+		return held.Describe(ld.Settings.Workflows().Config)
+	}
+	text := "the last reload failed: " + strings.ReplaceAll(err.Error(), "\n", " ")
+	return problem.Problem{Code: problem.ReloadFailed, Text: text}.Advise("correct that, then run", "geodns reload")
 }
 
 // brokenProblems describes the first broken files, and counts the others.

@@ -111,11 +111,13 @@ func describeStandbys(names []*name) (text string) {
 	place := func(n *name) string { return " still at " + n.placeOf(n.activeStep()) + "." }
 	groups := groupBy(names, place)
 	for _, group := range first(groups, maxJoined) {
-		verb := " is"
-		if len(distinct(group)) > 1 {
-			verb = " are"
+		subject := clause(group, "is", "are")
+		if all := distinct(group); len(all) > humanize.MaxListed {
+			subject = humanize.List(all, humanize.MaxListed) + " are"
+		} else if len(all) > maxJoined {
+			subject = humanize.Join(all, "and") + " are"
 		}
-		text = sentences(text, humanize.List(distinct(group), humanize.MaxListed)+verb+place(group[0]))
+		text = sentences(text, subject+place(group[0]))
 	}
 	text = humanize.Clip(text, maxStandbyText, "..")
 	if len(groups) > maxJoined {

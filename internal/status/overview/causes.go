@@ -37,6 +37,7 @@ func link(s *survey, list []finding) {
 			}
 		}
 	}
+	advisesRepair := map[*finding]bool{} // the causes whose next step is for names that cannot switch
 	for i := range list {
 		x, r := &list[i], &list[root(i)]
 		if x.Subjects = first(x.Subjects, humanize.MaxListed); x != r {
@@ -50,7 +51,9 @@ func link(s *survey, list []finding) {
 		// A lost site's nodes may stay down for hours, while a new primary can move its names. A switch by hand
 		// needs no primary, and no promotion replaces it.
 		open := r.Next == nil || (x.Kind == kindPrimary && r.Kind == kindSiteDown && !r.awaitsSwitch)
-		if s.kinds[x.Kind].urgent && open && !comesFirst(r) {
+		switchHelpsSooner := x.staysStuck && r.Kind == kindSiteDown && advisesRepair[r]
+		if s.kinds[x.Kind].urgent && (open || switchHelpsSooner) && !comesFirst(r) {
+			advisesRepair[r] = x.Kind == kindNameDown && !x.awaitsSwitch && !x.staysStuck
 			r.Next, r.Runbook = x.Answer(control.TodoQuestion), x.Runbook
 			r.awaitsSwitch = x.awaitsSwitch
 		}

@@ -27,6 +27,7 @@ func findDeadNames(s *survey, why loss) []finding {
 		failed := failedNodesOf(first(group, maxNames))
 		f.Since = lastFailure(failed)
 		f.awaitsSwitch = why == awaitsCommand
+		f.staysStuck = slices.ContainsFunc(group, s.moves.staysStuck)
 		if allAre(group, staysOnWorkingNodes) {
 			f.effect = keptOnDrained
 		}

@@ -17,6 +17,10 @@ type finding struct {
 	facts
 	// awaitsSwitch is set if the next step is to switch a name with failover=manual.
 	awaitsSwitch bool
+	// staysStuck is true for failovers without failover=manual that will not switch by themselves.
+	staysStuck bool
+	// namesStoppedPrimary is set if the first line of a lost site's message says that the primary was stopped.
+	namesStoppedPrimary bool
 	// impact is set for a lost site and for failed nodes.
 	impact *impact
 	// describe adds the words. It is nil if the incident came with them: see withoutFacts.

@@ -90,6 +90,9 @@ func (rm *recentMoves) aboutToSwitch(names []*name) bool {
 	})
 }
 
+// staysStuck reports whether a failover without failover=manual will not switch by itself.
+func (rm *recentMoves) staysStuck(n *name) bool { return isStuck(n) && !rm.aboutToSwitch([]*name{n}) }
+
 // wasOverruled reports whether a failure has just moved a name from an operator's choice to its first step.
 func (rm *recentMoves) wasOverruled(n *name) bool {
 	if !movedByItself(n) || n.rule.Spec.ByHand || n.Level != control.LevelOK {

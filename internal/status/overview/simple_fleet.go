@@ -354,7 +354,7 @@ func findSecondaryFaults(s *survey) (list []control.Incident) {
 			}
 			list = append(list, control.Incident{
 				Kind: kindSecondary, Subjects: []string{s.fleet.peerName(&p)}, Since: since,
-				Headline: "The secondary " + p.Label() + " " + describePeer(&p, fault) + ".", Detail: p.Error,
+				Headline: "The secondary " + p.Label() + " " + describePeer(&p, fault) + ".", Detail: sentence(p.Error),
 				Advice: []control.Advice{
 					users("Some may be.", "Resolvers that ask it may get other answers than here, or none."),
 					done("It keeps checking.", "A primary can announce changes, but cannot force a transfer."),

@@ -131,7 +131,8 @@ func adviseOnFile(s *survey, z *control.Zone) draftAdvice {
 	}
 }
 
-// adviseOnFinding follows a summary with the file's first finding. The command that confirms a change gets a line of its own.
+// adviseOnFinding follows a summary, or the way to undo a held change, with the file's first finding.
+// The command that confirms a change gets a line of its own.
 func adviseOnFinding(s *survey, z *control.Zone, summary string) control.Advice {
 	f := z.Findings[0]
 	step := problem.Problem{Remedy: f.Remedy, Command: z.Confirm}.Step()
@@ -146,7 +147,7 @@ func adviseOnFinding(s *survey, z *control.Zone, summary string) control.Advice 
 	}
 	confirm := " Only if the change is intended, run this on " + s.adviser.self() + ":"
 	undo := sentence(s.Status.Workflows.Zones.Revert("undo the edit of the file"))
-	fix := todo(summary, found+" "+undo+confirm, z.Confirm)
+	fix := todo(undo, found+confirm, z.Confirm)
 	fix.Brief = undo + confirm
 	return fix
 }
@@ -202,6 +203,10 @@ func findDegradation(s *survey) (list []control.Incident) {
 		x.Brief = control.Brief{Next: new(adviseOnProblem(reasons[0])), OmitsDetail: true}
 		if len(reasons) > 1 {
 			x.Brief.Next.Brief = fmt.Sprintf("Start with the first of %d reasons. %s", len(reasons), x.Brief.Next.Brief)
+		}
+		if p := reasons[0]; len(reasons) == 1 && p.Code == problem.ReloadFailed && p.Held {
+			x.Headline, x.Detail = "A change of geodns.yaml is held.", sentence(p.Text)
+			x.Advice = []control.Advice{adviseOnRemedy(p)}
 		}
 		if len(s.problems.listed(problem.ReloadFailed)) > 0 {
 			x.Advice = append([]control.Advice{users(rightsMayRemain, "")}, x.Advice...)

@@ -42,6 +42,7 @@ func accountForStoppedPrimary(s *survey, list []finding) {
 			x.extendHeadline(reason)
 		case x.Kind == kindSiteDown && x.Brief.Headline != "" && slices.ContainsFunc(x.impact.dead, waitsForPrimary):
 			x.extendBrief(reason) // its message stands in for that about the names
+			x.namesStoppedPrimary = true
 		}
 	}
 }

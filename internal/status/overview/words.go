@@ -83,6 +83,9 @@ func leadIn(words string) string { return strings.TrimSuffix(sentence(words), ".
 
 // sentence keeps the case of a leading name, such as etcd or a key, and does not double the dot of a zone's name.
 func sentence(text string) string {
+	if text == "" {
+		return ""
+	}
 	if word, _, _ := strings.Cut(text, " "); !strings.Contains(word, ".") && !strings.HasPrefix(word, "etcd") {
 		text = strings.ToUpper(text[:1]) + text[1:]
 	}

@@ -57,14 +57,18 @@ func briefDeadNames(s *survey, fault string, names []*name) control.Brief {
 	if failUntilSwitch(s, names) {
 		return control.Brief{Headline: fault + ", and the users of " + join(names) + " get errors until you switch."}
 	}
-	affected, _ := fallbackOfFirst(failingFirst(names))
+	failing := failingFirst(names)
+	affected, _ := fallbackOfFirst(failing)
+	if failing[0].census.Stage == steer.AsIfLive && slices.ContainsFunc(names, s.moves.staysStuck) {
+		affected.Long = "" // the conditions of the switch need the room
+	}
 	return control.Brief{Headline: fault + ", and " + noneLive(names, "no live node"), Impact: affected.WithQuestion()}
 }
 
 // failUntilSwitch reports whether failovers leave all their users without a working node until a person moves them.
 func failUntilSwitch(s *survey, names []*name) bool {
 	return allAre(names, func(n *name) bool {
-		needsPerson := needsCommand(n) || (isStuck(n) && !s.moves.aboutToSwitch([]*name{n}))
+		needsPerson := needsCommand(n) || s.moves.staysStuck(n)
 		hasNoFallback := n.census.Stage == steer.AsIfLive || n.census.Stage == steer.Nothing
 		isDown := len(n.failed) > 0 && !staysOnWorkingNodes(n) && n.census.Narrowed != steer.Late && !n.onlyDeadFamily
 		return needsPerson && hasNoFallback && isDown
@@ -172,6 +176,8 @@ func absorbEffects(s *survey, root *finding, effects []*finding) {
 		case leadsToPromotion:
 			root.extendBrief(x.Brief.Headline)
 			x.Brief.RestatesCause = true
+		case x.Kind == kindStopped && root.namesStoppedPrimary && len(x.Subjects) == 1:
+			x.Brief.Effect = "Zones cannot change."
 		case x.Kind == kindSiteDown && x.Brief.RestatesCause && !allAre(x.impact.nodes, (*node).recovering):
 			sites = append(sites, x.impact.nodes[0].site)
 		}

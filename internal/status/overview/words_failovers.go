@@ -7,6 +7,7 @@ import (
 	"geodns/internal/base/lists"
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
+	"geodns/internal/steer/failoversync"
 	"geodns/internal/steer/report"
 )
 
@@ -29,7 +30,11 @@ func describeSplits(s *survey, x *control.Incident, splits []split, failed []*no
 func adviseOnStuck(s *survey, names []*name) (did, fix control.Advice) {
 	n := names[0]
 	cli, on := s.adviser.failbackAt(n)
-	condition := "Failover: " + report.SwitchCondition(n.rule, new(n.inputs.ActiveStep(n.rule))) + "."
+	state := n.inputs.ActiveStep(n.rule)
+	condition := "Failover: " + report.SwitchCondition(n.rule, &state) + "."
+	if state.Follows && state.Link == failoversync.Lost {
+		condition = "The primary decides when to switch, and is unreachable."
+	}
 	var commands []string
 	for _, x := range first(distinct(s.adviser.switchedAlike(names)), humanize.MaxListed) {
 		commands = append(commands, cli.CommandOn("failback", x))
@@ -59,7 +64,8 @@ func adviseOnSwitch(s *survey, names []*name) (did, fix control.Advice) {
 	} else if len(n.failed) == 1 && !n.failed[0].site.down() {
 		fix.Short = "Repair " + n.failed[0].Name + ", or switch to " + to + "."
 	}
-	for _, x := range first(s.adviser.switchedAlike(names), humanize.MaxListed) {
+	moving := s.adviser.switchedAlike(slices.Concat(names, findStuckAlike(s, n)))
+	for _, x := range first(moving, humanize.MaxListed) {
 		fix.Commands = lists.AppendNew(fix.Commands, cli.CommandOn("failback", x.Name, "--to", x.bestStep()))
 	}
 	if s.adviser.mayOnlySeemLost(n) {
@@ -68,7 +74,15 @@ func adviseOnSwitch(s *survey, names []*name) (did, fix control.Advice) {
 	} else {
 		fix = s.adviser.checkBeforeSwitch(n, fix)
 	}
-	return did, addCompanions(fix, cli, s.adviser.switchedAlike(names))
+	return did, addCompanions(fix, cli, moving)
+}
+
+// findStuckAlike returns the failovers without failover=manual that wait for a person too, and would make the same move as n.
+func findStuckAlike(s *survey, n *name) []*name {
+	return where(s.names, func(x *name) bool {
+		return s.moves.staysStuck(x) && !x.isDrilled() &&
+			x.placeOf(x.activeStep()) == n.placeOf(n.activeStep()) && x.placeOf(x.bestStep()) == n.placeOf(n.bestStep())
+	})
 }
 
 // addCompanions adds the working manual failovers that a switch of some names would leave behind, with their commands.

@@ -57,7 +57,11 @@ func describeLoss(s *survey, x *control.Incident, why loss, names []*name, faile
 			if d.Active && n.coveredBy(&d) &&
 				slices.ContainsFunc(n.nodes, func(x *node) bool { return x.failure == nil && x.coveredBy(&d) }) {
 				cli, at := s.adviser.cliFor(&d)
-				fix = todo("Cancel a drain, if that is safe.", s.displayName(d.Name, d.Zone)+" is drained, but not down. Run this"+at+":",
+				run := "Run this" + at + ":"
+				if d.Primary && s.fleet.awaitsPromotion(d.Zone) {
+					run = describeGettingPrimary(s) + " Then run this on the primary:"
+				}
+				fix = todo("Cancel a drain, if that is safe.", s.displayName(d.Name, d.Zone)+" is drained, but not down. "+run,
 					commandOn(cli, "undrain", &d, s.drains.zoneFlag(&d)))
 				break
 			}

@@ -45,6 +45,18 @@ func promoteAdvice(s *survey) control.Advice {
 	return s.adviser.checkOtherHalf(fix)
 }
 
+// describeGettingPrimary says how to get a primary, for a command that needs one.
+func describeGettingPrimary(s *survey) string {
+	r := s.Status.Role
+	next, _ := s.adviser.nextPrimary()
+	check := "check from outside that it is down, and "
+	if s.fleet.isPrimaryStopped() {
+		check = ""
+	}
+	return "The primary " + r.Primary + s.fleet.describeAbsence() + ". " + unreadyWarning(r, next) +
+		"Start " + r.Primary + ", or " + check + "run geodns promote on " + next + "."
+}
+
 // unreadyWarning returns a sentence and a space if the server to promote is not ready, or else "".
 func unreadyWarning(r *control.Role, next string) string {
 	for _, x := range r.Servers {

@@ -57,7 +57,7 @@ func (c *company) confirm(h hold) {
 	primary := c.findPrimary()
 	out, _ := primary.Run("status") // a held change makes it fail
 	out = strings.Join(strings.Fields(out), " ")
-	if !strings.Contains(out, h.Command) || !strings.Contains(out, "is held") || regexp.MustCompile(`has errors|any edit`).MatchString(out) {
+	if !strings.Contains(out, h.Command) || !strings.Contains(out, "is held") || regexp.MustCompile(`has errors|only in your clone|Make the edit`).MatchString(out) {
 		c.t.Fatalf("the status is %q, want a held change with the command %q", out, h.Command)
 	}
 	primary.MustRun(args...)

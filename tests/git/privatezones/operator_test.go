@@ -134,7 +134,7 @@ func TestRefusedClosingIsNotCalledHarmless(t *testing.T) {
 	out, _ := m.Run("reload")
 	requireText(t, out, "corp.example. is still open to everyone", "geodns reload --force")
 	out, _ = m.Run("status")
-	requireText(t, out, unknown)
+	requireText(t, out, unknown, "A change of geodns.yaml is held.")
 	m.Write(corpFile, formatCorp(2, "internal"))
 	f.awaitText(m, "this edit would be public", "zone", "status", "corp.example")
 	f.awaitCorp("secret", everyone)

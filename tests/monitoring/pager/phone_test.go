@@ -162,6 +162,7 @@ func loseSite(e *estate) {
 
 // Regression: the way back was a command for the secondary, which refuses it once the primary is back.
 func TestWayBackAfterLostPrimary(t *testing.T) {
+	suite.Extra.Only(t) // TestWayBackIsForThePrimary of package overview stays
 	e := startEstate(t, 2, 4*time.Second)
 	e.stop("mail1")
 	e.ns1.Kill()

@@ -117,6 +117,23 @@ var roleCases = []remedy{
 		ns1.sh("geodns pull")
 		ns3.sh("geodns pull")
 	}},
+	// Regression: the only advice was a pull, which leaves such a file held.
+	{code: problem.FileHeld, variant: "not in git", play: func(l *lab) {
+		ns1, ns2, ns3 := l.members()
+		l.checkOut(ns1, ns2, ns3)
+		for _, s := range l.servers {
+			s.otherZone("a.example")
+		}
+		l.begin()
+		ns2.eventually("geodns zone status a.example | grep -i serial")
+		ns2.otherZone("a.example", "new A 192.0.2.1").eventually("geodns promote")
+		ns2.reports().run("geodns pull")
+		ns2.reports().run("geodns zone reload")
+		ns2.reportsOther(problem.Exported) // because the former primary's file was not committed
+		ns2.sh("rm state/exported/*")
+		ns1.otherZone("a.example", "new A 192.0.2.1")
+		ns3.otherZone("a.example", "new A 192.0.2.1")
+	}},
 	{code: problem.Exported, variant: "a zone that the new primary never knew", play: func(l *lab) {
 		ns1, _ := l.forked(func(ns1 *server) { ns1.otherZone("a.example").reload() })
 		ns1.reports().says("(a.example.)")
