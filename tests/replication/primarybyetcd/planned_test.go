@@ -55,7 +55,12 @@ func TestStoppedPrimaryIsQuiet(t *testing.T) {
 	stopFirst()
 	secondary.awaitOutput("status --short", "The failover waits for the primary ns1, which was stopped.")
 
-	c.startMembers().Kill()
+	c.startMembers()
+	harness.Await(t, "the secondary knows that the stop is over", func() bool {
+		s, err := secondary.status()
+		return err == nil && s.Role.Heard && s.Fleet.Stopped == nil
+	})
+	primary.Kill()
 	s = secondary.awaitSilence()
 	isLostPrimary := func(x control.Incident) bool {
 		return x.Kind == control.KindPrimary && x.Level == control.LevelCritical
