@@ -2,6 +2,7 @@ package overview
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -56,6 +57,7 @@ func TestNodesThatAreDownButRespond(t *testing.T) {
 			}
 			in.Snapshot.Verdicts = table.Verdicts()
 		}}.overview(t).Incidents)
+		got = regexp.MustCompile(`0x[0-9a-f]+`).ReplaceAllString(got, "") // a pointer can have the digits of a status
 		if !strings.Contains(got, c.want) || strings.Contains(got, c.not) {
 			t.Errorf("got %s\nwant %q and no %q", got, c.want, c.not)
 		}
