@@ -19,19 +19,22 @@ BIN     := bin/geodns
 DIST    := dist
 GO      ?= go
 LDFLAGS := -s -w -X main.version=$(VERSION) -X main.commit=$(COMMIT)
+# The linker drops the debugging data, and writing it would take a sixth of the compiler's time.
+COMPILE := -trimpath -gcflags=all=-dwarf=false
+BUILD    = CGO_ENABLED=0 $(GO) build $(COMPILE) -buildvcs=false -ldflags '$(LDFLAGS)' -o '$(BIN)' ./cmd/geodns
 # It runs on this machine, even if the build is for another.
-COPY_MANUAL = GOOS= GOARCH= CGO_ENABLED=0 $(GO) run -trimpath -buildvcs=false ./internal/tools/mkmanual
+COPY_MANUAL = GOOS= GOARCH= CGO_ENABLED=0 $(GO) run $(COMPILE) -buildvcs=false ./internal/tools/mkmanual
 
 .DEFAULT_GOAL := build
-.PHONY: build go-version install laptops run samples site package release freeze generate vuln announce-build scenario test test-quick cover-quick test-race test-race-quick test-packages costs bench-restart bench-peers bench-half lint bench fuzz conformance remedies lab timings timings-nodes timings-takeover timings-protection chaos pgo world land pictures clean help
+.PHONY: build go-version install laptops run samples site package release freeze generate vuln build-demo scenario test test-quick cover-quick test-race test-race-quick test-packages costs bench-restart bench-peers bench-half lint bench fuzz conformance remedies lab timings timings-nodes timings-takeover timings-protection chaos pgo world land pictures clean help
 
 TIMINGS := timings-nodes timings-takeover timings-protection
 
-# Tests, linters and the servers that tests build share one set of compiled packages. Each other
+# The demo, tests, linters and the servers that tests build share one set of compiled packages. Each other
 # combination of flags compiles all dependencies again.
-SHARED := scenario test test-quick cover-quick test-packages lint conformance remedies lab $(TIMINGS) chaos freeze generate
+SHARED := build-demo scenario test test-quick cover-quick test-packages lint conformance remedies lab $(TIMINGS) chaos freeze generate
 $(SHARED): export CGO_ENABLED = 0
-$(SHARED) test-race test-race-quick: export GOFLAGS += -trimpath -pgo=off
+$(SHARED) test-race test-race-quick: export GOFLAGS += $(COMPILE) -pgo=off
 
 # A test that lacks root or a program fails in these targets. A plain go test skips it.
 STRICT := scenario test test-race test-race-quick test-packages conformance remedies lab bench-half $(TIMINGS) chaos pictures
@@ -40,12 +43,12 @@ $(STRICT): export PATH := $(PATH):/usr/sbin:/sbin
 
 ##@ Every day
 
-build: ## build bin/geodns (the default target)
-	CGO_ENABLED=0 $(GO) build -trimpath -buildvcs=false -ldflags '$(LDFLAGS)' -o '$(BIN)' ./cmd/geodns
+build: ## build bin/geodns as a release is built, with the compiler's profile (the default target)
+	$(BUILD)
 
 # An old Go would only complain about the syntax of go.mod. If Go downloads a newer toolchain by itself, go version reports that one.
 # GOFLAGS may name flags that an old Go does not know.
-build laptops site package scenario test test-quick: go-version
+build build-demo laptops site package scenario test test-quick: go-version
 go-version:
 	@needed=$$(sed -n 's/^go 1\.\([0-9]*\).*/\1/p' go.mod); \
 	found=$$(GOFLAGS= $(GO) version | sed -n 's/^go version .*go1\.\([0-9]*\).*/\1/p'); \
@@ -57,10 +60,11 @@ go-version:
 	exit 1
 
 # Go prints nothing while it compiles.
-announce-build:
-	@echo 'Building geodns. The first build takes about four minutes on two cores, and prints no progress.'
+build-demo:
+	@echo 'Building geodns. The first build takes about three minutes on two cores, and prints no progress.'
+	$(BUILD)
 
-run: announce-build build ## run the demo cluster on PORT=5353; status page on PORT + 2700
+run: build-demo ## run the demo cluster on PORT=5353; status page on PORT + 2700
 	@bin/geodns demo --here --port $(PORT) --traffic=$(TRAFFIC)
 
 # -short omits the tests that are slow or run other programs, and shortens the random ones. Each test of daemon
@@ -104,7 +108,7 @@ install: build ## install geodns and its manual in PREFIX=/usr/local, below DEST
 	install -m 755 '$(BIN)' '$(DESTDIR)$(PREFIX)/bin/geodns'
 	umask 022; $(COPY_MANUAL) '$(DESTDIR)$(PREFIX)/share/doc/geodns'
 
-samples: announce-build build ## like run, and also serve the sample zones in zones/
+samples: build-demo ## like run, and also serve the sample zones in zones/
 	@bin/geodns demo --samples --port $(PORT) --traffic=$(TRAFFIC)
 
 clean: ## remove build output
@@ -193,7 +197,7 @@ cover-quick: ## test-quick, and the share of the statements in internal that it 
 
 # Both builds use their profile, as releases do. OLD, NEW and ROWS reach the shell as variables, so that any pattern is safe.
 costs: export CGO_ENABLED = 0
-costs: export GOFLAGS += -trimpath
+costs: export GOFLAGS += $(COMPILE)
 costs: ## as root: fail if CPU time or memory has grown by over 15 % since the last release; OLD=FILE NEW=FILE ROWS=pattern
 	@$(GO) build -pgo=off -o bin/costs ./tests/bench/costs
 	@PATH=$$PATH:/usr/sbin:/sbin exec bin/costs -previous '$(PREVIOUS)' -old "$$OLD" -new "$$NEW" -rows "$$ROWS"
@@ -220,9 +224,9 @@ bench-half: ## as root: the share of requests that succeed while nodes half fail
 MACS ?= arm64 amd64
 laptops: ## build geodns for macOS and Windows, without serve, demo, join and pull, in dist/
 	for arch in $(MACS); do \
-		CGO_ENABLED=0 GOOS=darwin GOARCH=$$arch $(GO) build -trimpath -pgo=off -buildvcs=false -ldflags '$(LDFLAGS)' -o '$(DIST)'/geodns-darwin-$$arch ./cmd/geodns || exit; \
+		CGO_ENABLED=0 GOOS=darwin GOARCH=$$arch $(GO) build $(COMPILE) -pgo=off -buildvcs=false -ldflags '$(LDFLAGS)' -o '$(DIST)'/geodns-darwin-$$arch ./cmd/geodns || exit; \
 	done
-	CGO_ENABLED=0 GOOS=windows GOARCH=amd64 $(GO) build -trimpath -pgo=off -buildvcs=false -ldflags '$(LDFLAGS)' -o '$(DIST)/geodns.exe' ./cmd/geodns
+	CGO_ENABLED=0 GOOS=windows GOARCH=amd64 $(GO) build $(COMPILE) -pgo=off -buildvcs=false -ldflags '$(LDFLAGS)' -o '$(DIST)/geodns.exe' ./cmd/geodns
 
 site: ## build the manual as HTML in bin/site; needs the packages of packaging/site/needs
 	rm -rf bin/manual
