@@ -1,4 +1,5 @@
-// Package garbage sets the pace of the runtime's garbage collector, and keeps it out of a small server's start.
+// Package garbage sets the pace of the runtime's garbage collector. It keeps the collector out of a small server's start,
+// and leaves a quiet server little room for garbage.
 package garbage
 
 import (
@@ -13,28 +14,32 @@ const (
 	firstPercent = 200
 	// smallHeap is the most live memory at which the goal stays there. A server that resumes after a failed upgrade may have far more.
 	smallHeap = 2 << 20
+	// tightPercent is cheap while the heap mostly holds large arrays without pointers.
+	tightPercent = 10
 )
 
-var pace struct {
+// pacer owns the runtime's percentage. Its fields say what each party wants, and apply decides among them.
+type pacer struct {
 	sync.Mutex
 	postponed bool
 	tightened int // the number of calls of Tighten that have not ended
-	percent   int // applies when the postponement or the tightening ends
+	percent   int // what SetPercent, or else GOGC, has asked for
+	adapting  bool
+	needed    int // the percentage that the last collection called for, if adapting
+	last      heap
 }
 
-// Postpone delays the first collection. A start with a few zones would otherwise collect three times while
-// queries wait, and free hardly anything. The usual pace applies from that collection on.
-func Postpone() {
-	pace.Lock()
-	defer pace.Unlock()
-	if pace.postponed || pace.tightened > 0 || read("/gc/heap/live:bytes") > smallHeap {
-		return
+var pace pacer
+
+// lock also learns the percentage from the runtime, as long as nothing here overrides it.
+func (p *pacer) lock() {
+	p.Lock()
+	if !p.adapting && p.tightened == 0 {
+		p.percent = percentInForce()
 	}
-	pace.postponed, pace.percent = true, debug.SetGCPercent(firstPercent)
-	// A large object is swept before the heap grows, and a finalizer, unlike a cleanup, does not wait for the sweep's end.
-	type sentinel [64 << 10]byte
-	runtime.SetFinalizer(new(sentinel), func(*sentinel) { resume() })
 }
+
+func percentInForce() int { return int(read("/gc/gogc:percent")) }
 
 func read(metric string) uint64 {
 	samples := []metrics.Sample{{Name: metric}}
@@ -42,49 +47,80 @@ func read(metric string) uint64 {
 	return samples[0].Value.Uint64()
 }
 
-func resume() {
-	pace.Lock()
-	defer pace.Unlock()
-	if pace.postponed {
-		pace.postponed = false
-		debug.SetGCPercent(pace.percent)
+// apply tells the runtime the percentage. The caller holds the lock.
+func (p *pacer) apply() {
+	percent := p.percent
+	switch {
+	case p.tightened > 0:
+		percent = tightPercent
+	case p.postponed:
+		percent = firstPercent
+	case p.adapting:
+		percent = min(percent, p.needed)
+	}
+	if percent != percentInForce() { // each change stops the world
+		debug.SetGCPercent(percent)
 	}
 }
 
-// SetPercent is like debug.SetGCPercent, but does not bring a postponed collection forward, nor end Tighten.
-func SetPercent(percent int) (previous int) {
-	if percent < 0 {
-		resume() // the caller wants no collection at all
-	}
-	pace.Lock()
+// Adapt makes a percentage the limit of the heap's growth between two collections. From then on, each collection
+// leaves only the room that the program needs. A small program's first collection is also delayed, because a start
+// with a few zones would otherwise collect three times while queries wait, and free hardly anything.
+func Adapt(percent int) {
+	pace.lock()
 	defer pace.Unlock()
-	if !pace.postponed && pace.tightened == 0 {
-		return debug.SetGCPercent(percent)
+	if !pace.adapting { // a server that resumes after a failed upgrade calls Adapt again
+		runtime.SetFinalizer(new(sentinel), noteCollection)
 	}
-	previous, pace.percent = pace.percent, percent
+	pace.adapting = true
+	pace.percent = percent
+	pace.needed = percent
+	pace.last = readHeap()
+	pace.postponed = pace.tightened == 0 && pace.last.live <= smallHeap
+	pace.apply()
+}
+
+// sentinel is never reachable, so each collection runs its finalizer. A large object is swept before the heap grows,
+// and a finalizer, unlike a cleanup, does not wait for the sweep's end.
+type sentinel [64 << 10]byte
+
+func noteCollection(s *sentinel) {
+	pace.lock()
+	defer pace.Unlock()
+	now := readHeap()
+	pace.needed = now.findPercent(pace.last)
+	pace.last = now
+	pace.postponed = false
+	pace.apply()
+	runtime.SetFinalizer(s, noteCollection)
+}
+
+// SetPercent is like debug.SetGCPercent, but does not bring a postponed collection forward, nor end Tighten or Adapt.
+func SetPercent(percent int) (previous int) {
+	pace.lock()
+	defer pace.Unlock()
+	if percent < 0 {
+		pace.postponed = false // the caller wants no collection at all
+	}
+	previous = pace.percent
+	pace.percent = percent
+	pace.apply()
 	return previous
 }
-
-// tightPercent is cheap while the heap mostly holds large arrays without pointers.
-const tightPercent = 10
 
 // Tighten keeps garbage to a small part of the heap until end is called. Both return the garbage so far to the system.
 func Tighten() (end func()) {
 	debug.FreeOSMemory()
-	pace.Lock()
+	pace.lock()
 	defer pace.Unlock()
-	previous := debug.SetGCPercent(tightPercent)
-	if !pace.postponed && pace.tightened == 0 {
-		pace.percent = previous
-	}
 	pace.postponed = false
 	pace.tightened++
+	pace.apply()
 	return func() {
 		debug.FreeOSMemory()
-		pace.Lock()
+		pace.lock()
 		defer pace.Unlock()
-		if pace.tightened--; pace.tightened == 0 {
-			debug.SetGCPercent(pace.percent)
-		}
+		pace.tightened--
+		pace.apply()
 	}
 }

@@ -11,14 +11,15 @@ import (
 
 var sink []byte
 
-func percentInForce() int { return int(read("/gc/gogc:percent")) }
-
 // begin empties the heap, and restores the pace when the test ends.
 func begin(t *testing.T) {
 	before := debug.SetGCPercent(70)
 	runtime.GC()
 	t.Cleanup(func() {
-		resume()
+		pace.Lock()
+		defer pace.Unlock()
+		pace.adapting = false
+		pace.postponed = false
 		debug.SetGCPercent(before)
 	})
 }
@@ -27,7 +28,7 @@ func TestSmallStartDoesNotCollect(t *testing.T) {
 	const cycles = "/gc/cycles/total:gc-cycles"
 	begin(t)
 	before := read(cycles)
-	Postpone()
+	Adapt(70)
 	if got := SetPercent(25); got != 70 {
 		t.Errorf("SetPercent returned the previous value %d, want 70", got)
 	}
@@ -38,8 +39,8 @@ func TestSmallStartDoesNotCollect(t *testing.T) {
 		t.Errorf("5 MiB of garbage caused %d collections, want none", got)
 	}
 	runtime.GC()
-	if !harness.Within(time.Minute, time.Millisecond, func() bool { return percentInForce() == 25 }) {
-		t.Errorf("after the first collection, the pace is %d %%, want 25 %%", percentInForce())
+	if !harness.Within(time.Minute, time.Millisecond, func() bool { return percentInForce() <= 25 }) {
+		t.Errorf("after the first collection, the pace is %d %%, want at most 25 %%", percentInForce())
 	}
 }
 
@@ -47,7 +48,7 @@ func TestLargeHeapIsNotPostponed(t *testing.T) {
 	sink = make([]byte, 2*smallHeap)
 	defer func() { sink = nil }()
 	begin(t)
-	Postpone()
+	Adapt(70)
 	if got := percentInForce(); got != 70 {
 		t.Errorf("the pace is %d %%, want 70 %%", got)
 	}
@@ -55,9 +56,39 @@ func TestLargeHeapIsNotPostponed(t *testing.T) {
 
 func TestSuspendingEndsThePostponement(t *testing.T) {
 	begin(t)
-	Postpone()
+	Adapt(70)
 	previous := SetPercent(-1)
 	if got := percentInForce(); got != -1 || previous != 70 {
 		t.Errorf("the pace changed from %d to %d %%, want from 70 to -1 %%", previous, got)
+	}
+}
+
+// A flat array stands for the geography.
+func TestRoomFollowsTheAllocation(t *testing.T) {
+	const mib = 1 << 20
+	geography := make([]byte, 200*mib)
+	defer runtime.KeepAlive(geography)
+	begin(t)
+	Adapt(70)
+	awaitPercent := func(want int, work func()) {
+		t.Helper()
+		isReached := func() bool {
+			work()
+			return percentInForce() == want
+		}
+		if !harness.Within(time.Minute, time.Millisecond, isReached) {
+			t.Fatalf("the pace is %d %%, want %d %%", percentInForce(), want)
+		}
+	}
+	awaitPercent(tightPercent, runtime.GC)
+	awaitPercent(70, func() { sink = make([]byte, 10*mib) })
+	awaitPercent(tightPercent, runtime.GC)
+}
+
+func TestHeapWithPointersKeepsItsRoom(t *testing.T) {
+	before := heap{at: time.Unix(0, 0)}
+	quiet := heap{at: before.at.Add(2 * time.Minute), live: 500 << 20, scanned: 400 << 20, allocated: 1 << 20}
+	if got := quiet.findPercent(before); got < 70 {
+		t.Errorf("a heap that is expensive to scan gets %d %% of room, want at least 70 %%", got)
 	}
 }

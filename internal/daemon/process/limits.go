@@ -33,16 +33,14 @@ func LimitMemory(configured int64) {
 		memlimit.WithProvider(memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem)))
 }
 
-// heapGrowth is how far the heap may grow between two collections, in percent. Go's default of 100 suits
+// heapGrowth is the most that the heap may grow between two collections, in percent. Go's default of 100 suits
 // programs that allocate as they serve, but queries allocate nothing.
 const heapGrowth = 70
 
-// LimitGarbage makes the collector run a little earlier than Go's default, except for the first time.
-// It does nothing if GOGC is set.
+// LimitGarbage makes the collector run earlier than Go's default. It does nothing if GOGC is set.
 func LimitGarbage() {
 	if os.Getenv("GOGC") == "" {
-		garbage.SetPercent(heapGrowth)
-		garbage.Postpone()
+		garbage.Adapt(heapGrowth)
 	}
 }
 

@@ -1,0 +1,40 @@
+package garbage
+
+// This file decides how much room for garbage a program needs.
+
+import "time"
+
+const (
+	// roomPerScanned is the room for each byte that a collection must scan. Geography and packed zones have no pointers,
+	// so they cost the collector nothing, and get no room.
+	roomPerScanned = 1
+	// leastInterval is the time for which the room must last at the present rate of allocation. So a load or a signing
+	// gets all the room that is allowed.
+	leastInterval = 20 * time.Second
+)
+
+// heap describes the heap just after a collection. The sizes are in bytes.
+type heap struct {
+	at        time.Time
+	live      uint64
+	scanned   uint64 // the part of live that has pointers, and the stacks and variables
+	allocated uint64 // since the program's start
+}
+
+func readHeap() heap {
+	return heap{
+		at:        time.Now(),
+		live:      read("/gc/heap/live:bytes"),
+		scanned:   read("/gc/scan/total:bytes"),
+		allocated: read("/gc/heap/allocs:bytes"),
+	}
+}
+
+// findPercent returns the room that the program needs, in percent of the live heap. before is the previous collection.
+func (h heap) findPercent(before heap) int {
+	// The rate between two forced collections in a row says nothing.
+	interval := max(h.at.Sub(before.at), time.Second)
+	rate := float64(h.allocated-before.allocated) / interval.Seconds()
+	room := max(float64(roomPerScanned*h.scanned), rate*leastInterval.Seconds())
+	return max(int(100*room/float64(max(h.live, 1))), tightPercent)
+}
