@@ -147,7 +147,7 @@ func execute(ctx context.Context, spec *Spec) error {
 
 	cmd := exec.CommandContext(ctx, "/proc/self/exe", Command...) // the path may hold a newer release by now
 	cmd.Args[0] = os.Args[0]
-	cmd.Env = []string{"GOMAXPROCS=2", "GOGC=50"}
+	cmd.Env = []string{"GOMAXPROCS=1", "GOGC=50"} // a second thread would mostly wake to find no work
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	var said firstLine
 	cmd.Stdout, cmd.Stderr = beats{watchdog}, &said
