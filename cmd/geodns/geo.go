@@ -62,8 +62,8 @@ func newGeoLookup() *cobra.Command {
 		Long: `Lookup shows the location that the server uses for an address, the prefix it applies to,
 and the data source.
 
-It uses the configured geolocation sources. If no database is configured, it falls back
-to the built-in data.`,
+It uses the configured geolocation sources. Unless a database of cities is configured,
+the built-in data supplies what they lack.`,
 		RunE: l.run,
 	}
 	flags := cmd.Flags()
@@ -113,10 +113,8 @@ func (l *lookup) run(cmd *cobra.Command, args []string) error {
 		found[i] = find(t, world, a)
 		found[i].Records = records[i]
 	}
-	if len(cfg.Geo.Databases) == 0 && world.Stale(time.Now()) {
-		fmt.Fprintf(cmd.ErrOrStderr(),
-			"warning: the built-in geolocation data dates from %s and is more than a year old; "+
-				"upgrade geodns, or build a database with geodns geo build\n", day(world.Date))
+	if text, _ := geo.FindOldBuiltIn(t.Describe(), time.Now()); text != "" {
+		notef(cmd.ErrOrStderr(), "warning: %s; %s\n", text, geo.OldBuiltInRemedy)
 	}
 	for _, w := range geo.Warnings(t.Describe(), time.Now()) {
 		notef(cmd.ErrOrStderr(), "warning: %s\n", w.Error())

@@ -57,7 +57,7 @@ func newGeoBuild() *cobra.Command {
 or by other programs that read .mmdb files.
 
 If several files cover an address, the last one on the command line wins; within a file,
-the longest prefix wins. A flag can be followed by several files:
+the longest prefix wins. If all files have the same format, one flag is enough:
 
     geodns geo build --out world.mmdb --delegated stats/delegated-*
 

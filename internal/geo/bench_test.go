@@ -75,7 +75,8 @@ func clientsOf(v *place.View, n int) (four []uint32, six []uint64) {
 		_, scope := v.Find4(uint32(a))
 		a += 1 << (32 - scope)
 	}
-	for a := uint64(1 << 61); a>>61 == 1; {
+	const afterEmbedded = 0x2003 << 48 // each /64 of Teredo has a scope of its own
+	for a := uint64(afterEmbedded); a>>61 == 1; {
 		six = append(six, a)
 		_, scope := v.Find6(a, 0)
 		a += 1 << (64 - min(scope, 64))

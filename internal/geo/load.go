@@ -2,7 +2,6 @@ package geo
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -160,10 +159,22 @@ func (o Options) formerOf(t *Table) func() *Table {
 		return nil
 	}
 	o.BuiltIn = o.Former
+	if hasCountriesFromDatabase(t) {
+		o.BuiltIn = nil // before release 1.8, such a database replaced the built-in data
+	}
 	return sync.OnceValue(func() *Table {
 		former, _, _ := NewTableKeeper(o).Reload() // the errors are those of t's own files
 		return former
 	})
+}
+
+func hasCountriesFromDatabase(t *Table) bool {
+	for _, p := range t.Each() {
+		if p.Source.IsDatabase() && p.Placed() && !p.Registered {
+			return true
+		}
+	}
+	return false
 }
 
 // markChanged makes the next reload read some files again.
@@ -206,24 +217,23 @@ func databasesOf(o Options) (list []*layer) {
 	return list
 }
 
-// mergeLayers merges the databases, and puts the feeds and whois results on top. It adds the built-in data if the
-// databases have only AS numbers and countries of registration.
+// mergeLayers merges the databases, and puts the feeds and whois results on top. The built-in data lies below them,
+// unless the databases are finer.
 func (o Options) mergeLayers(databases, feeds []*layer) (*Table, error) {
 	tables := tablesOf(databases)
-	if !slices.ContainsFunc(tables, hasLocations) {
-		world, err := readBuiltIn(o)
-		if err != nil {
-			return nil, err
-		}
-		tables = slices.Insert(tables, 0, world)
-	}
+	needsBuiltIn := o.BuiltIn != nil && !o.divideCountries(tables)
 	b := o.builder()
 	if small := tablesOf(feeds); small != nil {
 		// Ranges are rounded to blocks last, so that a few addresses cannot change the location of a whole block.
 		tables = append(tables, place.NewBuilder().Merge(small, o.hasExplicitPosition))
 		b = place.NewBlockBuilder()
 	}
-	if len(tables) == 1 {
+	switch {
+	case needsBuiltIn:
+		return o.readBuiltIn(b, tables)
+	case tables == nil:
+		return b.Table(), nil
+	case len(tables) == 1 && len(tablesOf(feeds)) == 0:
 		return tables[0], nil
 	}
 	return b.Merge(tables, o.hasExplicitPosition), nil
@@ -238,31 +248,11 @@ func tablesOf(layers []*layer) (loaded []*Table) {
 	return loaded
 }
 
-func hasLocations(t *Table) bool {
-	for _, p := range t.Each() {
-		if p.Placed() && !p.Registered {
-			return true
-		}
-	}
-	return false
-}
-
 func (o Options) builder() *place.Builder {
 	if o.verbatim {
 		return place.NewBuilder()
 	}
 	return place.NewBlockBuilder()
-}
-
-func readBuiltIn(o Options) (*Table, error) {
-	if o.BuiltIn == nil {
-		return o.builder().Table(), nil
-	}
-	world, err := o.BuiltIn()
-	if err != nil {
-		return nil, fmt.Errorf("cannot read the built-in geolocation data: %w; reinstall geodns", err)
-	}
-	return readWorld(world, o)
 }
 
 // overlayNetworks reads the custom networks file and applies it on top of lower. The Table is nil if the

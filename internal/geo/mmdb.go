@@ -61,7 +61,7 @@ func readDatabase(name string, source Source, content []byte, o Options) (t *Tab
 	}
 	info := Info{
 		Source: source, File: name, Type: clip(reader.Metadata.DatabaseType),
-		Built: buildTime(reader.Metadata.BuildEpoch), Networks: d.networks,
+		Built: buildTime(reader.Metadata.BuildEpoch), Networks: tree.networks,
 	}
 	return d.Table(info), nil
 }
@@ -86,18 +86,16 @@ type decoder struct {
 	verifier verifier
 	codes    codeCache
 	record   record
-	networks int
 }
 
 // noRecord is the sentinel offset for a leaf that has no data.
 const noRecord = math.MaxUint32
 
-// leaf adds a network to the Table. offset locates its record in the data section.
+// leaf adds a range to the Table. offset locates its record in the data section.
 func (d *decoder) leaf(four bool, first place.Key, offset uint32) error {
 	var at uint32
 	var err error
 	if offset != noRecord {
-		d.networks++
 		at, err = d.placeAt(offset)
 	}
 	if !d.withoutRanges {

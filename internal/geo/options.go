@@ -11,7 +11,7 @@ import (
 // Options configures the sources of location data.
 type Options struct {
 	// Databases lists the paths of .mmdb files, at most place.MaxDatabases. An earlier one overrides
-	// later ones. If none has locations, the built-in data provides them.
+	// later ones. Unless they know more than countries, the built-in data lies below them.
 	Databases []string
 	// Networks is the optional path of the custom networks file, in CSV or RFC 8805 geofeed format.
 	// Its entries override the database.
@@ -30,7 +30,7 @@ type Options struct {
 	// verbatim disables merging ranges into blocks, so that tests can compare a Table with its
 	// source. See place.NewBlockBuilder.
 	verbatim bool
-	// BuiltIn returns the data to use if no database has locations. It may be nil.
+	// BuiltIn returns the built-in data. It may be nil.
 	BuiltIn func() (World, error)
 	// Former returns the built-in data of release 1.3.0, for place.Caveats. It may be nil.
 	Former func() (World, error)

@@ -2,7 +2,6 @@ package geo
 
 import (
 	"fmt"
-	"net/netip"
 	"os"
 	"testing"
 
@@ -51,15 +50,4 @@ func TestHeldFeedThatMovesInTheList(t *testing.T) {
 	k.Reconfigure(Options{Feeds: []Feed{{File: fileOf(t, []byte("6.0.0.0/24,FR\n"))}, held}})
 	table, _, _ := k.ReloadWithin(strict)
 	expectArea(t, table, "5.0.0.1", "DE")
-}
-
-func TestFeedOverridesBuiltInState(t *testing.T) {
-	w, _ := worldOf(Range{netip.MustParseAddr("5.0.0.0"), netip.MustParseAddr("5.0.1.255"), "US"})()
-	w.Places[1].Subdivision = "CA"
-	table, err := Load(Options{BuiltIn: func() (World, error) { return w, nil }, Feeds: []Feed{{File: fileOf(t, []byte("5.0.0.0/24,US\n"))}}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	expectArea(t, table, "5.0.0.1", "US")
-	expectArea(t, table, "5.0.1.1", "USCA")
 }

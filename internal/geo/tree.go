@@ -20,6 +20,9 @@ type tree struct {
 	// is no such subtree.
 	four uint32
 	left int // remaining budget of node visits
+	// previous is the record of the last leaf. Half of all networks continue the range before them.
+	previous uint32
+	networks int // the leaves that have data
 }
 
 var errShared = errors.New("the search tree has a cycle or too many shared branches")
@@ -28,9 +31,10 @@ var errShared = errors.New("the search tree has a cycle or too many shared branc
 // for databases that deduplicate branches.
 const maxVisitsPerNode = 8
 
-// walk calls leaf for each network.
+// walk calls leaf for the first network of each family, and for each network whose record differs from the previous one.
 func (t *tree) walk(leaf func(four bool, first place.Key, offset uint32) error) error {
 	t.leaf = leaf
+	t.networks = 0
 	if t.onlyFour {
 		return t.walk4()
 	}
@@ -40,14 +44,12 @@ func (t *tree) walk(leaf func(four bool, first place.Key, offset uint32) error) 
 // countRanges returns how often the record changes in each family. Growing a list of millions of ranges step by
 // step would need three times its memory.
 func (t *tree) countRanges() (four, six int) {
-	var previous uint32
-	_ = t.walk(func(isFour bool, _ place.Key, offset uint32) error { // the next walk reports an error
-		if offset != previous && isFour {
+	_ = t.walk(func(isFour bool, _ place.Key, _ uint32) error { // the next walk reports an error
+		if isFour {
 			four++
-		} else if offset != previous {
+		} else {
 			six++
 		}
-		previous = offset
 		return nil
 	})
 	return four + 1, six + 1
@@ -80,30 +82,38 @@ func (t *tree) walk6() error {
 
 // descend visits the subtree at node, which covers the prefix first/depth.
 func (t *tree) descend(node uint32, depth uint8, first place.Key, width uint8) error {
-	if node >= t.nodes {
-		return t.visitLeaf(node, first, width)
+	for ; node < t.nodes; depth++ {
+		if width == 128 && node == t.four {
+			// Skip the IPv4 subtree and its aliases, such as 2002::/16 for 6to4. A Table looks these up
+			// by their embedded IPv4 address.
+			node = t.nodes
+			break
+		}
+		if depth == width {
+			return errors.New("the search tree is deeper than the address length")
+		}
+		if t.left--; t.left < 0 {
+			return errShared
+		}
+		left, right := t.children(node)
+		if err := t.descend(left, depth+1, first, width); err != nil {
+			return err
+		}
+		if rest := width - depth - 1; rest >= 64 {
+			first.Hi |= 1 << (rest - 64)
+		} else {
+			first.Lo |= 1 << rest
+		}
+		node = right
 	}
-	if width == 128 && node == t.four {
-		// Skip the IPv4 subtree and its aliases, such as 2002::/16 for 6to4. A Table looks these up
-		// by their embedded IPv4 address.
-		return t.leaf(false, first, noRecord)
+	if node > t.nodes {
+		t.networks++
 	}
-	if depth == width {
-		return errors.New("the search tree is deeper than the address length")
+	if node == t.previous && first != (place.Key{}) {
+		return nil
 	}
-	if t.left--; t.left < 0 {
-		return errShared
-	}
-	left, right := t.children(node)
-	if err := t.descend(left, depth+1, first, width); err != nil {
-		return err
-	}
-	if rest := width - depth - 1; rest >= 64 {
-		first.Hi |= 1 << (rest - 64)
-	} else {
-		first.Lo |= 1 << rest
-	}
-	return t.descend(right, depth+1, first, width)
+	t.previous = node
+	return t.visitLeaf(node, first, width)
 }
 
 // visitLeaf handles a leaf record. A value equal to t.nodes means no data; a greater value encodes
@@ -122,14 +132,13 @@ func (t *tree) visitLeaf(node uint32, first place.Key, width uint8) error {
 // children returns both records of a node. dataSection has verified that the
 // file has all nodes, and that records have 24, 28 or 32 bits.
 func (t *tree) children(node uint32) (left, right uint32) {
-	size := t.record / 4
-	b := t.content[uint(node)*size:][:size]
-	three := func(b []byte) uint32 { return uint32(b[0])<<16 | uint32(b[1])<<8 | uint32(b[2]) }
+	b := t.content[uint(node)*(t.record/4):]
 	switch t.record {
 	case 24:
-		return three(b), three(b[3:])
+		return binary.BigEndian.Uint32(b) >> 8, binary.BigEndian.Uint32(b[2:]) & (1<<24 - 1)
 	case 28:
-		return three(b) | uint32(b[3]>>4)<<24, three(b[4:]) | uint32(b[3]&15)<<24
+		first := binary.BigEndian.Uint32(b)
+		return first>>8 | first&0xf0<<20, binary.BigEndian.Uint32(b[3:]) & (1<<28 - 1)
 	}
 	return binary.BigEndian.Uint32(b), binary.BigEndian.Uint32(b[4:])
 }

@@ -9,8 +9,23 @@ import (
 	"geodns/internal/geo/place"
 )
 
-// maxAge is the database age that triggers a warning.
+// maxAge is the age at which data counts as old. A few percent of networks change their country each year.
 const maxAge = 365 * 24 * time.Hour
+
+// OldBuiltInRemedy is the remedy for FindOldBuiltIn. A database of countries would leave the built-in states in use.
+const OldBuiltInRemedy = "upgrade geodns, or add a database of cities as docs/geo-sources.md describes"
+
+// FindOldBuiltIn returns a text and the data's date if the sources include the built-in data, and that is old.
+// Warnings omits this, because the passing of time alone must not make geodns check --strict fail.
+func FindOldBuiltIn(sources []Info, now time.Time) (text, date string) {
+	for _, s := range sources {
+		if s.Source == BuiltIn && now.Sub(s.Built) > maxAge {
+			date = s.Built.Format(time.DateOnly)
+			return "the built-in geolocation data dates from " + date + " and is more than a year old", date
+		}
+	}
+	return "", ""
+}
 
 // Warnings returns warnings about empty files, outdated databases, skipped lines and suspicious positions.
 func Warnings(sources []Info, now time.Time) (list []Error) {

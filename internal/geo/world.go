@@ -1,15 +1,43 @@
 package geo
 
+// This file puts the built-in data below the other sources.
+
 import (
 	"fmt"
 
 	"geodns/internal/geo/place"
 )
 
-// readWorld builds a Table from the built-in data.
-func readWorld(world World, o Options) (*Table, error) {
-	b := o.builder()
+// divideCountries reports whether some databases know more than countries for a large part of their ranges. The built-in
+// data would add little to those, and double the cost of loading them. A few own networks in a database of countries do not count.
+func (o Options) divideCountries(databases []*Table) bool {
+	const samples = 2000
+	var all, placed, fine int
+	for _, t := range databases {
+		all += t.CountRanges()
+	}
+	for _, t := range databases {
+		for p := range t.Sample(1 + all/samples) {
+			if !p.Placed() || p.Registered {
+				continue
+			}
+			placed++
+			if p.Subdivision != "" || p.City != "" || o.hasExplicitPosition(p) {
+				fine++
+			}
+		}
+	}
+	return 4*fine > placed
+}
+
+// readBuiltIn returns a Table of the built-in data, overridden by some Tables. b must be empty.
+func (o Options) readBuiltIn(b *place.Builder, above []*Table) (*Table, error) {
+	world, err := o.BuiltIn()
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the built-in geolocation data: %w; reinstall geodns", err)
+	}
 	b.Reserve(world.Four.Len, world.Six.Len)
+	m := b.Below(above, o.hasExplicitPosition)
 	places := make([]uint32, len(world.Places))
 	for i, p := range world.Places {
 		p.Source = BuiltIn
@@ -27,11 +55,11 @@ func readWorld(world World, o Options) (*Table, error) {
 				return nil, fmt.Errorf("the built-in geolocation data is corrupt (range at %v out of order); reinstall geodns", start.Addr(four))
 			}
 			previous, begun = start, true
-			b.Add(four, start, places[at])
+			m.Add(four, start, places[at])
 			if world.Places[at].Country != "" {
 				info.Networks++
 			}
 		}
 	}
-	return b.Table(info), nil
+	return m.Table(info), nil
 }

@@ -33,7 +33,9 @@ func writeTinyDatabase(name string) error {
 	var file bytes.Buffer
 	w, err := mmdbwriter.New(mmdbwriter.Options{})
 	if err == nil {
-		err = w.InsertRange(net.IPv4(81, 2, 69, 0), net.IPv4(81, 2, 69, 255), mmdbtype.Map{"country_code": mmdbtype.String("GB")})
+		// With only a country, the server would load the built-in data too.
+		place := mmdbtype.Map{"country_code": mmdbtype.String("GB"), "city": mmdbtype.String("Somewhere")}
+		err = w.InsertRange(net.IPv4(81, 2, 69, 0), net.IPv4(81, 2, 69, 255), place)
 	}
 	if err == nil {
 		_, err = w.WriteTo(&file)

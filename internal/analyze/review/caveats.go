@@ -27,8 +27,8 @@ func (t *Tester) lackedData(x *expectation) string {
 	return "the result depends on " + humanize.Text(humanize.Join(caveats.Awaited, "and")) + ", which this machine has not downloaded"
 }
 
-const outdatedRemedy = "; the line held with the built-in data of geodns 1.3, which had no states; " +
-	"correct it, or run geodns test --record if the line was recorded (see docs/upgrade-old.md#traffic-moves-to-nearer-sites)"
+const outdatedRemedy = "; the line held with the coarser geolocation data of an earlier release; " +
+	"correct it, or run geodns test --record if the line was recorded (see docs/upgrade.md#traffic-moves-to-nearer-sites)"
 
 // heldBefore reports whether a line passes with the built-in data of release 1.3.0.
 func (t *Tester) heldBefore(x *expectation, apex wire.Domain) (held bool) {

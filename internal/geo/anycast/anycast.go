@@ -2,7 +2,7 @@
 // used worldwide.
 //
 // Invariant: the list is constant, sorted and disjoint. It is maintained by hand and is incomplete.
-// The built-in data locates a part of these networks. The operators' geofeeds locate the rest.
+// The built-in data locates nearly all of these networks. Some databases leave them unknown.
 package anycast
 
 import (

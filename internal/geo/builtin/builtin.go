@@ -8,6 +8,7 @@ package builtin
 
 import (
 	_ "embed"
+	"slices"
 	"time"
 
 	"geodns/internal/geo"
@@ -30,12 +31,11 @@ type Info struct {
 	Licence string    `json:"licence"`
 }
 
-// staleAfter is the age at which the data becomes stale. A few percent of networks change country
-// each year.
-const staleAfter = 365 * 24 * time.Hour
+// largeCountries are so wide that two sites can each be much nearer to a part of them.
+var largeCountries = []string{"AU", "BR", "CA", "CN", "IN", "RU", "US"}
 
-// Stale reports whether the data is old enough to warn about.
-func (i Info) Stale(now time.Time) bool { return now.Sub(i.Date) > staleAfter }
+// HasStates reports whether the data divides a country, given by its code.
+func HasStates(country string) bool { return slices.Contains(largeCountries, country) }
 
 // Metadata returns the metadata without unpacking the ranges.
 func Metadata() (Info, error) {

@@ -4,10 +4,8 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
-	"time"
 
 	"geodns/internal/geo"
-	"geodns/internal/geo/anycast"
 	"geodns/internal/geo/country"
 	"geodns/tests/harness/suite"
 )
@@ -49,11 +47,12 @@ func TestWorld(t *testing.T) {
 		"10.0.0.1":     "", "127.0.0.1": "", "192.0.2.1": "", "224.0.0.1": "", "::1": "", "2001:db8::1": "", "fe80::1": "",
 		"3000::1": "", // not assigned
 	})
-	for n := range anycast.All() {
-		if n.Operator == "Quad9" || n.Operator == "Level 3" {
-			expectAreas(t, table, map[string]string{n.Prefix.Addr().String(): ""})
-		}
-	}
+	// The users of a resolver whose place is unknown get any site.
+	expectAreas(t, table, map[string]string{
+		"74.63.24.244": "DE", "74.63.20.244": "SG", // Quad9
+		"172.69.130.1": "CA-ON", "162.158.125.1": "CA-QC", // Cloudflare
+		"43.208.0.1": "TH", // a cloud whose network is registered for all of Asia and the Pacific
+	})
 	has := table.Contents()
 	former := loadTable(t, Former)
 	// Older members of a fleet reject a recorded expectation for a country that they lack.
@@ -82,22 +81,6 @@ func TestAbout(t *testing.T) {
 	w, err := World()
 	if err != nil || !w.Built.Equal(info.Date) || w.Type != info.Source {
 		t.Errorf("World() = %+v, %v; want the date and source of Metadata", w, err)
-	}
-	made := Info{Date: time.Date(2026, 6, 25, 4, 0, 0, 0, time.UTC)}
-	for _, tt := range []struct {
-		now   time.Time
-		stale bool
-	}{
-		{made.Date, false},
-		{made.Date.AddDate(-1, 0, 0), false}, // the system clock is wrong
-		{time.Date(2027, 6, 25, 3, 59, 59, 0, time.UTC), false},
-		{time.Date(2027, 6, 25, 4, 0, 0, 0, time.UTC), false},
-		{time.Date(2027, 6, 25, 4, 0, 1, 0, time.UTC), true},
-		{time.Date(2036, 1, 1, 0, 0, 0, 0, time.UTC), true},
-	} {
-		if made.Stale(tt.now) != tt.stale {
-			t.Errorf("Stale(%v) = %t, want %t", tt.now, !tt.stale, tt.stale)
-		}
 	}
 }
 

@@ -2,7 +2,6 @@ package builtin
 
 import (
 	"bytes"
-	"compress/flate"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
@@ -10,6 +9,8 @@ import (
 	"io"
 	"math"
 	"math/bits"
+
+	"github.com/klauspost/compress/flate"
 
 	"geodns/internal/base/lists"
 	"geodns/internal/geo"

@@ -20,7 +20,7 @@ import (
 type Source uint8
 
 // Source values. From highest to lowest priority, they are Networks, feeds, Whois and Database.
-// BuiltIn is used if no database is configured.
+// BuiltIn lies below them, unless the databases know more than countries.
 const (
 	Nowhere   Source = iota // the address is not in any source
 	Networks                // custom networks (geo.networks)

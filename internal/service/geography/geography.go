@@ -119,6 +119,9 @@ func (g *Data) Problems() (list []problem.Problem) {
 	for _, w := range g.Warnings(time.Now()) {
 		list = append(list, problem.Problem{Code: problem.GeographyWarning, Text: w.Error()})
 	}
+	if text, _ := g.findOldBuiltIn(); text != "" {
+		list = append(list, problem.Problem{Code: problem.GeographyWarning, Text: text, Remedy: geo.OldBuiltInRemedy})
+	}
 	if g.Downloads != nil {
 		list = append(list, g.Downloads.Problems(g.Awaited())...)
 	}
@@ -128,13 +131,18 @@ func (g *Data) Problems() (list []problem.Problem) {
 // Lines returns the warnings about files that have exceeded the shrink limit, for a command's output.
 func (g *Data) Lines() []string { return lists.Map(g.Losses(time.Now()), geo.Error.Error) }
 
-// WarnIfStale warns if the built-in geolocation data is out of date.
+// findOldBuiltIn is geo.FindOldBuiltIn for the data in use. A server that steers nothing by place has none.
+func (g *Data) findOldBuiltIn() (text, date string) {
+	if t := g.Loaded(); t != nil {
+		return geo.FindOldBuiltIn(t.Describe(), time.Now())
+	}
+	return "", ""
+}
+
+// WarnIfStale logs a warning if the built-in geolocation data is in use and out of date.
 func (g *Data) WarnIfStale() {
-	about, err := builtin.Metadata()
-	if err == nil && len(g.Config().Geo.Databases) == 0 && about.Stale(time.Now()) {
-		g.Log.Warn("built-in geolocation data is more than a year old: some locations may be out of date", "event", "geography-stale",
-			"made", about.Date.Format(time.DateOnly),
-			"remedy", "upgrade geodns, or add a database as docs/geo-sources.md describes")
+	if text, date := g.findOldBuiltIn(); text != "" {
+		g.Log.Warn(text, "event", "geography-stale", "made", date, "remedy", geo.OldBuiltInRemedy)
 	}
 }
 

@@ -41,6 +41,8 @@ type Options struct {
 	Sources  []Source                // later sources override earlier ones
 	SkipBad  bool                    // skip bad lines instead of failing
 	Progress func(done, total int64) // if not nil, called with the number of bytes read
+	// Regions lists codes that are no countries, such as AP, but whose ranges are kept. Such data is not for WriteMMDB.
+	Regions []string
 }
 
 // Place is the location data for a range. Unknown fields are empty.
@@ -99,7 +101,7 @@ func (p *Problems) add(one geo.Error) {
 // Problems.
 func Read(o Options) (*Data, error) {
 	data := &Data{Unplaced: map[string]int{}, places: []Place{{}}}
-	r := &reader{data: data, known: map[Place]uint32{{}: 0}, progress: bulkinput.Progress{Report: o.Progress}}
+	r := &reader{data: data, regions: o.Regions, known: map[Place]uint32{{}: 0}, progress: bulkinput.Progress{Report: o.Progress}}
 	for _, s := range o.Sources {
 		r.progress.Expect(s.Path)
 	}

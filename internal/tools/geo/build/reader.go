@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/netip"
 	"os"
+	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -22,6 +23,7 @@ import (
 // reader parses the source files and collects their address ranges.
 type reader struct {
 	data     *Data
+	regions  []string         // see Options
 	known    map[Place]uint32 // indexes of Data.places
 	v4, v6   []span           // ranges from all sources
 	progress bulkinput.Progress
@@ -139,6 +141,8 @@ func (r *reader) registered(code geo.Field) (p Place, ok bool) {
 		return inCountry(c), true
 	}
 	switch {
+	case slices.Contains(r.regions, cc):
+		return Place{Country: cc}, true
 	case cc == "" || cc == "??" || cc == "ZZ":
 	case len(cc) == 2 && alphanumeric(cc):
 		r.data.Unplaced[cc]++

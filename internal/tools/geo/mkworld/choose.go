@@ -11,22 +11,17 @@ import (
 	"geodns/internal/geo/anycast"
 	"geodns/internal/geo/builtin"
 	"geodns/internal/geo/country"
-	"geodns/internal/geo/place"
 )
 
-// largeCountries are so wide that two sites can each be much nearer to a part of them.
-var largeCountries = []string{"AU", "BR", "CA", "CN", "IN", "RU", "US"}
-
-// locatedOperators are the public resolvers whose places in DB-IP are believed.
-var locatedOperators = []string{"Cloudflare", "Google", "OpenDNS"}
+// asiaPacific is IPFire's code for a network that is registered for that whole region.
+const asiaPacific = "AP"
 
 var sixToFour = netip.MustParsePrefix("2002::/16")
 
 type sources struct {
-	cities    *geo.Table // DB-IP, which says where a network is used
-	registry  *geo.Table // IPFire, which mostly says where it is registered
-	resolvers []resolverNetwork
-	date      time.Time
+	cities   *geo.Table // DB-IP, which says where a network is used
+	registry *geo.Table // IPFire, which mostly says where it is registered
+	date     time.Time
 }
 
 // area is a country or a state. The zero value is the unknown area.
@@ -36,7 +31,7 @@ func areaOf(p geo.Place) area {
 	if _, known := country.Lookup(p.Country); !known {
 		return area{}
 	}
-	if slices.Contains(largeCountries, p.Country) {
+	if builtin.HasStates(p.Country) {
 		return area{p.Country, p.Subdivision}
 	}
 	return area{country: p.Country}
@@ -58,9 +53,9 @@ func (s *sources) findArea(a netip.Addr) (_ area, scope int) {
 	if used.Country == "XK" {
 		used = geo.Place{} // test --record would name Kosovo, and a server of release 1.3.0 would reject that commit
 	}
-	for _, r := range s.resolvers {
+	for r := range anycast.All() {
 		if r.Prefix.Contains(a) {
-			return r.chooseArea(used), max(scope, r.Prefix.Bits())
+			return chooseResolverArea(areaOf(used), r), max(scope, r.Prefix.Bits())
 		}
 		for r.Prefix.Overlaps(netip.PrefixFrom(a, scope)) {
 			scope++
@@ -78,7 +73,9 @@ func chooseArea(used area, registered string) area {
 	switch {
 	case used.country == registered:
 		return used
-	case registered == "":
+	case registered == asiaPacific && slices.Contains([]string{"AS", "OC"}, country.Continent(used.country)):
+		return used
+	case registered == "", registered == asiaPacific:
 		return area{} // DB-IP fills such gaps with placeholders
 	case used.country == "", used.country == unassignedAt[registered]:
 		return area{country: registered}
@@ -88,52 +85,11 @@ func chooseArea(used area, registered string) area {
 	return used
 }
 
-// resolverNetwork is a network from which a public resolver asks.
-type resolverNetwork struct {
-	anycast.Network
-	*census
-}
-
-// census counts the blocks of one operator in one family.
-type census struct {
-	blocks int
-	inCity map[string]int // how many blocks DB-IP puts into each city
-}
-
-func surveyResolvers(cities *geo.Table) (list []resolverNetwork) {
-	type key struct {
-		operator string
-		family   builtin.Family
-	}
-	censuses := map[key]*census{}
-	for n := range anycast.All() {
-		family := builtin.IPv6
-		if n.Prefix.Addr().Is4() {
-			family = builtin.IPv4
-		}
-		k := key{n.Operator, family}
-		if censuses[k] == nil {
-			censuses[k] = &census{inCity: map[string]int{}}
-		}
-		r := resolverNetwork{n, censuses[k]}
-		for a := n.Prefix.Addr(); n.Prefix.Contains(a); {
-			p, _ := findPlace(cities, a)
-			r.inCity[p.City]++
-			r.blocks++
-			a = place.LastOf(netip.PrefixFrom(a, int(family))).Next().Addr(a.Is4())
-		}
-		list = append(list, r)
-	}
-	return list
-}
-
-// chooseArea leaves a block unknown if its city is a placeholder. DB-IP puts the blocks that it cannot locate into
-// one or two cities, such as the operator's seat. No real city has an eighth of a worldwide resolver.
-func (r resolverNetwork) chooseArea(p geo.Place) area {
-	const fewBlocks = 16
-	placeholder := r.inCity[p.City] > max(fewBlocks, r.blocks/8)
-	if placeholder || !slices.Contains(locatedOperators, r.Operator) {
+// chooseResolverArea believes DB-IP about a block of a public resolver, whose registration says nothing about its place.
+// Even DB-IP's guesses cost the resolver's users less than an unknown place, which gets any site.
+func chooseResolverArea(used area, n anycast.Network) area {
+	if used.country == unassignedAt[n.Registered] {
 		return area{}
 	}
-	return areaOf(p)
+	return used
 }

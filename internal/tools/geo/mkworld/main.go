@@ -56,7 +56,7 @@ func run(stdout io.Writer, out string, files []string) error {
 // readSources tells the two sources apart by the ends of their names.
 func readSources(files []string) (*sources, error) {
 	var databases []string
-	var lists build.Options
+	lists := build.Options{Regions: []string{asiaPacific}}
 	for _, file := range files {
 		switch filepath.Ext(file) {
 		case ".gz":
@@ -90,7 +90,7 @@ func readSources(files []string) (*sources, error) {
 			date = info.Built
 		}
 	}
-	return &sources{cities: cities, registry: tabulateRanges(registry), resolvers: surveyResolvers(cities), date: date}, nil
+	return &sources{cities: cities, registry: tabulateRanges(registry), date: date}, nil
 }
 
 func tabulateRanges(data *build.Data) *geo.Table {

@@ -18,10 +18,11 @@ import (
 	"geodns/internal/geo/place"
 )
 
-// The ranges of IPv4 are 11/8, 41/8 and 162.158/15.
+// The ranges of IPv4 are 11/8, 41/8, 43/8 and 162.158/15.
 const registry = `# Generated: Thu, 25 Jun 2026 04:33:59 GMT
 184549376,201326591,US
 687865856,704643071,ZA
+721420288,738197503,AP
 2728263680,2728394751,US
 2600::,2600:ff:ffff:ffff:ffff:ffff:ffff:ffff,US
 2a00::,2a00:ff:ffff:ffff:ffff:ffff:ffff:ffff,EU
@@ -37,10 +38,15 @@ var networks = []struct{ prefix, country, state, city, want string }{
 	{"11.3.0.0/16", "ZZ", "", "", "US"},
 	{"12.0.0.0/16", "CH", "Fribourg", "Murten", ""}, // not registered
 	{"41.0.0.0/16", "FR", "", "Paris", "ZA"},
-	{"74.80.64.0/24", "US", "Ohio", "Columbus", ""},    // Quad9
-	{"162.158.0.0/15", "CA", "Ontario", "Toronto", ""}, // Cloudflare's placeholder
+	{"43.0.0.0/16", "TH", "", "Bangkok", "TH"},
+	{"43.1.0.0/16", "AU", "Victoria", "Melbourne", "AU VIC"},
+	{"43.2.0.0/16", "BE", "", "Evere", ""},
+	{"74.80.64.0/24", "SG", "", "Singapore", "SG"},          // Quad9
+	{"162.158.0.0/15", "CA", "Ontario", "Toronto", "CA ON"}, // most of Cloudflare
 	{"162.158.8.0/21", "US", "Oregon", "Portland", "US OR"},
 	{"162.158.10.0/24", "US", "Ohio", "Columbus", "US OH"},
+	{"2404:6800:4000::/40", "BE", "", "Evere", ""}, // not yet used by Google
+	{"2404:6800:4001::/48", "JP", "", "Tokyo", "JP"},
 	{"2600::/32", "US", "Oregon", "Portland", "US OR"},
 	{"2600:0:101::/48", "US", "Ohio", "Columbus", "US OH"},
 	{"2600:0:201::/48", "US", "Ohio", "Columbus", "US OR"}, // a pool

@@ -10,6 +10,7 @@ import (
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
+	"geodns/internal/geo/builtin"
 	"geodns/internal/geo/country"
 	"geodns/internal/tools/migrate"
 )
@@ -313,9 +314,10 @@ func (z *zone) geolocation(k key, set []*record, p *plan) {
 			selector = "continent=" + at.ContinentCode
 		case at.SubdivisionCode != "":
 			selector = "subdivision=" + at.CountryCode + "-" + at.SubdivisionCode
-			z.Differs(r.at,
-				"%s has a record for %s-%s, but the built-in geolocation data has only countries; set geo.database in geodns.yaml",
-				k, at.CountryCode, at.SubdivisionCode)
+			if !builtin.HasStates(at.CountryCode) {
+				z.Differs(r.at, "%s has a record for %s-%s, but the built-in geolocation data does not divide that country; "+
+					"set geo.database in geodns.yaml to a database of cities", k, at.CountryCode, at.SubdivisionCode)
+			}
 		case at.CountryCode != "*":
 			selector = "country=" + at.CountryCode
 		}
