@@ -2,6 +2,7 @@ package geo
 
 import (
 	"fmt"
+	"net/netip"
 	"os"
 	"testing"
 

@@ -36,8 +36,8 @@ func (o Options) readBuiltIn(b *place.Builder, above []*Table) (*Table, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the built-in geolocation data: %w; reinstall geodns", err)
 	}
-	b.Reserve(world.Four.Len, world.Six.Len)
 	m := b.Below(above, o.hasExplicitPosition)
+	m.Reserve(world.Four.Len, world.Six.Len)
 	places := make([]uint32, len(world.Places))
 	for i, p := range world.Places {
 		p.Source = BuiltIn

@@ -87,12 +87,15 @@ type sentinel [64 << 10]byte
 func noteCollection(s *sentinel) {
 	pace.lock()
 	defer pace.Unlock()
+	runtime.SetFinalizer(s, noteCollection)
 	now := readHeap()
+	if now.collections == pace.last.collections {
+		return // that collection came before Adapt
+	}
 	pace.needed = now.findPercent(pace.last)
 	pace.last = now
 	pace.postponed = false
 	pace.apply()
-	runtime.SetFinalizer(s, noteCollection)
 }
 
 // SetPercent is like debug.SetGCPercent, but does not bring a postponed collection forward, nor end Tighten or Adapt.

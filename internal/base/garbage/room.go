@@ -15,18 +15,20 @@ const (
 
 // heap describes the heap just after a collection. The sizes are in bytes.
 type heap struct {
-	at        time.Time
-	live      uint64
-	scanned   uint64 // the part of live that has pointers, and the stacks and variables
-	allocated uint64 // since the program's start
+	at          time.Time
+	collections uint64
+	live        uint64
+	scanned     uint64 // the part of live that has pointers, and the stacks and variables
+	allocated   uint64 // since the program's start
 }
 
 func readHeap() heap {
 	return heap{
-		at:        time.Now(),
-		live:      read("/gc/heap/live:bytes"),
-		scanned:   read("/gc/scan/total:bytes"),
-		allocated: read("/gc/heap/allocs:bytes"),
+		at:          time.Now(),
+		collections: read("/gc/cycles/total:gc-cycles"),
+		live:        read("/gc/heap/live:bytes"),
+		scanned:     read("/gc/scan/total:bytes"),
+		allocated:   read("/gc/heap/allocs:bytes"),
 	}
 }
 

@@ -2,6 +2,7 @@ package place
 
 import (
 	"math"
+	"math/bits"
 	"slices"
 )
 
@@ -13,40 +14,27 @@ type builder struct {
 	// replace it.
 	pending4 bound4
 	pending6 pending6
-	last4    uint32 // class of the last IPv4 bound appended
-	last     uint32 // the same for IPv6
+	last     uint32 // class of the last IPv6 bound appended
 	open     bool   // subranges are still being added to the last /64
 }
-
-type bound4 struct{ start, class uint32 }
 
 type pending6 struct {
 	Key
 	class uint32
 }
 
-// newViewBuilder begins with the layouts of the built-in data. Growing into them would copy a large list several times.
-func newViewBuilder() *builder {
-	const usualCode = 1<<16 - 1
-	b := new(builder)
-	b.v.four.layout = findLayout(1<<(64-BlockBits4), usualCode)
-	b.v.six.layout = findLayout(1, usualCode) // the prefix of NAT64 ends at a /64
-	return b
-}
-
 // add4 assigns a class to the addresses from start onwards.
 func (b *builder) add4(start, class uint32) {
 	if start != b.pending4.start {
-		b.put4(b.pending4.start, b.pending4.class)
+		b.v.four.put(b.pending4)
 	}
 	b.pending4 = bound4{start, class}
 }
 
-// put4 appends a range unless the class is unchanged. Ranges must be added in address order.
-func (b *builder) put4(start, class uint32) {
-	if b.v.four.len == 0 || class != b.last4 {
-		b.v.four.add(widen4(start), class)
-		b.last4 = class
+// put appends a range unless the class is unchanged. Ranges must be added in address order.
+func (f *four) put(b bound4) {
+	if n := len(f.bounds); n == 0 || f.bounds[n-1].class != b.class {
+		f.bounds = append(grow(f.bounds), b)
 	}
 }
 
@@ -61,24 +49,29 @@ func (b *builder) add6(start Key, class uint32) {
 // put6 appends an IPv6 range unless the class is unchanged. Ranges must be added in address order.
 func (b *builder) put6(hi, lo uint64, class uint32) {
 	s := &b.v.six
-	if s.len > 0 && class == b.last {
+	n := len(s.starts)
+	if n > 0 && class == b.last {
 		return
 	}
-	if b.open && hi > s.start(s.len-1) {
+	if b.open && hi > s.starts[n-1] {
 		b.close(Key{hi, lo})
+		n = len(s.starts)
 	}
 	if lo == 0 {
-		s.add(hi, class)
+		s.starts, s.classes = append(grow(s.starts), hi), append(grow(s.classes), class)
 		b.last = class
 		return
 	}
 	if !b.open {
-		if s.start(s.len-1) == hi {
-			s.len-- // the list replaces that range
-		}
-		s.add(hi, divided|uint32(len(s.lists)))
+		list := divided | uint32(len(s.lists))
 		s.lists = append(s.lists, uint32(len(s.subs)))
 		s.subs = append(s.subs, bound6{0, b.last})
+		if s.starts[n-1] == hi {
+			s.classes[n-1] = list
+		} else {
+			s.starts = append(s.starts, hi)
+			s.classes = append(s.classes, list)
+		}
 		b.open = true
 	}
 	s.subs = append(s.subs, bound6{lo, class})
@@ -90,31 +83,32 @@ func (b *builder) put6(hi, lo uint64, class uint32) {
 func (b *builder) close(next Key) {
 	s := &b.v.six
 	b.open = false
-	if after := s.start(s.len-1) + 1; next != (Key{after, 0}) {
-		s.add(after, b.last)
+	if after := s.starts[len(s.starts)-1] + 1; next != (Key{after, 0}) {
+		s.starts = append(s.starts, after)
+		s.classes = append(s.classes, b.last)
 	}
 }
 
 func (b *builder) finish() *View {
-	b.put4(b.pending4.start, b.pending4.class)
+	b.v.four.put(b.pending4)
 	b.put6(b.pending6.Hi, b.pending6.Lo, b.pending6.class)
 	return b.seal()
 }
 
 // seal releases excess capacity, builds the search indexes and returns the View.
 func (b *builder) seal() *View {
-	if s := &b.v.six; b.open && s.start(s.len-1) != math.MaxUint64 {
+	if s := b.v.six.starts; b.open && s[len(s)-1] != math.MaxUint64 {
 		b.close(Key{})
 	}
 	v := new(b.v) // Copy the View, because a pointer into the Builder would keep its maps alive.
 	if len(v.six.lists) > 0 {
 		v.six.lists = append(v.six.lists, uint32(len(v.six.subs)))
 	}
-	v.four.trim()
-	v.six.trim()
+	v.four.bounds = fit(v.four.bounds)
+	v.six.starts, v.six.classes = fit(v.six.starts), fit(v.six.classes)
 	v.six.lists, v.six.subs = fit(v.six.lists), fit(v.six.subs)
-	v.four.makeIndex(0, 0)
-	v.six.makeIndex(1<<61, 3) // 2000::/3
+	v.four.makeIndex()
+	v.six.makeIndex()
 	return v
 }
 
@@ -135,11 +129,41 @@ func fit[T any](list []T) []T {
 	return list
 }
 
+// makeIndex sizes the index by the number of bounds, so that a small View stays
+// small.
+func (f *four) makeIndex() {
+	size := min(bits.Len(uint(len(f.bounds)))-1, indexBits4)
+	f.shift = uint8(32 - size)
+	f.index = make([]uint32, 1<<size+1)
+	i := 0
+	for h := range f.index {
+		for i+1 < len(f.bounds) && uint64(f.bounds[i+1].start) <= uint64(h)<<f.shift {
+			i++
+		}
+		f.index[h] = uint32(i)
+	}
+}
+
+func (s *six) makeIndex() {
+	// Use at least one bit, so that the shift is less than the word size.
+	size := min(max(bits.Len(uint(len(s.starts)))-1, 1), indexBits6)
+	s.shift = uint8(64 - size)
+	s.index = make([]uint32, 1<<size+1)
+	i := 0
+	for h := range s.index {
+		first := 1<<61 + uint64(h)<<(s.shift-3)
+		for i+1 < len(s.starts) && s.starts[i+1] <= first {
+			i++
+		}
+		s.index[h] = uint32(i)
+	}
+}
+
 // Builder builds a Table from address ranges, which must be added in ascending order within each
 // family. Addresses before the first range have place 0, the unknown place.
 type Builder struct {
 	*gazetteer
-	bounds    *builder
+	bounds    builder
 	four, six blocks
 	edges     []Key  // boundaries of IPv4-embedding prefixes not yet added
 	below     uint32 // place number of the last IPv6 range added
@@ -153,22 +177,21 @@ func NewBuilder() *Builder { return newBuilder(32, 128, nil) }
 func NewBlockBuilder() *Builder { return newBuilder(BlockBits4, BlockBits6, embeddedEdges()) }
 
 func newBuilder(bits4, bits6 int, edges []Key) *Builder {
-	b := &Builder{gazetteer: newGazetteer(), bounds: newViewBuilder(), edges: edges}
+	b := &Builder{gazetteer: newGazetteer(), edges: edges}
 	b.four = newBlocks(ipv4(), bits4, func(start Key, place uint32) { b.bounds.add4(uint32(start.Lo), place) })
 	b.six = newBlocks(ipv6(), bits6, b.mark)
 	return b
 }
 
-// Reserve makes room for a number of ranges in each family, so that adding them copies little. No range may have been added.
+// Reserve makes room for a number of ranges in each family, so that adding them copies nothing.
 func (b *Builder) Reserve(four, six int) {
-	b.bounds.v.four.expected += four
-	b.bounds.v.six.expected += six + 2*len(b.edges) // the prefixes that embed IPv4 add ranges of their own
+	b.bounds.reserve(four, six+2*len(b.edges)) // the prefixes that embed IPv4 add ranges of their own
 }
 
-// expect prepares an empty builder for more ranges, whose starts are like those of v.
-func (b *builder) expect(v *View, four, six int) {
-	b.v.four.expect(&v.four, four)
-	b.v.six.expect(&v.six.ranges, six)
+func (b *builder) reserve(four, six int) {
+	b.v.four.bounds = slices.Grow(b.v.four.bounds, four)
+	b.v.six.starts = slices.Grow(b.v.six.starts, six)
+	b.v.six.classes = slices.Grow(b.v.six.classes, six)
 }
 
 // Len returns the number of places, including the unknown place.

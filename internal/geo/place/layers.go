@@ -28,11 +28,11 @@ func (l Layers) Find(four bool, k Key) (lower, upper uint32, scope uint8) {
 
 // View partitions the addresses by a class that depends on both Views.
 func (l Layers) View(class func(lower, upper uint32) uint32) *View {
-	b := newViewBuilder()
-	l.each(false, func(start Key, lower, upper uint32) { b.put4(uint32(start.Lo), class(lower, upper)) })
+	var b builder
+	l.each(false, func(start Key, lower, upper uint32) { b.v.four.put(bound4{uint32(start.Lo), class(lower, upper)}) })
 	inner := uint32(embedded)
-	if b.v.four.len == 1 { // see Table.View
-		inner = b.last4
+	if len(b.v.four.bounds) == 1 { // see Table.View
+		inner = b.v.four.bounds[0].class
 	}
 	l.each(true, func(start Key, lower, upper uint32) {
 		if lower == embedded && upper == embedded {

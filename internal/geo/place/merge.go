@@ -13,8 +13,8 @@ func (p *Place) Placed() bool { return p.Country != "" || p.Continent != "" || p
 func (b *Builder) Merge(tables []*Table, ownPoint func(Place) bool) *Table {
 	lowest := tables[0]
 	b.gazetteer = extend(lowest.places, lowest.cities, lowest.codes)
-	b.expectTable(lowest)
 	m := b.Below(tables[1:], ownPoint)
+	m.Reserve(len(lowest.all.four.bounds), len(lowest.all.six.starts))
 	for _, six := range []bool{false, true} {
 		for c := lowest.all.walk(six); c.more; c.next() {
 			m.Add(!six, c.start, c.class%embedded) // a Builder marks these ranges itself
@@ -58,16 +58,11 @@ type sweep struct {
 // Below returns a Merger whose lowest source has the places of b. ownPoint reports whether a place has explicit
 // coordinates rather than ones derived from its city, subdivision or country.
 func (b *Builder) Below(tables []*Table, ownPoint func(Place) bool) *Merger {
-	for _, t := range tables {
-		b.expectTable(t)
-	}
 	return &Merger{
 		b: b, tables: tables, ownPoint: ownPoint, numbers: map[overlap]uint32{},
 		four: newSweep(tables, true), six: newSweep(tables, false),
 	}
 }
-
-func (b *Builder) expectTable(t *Table) { b.bounds.expect(t.all, t.all.four.len, t.all.six.len) }
 
 func newSweep(tables []*Table, four bool) sweep {
 	s := sweep{four: four, places: make([]uint32, len(tables)), more: len(tables) > 0}
@@ -92,6 +87,15 @@ func (s *sweep) advance() {
 			s.more = true
 		}
 	}
+}
+
+// Reserve is like Builder.Reserve for the ranges of the lowest source.
+func (m *Merger) Reserve(four, six int) {
+	for _, t := range m.tables {
+		four += len(t.all.four.bounds)
+		six += len(t.all.six.starts)
+	}
+	m.b.Reserve(four, six)
 }
 
 // Add is like Builder.Add for a range of the lowest source.

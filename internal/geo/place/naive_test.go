@@ -260,7 +260,7 @@ func checkShape(t interface{ Fatalf(string, ...any) }, v *View) {
 				break
 			}
 			// The list of a divided /64 begins and ends with a bound.
-			edge := six && c.start.Lo == 0 && (last.start.Lo != 0 || v.six.class(v.six.searchAll(c.start.Hi))&divided != 0)
+			edge := six && c.start.Lo == 0 && (last.start.Lo != 0 || v.six.classes[v.six.search(c.start.Hi)]&divided != 0)
 			if c.start.Compare(last.start) <= 0 || c.class == last.class && !edge {
 				t.Fatalf("bound %v of class %d follows %v of class %d, want a higher address and another class", c.start, c.class, last.start, last.class)
 			}
@@ -308,11 +308,11 @@ func TestScopes(t *testing.T) {
 func randomAddr(r *rand.Rand, v *View) netip.Addr {
 	if r.IntN(2) == 0 {
 		var b [4]byte
-		binary.BigEndian.PutUint32(b[:], uint32(v.four.start(r.IntN(v.four.len))>>32)+uint32(r.IntN(1<<r.IntN(16))))
+		binary.BigEndian.PutUint32(b[:], v.four.bounds[r.IntN(len(v.four.bounds))].start+uint32(r.IntN(1<<r.IntN(16))))
 		return netip.AddrFrom4(b)
 	}
 	var b [16]byte
-	binary.BigEndian.PutUint64(b[:], v.six.start(r.IntN(v.six.len))+uint64(r.IntN(1<<r.IntN(30))))
+	binary.BigEndian.PutUint64(b[:], v.six.starts[r.IntN(len(v.six.starts))]+uint64(r.IntN(1<<r.IntN(30))))
 	binary.BigEndian.PutUint64(b[8:], r.Uint64())
 	return netip.AddrFrom16(b)
 }

@@ -126,19 +126,20 @@ func (v *View) walk(six bool) cursor {
 
 func (c *cursor) next() {
 	if !c.six {
-		if c.more = c.i < c.v.four.len; c.more {
-			c.start = Key{0, c.v.four.start(c.i) >> 32}
-			c.class = c.v.four.class(c.i)
+		if c.more = c.i < len(c.v.four.bounds); c.more {
+			b := c.v.four.bounds[c.i]
+			c.start = Key{0, uint64(b.start)}
+			c.class = b.class
 			c.i++
 		}
 		return
 	}
 	s := &c.v.six
-	if c.more = c.i < s.len; !c.more {
+	if c.more = c.i < len(s.starts); !c.more {
 		return
 	}
-	c.start = Key{s.start(c.i), 0}
-	c.class = s.class(c.i)
+	c.start = Key{s.starts[c.i], 0}
+	c.class = s.classes[c.i]
 	if c.class&divided == 0 {
 		c.i++
 		return
@@ -154,9 +155,9 @@ func (c *cursor) next() {
 
 // over returns a copy of v in which the given networks override the existing ranges.
 func (v *View) over(four, six []Network) *View {
-	b := newViewBuilder()
+	var b builder
 	// A network adds a range at each of its ends.
-	b.expect(v, v.four.len+2*len(four), v.six.len+2*len(six))
+	b.reserve(len(v.four.bounds)+2*len(four), len(v.six.starts)+2*len(six))
 	o := overlay{family: ipv4(), lower: v.walk(false), add: func(start Key, class uint32) { b.add4(uint32(start.Lo), class) }}
 	o.run(four)
 	o = overlay{family: ipv6(), lower: v.walk(true), add: b.add6}

@@ -123,29 +123,34 @@ func (t *Table) Each() iter.Seq2[uint32, Place] {
 func (t *Table) CountAddresses() []float64 {
 	counts := make([]float64, t.Len())
 	end := float64(1 << 32)
-	for i := t.all.four.len - 1; i >= 0; i-- {
-		start := float64(t.all.four.start(i) >> 32)
-		counts[t.all.four.class(i)] += end - start
-		end = start
+	for _, b := range slices.Backward(t.all.four.bounds) {
+		counts[b.class] += end - float64(b.start)
+		end = float64(b.start)
 	}
 	return counts
 }
 
+// CountRanges returns the number of ranges in both families.
+func (t *Table) CountRanges() int { return len(t.all.four.bounds) + len(t.all.six.starts) }
+
 // Sample yields the place of every nth range.
 func (t *Table) Sample(n int) iter.Seq[Place] {
 	return func(yield func(Place) bool) {
-		for _, r := range []*ranges{&t.all.four, &t.all.six.ranges} {
-			for i := 0; i < r.len; i += n {
-				if c := r.class(i); c < embedded && !yield(t.Place(c)) {
-					return
-				}
+		for i := 0; i < t.CountRanges(); i += n {
+			if class := t.all.classOfRange(i); class < embedded && !yield(t.Place(class)) {
+				return
 			}
 		}
 	}
 }
 
-// CountRanges returns the number of ranges in both families.
-func (t *Table) CountRanges() int { return t.all.four.len + t.all.six.len }
+// classOfRange counts the ranges of IPv4 first.
+func (v *View) classOfRange(i int) uint32 {
+	if i < len(v.four.bounds) {
+		return v.four.bounds[i].class
+	}
+	return v.six.classes[i-len(v.four.bounds)]
+}
 
 // Find returns an address's place number and scope. The scope is the length of the widest prefix
 // around the address that contains only this place. IPv4-mapped addresses are treated as IPv4. An
@@ -176,17 +181,11 @@ func (t *Table) View(class []uint32) *View {
 	if len(class) != len(t.places) {
 		panic("internal error: Table.View requires one class per place")
 	}
-	b := newViewBuilder()
-	four, six := &t.all.four, &t.all.six
-	b.expect(t.all, four.countMerged(class), six.countMerged(class))
-	for i := range four.len {
-		if c := class[four.class(i)]; c != b.last4 || i == 0 {
-			b.put4(uint32(four.start(i)>>32), c)
-		}
-	}
+	var b builder
+	b.v.four.bounds = mergeFour(t.all.four.bounds, class)
 	inner := uint32(embedded)
-	if b.v.four.len == 1 { // All of IPv4 has one class, so embedded addresses need no look-up.
-		inner = b.last4
+	if len(b.v.four.bounds) == 1 { // All of IPv4 has one class, so embedded addresses need no look-up.
+		inner = b.v.four.bounds[0].class
 	}
 	classOf := func(place uint32) uint32 {
 		if place == embedded {
@@ -194,17 +193,18 @@ func (t *Table) View(class []uint32) *View {
 		}
 		return class[place]
 	}
-	for i := range six.len {
-		c := six.class(i)
+	s := &t.all.six
+	b.reserve(0, s.countMerged(classOf))
+	for i, c := range s.classes {
 		if c&divided == 0 {
 			if c = classOf(c); c != b.last || i == 0 {
-				b.put6(six.start(i), 0, c)
+				b.put6(s.starts[i], 0, c)
 			}
 			continue
 		}
 		list := c &^ divided
-		for _, sub := range six.subs[six.lists[list]:six.lists[list+1]] {
-			b.put6(six.start(i), sub.start, classOf(sub.class))
+		for _, sub := range s.subs[s.lists[list]:s.lists[list+1]] {
+			b.put6(s.starts[i], sub.start, classOf(sub.class))
 		}
 	}
 	return b.seal()
@@ -212,12 +212,11 @@ func (t *Table) View(class []uint32) *View {
 
 // countMerged returns at least the number of ranges that remain if neighbours of one class are merged. Counting
 // first is cheaper than trimming a guess, which would need the memory twice.
-func (r *ranges) countMerged(class []uint32) (n int) {
+func (s *six) countMerged(classOf func(place uint32) uint32) (n int) {
 	last := uint32(divided)
-	for i := range r.len {
-		c := r.class(i)
-		if c < embedded {
-			c = class[c]
+	for _, c := range s.classes {
+		if c&divided == 0 {
+			c = classOf(c)
 		}
 		if c != last {
 			n++
@@ -225,4 +224,27 @@ func (r *ranges) countMerged(class []uint32) (n int) {
 		last = c
 	}
 	return n + 1
+}
+
+// mergeFour maps places to classes and merges adjacent ranges of the same class. It makes two
+// passes to avoid over-allocating.
+func mergeFour(bounds []bound4, class []uint32) []bound4 {
+	n := 1
+	last := class[bounds[0].class]
+	for _, b := range bounds {
+		if c := class[b.class]; c != last {
+			n = n + 1
+			last = c
+		}
+	}
+	merged := make([]bound4, 1, n)
+	merged[0] = bound4{0, class[bounds[0].class]}
+	last = merged[0].class
+	for _, b := range bounds {
+		if c := class[b.class]; c != last {
+			merged = append(merged, bound4{b.start, c})
+			last = c
+		}
+	}
+	return merged
 }

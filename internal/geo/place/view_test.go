@@ -52,10 +52,8 @@ func TestSizes(t *testing.T) {
 		t.Errorf("a view of %d + %d ranges takes %d octets, more than %d", four, six, got, limit)
 	}
 	for _, v := range []*View{v, table.ByPlace()} {
-		for _, r := range []*ranges{&v.four, &v.six.ranges} {
-			if used := r.len * r.size; cap(r.data) > used*9/8 {
-				t.Errorf("a list has room for %d bytes but holds %d, want at most an eighth unused", cap(r.data), used)
-			}
+		if cap(v.four.bounds) > len(v.four.bounds)*9/8 || cap(v.six.starts) > len(v.six.starts)*9/8 || cap(v.six.classes) > len(v.six.classes)*9/8 {
+			t.Errorf("the lists have room for %d and %d bounds but hold %d and %d, want at most an eighth unused", cap(v.four.bounds), cap(v.six.starts), len(v.four.bounds), len(v.six.starts))
 		}
 	}
 	four, six = table.Ranges()
@@ -153,7 +151,7 @@ func TestPlaces(t *testing.T) {
 
 // Ranges returns the number of IPv4 and IPv6 ranges.
 func (v *View) Ranges() (four, six int) {
-	return v.four.len, v.six.len + len(v.six.subs) - max(len(v.six.lists)-1, 0)
+	return len(v.four.bounds), len(v.six.starts) + len(v.six.subs) - max(len(v.six.lists)-1, 0)
 }
 
 // Ranges returns the number of IPv4 and IPv6 ranges.
