@@ -36,6 +36,8 @@
 //     what its server, etcd and pulls write to a loop device with ext4, including the journal. The traffic to git is
 //     left out
 //   - guide-requests: the probes that one member of that fleet sends to its two nodes
+//   - guide-memory: the anonymous memory of that fleet's largest member, with its etcd
+//   - settled-memory: the anonymous memory of a lone server with policy=nearest, after four minutes of queries and probes
 //   - update-plain, -steered, -many-zones: 20 updates a second, beside 5,000 steered names or 2,000 zones (stands for
 //     ScaleOneUpdate)
 //   - update-burst: updates from 64 clients (stands for Updates)

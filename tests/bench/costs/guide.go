@@ -73,8 +73,11 @@ type guideFleet struct {
 	requests atomic.Int64 // that the nodes have received
 }
 
-// usage is what a member has sent to the other members and written to its disk, in bytes.
-type usage struct{ sent, written int64 }
+// usage is what a member has sent to the other members and written to its disk, in bytes, and the memory that it has now.
+type usage struct {
+	sent, written int64
+	memory        float64 // in MiB, with its etcd
+}
 
 func idleGuideFleet(s *side) (turn, error) {
 	disk, err := s.makeDiskDir()
@@ -150,6 +153,7 @@ func (s *server) isProtected() bool {
 }
 
 // measureMinute returns the most MB that a member sends and writes, and an average member's thousands of requests, all per day.
+// The last figure is the most memory that a member has.
 func (f *guideFleet) measureMinute() ([]float64, error) {
 	began := time.Now()
 	f.requests.Store(0)
@@ -171,10 +175,11 @@ func (f *guideFleet) measureMinute() ([]float64, error) {
 	for i := range f.members {
 		most.sent = max(most.sent, after[i].sent-before[i].sent)
 		most.written = max(most.written, after[i].written-before[i].written)
+		most.memory = max(most.memory, after[i].memory)
 	}
 	days := time.Since(began).Hours() / 24
 	requests := float64(f.requests.Load()) / float64(len(f.members))
-	costs := []float64{float64(most.sent) / 1e6 / days, float64(most.written) / 1e6 / days, requests / 1e3 / days}
+	costs := []float64{float64(most.sent) / 1e6 / days, float64(most.written) / 1e6 / days, requests / 1e3 / days, most.memory}
 	return costs, f.awaitProtection() // a broken fleet may be quieter
 }
 
@@ -183,10 +188,11 @@ func (f *guideFleet) readUsage() ([]usage, error) {
 	for _, m := range f.members {
 		sent, sentErr := readSent(m.pid)
 		written, writtenErr := readWritten(m.home)
-		if err := errors.Join(sentErr, writtenErr); err != nil {
+		memory, memoryErr := readAnonymousMemory(m.pid)
+		if err := errors.Join(sentErr, writtenErr, memoryErr); err != nil {
 			return nil, m.failed(err)
 		}
-		all = append(all, usage{sent, written})
+		all = append(all, usage{sent, written, memory})
 	}
 	return all, nil
 }

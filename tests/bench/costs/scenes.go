@@ -10,6 +10,7 @@ const (
 	perMinute       = "CPU ms/minute"
 	cpuMs           = "CPU ms"
 	peakMiB         = "MiB at the peak"
+	anonymousMiB    = "MiB, anonymous"
 	mbPerDay        = "MB/day"
 	thousandsPerDay = "thousands/day"
 )
@@ -28,9 +29,12 @@ const (
 var scenes = []scene{
 	{figures: []figure{{"idle-primary", perMinute}, {"idle-member", perMinute}}, prepare: idleFleet, waits: true},
 	{
-		figures: []figure{{"guide-sent", mbPerDay}, {"guide-written", mbPerDay}, {"guide-requests", thousandsPerDay}},
+		figures: []figure{
+			{"guide-sent", mbPerDay}, {"guide-written", mbPerDay}, {"guide-requests", thousandsPerDay}, {"guide-memory", anonymousMiB},
+		},
 		prepare: idleGuideFleet, waits: true,
 	},
+	{figures: []figure{{"settled-memory", anonymousMiB}}, prepare: settledMemory, waits: true},
 	{figures: []figure{{"idle-hoster", perMinute}}, prepare: idleHoster, waits: true},
 	{figures: []figure{{"probes", perProbe}}, prepare: probes, waits: true},
 	{figures: []figure{{"update-plain", perUpdate}}, prepare: updateInLargeZone("plain"), waits: true},

@@ -2,6 +2,7 @@ package route53
 
 import (
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -84,6 +85,24 @@ func TestForms(t *testing.T) {
 		}
 		if !strings.Contains(got, want) || (got == "") != (want == "") {
 			t.Errorf("%s: %q, want %q", text, got, want)
+		}
+	}
+}
+
+func TestOnlyUnknownSubdivisionsNeedADatabase(t *testing.T) {
+	const record = `{"Name": "g.example.org.", "Type": "A", "SetIdentifier": %q, "TTL": 60,
+		"GeoLocation": {"CountryCode": %q, "SubdivisionCode": %q}, "ResourceRecords": [{"Value": %q}]}`
+	rest := fmt.Sprintf(record, "rest", "*", "", "192.0.2.2")
+	for _, c := range []struct {
+		country, subdivision string
+		needsDatabase        bool
+	}{{"US", "CA", false}, {"UA", "43", true}} {
+		im, err := convertText("[" + soa + "," + fmt.Sprintf(record, "one", c.country, c.subdivision, "192.0.2.1") + "," + rest + "]")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := im.Format(100); strings.Contains(got, "database of cities") != c.needsDatabase {
+			t.Errorf("%+v: got the report %q", c, got)
 		}
 	}
 }
