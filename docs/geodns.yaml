@@ -197,7 +197,8 @@ api:
 geo:
   # The geolocation database is an .mmdb file, or a list of up to 8 files, such as
   # [city.mmdb, asn.mmdb]. A file must exist, unless geo.update downloads it. If several files
-  # locate the same address, the earlier file wins. With "", geodns uses its built-in data.
+  # locate the same address, the earlier file wins. With "", geodns uses its built-in data. It also
+  # uses that data below a database that knows only countries.
   database: ""
   # This file gives the locations of your own prefixes, as CSV or an RFC 8805 geofeed. It overrides
   # all other sources.

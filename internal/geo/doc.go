@@ -8,6 +8,7 @@
 // networks overrides all other sources.
 //
 // Each database is a layer with its own last good Table. The layers are merged, and the first wins.
+// The built-in data lies below databases that know only countries, and supplies their states.
 // Sources other than own networks are reduced to one place per /24 or /56 as they are read. 6to4,
 // Teredo and NAT64 are ranges of a reserved class, which continues the look-up in IPv4.
 //

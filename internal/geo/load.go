@@ -82,8 +82,8 @@ func (k *TableKeeper) Reconfigure(o Options) {
 
 // Reload reads the files that have changed. It returns the current Table and whether it changed. An
 // error means that a file was rejected and its last good content is still in use; another file may
-// still have changed the Table. A file that has never loaded is omitted. Until a database has
-// loaded, the built-in data is used.
+// still have changed the Table. A file that has never loaded is omitted, so the built-in data
+// stands in for a database until then.
 func (k *TableKeeper) Reload() (t *Table, changed bool, err error) {
 	return k.ReloadWithin(riskychange.Policy{})
 }
@@ -160,7 +160,7 @@ func (o Options) formerOf(t *Table) func() *Table {
 	}
 	o.BuiltIn = o.Former
 	if hasCountriesFromDatabase(t) {
-		o.BuiltIn = nil // before release 1.8, such a database replaced the built-in data
+		o.BuiltIn = nil
 	}
 	return sync.OnceValue(func() *Table {
 		former, _, _ := NewTableKeeper(o).Reload() // the errors are those of t's own files

@@ -12,8 +12,8 @@ func (m *Model) Locates(ask func()) bool {
 	return m.located
 }
 
-// WithFormerData returns a Model of the same zones, with all nodes up, in which the built-in data is that of
-// release 1.3.0. It applies query-allow. It returns nil if m does not use the built-in data.
+// WithFormerData returns a Model of the same zones, with all nodes up, whose locations are those of
+// place.Caveats.Former. It applies query-allow. It returns nil if m does not use the built-in data.
 func (m *Model) WithFormerData() *Model {
 	table := m.Table().Caveats().Former
 	if table == nil || table() == nil {

@@ -28,9 +28,9 @@ func (t *Tester) lackedData(x *expectation) string {
 }
 
 const outdatedRemedy = "; the line held with the coarser geolocation data of an earlier release; " +
-	"correct it, or run geodns test --record if the line was recorded (see docs/upgrade.md#traffic-moves-to-nearer-sites)"
+	"correct it, or run geodns test --record if the line was recorded (see docs/upgrade.md#clients-that-move)"
 
-// heldBefore reports whether a line passes with the built-in data of release 1.3.0.
+// heldBefore reports whether a line passes with the data that earlier releases used: see place.Caveats.Former.
 func (t *Tester) heldBefore(x *expectation, apex wire.Domain) (held bool) {
 	if t.former == nil {
 		t.former = t.m.WithFormerData()

@@ -36,7 +36,7 @@ type Result struct {
 	// Why is the reason for failing or skipping.
 	Why      string    `json:"why,omitempty"`
 	Failures []Failure `json:"failures,omitempty"`
-	// Outdated marks a failed line that holds with the built-in data of release 1.3.0.
+	// Outdated marks a failed line that holds with the coarser geolocation data of an earlier release.
 	Outdated bool `json:"outdated,omitempty"`
 	// Explanation shows how the files answer the first failure's client.
 	Explanation *explain.Report `json:"explanation,omitempty"`

@@ -27,7 +27,8 @@ type Caveats struct {
 	Awaited []string
 	// AwaitsDatabase is true if one of them is a database. A feed would only move a few networks.
 	AwaitsDatabase bool
-	// Former, if the Table contains the built-in data, loads it with that of release 1.3.0. It may return nil.
+	// Former, if the Table contains the built-in data, loads it with that of release 1.3.0. Below a database of
+	// countries, it leaves the built-in data out, as releases before 1.8 did. It may return nil.
 	Former func() *Table
 }
 
