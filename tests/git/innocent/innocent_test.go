@@ -99,12 +99,12 @@ func TestRandomHistory(t *testing.T) {
 
 // If there is a previous release, the servers begin with it.
 func TestRandomReboots(t *testing.T) {
-	if !suite.Random.Chosen() {
+	previous := suite.Previous(t)
+	if !suite.Random.Chosen() && previous == "" {
 		t.Skip("make conformance runs this test; TestStoppedPrimaryIsQuiet in package primarybyetcd stays")
 	}
 	t.Parallel()
 	random := suite.Rand(t, 0)
-	previous := suite.Previous(t)
 	c := startCompany(t, drawSetup(random, pick(random, 1, 2, 2, 3, 3)), random, previous)
 	c.perform("drain")
 	if previous != "" {
