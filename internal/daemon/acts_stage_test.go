@@ -101,10 +101,10 @@ func (x *stage) settleIn() {
 	x.server = x.begin(x.dir)
 }
 
-// smallWorld creates a small geolocation database, because the built-in one is slow to load.
+// smallWorld creates a small database of cities, because the built-in data is slow to load.
 func (x *stage) smallWorld() {
 	list := filepath.Join(x.dir, "world.csv")
-	x.write(list, "prefix,country\n127.0.0.0/8,GB\n")
+	x.write(list, "prefix,country,city\n127.0.0.0/8,GB,Leeds\n")
 	data, err := geobuild.Read(geobuild.Options{Sources: []geobuild.Source{{Kind: geobuild.CSV, Path: list}}, Progress: func(int64, int64) {}})
 	if err == nil {
 		err = data.WriteFile(filepath.Join(x.dir, "world.mmdb"), "a small world", func(string) {})
