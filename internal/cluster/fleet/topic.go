@@ -3,6 +3,7 @@ package fleet
 import (
 	"cmp"
 	"encoding/json"
+	"sync"
 	"time"
 
 	"geodns/internal/base/humanize"
@@ -123,6 +124,36 @@ func (t Topic[T]) decode(key string, data []byte) (v T, ok bool) {
 	if t.Decode != nil {
 		return t.Decode(key, data)
 	}
+	return decodeJSON[T](data)
+}
+
+func decodeJSON[T any](data []byte) (v T, ok bool) {
 	err := json.Unmarshal(data, &v)
 	return v, err == nil
+}
+
+// maxDecoded limits the values that DecodeOnce keeps. That is far more than the servers of a fleet send at one time.
+const maxDecoded = 256
+
+// DecodeOnce returns a Decode for JSON that remembers its results, for a topic that is read far more often than it changes.
+// All readers get copies of one value, so T must hold no pointer.
+func DecodeOnce[T comparable]() func(key string, data []byte) (T, bool) {
+	var mu sync.Mutex
+	decoded := map[string]T{}
+	return func(_ string, data []byte) (T, bool) {
+		mu.Lock()
+		defer mu.Unlock()
+		if known, ok := decoded[string(data)]; ok {
+			return known, true
+		}
+		v, ok := decodeJSON[T](data)
+		if !ok {
+			return v, false
+		}
+		if len(decoded) >= maxDecoded {
+			clear(decoded)
+		}
+		decoded[string(data)] = v
+		return v, true
+	}
 }

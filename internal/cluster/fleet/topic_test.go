@@ -2,7 +2,9 @@ package fleet
 
 import (
 	"maps"
+	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -40,6 +42,45 @@ func TestTopicIgnoresUnreadableValues(t *testing.T) {
 			t.Errorf("heard %+v, want only the value 1 under the key good", got)
 		}
 	})
+}
+
+// numberedValue differs with each decoding, even of the same bytes.
+type numberedValue struct{ value, decoding int64 }
+
+var decodings atomic.Int64
+
+func (n *numberedValue) UnmarshalJSON(data []byte) (err error) {
+	n.decoding = decodings.Add(1)
+	n.value, err = strconv.ParseInt(string(data), 10, 64)
+	return err
+}
+
+func TestDecodeOnce(t *testing.T) {
+	decode := DecodeOnce[numberedValue]()
+	read := func(value int64) numberedValue {
+		t.Helper()
+		got, ok := decode("key", strconv.AppendInt(nil, value, 10))
+		if !ok || got.value != value {
+			t.Fatalf("got %d and %v, want %d and true", got.value, ok, value)
+		}
+		return got
+	}
+	first := read(0)
+	read(1)
+	if again := read(0); again != first {
+		t.Errorf("the same bytes gave %+v, want the first result, %+v", again, first)
+	}
+	for range 2 {
+		if got, ok := decode("key", []byte("true")); ok {
+			t.Errorf("an unreadable value gave %+v, want it refused", got)
+		}
+	}
+	for i := range int64(maxDecoded) {
+		read(2 + i)
+	}
+	if again := read(0); again == first {
+		t.Errorf("after %d other values, got the first result, %+v, want it forgotten", maxDecoded, again)
+	}
 }
 
 func TestLargeValueIsShortenedOrLogged(t *testing.T) {

@@ -242,7 +242,8 @@ func fleetOf(current *settings.Current) *config.Fleet { return &current.Config()
 // network implements role.Network with the fleet's shared values.
 type network struct{ fleet *fleet.Fleet }
 
-var topicRole = fleet.Topic[role.Report]{Name: "role", Key: "role", Lasts: role.HeardFor}
+// With fleet.etcd, the role keeper reads topicRole 40 times a second.
+var topicRole = fleet.Topic[role.Report]{Name: "role", Key: "role", Lasts: role.HeardFor, Decode: fleet.DecodeOnce[role.Report]()}
 
 func (n network) Announce(r role.Report) { topicRole.Set(n.fleet, r) }
 
