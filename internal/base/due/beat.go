@@ -18,15 +18,14 @@ var offset atomic.Int64
 // Stagger gives this process a beat of its own, so that the servers of a fleet do not all send at the same moment.
 func Stagger() { offset.Store(rand.Int64N(int64(beat))) }
 
-// OnBeat shortens a pause from now, so that it ends on a beat. A pause of less than a beat ends on a half beat,
-// and one of less than that stays as it is.
+// OnBeat shortens a pause from now, so that it ends on a beat. A pause of less than a beat ends on a half or a tenth
+// of a beat, and one of less than a tenth stays as it is.
 func OnBeat(now time.Time, pause time.Duration) time.Duration {
 	end := time.Duration(now.UnixNano()+offset.Load()) + pause
-	switch {
-	case pause >= beat:
-		return pause - end%beat
-	case pause >= beat/2:
-		return pause - end%(beat/2)
+	for _, part := range []time.Duration{beat, beat / 2, beat / 10} {
+		if pause >= part {
+			return pause - end%part
+		}
 	}
 	return pause
 }

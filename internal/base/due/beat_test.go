@@ -28,3 +28,22 @@ func TestRoutineWorkSharesWakeUps(t *testing.T) {
 		t.Errorf("OnBeat turns 1ms into %v, want it unchanged", got)
 	}
 }
+
+func TestShortPausesMeetTheBeat(t *testing.T) {
+	Stagger()
+	t.Cleanup(func() { offset.Store(0) })
+	begin := time.Unix(1_700_000_000, 0)
+	nextBeat := begin.Add(OnBeat(begin, 2*beat))
+	now := begin
+	for now.Before(nextBeat) {
+		now = now.Add(3 * time.Millisecond) // the work takes some time
+		pause := OnBeat(now, beat/10)
+		if pause <= 0 || pause > beat/10 {
+			t.Fatalf("OnBeat turns %v into %v, want a positive pause that is not longer", beat/10, pause)
+		}
+		now = now.Add(pause)
+	}
+	if !now.Equal(nextBeat) {
+		t.Errorf("a fast loop woke %v after the beat, want it to wake on the beat", now.Sub(nextBeat))
+	}
+}

@@ -132,7 +132,7 @@ func (v *Voter) Start(r Role) {
 			select {
 			case <-ctx.Done():
 			case <-v.wake:
-			case <-time.After(pause):
+			case <-due.After(pause):
 			}
 		}
 	})

@@ -148,7 +148,8 @@ func (a *Auto) storedRole() (r lineage.Role) {
 
 // watch reads etcd, and keeps the lease while the record names this process. The next round repeats what fails.
 func (a *Auto) watch() {
-	for tick := time.Tick(readEvery); a.ctx.Err() == nil; {
+	for a.ctx.Err() == nil {
+		tick := due.After(readEvery) // set first, so that a slow reply does not delay the next renewal
 		switch r, err := a.register.read(a.ctx); {
 		case err != nil, r.Leader != a.id: // there is no lease to keep
 		case a.resting() && r.Lease == 0: // the lease is given up already
@@ -184,7 +185,7 @@ func (a *Auto) run() {
 	a.runTerm()
 	a.work.Go(a.callWitness)
 	a.work.Go(func() {
-		for due.Sleep(a.ctx, reviewEvery) {
+		for due.Rest(a.ctx, reviewEvery) {
 			if r, _ := a.register.last(); r.Leader == a.id && a.replica.Fitness() < Stores {
 				a.giveUp(errStore)
 			}

@@ -91,7 +91,7 @@ func (t *term) keepSet() {
 		select {
 		case <-t.ctx.Done():
 		case <-t.review:
-		case <-time.After(reviewEvery):
+		case <-due.After(reviewEvery):
 		}
 	}
 }

@@ -184,7 +184,7 @@ func (k *RoleKeeper) Run(ctx context.Context) {
 		if idle {
 			k.awaitNews(ctx)
 		} else {
-			due.Sleep(ctx, stepEvery)
+			due.Rest(ctx, stepEvery)
 		}
 	}
 	k.acting <- struct{}{} // waits for a command, and refuses later ones

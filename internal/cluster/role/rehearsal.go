@@ -58,7 +58,7 @@ type testimony struct {
 
 // callWitness keeps sending the standby the request with which a new term begins, until the Auto is closed.
 func (a *Auto) callWitness() {
-	for due.Sleep(a.ctx, readEvery) {
+	for due.Rest(a.ctx, readEvery) {
 		r, _ := a.register.last()
 		if len(r.Set) < 2 { // there is no standby
 			continue

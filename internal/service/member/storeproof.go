@@ -33,7 +33,7 @@ type storeProbe struct {
 
 // run probes db, which may be nil, until ctx is done.
 func (p *storeProof) run(ctx context.Context, db *zonestore.Store) {
-	for pause := time.Duration(0); db != nil && due.Sleep(ctx, pause); {
+	for pause := time.Duration(0); db != nil && due.Rest(ctx, pause); {
 		err := db.Probe()
 		p.last.Store(&storeProbe{at: time.Now(), err: err, nearlyFull: err == nil && db.NearlyFull()})
 		pause = role.RehearseEvery

@@ -42,7 +42,7 @@ type takeover struct {
 }
 
 func (t *takeover) run(ctx context.Context) {
-	for pause := time.Duration(0); due.Sleep(ctx, pause); pause = role.RehearseEvery {
+	for pause := time.Duration(0); due.Rest(ctx, pause); pause = role.RehearseEvery {
 		if first := pause == 0; first || t.protection().WhyNot == nil {
 			t.protected.Store(new(time.Now()))
 		}

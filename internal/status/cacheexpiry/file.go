@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"geodns/internal/base/atomicfile"
+	"geodns/internal/base/due"
 )
 
 // The file is one JSON object that ends with the list of offers. Changes are added to that list, until
@@ -75,7 +76,8 @@ func (tr *Tracker) worthSaving(o *Offer) bool { return !o.Plain || tr.steered[o.
 // The file gets the permissions of like. There is none if path is empty.
 func (tr *Tracker) Run(ctx context.Context, path, like string) {
 	started := sync.OnceFunc(func() { close(tr.started) })
-	for tick := time.Tick(time.Second); ctx.Err() == nil; {
+	for ctx.Err() == nil {
+		tick := due.After(time.Second)
 		tr.Update()
 		tr.Flush(path, like)
 		started()
