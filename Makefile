@@ -21,10 +21,7 @@ GO      ?= go
 LDFLAGS := -s -w -X main.version=$(VERSION) -X main.commit=$(COMMIT)
 # The linker drops the debugging data, and writing it would take a sixth of the compiler's time.
 COMPILE := -trimpath -gcflags=all=-dwarf=false
-# The compiler saves a tenth of its time if it collects garbage only at this limit. Two compilers then need about as much
-# memory as the linker does. What they write is the same, so Go's cache is shared with other builds.
-ROOMY   := -toolexec 'env GOGC=off GOMEMLIMIT=450MiB'
-BUILD    = CGO_ENABLED=0 $(GO) build $(COMPILE) $(ROOMY) -buildvcs=false -ldflags '$(LDFLAGS)' -o '$(BIN)' ./cmd/geodns
+BUILD    = CGO_ENABLED=0 $(GO) build $(COMPILE) -buildvcs=false -ldflags '$(LDFLAGS)' -o '$(BIN)'
 # It runs on this machine, even if the build is for another.
 COPY_MANUAL = GOOS= GOARCH= CGO_ENABLED=0 $(GO) run $(COMPILE) -buildvcs=false ./internal/tools/mkmanual
 
@@ -47,7 +44,7 @@ $(STRICT): export PATH := $(PATH):/usr/sbin:/sbin
 ##@ Every day
 
 build: ## build bin/geodns as a release is built, with the compiler's profile (the default target)
-	$(BUILD)
+	$(BUILD) ./cmd/geodns
 
 # An old Go would only complain about the syntax of go.mod. If Go downloads a newer toolchain by itself, go version reports that one.
 # GOFLAGS may name flags that an old Go does not know.
@@ -62,10 +59,11 @@ go-version:
 	echo 'Install Go as https://go.dev/doc/install describes, and put it first in PATH, or run make GO=/usr/local/go/bin/go.' >&2; \
 	exit 1
 
-# Go prints nothing while it compiles.
+# Go prints nothing while it compiles. The compiler saves a tenth of its time if it collects garbage only at this limit.
+# Two compilers then need about as much memory as the linker does. What they write is the same, so the tests reuse it.
 build-demo:
 	@echo 'Building geodns. The first build takes about three minutes on two cores, and prints no progress.'
-	$(BUILD)
+	$(BUILD) -toolexec 'env GOGC=off GOMEMLIMIT=400MiB' ./cmd/geodns
 
 run: build-demo ## run the demo cluster on PORT=5353; status page on PORT + 2700
 	@bin/geodns demo --here --port $(PORT) --traffic=$(TRAFFIC)
@@ -73,7 +71,7 @@ run: build-demo ## run the demo cluster on PORT=5353; status page on PORT + 2700
 # -short omits the tests that are slow or run other programs, and shortens the random ones. Each test of daemon
 # starts a whole server, which takes too long.
 QUICK     ?= $(filter-out %/daemon,$(shell $(GO) list ./internal/...))
-QUICK_TEST = RAPID_SEED=$(SEED) GEODNS_TEST_SEED=$(SEED) $(GO) test -short -vet=off $(ROOMY) -p $$(($$(nproc) + 1))
+QUICK_TEST = RAPID_SEED=$(SEED) GEODNS_TEST_SEED=$(SEED) $(GO) test -short -vet=off -p $$(($$(nproc) + 1))
 test-quick: ## the fast tests, which need only Go: no root, no network
 	@$(QUICK_TEST) $(QUICK)
 	@echo 'Skipped: cmd, internal/daemon, tests, tests that call suite.Slow, and tests that need other programs. make test runs them.'

@@ -104,7 +104,7 @@ source    database, DIR/a.mmdb, geodns-City of 24 June 2026
 
 address  203.0.113.1
 place    unknown
-scope    200.0.0.0/5
+scope    203.0.113.0/24
 source   none: address not found in any source
 `
 	if code != exitOK || out != want || errs != "" {
@@ -165,7 +165,7 @@ func TestGeoLookupJSON(t *testing.T) {
     "lat": null,
     "lon": null,
     "asn": 0,
-    "scope": "200.0.0.0/5",
+    "scope": "203.0.113.0/24",
     "source": null,
     "point": "",
     "note": "",
@@ -190,7 +190,7 @@ func TestGeoLookupBuiltIn(t *testing.T) {
 	if err := json.Unmarshal([]byte(out), &found); code != exitOK || err != nil || len(found) != 3 {
 		t.Fatalf("geo lookup -o json: exit code %d, decoding error %v; want three results:\n%s%s", code, err, out, errs)
 	}
-	if stale := strings.Contains(errs, "more than a year old"); stale != info.Stale(time.Now()) {
+	if stale := strings.Contains(errs, "more than a year old"); stale != (time.Since(info.Date) > 365*24*time.Hour) {
 		t.Errorf("lookup warns %q; want a warning about old data only if it is stale", errs)
 	}
 	for _, f := range found[:2] {

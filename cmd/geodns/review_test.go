@@ -31,7 +31,9 @@ var reviewCountries = strings.Fields("DE FR GB US JP BR IN AU ZA NO PL CA")
 func reviewDatabase(t testing.TB, countries []string) string {
 	w, err := mmdbwriter.New(mmdbwriter.Options{})
 	for i := 0; i < len(countries) && err == nil; i++ {
-		err = w.InsertRange(net.IPv4(byte(11+i), 0, 0, 0), net.IPv4(byte(11+i), 255, 255, 255), mmdbtype.Map{"country_code": mmdbtype.String(countries[i])})
+		// With only countries, the built-in data would locate all other addresses.
+		place := mmdbtype.Map{"country_code": mmdbtype.String(countries[i]), "city": mmdbtype.String("Somewhere")}
+		err = w.InsertRange(net.IPv4(byte(11+i), 0, 0, 0), net.IPv4(byte(11+i), 255, 255, 255), place)
 	}
 	var file bytes.Buffer
 	if err == nil {

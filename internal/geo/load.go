@@ -122,7 +122,8 @@ func (k *TableKeeper) ReloadWithin(p riskychange.Policy) (t *Table, changed bool
 		t, err := k.combineSources()
 		errs = append(errs, err)
 		if t != nil {
-			caveats.Former = k.o.formerOf(t)
+			caveats.DatabaseLocates = slices.ContainsFunc(tablesOf(k.databases), hasLocations)
+			caveats.Former = k.o.formerOf(t, caveats.DatabaseLocates)
 			k.table = t.WithCaveats(caveats)
 			k.switching = false
 			changed = true
@@ -154,27 +155,18 @@ func (o Options) hasLargeDatabase() bool {
 }
 
 // formerOf returns place.Caveats.Former for a Table that was loaded with o.
-func (o Options) formerOf(t *Table) func() *Table {
+func (o Options) formerOf(t *Table, databaseLocates bool) func() *Table {
 	if o.Former == nil || !slices.ContainsFunc(t.Describe(), func(s Info) bool { return s.Source == BuiltIn }) {
 		return nil
 	}
 	o.BuiltIn = o.Former
-	if hasCountriesFromDatabase(t) {
+	if databaseLocates {
 		o.BuiltIn = nil
 	}
 	return sync.OnceValue(func() *Table {
 		former, _, _ := NewTableKeeper(o).Reload() // the errors are those of t's own files
 		return former
 	})
-}
-
-func hasCountriesFromDatabase(t *Table) bool {
-	for _, p := range t.Each() {
-		if p.Source.IsDatabase() && p.Placed() && !p.Registered {
-			return true
-		}
-	}
-	return false
 }
 
 // markChanged makes the next reload read some files again.
@@ -246,6 +238,15 @@ func tablesOf(layers []*layer) (loaded []*Table) {
 		}
 	}
 	return loaded
+}
+
+func hasLocations(t *Table) bool {
+	for _, p := range t.Each() {
+		if p.Placed() && !p.Registered {
+			return true
+		}
+	}
+	return false
 }
 
 func (o Options) builder() *place.Builder {

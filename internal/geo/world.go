@@ -8,26 +8,24 @@ import (
 	"geodns/internal/geo/place"
 )
 
-// divideCountries reports whether some databases know more than countries for a large part of their ranges. The built-in
-// data would add little to those, and double the cost of loading them. A few own networks in a database of countries do not count.
+// divideCountries reports whether some databases know more than the country for over a quarter of the ranges that they locate.
+// The built-in data would add little to those, and double the cost of loading them. A few own networks in a database of
+// countries do not count.
 func (o Options) divideCountries(databases []*Table) bool {
-	const samples = 2000
-	var all, placed, fine int
+	var placed, fine uint32
 	for _, t := range databases {
-		all += t.CountRanges()
-	}
-	for _, t := range databases {
-		for p := range t.Sample(1 + all/samples) {
+		ranges := t.CountRanges()
+		for n, p := range t.Each() {
 			if !p.Placed() || p.Registered {
 				continue
 			}
-			placed++
+			placed += ranges[n]
 			if p.Subdivision != "" || p.City != "" || o.hasExplicitPosition(p) {
-				fine++
+				fine += ranges[n]
 			}
 		}
 	}
-	return 4*fine > placed
+	return fine > placed/4
 }
 
 // readBuiltIn returns a Table of the built-in data, overridden by some Tables. b must be empty.

@@ -95,6 +95,17 @@ func TestFinerDatabaseReplacesBuiltInData(t *testing.T) {
 	}
 }
 
+// The gaps between the networks are half of the ranges.
+func TestScatteredCitiesReplaceBuiltInData(t *testing.T) {
+	list := records{}
+	for i := range 1500 {
+		list[fmt.Sprintf("9.%d.%d.0/24", i/100, 2*(i%100))] = in("US", coded("NY"))
+	}
+	o := withStates()
+	o.Databases = []string{writeDatabase(t, list)}
+	expectArea(t, mustLoad(t, o), "5.0.0.1", "")
+}
+
 // Expectations that were written for a database of countries are judged by that database alone.
 func TestFormerDataOfCountries(t *testing.T) {
 	o := withStates()

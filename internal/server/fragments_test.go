@@ -2,17 +2,15 @@ package server
 
 import (
 	"encoding/binary"
-	"net"
+	"fmt"
 	"net/netip"
 	"os"
-	"slices"
 	"testing"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"geodns/internal/config"
-	"geodns/tests/harness"
 )
 
 // firstPacket holds the flags of the first IP packet of a response.
@@ -76,31 +74,18 @@ func TestNarrowInterfaceGetsFragments(t *testing.T) {
 	}
 }
 
-// The kernel believes a forged "fragmentation needed", but responses still leave in one piece.
+// A forged "fragmentation needed" can lower the path MTU, but responses still leave in one piece. The test lowers it
+// with a route, because some kernels do not let that message take it below 1,280 octets.
 func TestForgedPathMTU(t *testing.T) {
 	if !ownNetwork(t) {
 		return
 	}
 	const forgedMTU = 600
 	server := serveLarge(t, defaultUDPPayload)
-	be, local := binary.BigEndian, server.Addr().AsSlice()
-	quotedIP := slices.Concat([]byte{0x45, 0, 5, 0, 0, 0, 0x40, 0, 64, unix.IPPROTO_UDP, 0, 0}, local, local)
-	quotedUDP := append(be.AppendUint16(nil, server.Port()), 4, 0, 4, 0, 0, 0)
-	message := slices.Concat([]byte{3, 4, 0, 0, 0, 0, forgedMTU >> 8, forgedMTU & 255}, quotedIP, quotedUDP) // RFC 1191 4
-	sum := 0
-	for word := range slices.Chunk(message, 2) {
-		sum += int(be.Uint16(word))
+	ip(t, fmt.Sprintf("route replace local %s dev lo table local mtu %d", server.Addr(), forgedMTU))
+	if got := pathMTU(t, server); got != forgedMTU {
+		t.Fatalf("the path MTU is %d, want %d", got, forgedMTU)
 	}
-	be.PutUint16(message[2:], ^uint16((sum-1)%0xffff+1))
-	icmp, err := net.Dial("ip4:icmp", server.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer icmp.Close()
-	if _, err := icmp.Write(message); err != nil {
-		t.Fatal(err)
-	}
-	harness.Await(t, "the kernel has the forged path MTU", func() bool { return pathMTU(t, server) == forgedMTU })
 	if got, want := captureResponse(t, server), (firstPacket{dontFragment: true}); got != want {
 		t.Errorf("the response has %+v, want %+v", got, want)
 	}

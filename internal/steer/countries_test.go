@@ -42,7 +42,7 @@ func TestWhereCountriesGo(t *testing.T) {
 		{"Britons live in the south", seventeen, "GB", "lhr"},
 		{"Africa's cables lead to Europe", seventeen, "KE TZ UG ET ZA MZ MU NG", "lhr cdg fra"},
 		{"unless Africa has a site", nine, "KE TZ ZA MZ", "jnb"},
-		{"doubtful resolvers have no place", nine, "74.80.88.1 8.0.1.1", ""},
+		{"Quad9's resolvers have a place", nine, "74.80.88.1 74.63.24.244", "fra"},
 		{"a built-in state stays at home, as Massachusetts does", seventeen, "128.103.1.1", "iad"},
 		{"and Hawaii uses the mainland's cables", "iad nrt", "128.171.1.1", "iad"},
 		{"a site at home wins a near-tie", "ord yul", "CA", "yul"},

@@ -27,6 +27,9 @@ US www A down=iad gets pdx
 162.158.85.1 www A gets iad pdx
 `
 
+// With release 1.7.0, this line held: it needs both the states, and that Quad9 in Frankfurt has no place.
+const heldWithStates = "169.229.1.1,74.63.24.244 www A includes pdx\n"
+
 func TestOutdatedExpectationsRefuseNothing(t *testing.T) {
 	oneNode := tree{"example.zone": twoCoasts, "example.expect": "world www A never NODATA\n"}
 	bothNodes := tree{"example.zone": twoCoasts + "www A 198.51.100.10\n", "example.expect": heldBefore}
@@ -36,6 +39,7 @@ func TestOutdatedExpectationsRefuseNothing(t *testing.T) {
 		want          outcome
 	}{
 		"a change that 1.3.0 accepted": {oneNode, bothNodes, warned},
+		"a change that 1.7.0 accepted": {oneNode, bothNodes.with("example.expect", heldWithStates), warned},
 		"a change that 1.3.0 refused":  {bothNodes, broken, refused},
 	} {
 		e := &edit{t: t, level: "strict", database: `""`, before: c.before, after: c.after}

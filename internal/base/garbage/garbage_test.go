@@ -16,6 +16,7 @@ func begin(t *testing.T) {
 	before := debug.SetGCPercent(70)
 	runtime.GC()
 	t.Cleanup(func() {
+		sink = nil
 		pace.Lock()
 		defer pace.Unlock()
 		pace.adapting = false

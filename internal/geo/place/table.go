@@ -27,8 +27,10 @@ type Caveats struct {
 	Awaited []string
 	// AwaitsDatabase is true if one of them is a database. A feed would only move a few networks.
 	AwaitsDatabase bool
-	// Former, if the Table contains the built-in data, loads it with that of release 1.3.0. Below a database of
-	// countries, it leaves the built-in data out, as releases before 1.8 did. It may return nil.
+	// DatabaseLocates is true if a database has locations. Before release 1.8, such a database replaced the built-in data.
+	DatabaseLocates bool
+	// Former, if the Table contains the built-in data, loads it with that of release 1.3.0. If DatabaseLocates,
+	// it leaves the built-in data out instead. It may return nil.
 	Former func() *Table
 }
 
@@ -131,26 +133,18 @@ func (t *Table) CountAddresses() []float64 {
 	return counts
 }
 
-// CountRanges returns the number of ranges in both families.
-func (t *Table) CountRanges() int { return len(t.all.four.bounds) + len(t.all.six.starts) }
-
-// Sample yields the place of every nth range.
-func (t *Table) Sample(n int) iter.Seq[Place] {
-	return func(yield func(Place) bool) {
-		for i := 0; i < t.CountRanges(); i += n {
-			if class := t.all.classOfRange(i); class < embedded && !yield(t.Place(class)) {
-				return
-			}
+// CountRanges returns the number of ranges at each place. It leaves out those that are smaller than a /64.
+func (t *Table) CountRanges() []uint32 {
+	counts := make([]uint32, t.Len())
+	for _, b := range t.all.four.bounds {
+		counts[b.class]++
+	}
+	for _, class := range t.all.six.classes {
+		if class < embedded {
+			counts[class]++
 		}
 	}
-}
-
-// classOfRange counts the ranges of IPv4 first.
-func (v *View) classOfRange(i int) uint32 {
-	if i < len(v.four.bounds) {
-		return v.four.bounds[i].class
-	}
-	return v.six.classes[i-len(v.four.bounds)]
+	return counts
 }
 
 // Find returns an address's place number and scope. The scope is the length of the widest prefix

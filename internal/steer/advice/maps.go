@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync"
 
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
@@ -204,11 +205,39 @@ func (m *mapAdvice) checkSelectors() {
 			try(p)
 		}
 	}
+	wasKnown := sync.OnceValue(m.listFormerProviders)
 	for _, p := range m.table.Each() {
-		if m.Selectors[ranking.Selector{Class: ranking.ByASN, ASN: p.ASN}] != 0 {
+		if m.Selectors[ranking.Selector{Class: ranking.ByASN, ASN: p.ASN}] == 0 {
+			continue
+		}
+		record, _ := m.RecordAt(&p)
+		if from, _ := m.ConfinedBy(&p, record); !m.widens(record, from) {
+			continue // the former data need not be loaded
+		}
+		// Newer built-in data must not make check --strict fail on a map that has passed.
+		if wasKnown() == nil || wasKnown()[provider{p.ASN, p.Country}] {
 			try(&p)
 		}
 	}
+}
+
+// provider is an autonomous system in one country.
+type provider struct {
+	asn     uint32
+	country string
+}
+
+// listFormerProviders returns the providers of place.Caveats.Former, or nil if there is no such data.
+func (m *mapAdvice) listFormerProviders() map[provider]bool {
+	former := m.table.Caveats().Former
+	if former == nil || former() == nil {
+		return nil
+	}
+	providers := map[provider]bool{}
+	for _, p := range former().Each() {
+		providers[provider{p.ASN, p.Country}] = true
+	}
+	return providers
 }
 
 // checkNets checks each net=, with the networks around it and the places in it.
