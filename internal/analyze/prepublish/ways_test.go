@@ -48,13 +48,13 @@ const (
 	refused  outcome = "refused"
 )
 
-// smallDatabase writes geolocation data that loads far faster than the built-in data.
+// smallDatabase writes a database of cities, which loads far faster than the built-in data.
 func smallDatabase(t *testing.T) string {
-	w, err := mmdbwriter.New(mmdbwriter.Options{DatabaseType: "Test-Country"})
+	w, err := mmdbwriter.New(mmdbwriter.Options{DatabaseType: "Test-City"})
 	must(t, err)
 	for prefix, code := range map[string]mmdbtype.String{"5.0.0.0/8": "DE", "8.0.0.0/8": "US"} {
 		_, network, err := net.ParseCIDR(prefix)
-		must(t, err, w.Insert(network, mmdbtype.Map{"country": mmdbtype.Map{"iso_code": code}}))
+		must(t, err, w.Insert(network, mmdbtype.Map{"country_code": code, "city": mmdbtype.String("Somewhere")}))
 	}
 	f, err := os.Create(filepath.Join(t.TempDir(), "world.mmdb"))
 	must(t, err)

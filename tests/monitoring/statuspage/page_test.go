@@ -9,6 +9,7 @@ import (
 	"net/http/httputil"
 	"net/url"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -19,6 +20,8 @@ import (
 	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/chromedp"
 	"github.com/miekg/dns"
+
+	"geodns/tests/harness"
 
 	"geodns/tests/harness/suite"
 )
@@ -119,10 +122,22 @@ func showsTheDemo(t *testing.T, b *browser) {
 	b.photograph("demo-phone")
 }
 
+// withFreshData returns a copy of geodns whose built-in geolocation data is dated today. Otherwise the demo would have a
+// warning once the data is a year old.
+func withFreshData(t *testing.T) (path string) {
+	path = filepath.Join(t.TempDir(), "geodns")
+	// If this process wrote the copy, a child that it starts meanwhile could keep the file busy.
+	const script = `
+LC_ALL=C sed 's/{"date":"20..-..-../{"date":"'"$(date -u +%F)/" "$(command -v "$0")" > "$1"
+chmod +x "$1"`
+	harness.MustRun(t, "sh", "-ec", script, target.Binary, path)
+	return path
+}
+
 // startDemo runs the demo until the test ends, and returns its directory. The tests have a network namespace
 // of their own, so the demo's usual ports are free.
 func startDemo(t *testing.T) (dir string) {
-	cmd := exec.Command("timeout", "--foreground", "10m", target.Binary, "demo", "--here") // ends even if the test is killed
+	cmd := exec.Command("timeout", "--foreground", "10m", withFreshData(t), "demo", "--here") // ends even if the test is killed
 	cmd.Dir = t.TempDir()
 	cmd.Stderr = t.Output()
 	out, err := cmd.StdoutPipe()
