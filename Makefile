@@ -19,7 +19,7 @@ BIN     := bin/geodns
 DIST    := dist
 GO      ?= go
 LDFLAGS := -s -w -X main.version=$(VERSION) -X main.commit=$(COMMIT)
-# The linker drops the debugging data, and writing it would take a sixth of the compiler's time.
+# The linker drops the debugging data, and writing it would take an eighth of the compiler's time.
 COMPILE := -trimpath -gcflags=all=-dwarf=false
 BUILD    = CGO_ENABLED=0 $(GO) build $(COMPILE) -buildvcs=false -ldflags '$(LDFLAGS)' -o '$(BIN)'
 # It runs on this machine, even if the build is for another.

@@ -24,7 +24,8 @@ app A 198.51.100.1
 // withDatabase returns a directory with a zone, and a database that is built from a CSV file.
 func withDatabase(t *testing.T, csv, zone string) string {
 	dir := t.TempDir()
-	writeTree(t, dir, "geodns.yaml", "zones: zones\nstore: \"\"\ngeo: {database: geo.mmdb}\n", "geo.csv", csv, "zones/shop.example.zone", zone)
+	const config = "zones: zones\nstore: \"\"\ngeo: {database: geo.mmdb}\n"
+	writeTree(t, dir, "geodns.yaml", config, "geo.csv", csv, "zones/shop.example.zone", zone)
 	expectGeo(t, dir, "geo build --out DIR/geo.mmdb --csv DIR/geo.csv", exitOK, "wrote")
 	return dir
 }
@@ -50,7 +51,8 @@ app._steer TXT "v=steer2; policy=nearest; answers=1; check=none"
 
 // An older member of the fleet would reject the commit.
 func TestRecordNamesOnlyCountriesOfTheDatabase(t *testing.T) {
-	dir := withDatabase(t, "prefix,country\n128.32.0.0/16,US\n81.2.0.0/16,GB\n", atlanticSites+`app._steer TXT "v=steer2; policy=nearest; check=none"`)
+	const policy = `app._steer TXT "v=steer2; policy=nearest; check=none"`
+	dir := withDatabase(t, "prefix,country\n128.32.0.0/16,US\n81.2.0.0/16,GB\n", atlanticSites+policy)
 	expectGeo(t, dir, "test --record DIR", exitOK, "")
 	expectGeo(t, dir, "test DIR", exitOK, " 0 failed")
 	text, err := os.ReadFile(filepath.Join(dir, "zones/shop.example.expect"))

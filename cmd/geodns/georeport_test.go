@@ -27,7 +27,10 @@ func TestGeoReportAndPoints(t *testing.T) {
 		{"geo report Paris,", exitUsage, "city not found"},
 		{"geo report London,GB London,CA", exitUsage, `two sites are named "London"`},
 		{"geo report -o png" + sites, exitUsage, "use text, json or svg"},
-		{"geo lookup --config DIR/a.yaml 192.0.2.1 2404:6800:40ff::1", exitOK, `(?s)47.610 N 122.330 W\npoint +city coordinates.*unknown\nnote +Google.*geofeed`},
+		{
+			"geo lookup --config DIR/a.yaml 192.0.2.1 2404:6800:40ff::1", exitOK,
+			`(?s)47.610 N 122.330 W\npoint +city coordinates.*unknown\nnote +Google.*geofeed`,
+		},
 		{"version", exitOK, `data: DB-IP.*IPFire.*CC BY-SA 4.0.*https://db-ip.com.*\ndata: GeoNames.*CC BY 4.0`},
 	} {
 		if code, out, errs := runGeo(dir, tt.line); code != tt.code || !regexp.MustCompile(tt.want).MatchString(out+errs) {

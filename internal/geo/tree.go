@@ -138,7 +138,7 @@ func (t *tree) children(node uint32) (left, right uint32) {
 		return binary.BigEndian.Uint32(b) >> 8, binary.BigEndian.Uint32(b[2:]) & (1<<24 - 1)
 	case 28:
 		first := binary.BigEndian.Uint32(b)
-		return first>>8 | first&0xf0<<20, binary.BigEndian.Uint32(b[3:]) & (1<<28 - 1)
+		return first>>8 | (first&0xf0)<<20, binary.BigEndian.Uint32(b[3:]) & (1<<28 - 1)
 	}
 	return binary.BigEndian.Uint32(b), binary.BigEndian.Uint32(b[4:])
 }

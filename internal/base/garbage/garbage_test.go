@@ -81,15 +81,15 @@ func TestRoomFollowsTheAllocation(t *testing.T) {
 			t.Fatalf("the pace is %d %%, want %d %%", percentInForce(), want)
 		}
 	}
-	awaitPercent(tightPercent, runtime.GC)
+	awaitPercent(leastPercent, runtime.GC)
 	awaitPercent(70, func() { sink = make([]byte, 10*mib) })
-	awaitPercent(tightPercent, runtime.GC)
+	awaitPercent(leastPercent, runtime.GC)
 }
 
 func TestHeapWithPointersKeepsItsRoom(t *testing.T) {
 	before := heap{at: time.Unix(0, 0)}
-	quiet := heap{at: before.at.Add(2 * time.Minute), live: 500 << 20, scanned: 400 << 20, allocated: 1 << 20}
+	quiet := heap{at: before.at.Add(2 * time.Minute), live: 32 << 20, scanned: 11 << 20, allocated: 1 << 20}
 	if got := quiet.findPercent(before); got < 70 {
-		t.Errorf("a heap that is expensive to scan gets %d %% of room, want at least 70 %%", got)
+		t.Errorf("the heap of a thousand zones gets %d %% of room, want at least 70 %%", got)
 	}
 }

@@ -5,12 +5,15 @@ package garbage
 import "time"
 
 const (
-	// roomPerScanned is the room for each byte that a collection must scan. Geography and packed zones have no pointers,
-	// so they cost the collector nothing, and get no room.
-	roomPerScanned = 1
+	// cheapScan is what a collection of a small server must scan. That takes only a few milliseconds.
+	// Geography and packed zones have no pointers, so they are not scanned.
+	cheapScan = 5 << 20
+	// roomPerScanned is the room for each further byte. It gives a server with a thousand zones all the room that is allowed.
+	roomPerScanned = 4
 	// leastInterval is the time for which the room must last at the present rate of allocation. So a load or a signing
-	// gets all the room that is allowed.
-	leastInterval = 20 * time.Second
+	// also gets all the room that is allowed.
+	leastInterval = 10 * time.Second
+	leastPercent  = 5
 )
 
 // heap describes the heap just after a collection. The sizes are in bytes.
@@ -37,6 +40,6 @@ func (h heap) findPercent(before heap) int {
 	// The rate between two forced collections in a row says nothing.
 	interval := max(h.at.Sub(before.at), time.Second)
 	rate := float64(h.allocated-before.allocated) / interval.Seconds()
-	room := max(float64(roomPerScanned*h.scanned), rate*leastInterval.Seconds())
-	return max(int(100*room/float64(max(h.live, 1))), tightPercent)
+	room := max(roomPerScanned*(float64(h.scanned)-cheapScan), rate*leastInterval.Seconds())
+	return max(int(100*room/float64(max(h.live, 1))), leastPercent)
 }
