@@ -86,10 +86,21 @@ func TestRoomFollowsTheAllocation(t *testing.T) {
 	awaitPercent(leastPercent, runtime.GC)
 }
 
-func TestHeapWithPointersKeepsItsRoom(t *testing.T) {
+func TestRoomOfQuietServers(t *testing.T) {
+	const mib = 1 << 20
 	before := heap{at: time.Unix(0, 0)}
-	quiet := heap{at: before.at.Add(2 * time.Minute), live: 32 << 20, scanned: 11 << 20, allocated: 1 << 20}
-	if got := quiet.findPercent(before); got < 70 {
-		t.Errorf("the heap of a thousand zones gets %d %% of room, want at least 70 %%", got)
+	for _, c := range []struct {
+		server        string
+		live, scanned uint64
+		least, most   int
+	}{
+		{"one zone and geography", 24 * mib, 4 * mib, 1, 10},
+		{"300 signed zones", 8 * mib, 5 * mib, 40, 60},
+		{"1,000 zones and geography", 32 * mib, 11 * mib, 70, 100},
+	} {
+		quiet := heap{at: before.at.Add(2 * time.Minute), live: c.live, scanned: c.scanned, allocated: mib}
+		if got := quiet.findPercent(before); got < c.least || got > c.most {
+			t.Errorf("a server with %s gets %d %% of room, want %d to %d %%", c.server, got, c.least, c.most)
+		}
 	}
 }

@@ -13,7 +13,10 @@ const (
 	// leastInterval is the time for which the room must last at the present rate of allocation. So a load or a signing
 	// also gets all the room that is allowed.
 	leastInterval = 10 * time.Second
-	leastPercent  = 5
+	// leastPercent applies if less than a third of the heap is scanned, as with geography.
+	leastPercent = 5
+	// leastScannedPercent applies otherwise. Less room would save a small heap little, and cost an idle member a fifth more CPU time.
+	leastScannedPercent = 50
 )
 
 // heap describes the heap just after a collection. The sizes are in bytes.
@@ -41,5 +44,9 @@ func (h heap) findPercent(before heap) int {
 	interval := max(h.at.Sub(before.at), time.Second)
 	rate := float64(h.allocated-before.allocated) / interval.Seconds()
 	room := max(roomPerScanned*(float64(h.scanned)-cheapScan), rate*leastInterval.Seconds())
-	return max(int(100*room/float64(max(h.live, 1))), leastPercent)
+	percent := int(100 * room / float64(max(h.live, 1)))
+	if 3*h.scanned < h.live {
+		return max(percent, leastPercent)
+	}
+	return max(percent, leastScannedPercent)
 }
