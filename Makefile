@@ -62,7 +62,7 @@ go-version:
 # Go prints nothing while it compiles. The compiler saves a tenth of its time if it collects garbage only at this limit.
 # Two compilers then need about as much memory as the linker does. What they write is the same, so the tests reuse it.
 build-demo:
-	@echo 'Building geodns. The first build takes about three minutes on two cores, and prints no progress.'
+	@echo 'Building geodns. The first build takes a few minutes, and prints no progress.'
 	$(BUILD) -toolexec 'env GOGC=off GOMEMLIMIT=400MiB' ./cmd/geodns
 
 run: build-demo ## run the demo cluster on PORT=5353; status page on PORT + 2700
