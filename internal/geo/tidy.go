@@ -81,7 +81,15 @@ func levelsOf(p *Place) string {
 // hasExplicitPosition reports whether p has explicit coordinates rather than ones derived from its country,
 // subdivision or city.
 func (o Options) hasExplicitPosition(p Place) bool {
-	named := o.normalise(Place{Country: p.Country, Subdivision: p.Subdivision, City: p.City, Continent: p.Continent, Source: p.Source})
+	return liesApart(p, o.normalise(keepNames(p)))
+}
+
+// keepNames returns the fields of p from which normalise derives a position.
+func keepNames(p Place) Place {
+	return Place{Country: p.Country, Subdivision: p.Subdivision, City: p.City, Continent: p.Continent, Source: p.Source}
+}
+
+func liesApart(p, named Place) bool {
 	return p.Located && math.Hypot(p.Lat-named.Lat, p.Lon-named.Lon) > 1e-5
 }
 

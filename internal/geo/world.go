@@ -12,6 +12,17 @@ import (
 // The built-in data would add little to those, and double the cost of loading them. A few own networks in a database of
 // countries do not count.
 func (o Options) divideCountries(databases []*Table) bool {
+	// This is hasExplicitPosition, which would add a quarter to the load of a database that has only positions.
+	centres := map[Place]Place{}
+	hasOwnPosition := func(p Place) bool {
+		names := keepNames(p)
+		centre, known := centres[names]
+		if !known {
+			centre = o.normalise(names)
+			centres[names] = centre
+		}
+		return liesApart(p, centre)
+	}
 	var placed, fine uint32
 	for _, t := range databases {
 		ranges := t.CountRanges()
@@ -20,7 +31,7 @@ func (o Options) divideCountries(databases []*Table) bool {
 				continue
 			}
 			placed += ranges[n]
-			if p.Subdivision != "" || p.City != "" || o.hasExplicitPosition(p) {
+			if p.Subdivision != "" || p.City != "" || hasOwnPosition(p) {
 				fine += ranges[n]
 			}
 		}
