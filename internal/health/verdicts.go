@@ -8,6 +8,8 @@
 // health, and the resolver only reads bits. Judge holds the rules that turn results into a verdict.
 // While the server is isolated, Isolation keeps targets from going down; it detects that from
 // anchors and nodes at other sites. The subpackage probe does the I/O.
+//
+// The monitor, which decides what is probed and applies these rules to each result, is package steer/monitor.
 package health
 
 import (

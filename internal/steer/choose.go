@@ -338,9 +338,6 @@ func (r *Rule) Depends() bool {
 	return r.ranking != nil || r.pick == steertxt.PickSticky || r.spread != nil
 }
 
-// TTL returns an answer's TTL in seconds: the zone's value, unless the policy replaces or caps it.
-func (r *Rule) TTL(zone uint32, unsteady bool) uint32 { return r.Spec.AnswerTTL(zone, unsteady) }
-
 // Last returns the fallback that empty= specifies for when nothing is live: either packed records
 // or a hostname in wire form.
 func (r *Rule) Last(f Family) (records, host []byte) { return r.lastResort[f], r.lastHost }

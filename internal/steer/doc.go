@@ -5,25 +5,13 @@
 // floor, then picks, limits and orders the remaining records. Answers and explanations use the same
 // pure function of the Program, the verdicts, the client and a random number.
 //
-// The order of preference, from steady records down to drained ones, is written once, in ladder.go. spec_test.go
+// The order of preference, from steady records down to drained ones, is written once, in choose_ladder.go. spec_test.go
 // states what clients need from an answer.
 //
 // Invariant: a Program is immutable. Choosing does not allocate or read the clock, and its work is
 // bounded by the size of the RRset.
 //
-// # Files
-//
-// Compiling: compile, declare, builder, rule, probes, host, aliased, unresolved, families, layout, sitemap, mapping, ignored*,
-// unsteered, vacant, lenient, withcache, limit, refcounts, revise, index, hidden, arrival and rules (the names of problems).
-//
-// Choosing: program, ladder, choose, quick, eligible, flaky, widen, pick, weights, span, spread, prefetch, ttl, trace, reason,
-// ranking, answersets and signed. nearest, failover, alias and mxsrv (with needs) each compile and choose one kind of policy.
-//
-// State: rulestate, failoverstate, decide, proof, shared, failback, renamed, timers, hold, ramp, cascade, drained,
-// command, changed, meter, savedrule and typeset.
-//
-// The read-only view: view, member, shares and draft. Packages report, advice and sigtables use nothing else, so a
-// new report or warning needs no change here. Package ranking orders the sites.
+// Packages report, advice and sigtables use only the read-only view, so a new report or warning needs no change here.
 //
 // # Rules
 //
@@ -48,13 +36,13 @@
 // # Errors
 //
 // Files are compiled strictly: a zone with an error keeps its last good version. Copies are
-// compiled leniently (lenient.go): an invalid policy is replaced by the previous one; failing that,
+// compiled leniently (compile_lenient.go): an invalid policy is replaced by the previous one; failing that,
 // all records are returned, or SERVFAIL for a failover. If a zone named in with= loses something
 // that a policy needs, the policy keeps using the version that had it. Such a FallbackPolicy is
 // stored with the steering state, so a restart does not change it.
 //
-// A tag without effect is a warning: steertxt finds those that the text rules out, ignored.go those
-// that depend on a policy's records, and advice.IdleDeclarations those of sites and nodes.
+// A tag without effect is a warning: steertxt finds those that the text rules out, compile_ignoredtags.go
+// those that depend on a policy's records, and advice.IdleDeclarations those of sites and nodes.
 //
 // # Revisions
 //

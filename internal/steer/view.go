@@ -11,7 +11,7 @@ import (
 	"geodns/internal/steer/ranking"
 )
 
-// This file and member.go are the read-only view of a program, on which packages report, advice and
+// This file and view_member.go are the read-only view of a program, on which packages report, advice and
 // sigtables build. It reuses the functions that serve queries, so reports always match the answers.
 
 // AllUp returns the inputs with which nothing of the program is down, or drained by a command.

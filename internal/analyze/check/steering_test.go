@@ -147,7 +147,7 @@ func TestSharedTags(t *testing.T) {
 // Every steering rule must appear in the rule table.
 func TestSteeringRules(t *testing.T) {
 	kinds := 0
-	for _, dir := range []string{"../../steer/rules.go", "../../dns/steertxt/types.go"} {
+	for _, dir := range []string{"../../steer/compile_problems.go", "../../dns/steertxt/types.go"} {
 		data, err := os.ReadFile(filepath.FromSlash(dir))
 		if err != nil {
 			t.Fatal(err)

@@ -1,5 +1,8 @@
 package steer
 
+// TTL returns an answer's TTL in seconds: the zone's value, unless the policy replaces or caps it.
+func (r *Rule) TTL(zone uint32, unsteady bool) uint32 { return r.Spec.AnswerTTL(zone, unsteady) }
+
 // TTL returns an answer's TTL in seconds: Rule.TTL, capped at the next scheduled change to the
 // rule's answers. clock is the latest time at which the answer may be sent, in Unix milliseconds.
 func (lp *LiveProgram) TTL(r *Rule, zone uint32, unsteady bool, clock int64) uint32 {

@@ -96,7 +96,7 @@ type Stage int8
 // Steady comes before all other stages: live records that are not flaky. Results and traces show it as Normal.
 const Steady Stage = -1
 
-// These stages are no rows of the ladder: they widen what it has found. See widen.go.
+// These stages are no rows of the ladder: they widen what it has found. See choose_widen.go.
 const (
 	Restarted Stage = -2 // like Steady, counting targets that are back from a restart
 	Serving   Stage = -3 // like Steady, counting targets that still give right replies
