@@ -27,7 +27,7 @@ its hash. The token is not stored anywhere. --token-file reads the first line of
 		Args:    exactly(1, "specify a name for the token, such as deploy"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := config.CheckTokenName(args[0]); err != nil {
-				return usageError{err}
+				return asUsage(err)
 			}
 			text, hash := config.NewToken()
 			steps := problem.AnyWorkflow.Apply("Add this to api.tokens in geodns.yaml, list what it may drain,")
@@ -85,7 +85,7 @@ func (n *network) overNetwork(cmd *cobra.Command) (*control.Client, error) {
 	}
 	c, err := control.NewRemoteClient(servers, token, roots)
 	if err != nil {
-		return nil, usageError{err}
+		return nil, asUsage(err)
 	}
 	return c, nil
 }

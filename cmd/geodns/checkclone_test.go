@@ -131,15 +131,15 @@ func TestBareDiffFindsClone(t *testing.T) {
 	if err := os.Symlink(top+"/zones", link); err != nil {
 		t.Fatal(err)
 	}
-	want := reviewed(t, "diff", exitFailure, "c.example", "will hold 1 change")
+	want := geodns.expect(t, "diff", exitFailure, "c.example", "will hold 1 change")
 	for _, dir := range []string{top + "/zones", top + "/zones/more", top + "/zones/inc", top + "/docs", link} {
 		t.Chdir(dir)
-		if got := reviewed(t, "diff", exitFailure); got != want {
+		if got := geodns.expect(t, "diff", exitFailure); got != want {
 			t.Errorf("in %s, diff prints:\n%s\nwant, as at the top:\n%s", dir, got, want)
 		}
 	}
 	t.Chdir(top + "/drafts") // the configuration does not read these zones
-	reviewed(t, "diff", exitFailure, `\be\.example`)
+	geodns.expect(t, "diff", exitFailure, `\be\.example`)
 }
 
 // Regression: whatever kept git from working was reported as a missing commit.
@@ -148,19 +148,19 @@ func TestBareDiffShowsErrorOfGit(t *testing.T) {
 	if err := os.WriteFile(".git/config", []byte("[broken"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	reviewed(t, "diff", exitUsage, `git: .*\.git/config`)
+	geodns.expect(t, "diff", exitUsage, `git: .*\.git/config`)
 	t.Setenv("PATH", t.TempDir())
-	reviewed(t, "diff", exitUsage, "executable file not found")
+	geodns.expect(t, "diff", exitUsage, "executable file not found")
 }
 
 func TestBareDiffComparesLastCommitWithFiles(t *testing.T) {
 	_, git := guardedRepository(t)
-	reviewed(t, "diff", exitUsage, "cannot read the last commit")
+	geodns.expect(t, "diff", exitUsage, "cannot read the last commit")
 	git("add .")
 	git("commit -qm first")
-	reviewed(t, "diff", exitOK, "^No differences")
+	geodns.expect(t, "diff", exitOK, "^No differences")
 	git("rm -q zones/more/b.example.zone")
-	reviewed(t, "diff", exitFailure, "b.example")
+	geodns.expect(t, "diff", exitFailure, "b.example")
 }
 
 func TestBareDiffNeedsNoSecrets(t *testing.T) {
@@ -171,10 +171,10 @@ func TestBareDiffNeedsNoSecrets(t *testing.T) {
 	}
 	git("add .")
 	git("commit -qm first")
-	reviewed(t, "diff", exitOK, "^No differences")
+	geodns.expect(t, "diff", exitOK, "^No differences")
 }
 
 func TestOtherYAMLAmongZonesIsNoConfiguration(t *testing.T) {
 	t.Chdir(zoneFiles(t, map[string]string{"ci.yml": "jobs: []\n", "a.example.zone": checkedTop}))
-	reviewed(t, "check a.example.zone ci.yml", exitFailure, "zone a.example.")
+	geodns.expect(t, "check a.example.zone ci.yml", exitFailure, "zone a.example.")
 }

@@ -37,7 +37,7 @@ www._steer TXT "v=steer1; policy=nearest"
 	if err := os.Chmod(filepath.Join(dir, "weak.yaml"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if code, _, errs := runGeo(dir, "geo build --out DIR/cities.mmdb --geofeed DIR/cities.csv"); code != exitOK {
+	if code, _, errs := geodns.runIn(dir, "geo build --out DIR/cities.mmdb --geofeed DIR/cities.csv"); code != exitOK {
 		t.Fatalf("geo build failed: %s", errs)
 	}
 	tests := []struct {
@@ -77,9 +77,9 @@ www._steer TXT "v=steer1; policy=nearest"
 func TestCheckAliasIntoPrivateZone(t *testing.T) {
 	const file, warning = "zones/b.example.zone", "leads into the private zone a.example"
 	dir := privateDir(t, "10.0.0.0/8", file, harness.ZoneText(1, 3)+"db 60 ALIAS www.a.example.\n")
-	reviewed(t, "check --config "+dir+"/geodns.yaml", exitOK, warning)
+	geodns.expect(t, "check --config "+dir+"/geodns.yaml", exitOK, warning)
 	writeTree(t, dir, "geodns.yaml", "zones: zones\nzone: {\"*\": {query-allow: [10.0.0.0/8]}}\n")
-	if out := reviewed(t, "check --config "+dir+"/geodns.yaml", exitOK); strings.Contains(out, warning) {
+	if out := geodns.expect(t, "check --config "+dir+"/geodns.yaml", exitOK); strings.Contains(out, warning) {
 		t.Errorf("both zones have the same clients:\n%s", out)
 	}
 }

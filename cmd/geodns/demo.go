@@ -15,7 +15,7 @@ import (
 	"geodns/internal/tools/demo"
 )
 
-func newDemo() *cobra.Command {
+func newDemo(version string) *cobra.Command {
 	o := demo.Options{Program: os.Args[0]}
 	cmd := &cobra.Command{
 		Use:   "demo",
@@ -36,7 +36,8 @@ shows the path in use.`,
 				return usagef("--port must be between 1 and %d", demo.MaxPort)
 			}
 			o.Stdout, o.Stderr = cmd.OutOrStdout(), cmd.ErrOrStderr()
-			return demo.Run(cmd.Context(), o, serveDemo)
+			serve := func(ctx context.Context, s demo.Server) error { return serveDemo(ctx, s, version) }
+			return demo.Run(cmd.Context(), o, serve)
 		},
 	}
 	flags := cmd.Flags()
@@ -55,7 +56,7 @@ func findDemoSocket() string { return demo.FindSocket() }
 
 // serveDemo runs one of the demo's name servers. Unlike "geodns serve", it exits on SIGHUP, so closing the
 // terminal stops it.
-func serveDemo(ctx context.Context, s demo.Server) error {
+func serveDemo(ctx context.Context, s demo.Server, version string) error {
 	if !signal.Ignored(syscall.SIGHUP) {
 		var stop func()
 		ctx, stop = signal.NotifyContext(ctx, syscall.SIGHUP)

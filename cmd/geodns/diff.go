@@ -64,7 +64,7 @@ public, or the input was not fully read. See docs/review.md.`,
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := f.run(cmd, args); err != nil {
-				return troubleError{err}
+				return asTrouble(err)
 			}
 			return nil
 		},
@@ -130,7 +130,7 @@ func (f *diffFlags) compareVersions(cmd *cobra.Command, from, to string) (err er
 	}
 	by, err := forecast.ParseWeighting(f.weight)
 	if err != nil {
-		return usageError{err}
+		return asUsage(err)
 	}
 	before, err := openVersion(cmd, f.source, from, onDisk(to))
 	if err != nil {

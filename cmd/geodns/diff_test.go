@@ -24,25 +24,25 @@ func diffOf(t *testing.T, before, after []string) string {
 // only=yes shows no effect until all of its sites are down.
 func TestDiffOfOnly(t *testing.T) {
 	confined := []string{"group=EU", "group=EU; only=yes"}
-	reviewed(t, diffOf(t, confined, nil), exitFailure, `\n +fra,nyc +fra +tyo +\S+ +DE \S+ FR \S+ PL \S+\n`, "Fallbacks change for ")
-	reviewed(t, diffOf(t, nil, confined), exitFailure, `\n +fra,nyc +tyo +fra +\S+ +DE `)
-	reviewed(t, diffOf(t, confined, confined), exitOK)
+	geodns.expect(t, diffOf(t, confined, nil), exitFailure, `\n +fra,nyc +fra +tyo +\S+ +DE \S+ FR \S+ PL \S+\n`, "Fallbacks change for ")
+	geodns.expect(t, diffOf(t, nil, confined), exitFailure, `\n +fra,nyc +tyo +fra +\S+ +DE `)
+	geodns.expect(t, diffOf(t, confined, confined), exitOK)
 }
 
 // Sites that swap their networks keep their clients in name only.
 func TestDiffOfSwappedNetworks(t *testing.T) {
 	swapped := []string{"net=192.0.2.0", "net=198.51.100.0", "net=198.51.100.0", "net=192.0.2.0"}
-	reviewed(t, diffOf(t, nil, swapped)+" --max-move 10%", exitFailure, `\n +- +fra +fra \(was nyc\) .* DE `)
-	reviewed(t, diffOf(t, nil, []string{"192.0.2.", "192.0.3."}), exitFailure, "No clients move to another site.\n$")
+	geodns.expect(t, diffOf(t, nil, swapped)+" --max-move 10%", exitFailure, `\n +- +fra +fra \(was nyc\) .* DE `)
+	geodns.expect(t, diffOf(t, nil, []string{"192.0.2.", "192.0.3."}), exitFailure, "No clients move to another site.\n$")
 }
 
 // Regression: a node's new address was summed up as "No clients move".
 func TestDiffOfMovedNode(t *testing.T) {
 	with := func(address string) []string { return []string{"ftp ", "www A " + address + "\nftp "} }
-	reviewed(t, diffOf(t, with("192.0.2.7"), with("192.0.2.8"))+" --max-move 0", exitOK,
+	geodns.expect(t, diffOf(t, with("192.0.2.7"), with("192.0.2.8"))+" --max-move 0", exitOK,
 		`\nwww.a.example. A: the clients of 192.0.2.7 go to 192.0.2.8 \(fra\)\n`,
 		`Clients of \d names? get another address. No clients move to another site.\n$`)
-	reviewed(t, diffOf(t, with("192.0.2.7"), nil), exitFailure, `\nwww.a.example. A: the clients of 192.0.2.7 go to 192.0.2.1 \(fra\)\n`)
+	geodns.expect(t, diffOf(t, with("192.0.2.7"), nil), exitFailure, `\nwww.a.example. A: the clients of 192.0.2.7 go to 192.0.2.1 \(fra\)\n`)
 }
 
 const version1Zone = `www 300 A 192.0.2.1
@@ -63,7 +63,7 @@ func TestDiffOfVersions(t *testing.T) {
 	first := harness.ZoneText(1, 5) + version1Zone
 	second := strings.NewReplacer("steer1", "steer2", "check1", "check2", "node1", "node2").Replace(first)
 	before, after := reviewDir(t, "zones/a.example.zone", first), reviewDir(t, "zones/a.example.zone", second)
-	reviewed(t, "diff "+before+" "+after, exitFailure,
+	geodns.expect(t, "diff "+before+" "+after, exitFailure,
 		`AFTER\n +_steer +backup= +not set +forwards\n`,
 		`\n +api._steer, www._steer +TTL +the records' own +at most 30s\n +lb._node +probe-addr= +no +yes\n`,
 		`\n +www._steer +addresses in an answer +all +1\n`,
@@ -74,7 +74,7 @@ func TestDiffOfVersions(t *testing.T) {
 		`\n +web._check +redirects +not followed +followed\n +web._check +rise= +2 +30\n +www._steer `,
 		`web._check +wrong certificate +passes +ranks below a valid one\n`,
 		`\n +web._check +expired certificate +passes +used only if no node works\n`)
-	reviewed(t, "diff "+after+" "+before, exitFailure, `\n +web._check +every= +1s +10s\n`)
+	geodns.expect(t, "diff "+after+" "+before, exitFailure, `\n +web._check +every= +1s +10s\n`)
 }
 
 // Geolocation files are loaded once only if their content is the same.
@@ -82,8 +82,8 @@ func TestDiffOfGeolocationFiles(t *testing.T) {
 	dir := func(country string) string {
 		return reviewDir(t, "geodns.yaml", "zones: zones\nstore: \"\"\ngeo: {database: geo.mmdb, networks: own.csv}\n", "own.csv", "prefix,country\n10.1.0.0/16,"+country+"\n")
 	}
-	reviewed(t, "diff "+dir("JP")+" "+dir("JP"), exitOK)
-	reviewed(t, "diff "+dir("JP")+" "+dir("DE"), exitFailure, `- +tyo +fra +<0.1% +10.1.0.0/16\n`)
+	geodns.expect(t, "diff "+dir("JP")+" "+dir("JP"), exitOK)
+	geodns.expect(t, "diff "+dir("JP")+" "+dir("DE"), exitFailure, `- +tyo +fra +<0.1% +10.1.0.0/16\n`)
 }
 
 // Places of one country share a question only if no distance, subdivision or AS sets them apart.
@@ -116,7 +116,7 @@ m._map TXT "v=map1; order=tyo; asn=64502"
 m._map TXT "v=map1; order=fra; subdivision=US-NJ"
 `
 	dir := reviewDir(t, "geo.mmdb", database.String(), "zones/a.example.zone", zone, "zones/a.example.expect", "US www A gets nyc\n")
-	reviewed(t, "test "+dir, exitFailure, "US got tyo", "US got fra", "US got lax")
+	geodns.expect(t, "test "+dir, exitFailure, "US got tyo", "US got fra", "US got lax")
 }
 
 // A failover keeps its active step when a command drains the last one that is up.
@@ -134,5 +134,5 @@ db._steer TXT "v=steer1; policy=failover; order=a,b; check=web"
 	await(t, "both nodes are up", func() bool { return s.status().Nodes.Counts.Up == 2 })
 	s.must("drain", "b", "--force")
 	got := observed(t, at, "db.a.example", netip.MustParsePrefix("11.0.0.0/24"))
-	reviewed(t, "test "+reviewDir(t, "zones/a.example.zone", zone, "zones/a.example.expect", "DE db A drained=b gets "+strings.Join(got, " ")+"\n"), exitOK)
+	geodns.expect(t, "test "+reviewDir(t, "zones/a.example.zone", zone, "zones/a.example.expect", "DE db A drained=b gets "+strings.Join(got, " ")+"\n"), exitOK)
 }

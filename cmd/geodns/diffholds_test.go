@@ -67,12 +67,12 @@ func TestDiffForetellsHolds(t *testing.T) {
 		{"expectation", "refuse", files{"zones/c.example.zone": holdTop}, exitFailure, `fails geodns test.*\n.*geodns pull may reject`},
 		{"geolocation", "strict", files{"feed.csv": "5.0.0.0/16,DE,,,\n"}, exitOK, "feed.csv loses 11 of 12 networks"},
 	} {
-		t.Run(c.name, func(t *testing.T) { reviewed(t, diffAfter(t, c.level, c.change), c.exit, c.want) })
+		t.Run(c.name, func(t *testing.T) { geodns.expect(t, diffAfter(t, c.level, c.change), c.exit, c.want) })
 	}
 }
 
 func TestHoldsInOtherFormats(t *testing.T) {
 	command := diffAfter(t, "strict", map[string]string{"zones/b.example.zone": holdTop})
-	reviewed(t, command+" -o json --max-move 100%", exitOK, `"command": "geodns zone reload b.example. --force",\s+"each-server": false`)
-	reviewed(t, command+" -o markdown", exitFailure, `^\*\*.*will hold 1 change`, "\n```sh\ngeodns zone reload b.example. --force\n```\n")
+	geodns.expect(t, command+" -o json --max-move 100%", exitOK, `"command": "geodns zone reload b.example. --force",\s+"each-server": false`)
+	geodns.expect(t, command+" -o markdown", exitFailure, `^\*\*.*will hold 1 change`, "\n```sh\ngeodns zone reload b.example. --force\n```\n")
 }

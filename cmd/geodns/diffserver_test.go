@@ -32,10 +32,10 @@ func TestDiffTellsServersFromRevisions(t *testing.T) {
 			t.Errorf("isServer(%q) = %v, want %v", arg, got, want)
 		}
 	}
-	reviewed(t, "diff @old @127.0.0.1", exitUsage, "specify it first")
-	reviewed(t, "diff @old @old --export x", exitUsage, "requires a server")
-	reviewed(t, "diff @127.0.0.1:0 @old --max-move 5%", exitUsage, "cannot be combined")
-	reviewed(t, "diff @127.0.0.1:65536 @old", exitUsage, "invalid port")
+	geodns.expect(t, "diff @old @127.0.0.1", exitUsage, "specify it first")
+	geodns.expect(t, "diff @old @old --export x", exitUsage, "requires a server")
+	geodns.expect(t, "diff @127.0.0.1:0 @old --max-move 5%", exitUsage, "cannot be combined")
+	geodns.expect(t, "diff @127.0.0.1:65536 @old", exitUsage, "invalid port")
 }
 
 func TestDiffServerAddresses(t *testing.T) {

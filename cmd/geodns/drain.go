@@ -52,14 +52,14 @@ older release ignore such a drain.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			x.order.Name = args[0]
 			if err := x.parseSchedule(time.Now()); err != nil {
-				return usageError{err}
+				return asUsage(err)
 			}
 			wait, err := x.parseWait(cmd)
 			if err != nil {
-				return usageError{err}
+				return asUsage(err)
 			}
 			res, err := x.server.Drain(cmd.Context(), x.order)
-			if err := x.showDrain(cmd, &res, err, false); err != nil {
+			if err := showDrain(cmd, &x.remote, &res, err, false); err != nil {
 				return err
 			}
 			x.warnOfSpread(cmd, &res)
@@ -166,7 +166,7 @@ func parseDuration(text string) (time.Duration, error) {
 }
 
 // showDrain prints the result and returns an error if the command was refused.
-func (r *remote) showDrain(cmd *cobra.Command, res *control.DrainResult, err error, undrain bool) error {
+func showDrain(cmd *cobra.Command, r *remote, res *control.DrainResult, err error, undrain bool) error {
 	return failedIf(res.Refused, r.show(cmd, res, err, func(w *printer) { drainText(w, cmd, res, undrain, time.Now()) }))
 }
 

@@ -62,12 +62,12 @@ The default is "users" for text output, and "addresses" for JSON output.`,
 func (x *drillPlan) run(cmd *cobra.Command, names []string) error {
 	x.question.Names = names
 	if _, err := drill.NewSite(x.question.Site, x.question.Zone); err != nil {
-		return usageError{err}
+		return asUsage(err)
 	}
 	if _, err := drill.ParseWeighting(x.question.Weight); err != nil {
-		return usageError{err}
+		return asUsage(err)
 	}
-	x.question.Weight = cmp.Or(x.question.Weight, x.planWeight())
+	x.question.Weight = cmp.Or(x.question.Weight, choosePlanWeight(x.output))
 	files, err := x.offlineMode()
 	if err != nil {
 		return err
@@ -103,10 +103,10 @@ func (x *drillPlan) readLog(cmd *cobra.Command, keep querylog.Keep) (err error) 
 	return err
 }
 
-// planWeight returns how a plan weights clients by default. Text agrees with geodns diff, and JSON
+// choosePlanWeight returns how a plan weights clients by default. Text agrees with geodns diff, and JSON
 // fields keep the meaning that they were released with.
-func (r *remote) planWeight() string {
-	if r.output == "json" {
+func choosePlanWeight(output string) string {
+	if output == "json" {
 		return ""
 	}
 	return string(forecast.ByUsers)

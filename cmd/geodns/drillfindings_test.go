@@ -85,7 +85,7 @@ www._steer TXT "v=steer2; policy=nearest; check=http"`
 
 func TestDrillPlanFitsOneScreen(t *testing.T) {
 	const domains = 600
-	plan := jsonOf[drill.Plan](t, writeDomains(t, domains, harness.TinyGeography(t)+"\nsite: lon", hostedRecords)...)
+	plan := jsonOf[drill.Plan](t, geodns, writeDomains(t, domains, harness.TinyGeography(t)+"\nsite: lon", hostedRecords)...)
 	var short, piped strings.Builder
 	planText(newPrinter(&short), &plan, fitPlanInto(&plan, 80, 24))
 	rows := 0

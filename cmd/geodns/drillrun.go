@@ -73,7 +73,7 @@ func (x *drillRun) check() error {
 	if err != nil || lasts < drill.MinFor || lasts > drill.MaxFor {
 		return fmt.Errorf("--for %q is invalid: expected a duration between 1s and 1h, such as 90s or 5m", x.length)
 	}
-	x.order.Seconds, x.order.Weight = lasts.Seconds(), x.planWeight()
+	x.order.Seconds, x.order.Weight = lasts.Seconds(), choosePlanWeight(x.output)
 	if how := drill.FailureMode(x.order.How); how != drill.HowTimeout && how != drill.HowRefused {
 		return fmt.Errorf("--how %q is invalid: expected timeout or refused", x.order.How)
 	}
@@ -82,7 +82,7 @@ func (x *drillRun) check() error {
 
 func (x *drillRun) run(cmd *cobra.Command) error {
 	if err := x.check(); err != nil {
-		return usageError{err}
+		return asUsage(err)
 	}
 	parent := cmd.Context()
 	// The first signal asks the server to stop the drill and waits for the report. The second exits

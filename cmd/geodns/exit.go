@@ -22,15 +22,35 @@ const (
 // usageError marks an invalid command line.
 type usageError struct{ error }
 
-func usagef(format string, args ...any) error { return usageError{fmt.Errorf(format, args...)} }
+// asUsage marks err as the result of an invalid command line.
+func asUsage(err error) error { return usageError{err} }
 
-// flagError is the usageError for a flag that could not be parsed.
+// usagef returns the error for an invalid command line.
+func usagef(format string, args ...any) error { return asUsage(fmt.Errorf(format, args...)) }
+
+// findUsageCause returns the error that asUsage has marked, or nil.
+func findUsageCause(err error) error {
+	usage, _ := errors.AsType[usageError](err)
+	return usage.error
+}
+
+// flagError is the cause of a usage error if a flag could not be parsed.
 type flagError struct{ error }
+
+func (e flagError) Unwrap() error { return e.error }
+
+// commandError is the cause of a usage error if a subcommand does not exist.
+type commandError struct{ name string }
+
+func (e commandError) Error() string { return fmt.Sprintf("unknown command %q", e.name) }
 
 // troubleError marks a failure of a command that, like diff(1), keeps exit code 1 for its result.
 type troubleError struct{ error }
 
 func (e troubleError) Unwrap() error { return e.error }
+
+// asTrouble gives err the exit code 2, for a command whose exit code 1 is a result.
+func asTrouble(err error) error { return troubleError{err} }
 
 // errReported marks a failure that the command has already printed.
 var errReported = errors.New("failed")

@@ -88,7 +88,7 @@ func (x *explanation) run(cmd *cobra.Command, args []string) error {
 func (x *explanation) explainQuery(cmd *cobra.Command) error {
 	asked, draw, err := explain.ParseQuestion(x.question)
 	if err != nil {
-		return usageError{err}
+		return asUsage(err)
 	}
 	r, err := fetchExplanation(x, cmd, func(f *offline.Files) (*explain.Report, error) { return f.Explain(&asked, draw) })
 	if err != nil {
@@ -109,7 +109,7 @@ func (x *explanation) explainQuery(cmd *cobra.Command) error {
 func (x *explanation) summarise(cmd *cobra.Command) error {
 	request, err := answersummary.Parse(x.question)
 	if err != nil {
-		return usageError{err}
+		return asUsage(err)
 	}
 	s, err := fetchExplanation(x, cmd, func(f *offline.Files) (*answersummary.Summary, error) { return f.Summarise(request) })
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 )
 
 func newFleet() *cobra.Command {
-	group := newGroup("fleet", "Create or replace the fleet's key, and show its public keys", &cobra.Command{
+	return newGroup("fleet", "Create or replace the fleet's key, and show its public keys", &cobra.Command{
 		Use:   "keygen",
 		Short: "Print a new key for fleet.key-file",
 		Long: `Print a new key for fleet.key-file. All servers of a fleet need the same key.
@@ -22,6 +22,4 @@ To replace the key of a running fleet, use geodns fleet rotate.`,
 			return err
 		},
 	}, newFleetPublic(), newFleetRotate())
-	addEtcdServer(group)
-	return group
 }

@@ -49,7 +49,7 @@ func configFor(t *testing.T, zone string) string {
 	return filepath.Join(dir, "geodns.yaml")
 }
 
-func jsonOf[T any](t *testing.T, args ...string) (v T) {
+func jsonOf[T any](t *testing.T, run cliProgram, args ...string) (v T) {
 	t.Helper()
 	var stdout, stderr bytes.Buffer
 	run(append(args, "-o", "json"), &stdout, &stderr)
@@ -70,8 +70,8 @@ func TestLosingIsDeleting(t *testing.T) {
 				t.Errorf("seed %d, by %s: %s is %g, but the plan has %g\n%s", seed, weight, what, a, b, whole)
 			}
 		}
-		plan := jsonOf[drill.Plan](t, "drill", "plan", "--lose", "s0", "--config", old, "--weight", weight)
-		diff := jsonOf[review.Diff](t, "diff", old, now, "--weight", weight)
+		plan := jsonOf[drill.Plan](t, geodns, "drill", "plan", "--lose", "s0", "--config", old, "--weight", weight)
+		diff := jsonOf[review.Diff](t, geodns, "diff", old, now, "--weight", weight)
 		if len(plan.Names) != 1 || len(diff.Names) != 1 {
 			t.Fatalf("seed %d: the plan has %d names, and the diff %d", seed, len(plan.Names), len(diff.Names))
 		}
@@ -104,7 +104,7 @@ func TestLosingIsDeleting(t *testing.T) {
 			same(s.Site+" after the diff", s.After, loads[s.Site].After, 1e-6)
 		}
 		if weight == "users" {
-			for _, s := range jsonOf[coverage.Report](t, "geo", "report", "--name", "www.f.example", "--config", old).Sites {
+			for _, s := range jsonOf[coverage.Report](t, geodns, "geo", "report", "--name", "www.f.example", "--config", old).Sites {
 				same(s.Name+" in geo report", s.Percent, loads[s.Name].Before, 0.051)
 			}
 		}
@@ -119,11 +119,11 @@ func TestPlanWeights(t *testing.T) {
 	writeTree(t, filepath.Dir(config), "geodns.yaml", "zones: .\nprobe-allow: [198.18.0.0/15]\ngeo: {database: geo.mmdb}\n",
 		"geo.mmdb", reviewDatabase(t, reviewCountries))
 	plan := "drill plan --lose s0 --config " + config
-	reviewed(t, plan, exitOK, "weighted by users", "s0 33%, s1 33%, s2 33% -> s1 50%, s2 50%")
-	reviewed(t, plan+" --weight addresses", exitOK, "weighted by address count per country")
-	reviewed(t, plan+" -o json", exitOK, `"weighed-by": "address count per country"`)
-	reviewed(t, plan+" --weight people", exitUsage, "expected users or addresses")
-	reviewed(t, "diff . . --weight people", exitUsage, "expected users or addresses")
+	geodns.expect(t, plan, exitOK, "weighted by users", "s0 33%, s1 33%, s2 33% -> s1 50%, s2 50%")
+	geodns.expect(t, plan+" --weight addresses", exitOK, "weighted by address count per country")
+	geodns.expect(t, plan+" -o json", exitOK, `"weighed-by": "address count per country"`)
+	geodns.expect(t, plan+" --weight people", exitUsage, "expected users or addresses")
+	geodns.expect(t, "diff . . --weight people", exitUsage, "expected users or addresses")
 }
 
 const threeSites = `$TTL 60
@@ -142,7 +142,7 @@ www._steer TXT "v=steer1; policy=nearest"
 // A site that gets no share of the clients gets no countries either.
 func TestGeoReportSkipsDrainedSites(t *testing.T) {
 	t.Parallel()
-	r := jsonOf[coverage.Report](t, "geo", "report", "--name", "www.f.example", "--config", configFor(t, threeSites))
+	r := jsonOf[coverage.Report](t, geodns, "geo", "report", "--name", "www.f.example", "--config", configFor(t, threeSites))
 	for _, s := range r.Sites {
 		if drained := s.Name == "tyo"; (s.Countries == 0) != drained || (s.Percent == 0) != drained {
 			t.Errorf("%s has %d countries and %g %% of the users", s.Name, s.Countries, s.Percent)

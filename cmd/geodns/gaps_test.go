@@ -50,7 +50,7 @@ func TestGuardsPassOnlyOnWhatTheyRead(t *testing.T) {
 	git("commit -qm first")
 	all := []string{guardCheck, guardTest, guardDiff, guardPlan, guardLearn}
 	for _, guard := range all {
-		reviewed(t, guard, exitOK)
+		geodns.expect(t, guard, exitOK)
 	}
 	for input, guards := range map[string][]string{
 		"geodns.yaml": {guardCheck, guardTest, guardPlan, guardLearn, guardDiff}, "geo.mmdb": all, "own.csv": all, "zones/map.inc": all,
@@ -80,11 +80,11 @@ func TestGuardsPassOnlyOnWhatTheyRead(t *testing.T) {
 	// Damage that leaves a result.
 	const incomplete = "The result is incomplete"
 	writeTree(t, dir, "queries", "11.0.0.1 www.a.example A\n11.0.0.2 www.a.exa", "zones/more/b.example.zone", "@ SOA ns1")
-	reviewed(t, guardPlan, exitFailure, "b.example.zone failed to load", "queries:2", incomplete)
-	reviewed(t, guardLearn, exitFailure, incomplete)
+	geodns.expect(t, guardPlan, exitFailure, "b.example.zone failed to load", "queries:2", incomplete)
+	geodns.expect(t, guardLearn, exitFailure, incomplete)
 	git("checkout zones")
-	reviewed(t, guardDiff+" -o json", exitFailure, `"kind": "skipped"`)
-	reviewed(t, "diff zones zones", exitFailure, "not with that of geodns.yaml", "and not more/b.example.zone", incomplete)
+	geodns.expect(t, guardDiff+" -o json", exitFailure, `"kind": "skipped"`)
+	geodns.expect(t, "diff zones zones", exitFailure, "not with that of geodns.yaml", "and not more/b.example.zone", incomplete)
 }
 
 // A revision is read from git, whatever its paths say about the working tree.
@@ -97,29 +97,29 @@ func TestRevisionIsReadWhole(t *testing.T) {
 	for _, line := range []string{"-C zones/more init -q", "-C zones/more add .", "-C zones/more commit -qm first", "add .", "commit -qm first"} {
 		git(line)
 	}
-	reviewed(t, "diff HEAD .", exitOK, "^No differences")
-	reviewed(t, "check --revision HEAD", exitOK, "HEAD:zones/more/b.example.zone: zone b.example.")
+	geodns.expect(t, "diff HEAD .", exitOK, "^No differences")
+	geodns.expect(t, "check --revision HEAD", exitOK, "HEAD:zones/more/b.example.zone: zone b.example.")
 	writeTree(t, dir, "own.csv", "10.1.0.0/16,DE\n", "zones/map.inc", `m._map TXT "v=map1; order=nyc"`+"\n",
 		"zones/more/b.example.zone", harness.ZoneText(1, 3)+"added A 192.0.2.1\n")
-	out := reviewed(t, "diff HEAD . --max-move 1%", exitFailure, `\n\+ added.b.example`, "which is more than --max-move")
+	out := geodns.expect(t, "diff HEAD . --max-move 1%", exitFailure, `\n\+ added.b.example`, "which is more than --max-move")
 	if strings.Contains(out, "incomplete") || strings.Contains(out, "+ ns1.") {
 		t.Errorf("a zone counts as new:\n%s", out)
 	}
 	git("checkout zones/map.inc")
-	reviewed(t, "diff HEAD .", exitFailure, "10.1.0.0/16")
+	geodns.expect(t, "diff HEAD .", exitFailure, "10.1.0.0/16")
 
 	// The submodule was not fetched.
 	if err := os.RemoveAll("zones/more"); err != nil || os.Mkdir("zones/more", 0o755) != nil {
 		t.Fatal(err)
 	}
 	for _, guard := range []string{"diff HEAD HEAD --max-move 50%", "test HEAD", "check --revision HEAD", guardCheck, guardTest, guardPlan} {
-		reviewed(t, guard, exitFailure, "zones/more.* git submodule update", "The result is incomplete")
+		geodns.expect(t, guard, exitFailure, "zones/more.* git submodule update", "The result is incomplete")
 	}
 
 	git("rm -q --cached own.csv")
 	git("commit -qm second")
 	git("add own.csv")
-	reviewed(t, "diff HEAD . -o json", exitFailure, `"kind": "wrong-side"`)
+	geodns.expect(t, "diff HEAD . -o json", exitFailure, `"kind": "wrong-side"`)
 }
 
 func TestJunkDoesNotFillTheQueries(t *testing.T) {
@@ -129,19 +129,19 @@ func TestJunkDoesNotFillTheQueries(t *testing.T) {
 	}
 	log.WriteString("client @0x1 11.0.0.1#53: query: version.bind CH TXT + (192.0.2.53)\n11.0.0.1 www.a.example A\n")
 	now := reviewDir(t, "log", log.String(), "zones/a.example.zone", strings.Replace(reviewZone, "order=fra,nyc", "order=nyc", 1))
-	reviewed(t, fmt.Sprintf("diff %s %s --queries %[2]s/log", reviewDir(t), now), exitFailure, `\n1 record removed.* 100.0% of the queries`)
+	geodns.expect(t, fmt.Sprintf("diff %s %s --queries %[2]s/log", reviewDir(t), now), exitFailure, `\n1 record removed.* 100.0% of the queries`)
 }
 
 func TestServfailIsAMove(t *testing.T) {
 	zone := strings.NewReplacer("order=fra,nyc", "order=fra,nyc; only=yes", "net=203.0.113.0/24", "net=203.0.113.0/24; net=2001:db8::/32").Replace(reviewZone)
 	old, now := reviewDir(t, "zones/a.example.zone", zone), reviewDir(t, "zones/a.example.zone", zone+"www AAAA 2001:db8::1\n")
-	reviewed(t, "diff --max-move 1% "+old+" "+now, exitFailure, `AAAA: \d\d?\.\d% of users move`, "NODATA +SERVFAIL")
+	geodns.expect(t, "diff --max-move 1% "+old+" "+now, exitFailure, `AAAA: \d\d?\.\d% of users move`, "NODATA +SERVFAIL")
 }
 
 // A server would answer by the address of the machine that runs the test.
 func TestServerSkipsPrivateSubnets(t *testing.T) {
 	dir := reviewDir(t, "zones/a.example.expect", "10.9.0.0/24 www A includes fra\n")
-	reviewed(t, fmt.Sprintf("test --server %s %s", harness.FreePort(t), dir), exitFailure, "nothing was tested")
+	geodns.expect(t, fmt.Sprintf("test --server %s %s", harness.FreePort(t), dir), exitFailure, "nothing was tested")
 }
 
 // A copy of a configuration with absolute paths still names the original's files.
@@ -154,21 +154,21 @@ func TestCopyIsNotTakenForItsOriginal(t *testing.T) {
 	}
 	diff := "diff --max-move 1% " + old + " " + now
 	configure("zones: " + old + "/zones\ngeo: {database: geo.mmdb}\n")
-	reviewed(t, diff, exitFailure, "both versions read .*zones", "The result is incomplete")
-	reviewed(t, "test "+now, exitFailure, "expectations in .*zones were not read")
-	reviewed(t, "test "+old, exitOK)
+	geodns.expect(t, diff, exitFailure, "both versions read .*zones", "The result is incomplete")
+	geodns.expect(t, "test "+now, exitFailure, "expectations in .*zones were not read")
+	geodns.expect(t, "test "+old, exitOK)
 
 	configure("zones: zones\ngeo: {database: geo.mmdb, networks: " + old + "/own.csv}\n")
-	reviewed(t, diff, exitOK, "^No differences")
+	geodns.expect(t, diff, exitOK, "^No differences")
 	writeTree(t, now, "own.csv", "10.1.0.0/16,DE\n")
-	reviewed(t, diff, exitFailure, "both versions read .*own.csv")
+	geodns.expect(t, diff, exitFailure, "both versions read .*own.csv")
 
 	dir, git := guardedRepository(t)
 	git("add .")
 	git("commit -qm first")
-	reviewed(t, "diff HEAD . --config geodns.yaml", exitOK)
+	geodns.expect(t, "diff HEAD . --config geodns.yaml", exitOK)
 	writeTree(t, dir, "own.csv", "10.1.0.0/16,DE\n")
-	reviewed(t, "diff HEAD . --config geodns.yaml", exitFailure, "both versions read own.csv, and not HEAD:own.csv")
+	geodns.expect(t, "diff HEAD . --config geodns.yaml", exitFailure, "both versions read own.csv, and not HEAD:own.csv")
 }
 
 func TestWhatNoServerReadsIsNoGap(t *testing.T) {
@@ -176,9 +176,9 @@ func TestWhatNoServerReadsIsNoGap(t *testing.T) {
 	dir := reviewDir(t, "geodns.yaml", "zones: zones\n", "zones/db.old.example", harness.ZoneText(1, 3),
 		"log", line+"A + (192.0.2.53)\n"+line+"RESERVED0 + (192.0.2.53)\n", "cut", line+"A + (192.0.2.53)\n"+line+"AA")
 	t.Chdir(dir)
-	reviewed(t, "diff zones zones", exitOK)
-	reviewed(t, "diff . . --queries log", exitOK, "1 of 2 logged queries")
-	reviewed(t, "diff . . --queries cut", exitFailure, "cut:2")
+	geodns.expect(t, "diff zones zones", exitOK)
+	geodns.expect(t, "diff . . --queries log", exitOK, "1 of 2 logged queries")
+	geodns.expect(t, "diff . . --queries cut", exitFailure, "cut:2")
 }
 
 // Whoever pushes chooses the key directory, and sees the errors.
@@ -187,6 +187,6 @@ func TestRevisionOpensNoKeys(t *testing.T) {
 	writeTree(t, dir, "geodns.yaml", "zones: zones\nzone: {a.example: {dnssec: on}}\ndnssec: {keys: "+dir+"/own.csv}\n")
 	git("add .")
 	git("commit -qm first")
-	reviewed(t, guardCheck, exitFailure, "dnssec-keys")
-	reviewed(t, "check --revision HEAD", exitOK)
+	geodns.expect(t, guardCheck, exitFailure, "dnssec-keys")
+	geodns.expect(t, "check --revision HEAD", exitOK)
 }

@@ -83,7 +83,7 @@ func (l *lookup) run(cmd *cobra.Command, args []string) error {
 	}
 	addrs, err := parseAddresses(args)
 	if err != nil {
-		return usageError{err}
+		return asUsage(err)
 	}
 	for i, a := range addrs {
 		addrs[i] = a.Unmap()

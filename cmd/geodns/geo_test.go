@@ -16,8 +16,8 @@ import (
 	"geodns/tests/harness"
 )
 
-// runGeo runs a command line. DIR stands for dir in both the arguments and the output.
-func runGeo(dir, line string) (code int, stdout, stderr string) {
+// runIn runs a command line. DIR stands for dir in both the arguments and the output.
+func (run cliProgram) runIn(dir, line string) (code int, stdout, stderr string) {
 	var out, errs bytes.Buffer
 	args := strings.Fields(line)
 	for i := range args {
@@ -62,7 +62,7 @@ var geoSources = map[string]string{
 
 func TestGeoBuildAndLookup(t *testing.T) {
 	dir := geoFiles(t, geoSources)
-	code, out, errs := runGeo(dir, "geo build --out DIR/a.mmdb --delegated DIR/ripe --geofeed DIR/feed --delegated DIR/arin")
+	code, out, errs := geodns.runIn(dir, "geo build --out DIR/a.mmdb --delegated DIR/ripe --geofeed DIR/feed --delegated DIR/arin")
 	want := `DIR/ripe: 1 range, dated 24 June 2026
 DIR/feed: 1 range, undated
 DIR/arin: 1 range, dated 23 June 2026
@@ -72,7 +72,7 @@ wrote DIR/a.mmdb: 3 ranges in 3 countries, dated 24 June 2026
 	if code != exitOK || out != want || errs != "" {
 		t.Fatalf("build: %d\n%s%s", code, out, errs)
 	}
-	code, out, errs = runGeo(dir, "geo lookup --config DIR/a.yaml 192.0.2.1 192.0.2.130 192.0.2.200 2001:db8::1 ::ffff:203.0.113.1")
+	code, out, errs = geodns.runIn(dir, "geo lookup --config DIR/a.yaml 192.0.2.1 192.0.2.130 192.0.2.200 2001:db8::1 ::ffff:203.0.113.1")
 	want = `address   192.0.2.1
 place     Germany (DE), Europe (EU)
 position  50.831 N 9.241 E
@@ -111,13 +111,13 @@ source   none: address not found in any source
 		t.Errorf("lookup: %d\n%s%s", code, out, errs)
 	}
 	// The later source overrides the earlier one: the feed's Paris is gone.
-	code, out, errs = runGeo(dir, "geo build --out DIR/b.mmdb --geofeed DIR/feed --tor DIR/geoip")
+	code, out, errs = geodns.runIn(dir, "geo build --out DIR/b.mmdb --geofeed DIR/feed --tor DIR/geoip")
 	want = "DIR/feed: 1 range, undated\nDIR/geoip: 1 range, dated 25 June 2026\nwrote DIR/b.mmdb: 1 range in 1 country, dated 25 June 2026\n" +
 		"Tor's files contain the IPFire Location Database: if you redistribute the result, credit that database and name its licence, CC BY-SA 4.0\n"
 	if code != exitOK || out != want || errs != "" {
 		t.Errorf("build: %d\n%s%s", code, out, errs)
 	}
-	code, out, _ = runGeo(dir, "geo lookup --database DIR/b.mmdb --config DIR/a.yaml --networks DIR/feed 192.0.2.130 192.0.2.1")
+	code, out, _ = geodns.runIn(dir, "geo lookup --database DIR/b.mmdb --config DIR/a.yaml --networks DIR/feed 192.0.2.130 192.0.2.1")
 	if code != exitOK || !strings.Contains(out, "Paris, FR-75C, FR-IDF, France (FR)") || !strings.Contains(out, "Sweden (SE)") {
 		t.Errorf("lookup: %d\n%s", code, out)
 	}
@@ -125,10 +125,10 @@ source   none: address not found in any source
 
 func TestGeoLookupJSON(t *testing.T) {
 	dir := geoFiles(t, geoSources)
-	if code, _, errs := runGeo(dir, "geo build --out DIR/a.mmdb --delegated DIR/arin DIR/ripe"); code != exitOK {
+	if code, _, errs := geodns.runIn(dir, "geo build --out DIR/a.mmdb --delegated DIR/arin DIR/ripe"); code != exitOK {
 		t.Fatalf("geo build failed: %s", errs)
 	}
-	code, out, errs := runGeo(dir, "geo lookup -o json --config DIR/a.yaml 192.0.2.130 203.0.113.1")
+	code, out, errs := geodns.runIn(dir, "geo lookup -o json --config DIR/a.yaml 192.0.2.130 203.0.113.1")
 	want := `[
   {
     "address": "192.0.2.130",
@@ -185,7 +185,7 @@ func TestGeoLookupBuiltIn(t *testing.T) {
 		t.Fatal(err)
 	}
 	dir := geoFiles(t, map[string]string{"e.yaml": "zones: nowhere\n"})
-	code, out, errs := runGeo(dir, "geo lookup --config DIR/e.yaml -o json 193.0.6.139 2001:67c:2e8:22::c100:68b 127.0.0.1")
+	code, out, errs := geodns.runIn(dir, "geo lookup --config DIR/e.yaml -o json 193.0.6.139 2001:67c:2e8:22::c100:68b 127.0.0.1")
 	var found []foundJSON
 	if err := json.Unmarshal([]byte(out), &found); code != exitOK || err != nil || len(found) != 3 {
 		t.Fatalf("geo lookup -o json: exit code %d, decoding error %v; want three results:\n%s%s", code, err, out, errs)
@@ -259,7 +259,7 @@ func TestGeoErrors(t *testing.T) {
 		{"geo build --out DIR/old.mmdb --delegated DIR/feed", exitFailure, "DIR/feed:1:1: expected 7 fields (registry|cc|"},
 	}
 	for _, tt := range tests {
-		code, out, errs := runGeo(dir, tt.line)
+		code, out, errs := geodns.runIn(dir, tt.line)
 		if code != tt.code || out != "" || !strings.HasPrefix(errs, tt.stderr) {
 			t.Errorf("geodns %s: %d, %q, stderr\n%s\nwant %d,\n%s", tt.line, code, out, errs, tt.code, tt.stderr)
 		}
@@ -267,7 +267,7 @@ func TestGeoErrors(t *testing.T) {
 	if old, err := os.ReadFile(filepath.Join(dir, "old.mmdb")); err != nil || string(old) != "old" {
 		t.Errorf("after failed builds, old.mmdb has %q (error %v); want it unchanged", old, err)
 	}
-	code, out, errs := runGeo(dir, "geo build --out DIR/x.mmdb --skip-bad --geofeed DIR/bad")
+	code, out, errs := geodns.runIn(dir, "geo build --out DIR/x.mmdb --skip-bad --geofeed DIR/bad")
 	if code != exitOK || errs != bad+"warning: 2 bad lines skipped\n" || !strings.Contains(out, "wrote DIR/x.mmdb: 1 range in 1 country, dated 4 March 2026\n") {
 		t.Errorf("--skip-bad: %d\n%s%s", code, out, errs)
 	}

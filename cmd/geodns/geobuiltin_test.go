@@ -26,7 +26,7 @@ func withDatabase(t *testing.T, csv, zone string) string {
 	dir := t.TempDir()
 	const config = "zones: zones\nstore: \"\"\ngeo: {database: geo.mmdb}\n"
 	writeTree(t, dir, "geodns.yaml", config, "geo.csv", csv, "zones/shop.example.zone", zone)
-	expectGeo(t, dir, "geo build --out DIR/geo.mmdb --csv DIR/geo.csv", exitOK, "wrote")
+	geodns.expectIn(t, dir, "geo build --out DIR/geo.mmdb --csv DIR/geo.csv", exitOK, "wrote")
 	return dir
 }
 
@@ -44,7 +44,7 @@ app._steer TXT "v=steer2; policy=nearest; answers=1; check=none"
 `},
 	} {
 		t.Run(name, func(t *testing.T) {
-			expectGeo(t, withDatabase(t, c.csv, atlanticSites+c.records), "check --strict --config DIR/geodns.yaml", exitOK, "ok")
+			geodns.expectIn(t, withDatabase(t, c.csv, atlanticSites+c.records), "check --strict --config DIR/geodns.yaml", exitOK, "ok")
 		})
 	}
 }
@@ -53,8 +53,8 @@ app._steer TXT "v=steer2; policy=nearest; answers=1; check=none"
 func TestRecordNamesOnlyCountriesOfTheDatabase(t *testing.T) {
 	const policy = `app._steer TXT "v=steer2; policy=nearest; check=none"`
 	dir := withDatabase(t, "prefix,country\n128.32.0.0/16,US\n81.2.0.0/16,GB\n", atlanticSites+policy)
-	expectGeo(t, dir, "test --record DIR", exitOK, "")
-	expectGeo(t, dir, "test DIR", exitOK, " 0 failed")
+	geodns.expectIn(t, dir, "test --record DIR", exitOK, "")
+	geodns.expectIn(t, dir, "test DIR", exitOK, " 0 failed")
 	text, err := os.ReadFile(filepath.Join(dir, "zones/shop.example.expect"))
 	for _, want := range []string{"\nGB app A gets fra\n", "\nUS app A gets iad\n"} {
 		if !strings.Contains(string(text), want) {

@@ -8,10 +8,10 @@ import (
 	"geodns/internal/geo/place"
 )
 
-// expectGeo runs a command line, and matches all its output against a pattern.
-func expectGeo(t *testing.T, dir, line string, code int, pattern string) {
+// expectIn runs a command line, and matches all its output against a pattern.
+func (run cliProgram) expectIn(t *testing.T, dir, line string, code int, pattern string) {
 	t.Helper()
-	got, out, errs := runGeo(dir, line)
+	got, out, errs := run.runIn(dir, line)
 	if got != code || !regexp.MustCompile(pattern).MatchString(out+errs) {
 		t.Errorf("%s: exit code %d, want %d and %q:\n%s%s", line, got, code, pattern, out, errs)
 	}
@@ -23,16 +23,16 @@ func TestGeoOldDatabase(t *testing.T) {
 		"a.yaml":      "zones: .\nstore: \"\"\ngeo: {database: old.mmdb}\n",
 		"a.test.zone": "$TTL 60\n@ SOA ns.example. h 1 3600 600 604800 60\n@ NS ns.example.\n",
 	})
-	expectGeo(t, dir, "geo build --out DIR/old.mmdb --tor DIR/geoip", 0, "wrote")
-	expectGeo(t, dir, "geo lookup --config DIR/a.yaml 192.0.2.1", 0, "warning: DIR/old.mmdb: .*2019-06-25.*more than a year old")
-	expectGeo(t, dir, "check --config DIR/a.yaml", 0, "old.mmdb.*warning.*more than a year old")
+	geodns.expectIn(t, dir, "geo build --out DIR/old.mmdb --tor DIR/geoip", 0, "wrote")
+	geodns.expectIn(t, dir, "geo lookup --config DIR/a.yaml 192.0.2.1", 0, "warning: DIR/old.mmdb: .*2019-06-25.*more than a year old")
+	geodns.expectIn(t, dir, "check --config DIR/a.yaml", 0, "old.mmdb.*warning.*more than a year old")
 }
 
 func TestGeoBuildFeedWithHeader(t *testing.T) {
 	dir := geoFiles(t, map[string]string{"feed": "prefix,country,region,city,zip\n192.0.2.0/24,DE,DE-BE,Berlin,10115,\n5.0.0.0/24,US,US-PR,San Juan\n"})
-	expectGeo(t, dir, "geo build --out DIR/a.mmdb --geofeed DIR/feed", 0, "wrote")
-	expectGeo(t, dir, "geo lookup --database DIR/a.mmdb 192.0.2.1", 0, "Berlin, DE-BE")
-	expectGeo(t, dir, "geo lookup --database DIR/a.mmdb 5.0.0.1", 0, `Puerto Rico.*\nposition +18\.4`)
+	geodns.expectIn(t, dir, "geo build --out DIR/a.mmdb --geofeed DIR/feed", 0, "wrote")
+	geodns.expectIn(t, dir, "geo lookup --database DIR/a.mmdb 192.0.2.1", 0, "Berlin, DE-BE")
+	geodns.expectIn(t, dir, "geo lookup --database DIR/a.mmdb 5.0.0.1", 0, `Puerto Rico.*\nposition +18\.4`)
 }
 
 func TestGeoFetchErrors(t *testing.T) {
@@ -54,7 +54,7 @@ func TestGeoFetchErrors(t *testing.T) {
 		"database: a, update: {maxmind: GeoLite2-City, account: 1, key-file: key}": "only the licence key",
 	} {
 		dir := geoFiles(t, map[string]string{"a.yaml": "geo: {" + text + "}", "key": "LicenseKey SECRET"})
-		if code, _, errs := runGeo(dir, "geo update --config DIR/a.yaml"); code == 0 || !strings.Contains(errs, want) || strings.Contains(errs, "SECRET") {
+		if code, _, errs := geodns.runIn(dir, "geo update --config DIR/a.yaml"); code == 0 || !strings.Contains(errs, want) || strings.Contains(errs, "SECRET") {
 			t.Errorf("%s: exit code %d, %s, want %q", text, code, errs, want)
 		}
 	}
@@ -63,6 +63,6 @@ func TestGeoFetchErrors(t *testing.T) {
 		"": "no output file", "x": "not an IP address", "--doubt usa": "not a country", "--interval 0": "positive",
 		"--allow x": "not a prefix", "--bootstrap x": "not a valid URL", "--bootstrap= --server=": "both empty",
 	} {
-		expectGeo(t, dir, "geo whois --config DIR/a.yaml "+args, 2, want)
+		geodns.expectIn(t, dir, "geo whois --config DIR/a.yaml "+args, 2, want)
 	}
 }

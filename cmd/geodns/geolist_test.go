@@ -21,23 +21,23 @@ func TestGeoSeveralDatabases(t *testing.T) {
 		"city.csv": "prefix,country,subdivision\n192.0.2.0/24,GB,WBK\n",
 		"asn.csv":  "prefix,asn\n192.0.2.0/24,64500\n",
 	})
-	expectGeo(t, remote, "geo build --out DIR/city.mmdb --csv DIR/city.csv", 0, "wrote")
-	expectGeo(t, remote, "geo build --out DIR/asn.mmdb --csv DIR/asn.csv", 0, "wrote")
+	geodns.expectIn(t, remote, "geo build --out DIR/city.mmdb --csv DIR/city.csv", 0, "wrote")
+	geodns.expectIn(t, remote, "geo build --out DIR/asn.mmdb --csv DIR/asn.csv", 0, "wrote")
 	const both = `GB-WBK, GB-ENG, United Kingdom(?s:.*)AS64500(?s:.*)source +database, DIR/city.mmdb`
-	expectGeo(t, remote, "geo lookup --database DIR/asn.mmdb --database DIR/city.mmdb 192.0.2.1", 0, both)
+	geodns.expectIn(t, remote, "geo lookup --database DIR/asn.mmdb --database DIR/city.mmdb 192.0.2.1", 0, both)
 
 	server := httptest.NewServer(http.FileServer(http.Dir(remote)))
 	defer server.Close()
 	dir := geoFiles(t, map[string]string{
 		"a.yaml": strings.ReplaceAll("zones: .\nstore: \"\"\ngeo: {database: [city.mmdb, asn.mmdb], update: {url: ['URL/city.mmdb', 'URL/asn.mmdb']}}\n", "URL", server.URL),
 	})
-	expectGeo(t, dir, "check --config DIR/a.yaml", 78, "city.mmdb: file not found(?s:.*)asn.mmdb: file not found")
-	expectGeo(t, dir, "geo update --config DIR/a.yaml", 0, "city.mmdb: updated.*\n.*asn.mmdb: updated")
-	expectGeo(t, dir, "geo lookup --config DIR/a.yaml 192.0.2.1", 0, both)
+	geodns.expectIn(t, dir, "check --config DIR/a.yaml", 78, "city.mmdb: file not found(?s:.*)asn.mmdb: file not found")
+	geodns.expectIn(t, dir, "geo update --config DIR/a.yaml", 0, "city.mmdb: updated.*\n.*asn.mmdb: updated")
+	geodns.expectIn(t, dir, "geo lookup --config DIR/a.yaml 192.0.2.1", 0, both)
 	if err := os.WriteFile(filepath.Join(dir, "asn.mmdb"), []byte("<html>"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	expectGeo(t, dir, "check --config DIR/a.yaml", 1, "asn.mmdb.*truncated.*geo-database")
+	geodns.expectIn(t, dir, "check --config DIR/a.yaml", 1, "asn.mmdb.*truncated.*geo-database")
 }
 
 // A database's own record is shown even if own networks override it, and its text cannot control the terminal.
@@ -59,8 +59,8 @@ func TestGeoLookupShowsRecords(t *testing.T) {
 		"a.yaml": "geo: {database: asn.mmdb, networks: own.csv}\n", "asn.mmdb": database.String(), "own.csv": "81.2.69.0/24,DE\n",
 	})
 	const lookup = "geo lookup --config DIR/a.yaml 81.2.69.142"
-	expectGeo(t, dir, lookup, 0, `source +own networks.*\nrecord +81.2.64.0/18 in DIR/asn.mmdb; AS64500 Ex\?ample\n`)
-	expectGeo(t, dir, lookup+" -o json", 0, `"records": \[\s+{\s+"file": "DIR/asn.mmdb",\s+"network": "81.2.64.0/18"`)
+	geodns.expectIn(t, dir, lookup, 0, `source +own networks.*\nrecord +81.2.64.0/18 in DIR/asn.mmdb; AS64500 Ex\?ample\n`)
+	geodns.expectIn(t, dir, lookup+" -o json", 0, `"records": \[\s+{\s+"file": "DIR/asn.mmdb",\s+"network": "81.2.64.0/18"`)
 }
 
 func TestGeoEditionsOfSeveralDatabases(t *testing.T) {

@@ -73,7 +73,7 @@ func geoReport(stderr io.Writer, args []string, name, configFile string) (*cover
 	if name == "" && configFile == "" {
 		sites, err := parseSites(args)
 		if err != nil {
-			return nil, usageError{err}
+			return nil, asUsage(err)
 		}
 		table, err := geo.Load(geography.Options(config.Default()))
 		if err != nil {

@@ -33,14 +33,14 @@ func TestGeoReportAndPoints(t *testing.T) {
 		},
 		{"version", exitOK, `data: DB-IP.*IPFire.*CC BY-SA 4.0.*https://db-ip.com.*\ndata: GeoNames.*CC BY 4.0`},
 	} {
-		if code, out, errs := runGeo(dir, tt.line); code != tt.code || !regexp.MustCompile(tt.want).MatchString(out+errs) {
+		if code, out, errs := geodns.runIn(dir, tt.line); code != tt.code || !regexp.MustCompile(tt.want).MatchString(out+errs) {
 			t.Errorf("%s: exit %d, want %d and %s\n%s%s", tt.line, code, tt.code, tt.want, out, errs)
 		}
 	}
 }
 
 func TestGeoReportMap(t *testing.T) {
-	_, out, errs := runGeo(t.TempDir(), "geo report -o svg <a&b>=50.11,8.68 Mumbai,IN")
+	_, out, errs := geodns.runIn(t.TempDir(), "geo report -o svg <a&b>=50.11,8.68 Mumbai,IN")
 	type group struct {
 		ID     string     `xml:"id,attr"`
 		Fill   string     `xml:"fill,attr"`

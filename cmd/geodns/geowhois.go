@@ -67,7 +67,7 @@ first. Unless you specify addresses, it also refreshes stale results.`,
 
 func (w *geoWhois) run(cmd *cobra.Command, args []string) error {
 	if err := cmp.Or(w.arguments(args), w.servers()); err != nil {
-		return usageError{err}
+		return asUsage(err)
 	}
 	cfg, err := geoConfig(w.config, cmd.Flags().Changed("config"))
 	if err != nil {

@@ -26,8 +26,7 @@ func findHints(cmd *cobra.Command, line []string, err error) []string {
 		return nil
 	}
 	args := cmd.Flags().Args()
-	usage, _ := errors.AsType[usageError](err)
-	if invalid, ok := errors.AsType[flagError](usage.error); ok {
+	if invalid, ok := errors.AsType[flagError](findUsageCause(err)); ok {
 		return hintAtFlag(cmd, line, invalid)
 	}
 	switch {
@@ -41,6 +40,18 @@ func findHints(cmd *cobra.Command, line []string, err error) []string {
 		return append(newGuess(cmd, args).suggest(byVerb), describeUsage(cmd)...)
 	}
 	return hintAtKeywords(cmd, args)
+}
+
+// correctTypo adds the closest match to the error for an unknown command. It returns other errors unchanged.
+func correctTypo(parent *cobra.Command, err error) error {
+	unknown, ok := errors.AsType[commandError](findUsageCause(err))
+	if !ok {
+		return err
+	}
+	if near := correctCommand(parent, unknown.name); near != "" {
+		return usagef("%w, did you mean %s?", unknown, near)
+	}
+	return err
 }
 
 // hintAtCommand returns the hints for an unknown command.
@@ -85,7 +96,7 @@ func hintAtDemo(cmd *cobra.Command, args []string) []string {
 
 // hintAtFlag returns the hints for an unknown flag.
 func hintAtFlag(cmd *cobra.Command, line []string, invalid flagError) []string {
-	unknown, ok := errors.AsType[*pflag.NotExistError](invalid.error)
+	unknown, ok := errors.AsType[*pflag.NotExistError](invalid)
 	if !ok {
 		return nil
 	}

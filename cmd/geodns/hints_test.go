@@ -39,13 +39,13 @@ func TestFirstGuessesLeadOn(t *testing.T) {
 		"did you mean reload?":      "relaod --force,zone relaod",
 	} {
 		for line := range strings.SplitSeq(guesses, ",") {
-			if out := reviewed(t, line, exitUsage, regexp.QuoteMeta(want)); out != "" {
+			if out := geodns.expect(t, line, exitUsage, regexp.QuoteMeta(want)); out != "" {
 				t.Errorf("geodns %s prints %q to standard output, want nothing", line, out)
 			}
 		}
 	}
-	reviewed(t, "check config", exitFailure, `geodns check \[`)
-	reviewed(t, "drain list --socket absent", exitFailure, "geodns status --long")
+	geodns.expect(t, "check config", exitFailure, `geodns check \[`)
+	geodns.expect(t, "drain list --socket absent", exitFailure, "geodns status --long")
 }
 
 func TestHintsKeepErrorsInJSON(t *testing.T) {
@@ -93,8 +93,8 @@ func TestMissingServerMentionsRunningDemo(t *testing.T) {
 		t.Fatal(err)
 	}
 	const line = "drain lon --for 2h --socket absent"
-	reviewed(t, line, exitFailure, "A demo is running", " drain lon --for 2h --socket run/control.sock\n")
+	geodns.expect(t, line, exitFailure, "A demo is running", " drain lon --for 2h --socket run/control.sock\n")
 	demo.SetUnlinkOnClose(false) // as after a crash
 	demo.Close()
-	reviewed(t, line, exitFailure, `^geodns drain: cannot find the control socket.*\n$`)
+	geodns.expect(t, line, exitFailure, `^geodns drain: cannot find the control socket.*\n$`)
 }

@@ -9,8 +9,10 @@ type lead struct {
 	purpose string
 }
 
+// incidentLog is the command that shows past incidents.
+const incidentLog = "journalctl -u geodns -p warning"
+
 const (
-	incidentLog = "journalctl -u geodns -p warning"
 	// anyDomain is the word for an argument such as www.example.org.
 	anyDomain = "DOMAIN"
 	// anyAddress is the word for an IP address.

@@ -61,7 +61,7 @@ configuration. See docs/guide/domains.md.`,
   geodns init gslb.example.net 192.0.2.10 198.51.100.10 --host www.example.net`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := parseSetup(&s, args, servers, listen); err != nil {
-				return usageError{err}
+				return asUsage(err)
 			}
 			if len(args) > 0 && len(servers) == 0 && listen == "" {
 				if fleet, err := findFleet(&s); err != nil {

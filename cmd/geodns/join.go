@@ -56,7 +56,7 @@ for root alone. The checkout follows the repository's default branch.`,
 				return err
 			}
 			if err := join.CheckURL(job.URL); err != nil {
-				return usageError{err}
+				return asUsage(err)
 			}
 			if job.HostKey, err = join.ParseHostKey(hostKey); err != nil {
 				return usagef("--host-key is invalid: %w", err)

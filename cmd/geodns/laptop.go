@@ -10,9 +10,9 @@ import (
 
 // These commands need Linux. The others also work on macOS and Windows.
 
-func newServe() *cobra.Command { return linuxOnly("serve", "Run the server") }
-func newDemo() *cobra.Command  { return linuxOnly("demo", "Run a demo cluster on this machine") }
-func newJoin() *cobra.Command  { return linuxOnly("join", "Make this machine a member of a fleet") }
+func newServe(string) *cobra.Command { return linuxOnly("serve", "Run the server") }
+func newDemo(string) *cobra.Command  { return linuxOnly("demo", "Run a demo cluster on this machine") }
+func newJoin() *cobra.Command        { return linuxOnly("join", "Make this machine a member of a fleet") }
 func newPull() *cobra.Command {
 	return linuxOnly("pull", "Fetch, check and apply the newest git commit")
 }

@@ -12,3 +12,5 @@ func TestMain(m *testing.M) {
 	debug.SetGCPercent(400)
 	goleak.VerifyTestMain(m)
 }
+
+var geodns = cliProgram(run)

@@ -124,7 +124,7 @@ func (x *mapLearn) run(cmd *cobra.Command, args []string) error {
 		err = errors.New("--min-samples must be at least 1")
 	}
 	if err != nil {
-		return usageError{err}
+		return asUsage(err)
 	}
 	sites, stderr := slices.Sorted(maps.Keys(logs)), cmd.ErrOrStderr()
 	today, err := x.today(stderr, sites)

@@ -220,9 +220,9 @@ aaa A 192.0.2.3
 aaa._steer TXT "v=steer1; policy=nearest"
 `)
 	line := fmt.Sprintf("map learn --config %s/geodns.yaml nyc=%[1]s/a ", dir)
-	reviewed(t, line+"tyo="+dir+"/b", exitFailure, "add --within m")
-	reviewed(t, line+"toy="+dir+"/b", exitFailure, `www.a.example. has no site "toy"`)
-	reviewed(t, line+"tyo="+dir+"/[ab]", exitUsage, "/a is given for both nyc and tyo")
+	geodns.expect(t, line+"tyo="+dir+"/b", exitFailure, "add --within m")
+	geodns.expect(t, line+"toy="+dir+"/b", exitFailure, `www.a.example. has no site "toy"`)
+	geodns.expect(t, line+"tyo="+dir+"/[ab]", exitUsage, "/a is given for both nyc and tyo")
 }
 
 func TestLearnWithin(t *testing.T) {

@@ -19,8 +19,8 @@ geodns secondaries it compares the records too, by a digest. The exit code is 1 
 differ, or if a secondary has been behind, unresponsive or ahead of this server for more
 than a minute. With fleet.servers, it first shows which members could take over now.`
 
-// peers prints the sync status of the secondaries.
-func (r *remote) peers(cmd *cobra.Command, all bool) error {
+// showPeers prints the sync status of the secondaries.
+func showPeers(cmd *cobra.Command, r *remote, all bool) error {
 	p, err := r.server.Peers(cmd.Context(), all)
 	return failedIf(peersLate(&p, time.Now()), r.show(cmd, p, err, func(w *printer) { peersText(w, &p, time.Now()) }))
 }

@@ -152,7 +152,7 @@ func (x *logCommand) logs(args []string, c config.Dnstap) ([]string, error) {
 
 func (x *logCommand) run(cmd *cobra.Command, files []string) (err error) {
 	if err := x.parse(time.Now(), cmd.Flags().Changed("limit")); err != nil {
-		return usageError{err}
+		return asUsage(err)
 	}
 	out := bufio.NewWriter(cmd.OutOrStdout())
 	progress := newBar(cmd.ErrOrStderr())

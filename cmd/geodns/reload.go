@@ -36,9 +36,9 @@ the same commit checked out, and then this server.`,
 			res, err := r.server.Reload(cmd.Context(), force)
 			res.Forced = force // an older server omits it
 			primaryReloaded := r.primary != "" && err == nil && res.Error == ""
-			err = r.showReload(cmd, &res, err)
+			err = showReload(cmd, &r, &res, err)
 			if primaryReloaded {
-				return cmp.Or(r.forceOwnReload(cmd), err)
+				return cmp.Or(forceOwnReload(cmd, &r), err)
 			}
 			return err
 		},
@@ -51,7 +51,7 @@ the same commit checked out, and then this server.`,
 }
 
 // forceOwnReload follows the primary's reload, because a secondary accepts a refused configuration only for itself.
-func (r *remote) forceOwnReload(cmd *cobra.Command) error {
+func forceOwnReload(cmd *cobra.Command, r *remote) error {
 	res, err := r.server.Local().Reload(cmd.Context(), true)
 	if err != nil {
 		return fmt.Errorf("the primary has reloaded, but this server has not: %w", err)
@@ -64,7 +64,7 @@ func (r *remote) forceOwnReload(cmd *cobra.Command) error {
 }
 
 // showReload prints the result and fails if anything is broken or needs a restart.
-func (r *remote) showReload(cmd *cobra.Command, res *control.Reload, err error) error {
+func showReload(cmd *cobra.Command, r *remote, res *control.Reload, err error) error {
 	err = r.show(cmd, res, err, func(w *printer) { reloadText(w, cmd.ErrOrStderr(), res) })
 	return failedIf(!res.OK() || len(res.Restart) > 0, err)
 }

@@ -27,7 +27,7 @@ func TestRetireDrainedNode(t *testing.T) {
 		status := s.status()
 		for short, mentions := range map[bool]int{true: 0, false: 1} {
 			var out strings.Builder
-			statusText(&printer{w: &out}, &status, time.Now(), short)
+			statusText(newPrinter(&out), &status, time.Now(), short)
 			if got := out.String(); strings.Count(got, "web1") != mentions || strings.Contains(got, "undrain") {
 				t.Errorf("got the status\n%s\nwant no command to run, and web1 %d times", got, mentions)
 			}

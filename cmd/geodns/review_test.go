@@ -91,8 +91,11 @@ func reviewDir(t *testing.T, files ...string) string {
 	return dir
 }
 
-// reviewed runs a command, checks its exit code and matches its output against patterns.
-func reviewed(t *testing.T, line string, code int, patterns ...string) (stdout string) {
+// cliProgram runs a command line, and returns its exit code.
+type cliProgram func(args []string, stdout, stderr io.Writer) int
+
+// expect runs a command, checks its exit code and matches its output against patterns.
+func (run cliProgram) expect(t *testing.T, line string, code int, patterns ...string) (stdout string) {
 	t.Helper()
 	var out, errs bytes.Buffer
 	got := run(strings.Fields(line), &out, &errs)
@@ -108,7 +111,7 @@ func reviewed(t *testing.T, line string, code int, patterns ...string) (stdout s
 // checkLines runs the expectations in dir. lines holds each of them, and why it fails.
 func checkLines(t *testing.T, dir string, lines [][2]string) (r testReport) {
 	t.Helper()
-	if err := json.Unmarshal([]byte(reviewed(t, "test -o json "+dir, exitFailure)), &r); err != nil || len(r.Results) != len(lines) {
+	if err := json.Unmarshal([]byte(geodns.expect(t, "test -o json "+dir, exitFailure)), &r); err != nil || len(r.Results) != len(lines) {
 		t.Fatalf("got %d results, %v", len(r.Results), err)
 	}
 	for i, got := range r.Results {
@@ -152,15 +155,15 @@ func TestExpectations(t *testing.T) {
 	}
 	dir := reviewDir(t, "zones/a.example.expect", text)
 	r := checkLines(t, dir, lines)
-	reviewed(t, "test --config "+dir+"/geodns.yaml", exitFailure, `a.example.expect:4: failed: EU www A down=any only fra\n`, `simulated by down=fra`, `13 passed, 11 failed, 0 skipped\n$`)
+	geodns.expect(t, "test --config "+dir+"/geodns.yaml", exitFailure, `a.example.expect:4: failed: EU www A down=any only fra\n`, `simulated by down=fra`, `13 passed, 11 failed, 0 skipped\n$`)
 	var junit struct {
 		Suite junitSuite `xml:"testsuite"`
 	}
-	err := xml.Unmarshal([]byte(reviewed(t, "test -o junit "+dir, exitFailure)), &junit)
+	err := xml.Unmarshal([]byte(geodns.expect(t, "test -o junit "+dir, exitFailure)), &junit)
 	if s := junit.Suite; err != nil || s.Tests != len(lines) || s.Failures != r.Failed || s.Cases[0].Failure != nil || !strings.Contains(s.Cases[3].Failure.Text, "policy=nearest") {
 		t.Errorf("JUnit: %+v, %v", s, err)
 	}
-	reviewed(t, fmt.Sprintf("test --server %s %s", harness.FreePort(t), dir), exitFailure, "no response from 127")
+	geodns.expect(t, fmt.Sprintf("test --server %s %s", harness.FreePort(t), dir), exitFailure, "no response from 127")
 }
 
 // Clients whose two best sites are the same can still differ in the third.
@@ -170,7 +173,7 @@ syd._site TXT "v=site1; net=11.1.1.0/24; at=-33.87,151.21"
 m._map TXT "v=map1; order=fra,nyc,syd; country=PL"
 `
 	dir := reviewDir(t, "zones/a.example.zone", zone, "zones/a.example.expect", "EU www A down=fra,nyc only tyo\n")
-	reviewed(t, "test "+dir, exitFailure, `\n  PL down=fra,nyc got syd: syd is not expected\n\n`)
+	geodns.expect(t, "test "+dir, exitFailure, `\n  PL down=fra,nyc got syd: syd is not expected\n\n`)
 }
 
 // A line with never must not pass only because it cannot recognise what it forbids.
@@ -211,48 +214,48 @@ over CNAME out.b.example.
 func TestRecordKeepsLinesInUTF16(t *testing.T) {
 	text := "\xff\xfe" + strings.Join(strings.Split("DE www A gets nyc\r\n", ""), "\x00") + "\x00"
 	dir := reviewDir(t, "zones/a.example.zone", reviewZone, "zones/a.example.expect", text)
-	reviewed(t, "test --record "+dir, exitOK)
-	reviewed(t, "test "+dir, exitFailure, "DE www A gets nyc", "1 failed")
+	geodns.expect(t, "test --record "+dir, exitOK)
+	geodns.expect(t, "test "+dir, exitFailure, "DE www A gets nyc", "1 failed")
 }
 
 // Recorded answers notice the loss of an only=yes, which no single failure shows.
 func TestRecordOnlyYes(t *testing.T) {
 	dir := reviewDir(t, "zones/a.example.zone", strings.Replace(reviewZone, "order=fra,nyc", "order=fra,nyc; only=yes", 1))
-	reviewed(t, "test --record "+dir, exitOK)
-	reviewed(t, "test "+dir, exitOK)
+	geodns.expect(t, "test --record "+dir, exitOK)
+	geodns.expect(t, "test "+dir, exitOK)
 	writeTree(t, dir, "zones/a.example.zone", reviewZone)
-	reviewed(t, "test "+dir, exitFailure, "DE, FR, PL down=fra,nyc got tyo")
+	geodns.expect(t, "test "+dir, exitFailure, "DE, FR, PL down=fra,nyc got tyo")
 }
 
 func TestServerWithOnlySkippedLines(t *testing.T) {
 	dir := reviewDir(t, "zones/a.example.expect", "EU www A down=fra gets nyc\n")
-	reviewed(t, fmt.Sprintf("test --server %s %s", harness.FreePort(t), dir), exitFailure, "nothing was tested")
+	geodns.expect(t, fmt.Sprintf("test --server %s %s", harness.FreePort(t), dir), exitFailure, "nothing was tested")
 }
 
 func TestExpectationFiles(t *testing.T) {
 	dir := reviewDir(t)
-	reviewed(t, "test "+dir, exitFailure, "no expectations found .* --record")
+	geodns.expect(t, "test "+dir, exitFailure, "no expectations found .* --record")
 	file := filepath.Join(dir, "zones/a.example.expect")
 	writeTree(t, dir, "zones/a.example.expect", "DE www A gets fra # mine\n")
-	reviewed(t, "test --record "+dir, exitOK, "wrote .*a.example.expect")
+	geodns.expect(t, "test --record "+dir, exitOK, "wrote .*a.example.expect")
 	first, _ := os.ReadFile(file)
-	reviewed(t, "test --record "+dir, exitOK)
+	geodns.expect(t, "test --record "+dir, exitOK)
 	if again, _ := os.ReadFile(file); !bytes.Equal(first, again) || !bytes.HasPrefix(first, []byte("DE www A gets fra # mine\n")) {
 		t.Errorf("recorded\n%s\nand then\n%s", first, again)
 	}
-	reviewed(t, "test "+dir, exitOK, `\d\d passed, 0 failed`)
+	geodns.expect(t, "test "+dir, exitOK, `\d\d passed, 0 failed`)
 	writeTree(t, dir, "zones/a.example.zone", strings.Replace(reviewZone, "order=fra,nyc", "order=fra,tyo", 1))
-	reviewed(t, "test "+dir, exitFailure, "DE, FR, PL down=fra got tyo", " 1 failed")
+	geodns.expect(t, "test "+dir, exitFailure, "DE, FR, PL down=fra got tyo", " 1 failed")
 	writeTree(t, dir, "zones/b.example.expect", "")
-	reviewed(t, "test "+dir, exitFailure, "b.example.expect:1: no zone has this name")
+	geodns.expect(t, "test "+dir, exitFailure, "b.example.expect:1: no zone has this name")
 
 	// An expectation file is no zone, even if it looks like one.
 	dir = reviewDir(t, "geodns.yaml", "zones: zones\nstore: \"\"\nzone-files: detect\ngeo: {database: geo.mmdb}\n", "zones/sub/db.b.example", "$ORIGIN b.example.\n"+harness.ZoneText(1, 5),
 		"zones/sub/db.b.example.expect", "$ORIGIN c.example.\n"+harness.ZoneText(1, 5))
-	if out := reviewed(t, "check --warnings=false --config "+dir+"/geodns.yaml", exitOK, "zone b.example"); strings.Contains(out, "expect") {
+	if out := geodns.expect(t, "check --warnings=false --config "+dir+"/geodns.yaml", exitOK, "zone b.example"); strings.Contains(out, "expect") {
 		t.Errorf("check reads the expectations:\n%s", out)
 	}
-	reviewed(t, "test "+dir, exitFailure, "db.b.example.expect:1: the line is incomplete")
+	geodns.expect(t, "test "+dir, exitFailure, "db.b.example.expect:1: the line is incomplete")
 }
 
 func TestDiff(t *testing.T) {
@@ -260,40 +263,40 @@ func TestDiff(t *testing.T) {
 	changed := func(pairs ...string) string {
 		return "diff " + old + " " + reviewDir(t, "zones/a.example.zone", strings.NewReplacer(pairs...).Replace(reviewZone))
 	}
-	reviewed(t, changed("$TTL", "; comment\n$TTL"), exitOK, "^No differences")
-	reviewed(t, changed("fra", "ffm"), exitFailure, "No clients move.\n$")
-	reviewed(t, changed("192.0.2.1\n", "192.0.2.9\n"), exitFailure, `- www.a.example. 60 IN A 192.0.2.1\n\+ www.a.example. 60 IN A 192.0.2.9\n\n`, "the clients of 192.0.2.1 go to 192.0.2.9")
-	reviewed(t, changed("order=fra,nyc", "order=fra,tyo")+" --max-move 0", exitOK, `only fallbacks change\n.*\n +fra +nyc +tyo +\d+\.\d% +DE \S+ FR \S+ PL \S+\n`)
-	reviewed(t, changed("map=m;", "map=m; empty=none;"), exitFailure, `all +fra +NODATA`)
-	reviewed(t, changed("/24\"\nweb", "/24; net=11.1.0.0/16; net=2001:db8::/32\"\nweb"), exitFailure, `fra +tyo +<0.1% +11.1.0.0/16\n`, `fra, nyc, tyo +tyo +<0.1% +2001:db8::/32\n`)
-	reviewed(t, changed("65535@", "1@")+" --max-move 49%", exitFailure, `rare.a.example. A: 50.0% of users move`, "more than --max-move 49%")
-	reviewed(t, changed("65535@", "1@")+" --max-move 50%", exitOK)
-	reviewed(t, changed("MX 10", "MX 30"), exitFailure, `a.example. MX: 100.0% of users move`)
-	reviewed(t, changed("CNAME www", "CNAME rare"), exitFailure, `ftp.a.example. A: \d\d\.\d% of users move`)
-	reviewed(t, changed("rare", "new"), exitFailure, `rare.a.example. A: 100.0% of users move\n.*\n.*NXDOMAIN`, `new.a.example. A: new`)
+	geodns.expect(t, changed("$TTL", "; comment\n$TTL"), exitOK, "^No differences")
+	geodns.expect(t, changed("fra", "ffm"), exitFailure, "No clients move.\n$")
+	geodns.expect(t, changed("192.0.2.1\n", "192.0.2.9\n"), exitFailure, `- www.a.example. 60 IN A 192.0.2.1\n\+ www.a.example. 60 IN A 192.0.2.9\n\n`, "the clients of 192.0.2.1 go to 192.0.2.9")
+	geodns.expect(t, changed("order=fra,nyc", "order=fra,tyo")+" --max-move 0", exitOK, `only fallbacks change\n.*\n +fra +nyc +tyo +\d+\.\d% +DE \S+ FR \S+ PL \S+\n`)
+	geodns.expect(t, changed("map=m;", "map=m; empty=none;"), exitFailure, `all +fra +NODATA`)
+	geodns.expect(t, changed("/24\"\nweb", "/24; net=11.1.0.0/16; net=2001:db8::/32\"\nweb"), exitFailure, `fra +tyo +<0.1% +11.1.0.0/16\n`, `fra, nyc, tyo +tyo +<0.1% +2001:db8::/32\n`)
+	geodns.expect(t, changed("65535@", "1@")+" --max-move 49%", exitFailure, `rare.a.example. A: 50.0% of users move`, "more than --max-move 49%")
+	geodns.expect(t, changed("65535@", "1@")+" --max-move 50%", exitOK)
+	geodns.expect(t, changed("MX 10", "MX 30"), exitFailure, `a.example. MX: 100.0% of users move`)
+	geodns.expect(t, changed("CNAME www", "CNAME rare"), exitFailure, `ftp.a.example. A: \d\d\.\d% of users move`)
+	geodns.expect(t, changed("rare", "new"), exitFailure, `rare.a.example. A: 100.0% of users move\n.*\n.*NXDOMAIN`, `new.a.example. A: new`)
 	broken := changed("192.0.2.53", "192.0.2.256")
-	reviewed(t, broken, exitUsage, `a.example.zone:6:`)
-	reviewed(t, fmt.Sprintf("diff %s %s --max-move 0%%", strings.Fields(broken)[2], old), exitFailure, "count as new", "The result is incomplete")
-	reviewed(t, fmt.Sprintf("diff %s %s --max-move 100%%", strings.Fields(broken)[2], old), exitOK, "count as new")
-	reviewed(t, "diff "+old+" "+reviewDir(t, "geodns.yaml", "zone: ["), exitUsage, "geodns.yaml")
-	reviewed(t, "diff "+t.TempDir()+" "+t.TempDir(), exitUsage, "no zone files found")
+	geodns.expect(t, broken, exitUsage, `a.example.zone:6:`)
+	geodns.expect(t, fmt.Sprintf("diff %s %s --max-move 0%%", strings.Fields(broken)[2], old), exitFailure, "count as new", "The result is incomplete")
+	geodns.expect(t, fmt.Sprintf("diff %s %s --max-move 100%%", strings.Fields(broken)[2], old), exitOK, "count as new")
+	geodns.expect(t, "diff "+old+" "+reviewDir(t, "geodns.yaml", "zone: ["), exitUsage, "geodns.yaml")
+	geodns.expect(t, "diff "+t.TempDir()+" "+t.TempDir(), exitUsage, "no zone files found")
 	for _, limit := range []string{"0.1", "101%", "NaN%", ""} {
-		reviewed(t, changed()+" --max-move="+limit, exitUsage, "expected a percentage")
+		geodns.expect(t, changed()+" --max-move="+limit, exitUsage, "expected a percentage")
 	}
 
 	moved := changed("order=fra,nyc", "order=nyc", "ftp CNAME www", "ftp TXT \"```\"\n*._x_ A 192.0.2.7\n*._x_._steer TXT \"v=steer1\"")
-	reviewed(t, moved+" -o markdown", exitFailure, `^\*\*2 records removed`, "```diff\n- ", `\| - \| fra \| nyc \| \d+\.\d% \| DE `, `### \\\*.\\_x\\_.a`)
-	svg := reviewed(t, changed("order=fra,nyc", "order=nyc")+" -o svg", exitFailure, "<title>Germany: fra → nyc .100 %.<", "<title>Japan: few or no clients move<", "www.a.example. A: ")
+	geodns.expect(t, moved+" -o markdown", exitFailure, `^\*\*2 records removed`, "```diff\n- ", `\| - \| fra \| nyc \| \d+\.\d% \| DE `, `### \\\*.\\_x\\_.a`)
+	svg := geodns.expect(t, changed("order=fra,nyc", "order=nyc")+" -o svg", exitFailure, "<title>Germany: fra → nyc .100 %.<", "<title>Japan: few or no clients move<", "www.a.example. A: ")
 	if err := xml.Unmarshal([]byte(svg), new(struct{})); err != nil {
 		t.Errorf("invalid SVG: %v", err)
 	}
 
 	// In the new database, Germany's network is in Japan.
 	writeTree(t, old, "new.mmdb", reviewDatabase(t, append([]string{"JP"}, reviewCountries[1:]...)))
-	reviewed(t, fmt.Sprintf("diff %s/geo.mmdb %[1]s/new.mmdb --config %[1]s/geodns.yaml", old), exitFailure, `- +fra +tyo +\S+ +DE \S+\n`, "0 records removed")
-	reviewed(t, "diff builtin new.mmdb", exitUsage, "requires --config")
+	geodns.expect(t, fmt.Sprintf("diff %s/geo.mmdb %[1]s/new.mmdb --config %[1]s/geodns.yaml", old), exitFailure, `- +fra +tyo +\S+ +DE \S+\n`, "0 records removed")
+	geodns.expect(t, "diff builtin new.mmdb", exitUsage, "requires --config")
 	own := reviewDir(t, "geodns.yaml", "zones: zones\nstore: \"\"\ngeo: {database: geo.mmdb, networks: own.csv}\n", "own.csv", "prefix,country\n10.1.0.0/16,JP\n10.3.0.0/16,JP\n")
-	reviewed(t, "diff "+old+" "+own, exitFailure, `fra, nyc, tyo +tyo +<0.1% +10.1.0.0/16, 10.3.0.0/16\n`)
+	geodns.expect(t, "diff "+old+" "+own, exitFailure, `fra, nyc, tyo +tyo +<0.1% +10.1.0.0/16, 10.3.0.0/16\n`)
 }
 
 // dnstapLog returns a compressed log of queries for www.a.example.
@@ -322,8 +325,8 @@ func TestQueriesAsDnstap(t *testing.T) {
 	old := reviewDir(t, "tap", dnstapLog(t, "11.0.0.1", "11.0.0.2", "11.9.0.1", "15.0.0.1"), "other", "11.0.0.1 ns1.a.example A\n",
 		"text", "11.0.0.1 ftp.a.example A\n15.0.0.1 rare.a.example A\n15.0.0.1 ns1.a.example A\nbad\n")
 	diff := "diff " + old + " " + reviewDir(t, "zones/a.example.zone", strings.Replace(reviewZone, "order=fra,nyc", "order=nyc", 1)) + " --queries " + old
-	reviewed(t, diff+"/tap", exitFailure, "www.a.example. A: 75.0% of queries move", "4 of 4 logged queries")
-	reviewed(t, diff+"/text --max-move 50%", exitFailure, "may move, because the input was not fully read", "ftp.a.example. A: 100.0% of queries move", "2 of 3 logged", "text:4", "50.0% of the queries")
+	geodns.expect(t, diff+"/tap", exitFailure, "www.a.example. A: 75.0% of queries move", "4 of 4 logged queries")
+	geodns.expect(t, diff+"/text --max-move 50%", exitFailure, "may move, because the input was not fully read", "ftp.a.example. A: 100.0% of queries move", "2 of 3 logged", "text:4", "50.0% of the queries")
 
 	// Each logged network has its own sticky pick.
 	sticky := strings.Replace(reviewZone, "policy=nearest; map=m", "pick=sticky; answers=1", 1)
@@ -331,12 +334,12 @@ func TestQueriesAsDnstap(t *testing.T) {
 	dir := reviewDir(t, "zones/a.example.zone", sticky)
 	for i := range 20 {
 		log += fmt.Sprintf("11.0.%d.0 www.a.example A\n", i)
-		fra += strings.Count(reviewed(t, fmt.Sprintf("explain www.a.example A --client 11.0.%d.0 --config %s/geodns.yaml", i, dir), exitOK), "60 A 192.0.2.1")
+		fra += strings.Count(geodns.expect(t, fmt.Sprintf("explain www.a.example A --client 11.0.%d.0 --config %s/geodns.yaml", i, dir), exitOK), "60 A 192.0.2.1")
 	}
 	drained := reviewDir(t, "zones/a.example.zone", strings.Replace(sticky, "at=50.11,8.68", "drain=yes", 1), "log", log)
-	reviewed(t, fmt.Sprintf("diff %s %s --queries %[2]s/log", dir, drained), exitFailure, fmt.Sprintf("A: %d.0%% of queries move", 5*fra))
-	reviewed(t, diff+"/other", exitUsage, "no query for a steered name")
-	reviewed(t, fmt.Sprintf("drill plan --lose fra -o json --config %s/geodns.yaml --queries %[1]s/tap", old), exitOK, `"steered": 4`, `"percent": 75,\s+"questions": 3`)
+	geodns.expect(t, fmt.Sprintf("diff %s %s --queries %[2]s/log", dir, drained), exitFailure, fmt.Sprintf("A: %d.0%% of queries move", 5*fra))
+	geodns.expect(t, diff+"/other", exitUsage, "no query for a steered name")
+	geodns.expect(t, fmt.Sprintf("drill plan --lose fra -o json --config %s/geodns.yaml --queries %[1]s/tap", old), exitOK, `"steered": 4`, `"percent": 75,\s+"questions": 3`)
 }
 
 // BenchmarkDiff compares two versions of a zone with 1,000 steered names, with the built-in

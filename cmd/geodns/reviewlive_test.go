@@ -178,7 +178,7 @@ func TestReviewAgreesWithServer(t *testing.T) {
 			decode("test "+dir, &tested)
 			return tested.Failed == 0
 		}) {
-			reviewed(t, "test "+dir+config, exitOK)
+			geodns.expect(t, "test "+dir+config, exitOK)
 			t.Fatalf("the server does not meet the expectations for this zone:\n%s", liveZone(parts, up))
 		}
 		return answers, dir
@@ -252,9 +252,9 @@ func TestReviewAgreesWithServer(t *testing.T) {
 			t.Errorf("test --server: %d passed, %d failed, %d skipped; want %d failed", stale.Passed, stale.Failed, stale.Skipped, changed)
 		}
 		writeTree(t, now, "recorded/up.example.zone", liveZone(parts, up))
-		reviewed(t, "test --record "+now+"/recorded"+config, exitOK)
-		reviewed(t, "test "+now+"/recorded"+config, exitOK)
-		reviewed(t, "test --server "+at+" "+now+"/recorded"+config, exitOK)
+		geodns.expect(t, "test --record "+now+"/recorded"+config, exitOK)
+		geodns.expect(t, "test "+now+"/recorded"+config, exitOK)
+		geodns.expect(t, "test --server "+at+" "+now+"/recorded"+config, exitOK)
 		if t.Failed() {
 			t.Fatalf("round %d:\n%s", round, liveZone(parts, up))
 		}

@@ -6,7 +6,6 @@ package main
 
 import (
 	"cmp"
-	"fmt"
 	"io"
 	"strings"
 
@@ -31,7 +30,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 		defer queue.Flush()
 		stderr = queue.AsErrors()
 	}
-	return report(stderr, cmd, err, findHints(cmd, args, err)...)
+	return report(stderr, cmd, correctTypo(cmd, err), findHints(cmd, args, err)...)
 }
 
 // logQueue is what geodns serve puts in front of stderr.
@@ -67,15 +66,17 @@ func newRoot() *cobra.Command {
 	root.SetFlagErrorFunc(rejectFlag)
 	root.SuggestionsMinimumDistance = 2
 	addSection(root, "start", "Set up and run a server:",
-		newDemo(), newInit(), newJoin(), newImport(), newServe(), newUpgrade(), newBackup())
+		newDemo(version), newInit(), newJoin(), newImport(), newServe(version), newUpgrade(), newBackup())
 	addSection(root, "change", "Check and apply changes:",
 		newCheck(), newTest(), newDiff(), newReload(), newPull(), newZone())
 	addSection(root, "inspect", "Find out what is happening:",
 		newStatus(), newExplain(), newLog(), newNotifications())
 	addSection(root, "traffic", "Move traffic, and handle outages:",
 		newDrain(), newUndrain(), newFailback(), newPromote(), newRoute(), newDrill())
+	fleet := newFleet()
+	addEtcdServer(fleet)
 	addSection(root, "keys", "Manage keys and tokens:",
-		newDNSSEC(), newTSIG(), newFleet(), newSeal(), newUnseal(), newAPI())
+		newDNSSEC(), newTSIG(), fleet, newSeal(), newUnseal(), newAPI())
 	addSection(root, "places", "Locate clients:",
 		newGeo(), newMap())
 	addSection(root, "other", "Other commands:",
@@ -114,16 +115,12 @@ func newGroup(use, short string, commands ...*cobra.Command) *cobra.Command {
 	return cmd
 }
 
-// unknownCommand rejects an unknown subcommand and suggests the closest match.
+// unknownCommand rejects an unknown subcommand.
 func unknownCommand(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
-	err := fmt.Errorf("unknown command %q", args[0])
-	if near := correctCommand(cmd, args[0]); near != "" {
-		err = fmt.Errorf("%w, did you mean %s?", err, near)
-	}
-	return usageError{err}
+	return asUsage(commandError{args[0]})
 }
 
 // rejectFlag reports an invalid flag, or the unknown command before it, whose flags are all unknown.
@@ -131,7 +128,7 @@ func rejectFlag(cmd *cobra.Command, err error) error {
 	if args := cmd.Flags().Args(); cmd.HasAvailableSubCommands() && len(args) > 0 {
 		return unknownCommand(cmd, args)
 	}
-	return usageError{flagError{err}}
+	return asUsage(flagError{err})
 }
 
 // exactly returns a validator that requires n arguments. wanted is the error message.

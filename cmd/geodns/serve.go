@@ -16,7 +16,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-func newServe() *cobra.Command {
+func newServe(version string) *cobra.Command {
 	o := daemon.Options{Version: version}
 	var listen []string
 	var http, fleetAddress string
@@ -29,7 +29,7 @@ func newServe() *cobra.Command {
 			o.Stderr = process.QueueStderr(cmd.ErrOrStderr())
 			cmd.SetErr(o.Stderr) // run adds the final error, and flushes the queue
 			if err := parseListen(&o, listen, http); err != nil {
-				return usageError{err}
+				return asUsage(err)
 			}
 			if cmd.Flags().Changed("fleet-address") {
 				a, err := netip.ParseAddr(fleetAddress)

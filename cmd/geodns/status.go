@@ -41,7 +41,7 @@ it prints one summary line per update.
 				if choosesView {
 					return usagef("--wait-safe cannot be combined with --all, --long, --peers, --short or --watch")
 				}
-				return r.waitSafe(cmd, waitSafe)
+				return runWaitSafe(cmd, &r, waitSafe)
 			}
 			if peers && watch {
 				return usagef("--peers and --watch cannot be combined; use watch -n 1 geodns status --peers")
@@ -54,9 +54,9 @@ it prints one summary line per update.
 			}
 			switch {
 			case peers:
-				return r.peers(cmd, all)
+				return showPeers(cmd, &r, all)
 			case watch:
-				return r.watch(cmd, all, short)
+				return watchStatus(cmd, &r, all, short)
 			}
 			s, err := r.server.Status(cmd.Context(), all)
 			return r.show(cmd, s, err, func(w *printer) {
@@ -77,8 +77,8 @@ it prints one summary line per update.
 	return cmd
 }
 
-// watch shows the status until the command is interrupted.
-func (r *remote) watch(cmd *cobra.Command, all, short bool) error {
+// watchStatus shows the status until the command is interrupted.
+func watchStatus(cmd *cobra.Command, r *remote, all, short bool) error {
 	ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
 	out := cmd.OutOrStdout()

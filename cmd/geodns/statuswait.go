@@ -28,8 +28,8 @@ with fleet.etcd the fleet is protected and a successor has pulled the primary's 
 that takes too long, it prints the reason and exits with 1. It also waits for a server that
 is still starting.`
 
-// waitSafe implements status --wait-safe.
-func (r *remote) waitSafe(cmd *cobra.Command, limit string) error {
+// runWaitSafe implements status --wait-safe.
+func runWaitSafe(cmd *cobra.Command, r *remote, limit string) error {
 	wait, err := parseDuration(limit)
 	if err != nil {
 		return usagef("--wait-safe=%q is not a valid duration: use a value such as 90s or 10m", limit)

@@ -28,7 +28,7 @@ below /etc/geodns, the service's group geodns can read it too.`,
 func runTSIGKeygen(cmd *cobra.Command, args []string) error {
 	name, err := starter.TSIGName(args[0])
 	if err != nil {
-		return usageError{err}
+		return asUsage(err)
 	}
 	file, err := filepath.Abs(args[1])
 	if err != nil {

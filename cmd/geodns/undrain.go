@@ -32,7 +32,7 @@ the drain that you name. If another one still applies, it prints the command for
 			if refusal, ok := errors.AsType[*control.Refusal](err); ok && len(refusal.Remaining) > 0 {
 				return fmt.Errorf("%w\n%s", err, describeRemaining(cmd, refusal.Remaining, time.Now()))
 			}
-			return r.showDrain(cmd, &res, err, true)
+			return showDrain(cmd, &r, &res, err, true)
 		},
 	}
 	r.flags(cmd, readTimeout)

@@ -73,13 +73,13 @@ func TestUndrainNamesRemainingDrains(t *testing.T) {
 		{"web1,lon --at 2099-01-01T00:00:00Z", "web1", exitOK, "", 1},
 	} {
 		for drain := range strings.SplitSeq(c.drains, ",") {
-			reviewed(t, "drain --force --config "+s.config+" "+drain, exitOK)
+			geodns.expect(t, "drain --force --config "+s.config+" "+drain, exitOK)
 		}
 		code, out, errs := s.geodns(strings.Fields("undrain " + c.undrain)...)
 		out += errs
 		var got []string
 		for _, match := range printedCommand.FindAllStringSubmatch(out, -1) {
-			reviewed(t, match[1], exitOK)
+			geodns.expect(t, match[1], exitOK)
 			got = append(got, match[2])
 		}
 		slices.Sort(got)
@@ -95,5 +95,5 @@ func TestUndrainNamesRemainingDrains(t *testing.T) {
 			s.geodns("undrain", d.Name)
 		}
 	}
-	reviewed(t, "undrain web3 --config "+s.config, exitFailure, `fra of d.example. has drain=yes`)
+	geodns.expect(t, "undrain web3 --config "+s.config, exitFailure, `fra of d.example. has drain=yes`)
 }

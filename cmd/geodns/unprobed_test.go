@@ -20,7 +20,7 @@ func TestPlanFailsIfNoHostIsLeft(t *testing.T) {
 			text = "1 name would have no reachable address"
 		}
 		t.Log(records)
-		reviewed(t, "drill plan --lose fra --config "+dir+"/geodns.yaml", want, text)
+		geodns.expect(t, "drill plan --lose fra --config "+dir+"/geodns.yaml", want, text)
 	}
 }
 
@@ -28,8 +28,8 @@ func TestBareZonesNoteQueryAllow(t *testing.T) {
 	const note = "query-allow in .*geodns.yaml is not applied"
 	dir := reviewDir(t, "geodns.yaml", "zones: zones\nzone: {a.example: {query-allow: [10.0.0.0/8]}}\n",
 		"zones/a.example.expect", "DE www A gets fra\n") + "/zones"
-	reviewed(t, "test "+dir, exitOK, note)
-	reviewed(t, "diff --max-move 10% "+dir+" "+dir, exitFailure, note)
+	geodns.expect(t, "test "+dir, exitOK, note)
+	geodns.expect(t, "diff --max-move 10% "+dir+" "+dir, exitFailure, note)
 }
 
 // The members of fleet.servers are notified without transfer.notify.
@@ -39,7 +39,7 @@ func TestCheckKnowsThatMembersAreNotified(t *testing.T) {
 		listed  = "fleet: {key-file: fleet.key, servers: [{name: ns1, address: 192.0.2.51, site: fra}, {name: ns2, address: 192.0.2.52, site: nyc}]}\n"
 	)
 	for settings, warns := range map[string]bool{allowed: true, allowed + listed: false} {
-		out := reviewed(t, "check --no-secrets --config "+reviewDir(t, "geodns.yaml", settings)+"/geodns.yaml", exitOK)
+		out := geodns.expect(t, "check --no-secrets --config "+reviewDir(t, "geodns.yaml", settings)+"/geodns.yaml", exitOK)
 		if strings.Contains(out, "no server is notified") != warns {
 			t.Errorf("check with %s prints:\n%s\nwant a warning that no server is notified: %v", settings, out, warns)
 		}

@@ -16,24 +16,24 @@ func privateDir(t *testing.T, networks string, files ...string) string {
 
 func TestExpectationsKnowQueryAllow(t *testing.T) {
 	const expect = "zones/a.example.expect"
-	reviewed(t, "test "+privateDir(t, "10.0.0.0/8", expect, "DE www A gets fra\n"), exitFailure, "got REFUSED", "query-allow")
-	reviewed(t, "test "+privateDir(t, "11.0.0.0/8", expect, "DE,FR www A gets fra\n"), exitFailure, "  FR got REFUSED")
+	geodns.expect(t, "test "+privateDir(t, "10.0.0.0/8", expect, "DE www A gets fra\n"), exitFailure, "got REFUSED", "query-allow")
+	geodns.expect(t, "test "+privateDir(t, "11.0.0.0/8", expect, "DE,FR www A gets fra\n"), exitFailure, "  FR got REFUSED")
 	dir := privateDir(t, "11.0.0.0/8", expect, "DE www A gets fra\nDE www A down=fra gets nyc\nFR,53.1.1.1 www A down=fra gets REFUSED\n")
-	reviewed(t, "test "+dir, exitOK, "3 passed")
-	reviewed(t, "test --record "+dir, exitOK)
-	reviewed(t, "test "+dir, exitOK)
+	geodns.expect(t, "test "+dir, exitOK, "3 passed")
+	geodns.expect(t, "test --record "+dir, exitOK)
+	geodns.expect(t, "test "+dir, exitOK)
 }
 
 func TestDiffKnowsQueryAllow(t *testing.T) {
 	public, wide, narrow := reviewDir(t), privateDir(t, "10.0.0.0/8"), privateDir(t, "10.1.0.0/16")
 	const diff = "diff --max-move 10% "
-	reviewed(t, diff+public+" "+wide, exitFailure, "served to everyone +served to 10.0.0.0/8", "more than --max-move")
-	reviewed(t, diff+wide+" "+narrow, exitFailure, "more than --max-move")
-	reviewed(t, diff+narrow+" "+wide, exitOK, "served to 10.1.0.0/16 +served to 10.0.0.0/8", "No clients move")
-	reviewed(t, "diff "+wide+" "+public, exitFailure, "served to everyone")
-	reviewed(t, "diff "+wide+" "+wide, exitOK, "^No differences")
+	geodns.expect(t, diff+public+" "+wide, exitFailure, "served to everyone +served to 10.0.0.0/8", "more than --max-move")
+	geodns.expect(t, diff+wide+" "+narrow, exitFailure, "more than --max-move")
+	geodns.expect(t, diff+narrow+" "+wide, exitOK, "served to 10.1.0.0/16 +served to 10.0.0.0/8", "No clients move")
+	geodns.expect(t, "diff "+wide+" "+public, exitFailure, "served to everyone")
+	geodns.expect(t, "diff "+wide+" "+wide, exitOK, "^No differences")
 	moved := privateDir(t, "10.0.0.0/8", "zones/a.example.zone", strings.Replace(reviewZone, "order=fra,nyc", "order=nyc", 1))
-	reviewed(t, "diff --max-move 1% "+wide+" "+moved, exitFailure, "fra +nyc")
+	geodns.expect(t, "diff --max-move 1% "+wide+" "+moved, exitFailure, "fra +nyc")
 }
 
 func TestDiffSummaryNamesChangedQueryACLs(t *testing.T) {
@@ -41,34 +41,34 @@ func TestDiffSummaryNamesChangedQueryACLs(t *testing.T) {
 	private, public := privateDir(t, "10.0.0.0/8"), reviewDir(t)
 	misspelt := reviewDir(t, "geodns.yaml", "zones: zones\ngeo: {database: geo.mmdb}\nzone: {a.exmaple: {query-allow: [10.0.0.0/8]}}\n")
 	for _, now := range []string{public, misspelt, privateDir(t, "0.0.0.0/0")} {
-		reviewed(t, diff+private+" "+now, exitFailure, opens+"\n", "SOA: becomes public", "only --max-move 100%")
+		geodns.expect(t, diff+private+" "+now, exitFailure, opens+"\n", "SOA: becomes public", "only --max-move 100%")
 	}
-	reviewed(t, diff+private+" "+public+" -o markdown", exitFailure, `^\*\*`+opens)
-	reviewed(t, diff+private+" "+public+" -o json", exitFailure, `"audience": *"public"`)
-	reviewed(t, "diff --max-move 100% "+private+" "+public, exitOK, opens)
-	reviewed(t, diff+public+" "+private, exitFailure, `query-allow cuts clients off from 1 zone \(a\.example\.\)`)
-	reviewed(t, diff+privateDir(t, "10.1.0.0/16")+" "+private, exitOK, "query-allow admits more clients to 1 zone")
+	geodns.expect(t, diff+private+" "+public+" -o markdown", exitFailure, `^\*\*`+opens)
+	geodns.expect(t, diff+private+" "+public+" -o json", exitFailure, `"audience": *"public"`)
+	geodns.expect(t, "diff --max-move 100% "+private+" "+public, exitOK, opens)
+	geodns.expect(t, diff+public+" "+private, exitFailure, `query-allow cuts clients off from 1 zone \(a\.example\.\)`)
+	geodns.expect(t, diff+privateDir(t, "10.1.0.0/16")+" "+private, exitOK, "query-allow admits more clients to 1 zone")
 }
 
 func TestDiffSaysThatTargetsWereNotLookedUp(t *testing.T) {
 	with := func(line string) string { return reviewDir(t, "zones/a.example.zone", reviewZone+line+"\n") }
 	outside := with("shop ALIAS lb.cloud.example.")
-	reviewed(t, "diff "+with("shop A 192.0.2.7")+" "+outside, exitFailure,
+	geodns.expect(t, "diff "+with("shop A 192.0.2.7")+" "+outside, exitFailure,
 		`No clients of steered names move\. The addresses of 1 ALIAS target are unknown offline \(lb\.cloud\.example\.\)\.`)
-	reviewed(t, "diff "+with("")+" "+with("shop ALIAS ns1"), exitFailure, `No clients move\.\n`)
+	geodns.expect(t, "diff "+with("")+" "+with("shop ALIAS ns1"), exitFailure, `No clients move\.\n`)
 }
 
 func TestRemovedZoneMovesEverybody(t *testing.T) {
 	const diff = "diff --max-move 99% "
 	with, without := reviewDir(t, "zones/b.example.zone", harness.ZoneText(1, 3)), reviewDir(t, "log", "11.0.0.1 www.a.example A\n")
-	reviewed(t, diff+with+" "+without, exitFailure, "b.example. SOA: 100.0% of users move", "not served")
-	reviewed(t, diff+with+" "+without+" --queries "+without+"/log", exitFailure, "more than --max-move")
-	reviewed(t, diff+with+" "+without+" -o svg", exitFailure, "not served")
-	reviewed(t, diff+without+" "+with, exitOK)
+	geodns.expect(t, diff+with+" "+without, exitFailure, "b.example. SOA: 100.0% of users move", "not served")
+	geodns.expect(t, diff+with+" "+without+" --queries "+without+"/log", exitFailure, "more than --max-move")
+	geodns.expect(t, diff+with+" "+without+" -o svg", exitFailure, "not served")
+	geodns.expect(t, diff+without+" "+with, exitOK)
 
 	child := reviewDir(t, "zones/sub.a.example.zone", "$TTL 60\n@ SOA ns1.a.example. h 1 60 60 60 60\n@ NS ns1.a.example.\nx A 192.0.2.9\n")
-	reviewed(t, diff+child+" "+without, exitFailure, "sub.a.example. SOA")
-	reviewed(t, diff+child+" "+reviewDir(t, "zones/a.example.zone", reviewZone+"x.sub A 192.0.2.9\n"), exitOK, "No clients move")
+	geodns.expect(t, diff+child+" "+without, exitFailure, "sub.a.example. SOA")
+	geodns.expect(t, diff+child+" "+reviewDir(t, "zones/a.example.zone", reviewZone+"x.sub A 192.0.2.9\n"), exitOK, "No clients move")
 }
 
 func TestRemovedConfigurationIsAGap(t *testing.T) {
@@ -79,27 +79,27 @@ func TestRemovedConfigurationIsAGap(t *testing.T) {
 	}
 	git("add .")
 	git("commit -qm first")
-	reviewed(t, "diff . zones", exitOK)
+	geodns.expect(t, "diff . zones", exitOK)
 	git("mv geodns.yaml geodns.yml")
 	git("commit -qm second")
 	for _, now := range []string{"HEAD", "."} {
-		reviewed(t, "diff --max-move 10% HEAD~1 "+now, exitFailure, "has no geodns.yaml", "The result is incomplete")
+		geodns.expect(t, "diff --max-move 10% HEAD~1 "+now, exitFailure, "has no geodns.yaml", "The result is incomplete")
 	}
-	reviewed(t, "diff HEAD . --max-move 10%", exitOK)
+	geodns.expect(t, "diff HEAD . --max-move 10%", exitOK)
 }
 
 func TestPlanFailsIfNoAddressIsLeft(t *testing.T) {
 	plan := func(zone string) string {
 		return "drill plan --lose fra --config " + reviewDir(t, "zones/a.example.zone", zone) + "/geodns.yaml"
 	}
-	reviewed(t, plan(reviewZone), exitOK, "probe-allow")
+	geodns.expect(t, plan(reviewZone), exitOK, "probe-allow")
 	for _, tags := range []string{"", "; check=web"} {
 		zone := reviewZone + "solo A 192.0.2.9\nsolo._steer TXT \"v=steer1" + tags + "\"\n"
-		reviewed(t, plan(zone), exitFailure, "1 name would have no reachable address")
+		geodns.expect(t, plan(zone), exitFailure, "1 name would have no reachable address")
 	}
 }
 
 func TestCheckWarnsOfUnprobedSharedAddresses(t *testing.T) {
 	dir := reviewDir(t, "zones/a.example.zone", reviewZone+"vpn A 100.64.0.1\nvpn A 100.64.0.2\nvpn._steer TXT \"v=steer1; check=web\"\n")
-	reviewed(t, "check --config "+dir+"/geodns.yaml", exitOK, `probe-allow: \[100.64.0.1, 100.64.0.2\]`)
+	geodns.expect(t, "check --config "+dir+"/geodns.yaml", exitOK, `probe-allow: \[100.64.0.1, 100.64.0.2\]`)
 }

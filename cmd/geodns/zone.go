@@ -102,7 +102,7 @@ same commit checked out.`,
 				r.server = r.server.Local()
 			}
 			res, err := r.server.ReloadZone(cmd.Context(), names[0], force)
-			return r.showReload(cmd, &res, err)
+			return showReload(cmd, &r, &res, err)
 		},
 	}
 	r.flags(cmd, reloadTimeout)

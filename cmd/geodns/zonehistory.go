@@ -43,7 +43,7 @@ With --diff it prints the changes made in one version.`,
 				return usagef("-n %d: expected a number from 1 to 100000", n)
 			}
 			if diff != "" {
-				return r.zoneDiff(cmd, args[0], diff)
+				return showChange(cmd, &r, args[0], diff)
 			}
 			h, err := r.server.History(cmd.Context(), args[0], n)
 			return r.show(cmd, h, err, func(w *printer) { historyText(w, &h) })
@@ -56,7 +56,7 @@ With --diff it prints the changes made in one version.`,
 	return cmd
 }
 
-func (r *remote) zoneDiff(cmd *cobra.Command, name, text string) error {
+func showChange(cmd *cobra.Command, r *remote, name, text string) error {
 	serial, err := parseSerial("--diff", text)
 	if err != nil {
 		return err
