@@ -160,8 +160,8 @@ timings-protection: ## that a fleet survives a loss in time whenever it says "pr
 chaos: ## random faults on three name servers, for DURATION=1h
 	$(if $(GEODNS_TEST_BINARY),GEODNS_TEST_BINARY=$(abspath $(GEODNS_TEST_BINARY))) GEODNS_TEST_LONG=random GEODNS_TEST_FOR=$(DURATION) $(GO) test -count=1 -timeout 0 -v -run TestChaos ./tests/replication/chaos
 
-# The packages that start goroutines. The race detector needs cgo, and so a C compiler.
-RACE ?= $(sort $(dir $(shell grep -rlE --include='*.go' --exclude='*_test.go' '^\s*go |\.Go\b|\.AfterFunc\b' ./cmd ./internal)))
+# The commands, whose tests run servers, and the packages that start goroutines. The race detector needs cgo, and so a C compiler.
+RACE ?= ./cmd/... $(sort $(dir $(shell grep -rlE --include='*.go' --exclude='*_test.go' '^\s*go |\.Go\b|\.AfterFunc\b' ./internal)))
 test-race test-race-quick: export CGO_ENABLED = 1
 # Go 1.26 gives all timers of a synctest bubble one context in the detector (timer.unlockAndRun in
 # runtime/time.go), which crashes if two threads fire timers at once. One thread still finds races,

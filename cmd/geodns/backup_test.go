@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"geodns/cmd/geodns/internal/cli"
 )
 
 // Regression: "backup -" wrote a file named "-".
@@ -21,7 +23,7 @@ func TestBackupToStandardOutput(t *testing.T) {
 	for ; err == nil; h, err = archive.Next() {
 		names = append(names, filepath.Base(h.Name))
 	}
-	if code != exitOK || err != io.EOF || !slices.Contains(names, "geodns.db") || !slices.Contains(names, "a.example.zone") {
+	if code != cli.ExitOK || err != io.EOF || !slices.Contains(names, "geodns.db") || !slices.Contains(names, "a.example.zone") {
 		t.Errorf("backup - exited with %d (%s), and wrote %q (%v); want an archive with the store and the zone", code, errs, names, err)
 	}
 
@@ -29,7 +31,7 @@ func TestBackupToStandardOutput(t *testing.T) {
 	var stdout, stderr bytes.Buffer
 	socket := filepath.Join(s.dir, "run/control.sock")
 	code = run([]string{"backup", "-", "--socket", socket, "--config", filepath.Join(s.dir, "other.yaml")}, &stdout, &stderr)
-	if code != exitFailure || stdout.Len() > 0 {
+	if code != cli.ExitFailure || stdout.Len() > 0 {
 		t.Errorf("a backup that fails exited with %d and wrote %d bytes, want 1 and nothing", code, stdout.Len())
 	}
 
@@ -39,15 +41,7 @@ func TestBackupToStandardOutput(t *testing.T) {
 	}
 	defer redirected.Close()
 	code = run([]string{"backup", "-", "--config", s.config}, redirected, &stderr)
-	if info, err := redirected.Stat(); code != exitOK || err != nil || info.Mode() != 0o600 {
+	if info, err := redirected.Stat(); code != cli.ExitOK || err != nil || info.Mode() != 0o600 {
 		t.Errorf("redirected to a file, backup exited with %d and left %+v (%v), want mode 600", code, info, err)
-	}
-}
-
-// Regression: with only --socket, backup advised creating a configuration.
-func TestBackupAsksForItsConfiguration(t *testing.T) {
-	r := remote{config: filepath.Join(t.TempDir(), "geodns.yaml"), socket: "control.sock"}
-	if err := runBackup(newBackup(), &r, "backup.tar"); err == nil || !strings.Contains(err.Error(), "with --config") {
-		t.Errorf("backup without a configuration returned %v, want advice to use --config", err)
 	}
 }

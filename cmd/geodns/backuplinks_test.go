@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"geodns/cmd/geodns/internal/cli"
 	"geodns/tests/harness/needs"
 )
 
@@ -45,7 +46,7 @@ func TestBackupFollowsNoPlantedLinks(t *testing.T) {
 			}
 			code, archive, said := s.geodns("backup", "-")
 			saved := strings.Contains(archive, secret)
-			if warned := strings.Contains(said, "the backup omits"); code != exitOK || saved != c.saved || warned == c.saved {
+			if warned := strings.Contains(said, "the backup omits"); code != cli.ExitOK || saved != c.saved || warned == c.saved {
 				t.Errorf("backup exited with %d, saved the file: %t, and said %q; want 0, %t, and a warning if it is omitted", code, saved, said, c.saved)
 			}
 		})

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"geodns/cmd/geodns/internal/cli"
 	"geodns/tests/harness"
 )
 
@@ -111,7 +112,8 @@ func TestCatalogShrinks(t *testing.T) {
 	if got := secondary.copied(); got != "a b c cat" {
 		t.Errorf("after a restart, the secondary serves %q; want a b c cat", got)
 	}
-	if code, _, errs := secondary.geodns("reload", "--force"); code != exitOK || !strings.Contains(errs, "zones that it no longer lists will be removed") {
+	if code, _, errs := secondary.geodns("reload", "--force"); code != cli.ExitOK ||
+		!strings.Contains(errs, "zones that it no longer lists will be removed") {
 		t.Errorf("reload --force: exit code %d, stderr %q; want success, and a warning that zones will be removed", code, errs)
 	}
 	await(t, "the zones are removed", func() bool { return secondary.copied() == "c cat" && !held() })

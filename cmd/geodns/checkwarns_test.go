@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"geodns/cmd/geodns/internal/cli"
 	"geodns/tests/harness"
 )
 
@@ -17,7 +18,7 @@ func TestCheckAcceptsWhatServeAccepts(t *testing.T) {
 		s := newSite(t)
 		s.write(files[0], harness.ZoneText(1, 5))
 		s.write("geodns.yaml", "store: \"\"\n"+files[1])
-		for flag, code := range map[string]int{"--warnings": 0, "--warnings=false": 0, "--strict": exitFailure} {
+		for flag, code := range map[string]int{"--warnings": 0, "--warnings=false": 0, "--strict": cli.ExitFailure} {
 			var out bytes.Buffer
 			got := run([]string{"check", flag, "--config", s.config}, &out, &out)
 			if got != code || strings.Contains(out.String(), want) == (flag == "--warnings=false") {

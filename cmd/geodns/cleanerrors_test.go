@@ -6,16 +6,21 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"geodns/cmd/geodns/internal/clitest"
 )
 
 // Errors and warnings quote paths, which may come from somebody else's commit.
 func TestErrorsAreCleaned(t *testing.T) {
 	t.Parallel()
-	broken, sound := filepath.Join(t.TempDir(), "a\x1b[2Jb"), filepath.Dir(configFor(t, threeSites))
+	broken, sound := filepath.Join(t.TempDir(), "a\x1b[2Jb"), filepath.Dir(clitest.ConfigFor(t, clitest.ThreeSites))
 	if err := os.Mkdir(broken, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	for name, text := range map[string]string{"f.example.zone": threeSites + "x A broken\n", "bad.yaml": "control: c.sock\nunknown: 1\n"} {
+	for name, text := range map[string]string{
+		"f.example.zone": clitest.ThreeSites + "x A broken\n",
+		"bad.yaml":       "control: c.sock\nunknown: 1\n",
+	} {
 		if err := os.WriteFile(filepath.Join(broken, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -26,11 +31,5 @@ func TestErrorsAreCleaned(t *testing.T) {
 		if text := stderr.String(); strings.Contains(text, "\x1b") || !strings.Contains(text, "a?[2Jb") {
 			t.Errorf("%q printed %q", args, text)
 		}
-	}
-}
-
-func TestCleanLinesKeepsLayout(t *testing.T) {
-	if got := cleanLines("Did you mean this?\n\tdrain\r\n"); got != "Did you mean this?\n\tdrain?\n" {
-		t.Errorf("cleanLines = %q, want only the CR replaced", got)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"geodns/cmd/geodns/internal/cli"
 	"geodns/internal/control"
 	"geodns/tests/harness"
 )
@@ -62,7 +63,7 @@ func TestSameSerialOtherRecords(t *testing.T) {
 	}
 	const repair = "zone retransfer --full a.example."
 	code, out, _ := primary.geodns("status", "--peers")
-	if code != exitFailure || !strings.Contains(out, " differs\n") || strings.Contains(out, "in sync") || !strings.Contains(out, repair) {
+	if code != cli.ExitFailure || !strings.Contains(out, " differs\n") || strings.Contains(out, "in sync") || !strings.Contains(out, repair) {
 		t.Errorf("exit code %d\n%s", code, out)
 	}
 	primary.says(repair, "status")

@@ -3,6 +3,8 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"geodns/cmd/geodns/internal/cli"
 )
 
 // startWithDown serves records whose check c finds the given addresses down, and waits for the verdicts.
@@ -25,7 +27,7 @@ func (s *site) previews(args string, want ...string) string {
 	s.t.Helper()
 	code, out, errs := s.geodns(strings.Fields("drain --dry-run " + args)...)
 	for _, text := range want {
-		if code != exitOK || !strings.Contains(out+errs, text) {
+		if code != cli.ExitOK || !strings.Contains(out+errs, text) {
 			s.t.Errorf("a dry run of drain %s exits with %d and prints\n%s%swant success and %q", args, code, out, errs, text)
 		}
 	}

@@ -1,75 +1,17 @@
 package main
 
 import (
-	"bytes"
-	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net"
 	"strings"
 	"testing"
 	"time"
 
-	"geodns/internal/base/problem"
+	"geodns/cmd/geodns/internal/cli"
 	"geodns/internal/control"
 	"geodns/tests/harness"
 )
-
-func TestDrainUsage(t *testing.T) {
-	tests := []struct {
-		args []string
-		want string
-	}{
-		{[]string{"drain"}, "specify one site or node"},
-		{[]string{"drain", "lon", "nyc"}, "specify one site or node"},
-		{[]string{"undrain"}, "specify one site or node"},
-		{[]string{"drain", "lon", "--for", "soon"}, `--for "soon" is not a valid duration: use a value such as 90s, 30m, 2h, 3d or forever`},
-		{[]string{"drain", "lon", "--for", "-1h"}, "is not a valid duration"},
-		{[]string{"drain", "lon", "--for", "10ms"}, "is not a valid duration"},
-		{[]string{"drain", "lon", "--at", "noon"}, `--at "noon" is not a valid time: use a format such as 02:00`},
-		{[]string{"drain", "lon", "--at", "2001-01-01T00:00:00Z"}, "is in the past; omit it to start now"},
-		{[]string{"undrain", "lon", "-o", "xml"}, "expected text or json"},
-	}
-	for _, tt := range tests {
-		var stdout, stderr bytes.Buffer
-		code := run(tt.args, &stdout, &stderr)
-		if code != exitUsage || !strings.Contains(stderr.String(), tt.want) || stdout.Len() > 0 {
-			t.Errorf("geodns %q: code %d, %q; want %d, %s", tt.args, code, &stderr, exitUsage, tt.want)
-		}
-	}
-}
-
-func TestWhen(t *testing.T) {
-	zone := time.FixedZone("here", 3600)
-	now := time.Date(2026, 11, 20, 12, 30, 0, 0, zone)
-	tests := []struct {
-		text string
-		want time.Time
-	}{
-		{"", time.Time{}},
-		{"13:00", time.Date(2026, 11, 20, 13, 0, 0, 0, zone)},
-		{"02:00", time.Date(2026, 11, 21, 2, 0, 0, 0, zone)},
-		{"12:30", time.Date(2026, 11, 21, 12, 30, 0, 0, zone)},
-		{"2026-12-28 02:00", time.Date(2026, 12, 28, 2, 0, 0, 0, zone)},
-		{"2026-12-31T23:00:00Z", time.Date(2026, 12, 31, 23, 0, 0, 0, time.UTC)},
-	}
-	for _, tt := range tests {
-		if got, err := parseAt(tt.text, now); err != nil || !got.Equal(tt.want) {
-			t.Errorf("--at %s: %v %v, want %v", tt.text, got, err, tt.want)
-		}
-	}
-	for text, want := range map[string]time.Duration{"90s": 90 * time.Second, "2h30m": 150 * time.Minute, "3d": 72 * time.Hour} {
-		if got, err := parseDuration(text); err != nil || got != want {
-			t.Errorf("--for %s: %v %v, want %v", text, got, err, want)
-		}
-	}
-	for _, text := range []string{"", "d", "1.5d", "99999999d", "1h1d", "0"} {
-		if got, err := parseDuration(text); err == nil {
-			t.Errorf("--for %q: %v, want an error", text, got)
-		}
-	}
-}
 
 // drainSite has a zone with two sites: one name at both, one at London only.
 func drainSite(t *testing.T, more string) *site {
@@ -104,20 +46,23 @@ func TestDrain(t *testing.T) {
 		return st
 	}
 	code, out, errs := s.geodns("drain", "lon")
-	if code != exitFailure || out != lost+moved || errs != "refused (no changes made): 1 name would have no live nodes left; use --force to drain anyway\n" {
+	if code != cli.ExitFailure || out != lost+moved ||
+		errs != "refused (no changes made): 1 name would have no live nodes left; use --force to drain anyway\n" {
 		t.Errorf("refused: %d\n%s%s", code, out, errs)
 	}
 	active(0)
-	if code, out, errs = s.geodns("drain", "lon", "--force", "--dry-run"); code != exitOK || !strings.Contains(out, lost+moved+"lon (site of s.example.): not changed; would be drained until ") {
+	if code, out, errs = s.geodns("drain", "lon", "--force", "--dry-run"); code != cli.ExitOK ||
+		!strings.Contains(out, lost+moved+"lon (site of s.example.): not changed; would be drained until ") {
 		t.Errorf("dry run: %d\n%s%s", code, out, errs)
 	}
 	active(0)
 	code, out, errs = s.geodns("drain", "LON", "--force", "--reason", "new switch")
-	if code != exitOK || !strings.Contains(out, "lon (site of s.example.): drained until ") || !strings.Contains(out, "(in 1h0m)") && !strings.Contains(out, "(in 59m") || !strings.Contains(errs, "lost on restart: no store is available") {
+	if code != cli.ExitOK || !strings.Contains(out, "lon (site of s.example.): drained until ") || !strings.Contains(out, "(in 1h0m)") &&
+		!strings.Contains(out, "(in 59m") || !strings.Contains(errs, "lost on restart: no store is available") {
 		t.Errorf("forced: %d\n%s%s", code, out, errs)
 	}
 	// Active drains are independent of the zone version.
-	if code, out, errs := s.geodns("zone", "reload", "s.example"); code != exitOK {
+	if code, out, errs := s.geodns("zone", "reload", "s.example"); code != cli.ExitOK {
 		t.Fatalf("reload: %d\n%s%s", code, out, errs)
 	}
 	st := active(1)
@@ -137,17 +82,19 @@ func TestDrain(t *testing.T) {
 		}
 	}
 	code, out, _ = s.geodns("undrain", "lon", "--zone", "s.example")
-	if code != exitFailure {
+	if code != cli.ExitFailure {
 		t.Errorf("undrain --zone of a drain for all zones: exit code %d, want 1\n%s", code, out)
 	}
-	if code, out, errs = s.geodns("undrain", "lon"); code != exitOK || !strings.Contains(out, "www.s.example. A: nyc (198.51.100.1) -> lon (192.0.2.1)\n") || !strings.Contains(out, "lon (site of s.example.): no longer drained\n") {
+	if code, out, errs = s.geodns("undrain", "lon"); code != cli.ExitOK ||
+		!strings.Contains(out, "www.s.example. A: nyc (198.51.100.1) -> lon (192.0.2.1)\n") ||
+		!strings.Contains(out, "lon (site of s.example.): no longer drained\n") {
 		t.Errorf("undrain: %d\n%s%s", code, out, errs)
 	}
 	active(0)
-	if code, _, errs = s.geodns("undrain", "lon"); code != exitFailure || !strings.Contains(errs, "lon is not drained") {
+	if code, _, errs = s.geodns("undrain", "lon"); code != cli.ExitFailure || !strings.Contains(errs, "lon is not drained") {
 		t.Errorf("a second undrain: exit code %d, %q; want 1 and \"not drained\"", code, errs)
 	}
-	if code, _, errs = s.geodns("drain", "nycc"); code != exitFailure || !strings.Contains(errs, "did you mean nyc (s.example.)?") {
+	if code, _, errs = s.geodns("drain", "nycc"); code != cli.ExitFailure || !strings.Contains(errs, "did you mean nyc (s.example.)?") {
 		t.Errorf("drain nycc: exit code %d, %q; want 1 and a suggestion", code, errs)
 	}
 }
@@ -157,7 +104,7 @@ func TestDrainLater(t *testing.T) {
 	s := drainSite(t, "")
 	code, out, errs := s.geodns("drain", "nyc", "--at", "2100-01-01T00:00:00Z", "--for", "forever", "-o", "json")
 	var r control.DrainResult
-	if err := json.Unmarshal([]byte(out), &r); err != nil || code != exitOK {
+	if err := json.Unmarshal([]byte(out), &r); err != nil || code != cli.ExitOK {
 		t.Fatalf("drain -o json: exit code %d, decoding error %v; want success and JSON:\n%s%s", code, err, out, errs)
 	}
 	if r.Refused || r.DryRun || len(r.Drains) != 1 || r.Drains[0].Active || !r.Drains[0].Until.IsZero() || r.Drains[0].From.Year() != 2100 || r.ChangedAll != 1 || r.Changed[0].After.Records.Live != 1 {
@@ -167,11 +114,12 @@ func TestDrainLater(t *testing.T) {
 		t.Errorf("status before the drain starts: %+v; want one inactive drain and no degraded name", n)
 	}
 	code, out, errs = s.geodns("drain", "nyc", "--for", "forever")
-	if code != exitOK || !strings.Contains(out, "nyc (site of s.example.): drained until geodns undrain\n") || !strings.Contains(errs, "warning: the drain has no end time: cancel it with geodns undrain\n") {
+	if code != cli.ExitOK || !strings.Contains(out, "nyc (site of s.example.): drained until geodns undrain\n") ||
+		!strings.Contains(errs, "warning: the drain has no end time: cancel it with geodns undrain\n") {
 		t.Errorf("drain --for forever: exit code %d; want success, and a warning that it has no end:\n%s%s", code, out, errs)
 	}
 	// A refusal is a failure in JSON, too.
-	if code, out, _ = s.geodns("drain", "lon", "-o", "json"); code != exitFailure || !strings.Contains(out, `"refused": true`) {
+	if code, out, _ = s.geodns("drain", "lon", "-o", "json"); code != cli.ExitFailure || !strings.Contains(out, `"refused": true`) {
 		t.Errorf("draining the last site: exit code %d; want 1, and a refusal in JSON:\n%s", code, out)
 	}
 }
@@ -198,7 +146,7 @@ www._steer TXT "v=steer1; check=port"
 `, port)
 	s := startSiteWith(t, fmt.Sprintf("control: run/control.sock\nhttp: %q\nprobe-allow: [127.0.0.0/24]\nstart-wait: 20s\n", at), [2]string{"zones/s.example.zone", zone})
 	s.http = at
-	if code, out, errs := s.geodns("drain", "here"); code != exitOK {
+	if code, out, errs := s.geodns("drain", "here"); code != cli.ExitOK {
 		t.Fatalf("drain here: exit code %d, want 0:\n%s%s", code, out, errs)
 	}
 	n := s.status().Nodes
@@ -248,7 +196,7 @@ www._steer TXT "v=steer1; check=port"
 // A drain survives a restart.
 func TestDrainRestart(t *testing.T) {
 	s := drainSite(t, "store: geodns.db\n")
-	if code, out, errs := s.geodns("drain", "nyc", "--for", "2h", "--reason", "why"); code != exitOK || strings.Contains(errs, "restart") {
+	if code, out, errs := s.geodns("drain", "nyc", "--for", "2h", "--reason", "why"); code != cli.ExitOK || strings.Contains(errs, "restart") {
 		t.Fatalf("drain with a store: exit code %d; want success, and no warning about restarts:\n%s%s", code, out, errs)
 	}
 	before := s.status().Nodes
@@ -267,112 +215,8 @@ func TestDrainRestart(t *testing.T) {
 	if x := after.Names; len(x) != 2 || x[0].Records.Drained != 1 {
 		t.Errorf("names after the restart: %+v; want two, the first with a drained record", x)
 	}
-	if code, out, errs := again.geodns("undrain", "nyc"); code != exitOK || errs != "" {
+	if code, out, errs := again.geodns("undrain", "nyc"); code != cli.ExitOK || errs != "" {
 		t.Errorf("undrain after the restart: exit code %d; want success without warnings:\n%s%s", code, out, errs)
-	}
-}
-
-func nodesAt(now time.Time) control.Nodes {
-	return control.Nodes{
-		Counts:   control.Counts{Up: 70, Down: 1, Refused: 1, Damped: 1},
-		Drains:   []control.Drain{{Name: "lon", Zone: "s.", From: now.Add(time.Hour), Until: now.Add(3 * time.Hour), Reason: "why\x1b"}, {Name: "web1", Active: true, From: now}},
-		Unstored: "no store",
-		Places: []control.Place{
-			{Kind: control.KindSite, Name: "lon", Zone: "s.", Records: control.Records{Live: 1, All: 2}},
-			{Kind: control.KindNode, Name: "web1", Zone: "s.", Drained: "by command", Records: control.Records{Drained: 1, All: 1}},
-		},
-		PlacesAll: 2,
-		Targets: []control.Target{
-			{Address: "192.0.2.1", Check: "web", Type: "http", Verdict: "down", Since: now.Add(-90 * time.Second), Stale: true, Reason: "refused", At: now.Add(-3 * time.Second), Seconds: 0.0012, Next: now.Add(2 * time.Second), Successes: 1, Rise: 8, Fall: 3, Damped: true},
-			{Address: "192.0.2.2", Check: "web", Type: "http", Verdict: "unknown", Refused: "not allowed"},
-			{Address: "192.0.2.3", Check: "web", Type: "http", Verdict: "unknown", Joining: true, Rise: 2, Fall: 3},
-			{Address: "192.0.2.4", Check: "web", Type: "http", Verdict: "up", Since: now.Add(-time.Hour), Reason: "slow", At: now, Seconds: 2, Fails: 1, Fall: 3, Rise: 2},
-		},
-		TargetsAll: 72,
-		Names: []control.Name{
-			{Name: "www.s.", Type: "A", Policy: "nearest", Stage: "below-floor", Records: control.Records{Live: 1, Drained: 1, All: 3}, Sites: []control.SiteRecord{{Site: "lon", Records: control.Records{Live: 1, All: 2}}, {Site: "nyc", Records: control.Records{Drained: 1, All: 1}}}},
-			{Name: "s.", Type: "MX", Policy: "all", Stage: "normal", Records: control.Records{Live: 2, All: 2}},
-		},
-		NamesAll: 2, NamesDegraded: 1,
-	}
-}
-
-// The times are in UTC, as in the incidents above them.
-func TestNodesText(t *testing.T) {
-	now := time.Date(2026, 11, 20, 12, 0, 0, 0, time.FixedZone("JST", 9*3600))
-	n := nodesAt(now)
-	var out bytes.Buffer
-	w := &printer{w: &out}
-	nodesText(w, &n, problem.InPlace, now)
-	want := `
-targets: 70 up, 1 down, 0 unknown, 1 not probed, 1 damped
-! lon of s. will be drained from 04:00:00 UTC (in 1h0m) until 06:00:00 UTC (in 3h0m): why?
-! web1 is drained by command until geodns undrain
-! the drains will be lost on restart: no store
-
-NAME    TYPE  POLICY   LIVE  ANSWERED FROM
-www.s.  A     nearest  1/3   lon 1/2, nyc 0/1 drained; lacks nodes or an address family
-s.      MX    all      2/2   all
-
-PLACE  KIND  ZONE  LIVE RECORDS  DRAINED
-lon    site  s.    1/2           no
-web1   node  s.    0/1           by command
-
-TARGET     CHECK       TOOK      LAST   NEXT   VERDICT
-192.0.2.1  web (http)  1.2ms     3s     2s     down for 1m30s: refused; no recent probe result; 1 of 8 successful probes, damped
-192.0.2.2  web (http)  -         never  never  unknown: not probed: not allowed
-192.0.2.3  web (http)  -         never  now    unknown: excluded from answers until its first probe completes
-192.0.2.4  web (http)  2000.0ms  0s     now    up for 1h0m: slow; 1 of 3 failures
-and 68 more targets; --all lists them
-`
-	if w.err != nil || out.String() != want {
-		t.Errorf("%v, got\n%s\nwant\n%s", w.err, &out, want)
-	}
-}
-
-// --watch refreshes repeatedly, keeps going while the server is down, and exits cleanly on
-// interrupt.
-func TestWatch(t *testing.T) {
-	now := time.Now()
-	watch := func(v view, answers ...error) (string, error) {
-		var out bytes.Buffer
-		v.out = &out
-		ctx, cancel := context.WithCancel(t.Context())
-		defer cancel()
-		i := -1
-		err := v.watch(ctx, func(context.Context) (control.Status, error) {
-			if i++; i == len(answers) {
-				cancel()
-				return control.Status{}, ctx.Err()
-			}
-			return control.Status{PID: i + 1, Nodes: nodesAt(now)}, answers[i]
-		}, time.Millisecond)
-		return out.String(), err
-	}
-	gone := errors.New("the server is gone")
-	if out, err := watch(view{}, gone); out != "" || !errors.Is(err, gone) {
-		t.Errorf("watching a stopped server gives %q, %v; want only its error", out, err)
-	}
-	out, err := watch(view{}, nil, gone, nil)
-	lines := strings.Split(strings.TrimSuffix(out, "\n"), "\n")
-	const line = " 0.0 queries per second; targets: 70 up, 1 down, 0 unknown, 1 not probed, 1 damped; 2 drains; 1 of 2 steered names degraded"
-	if err != nil || len(lines) != 3 || !strings.HasSuffix(lines[0], line) || !strings.HasSuffix(lines[1], " the server is gone") || !strings.HasSuffix(lines[2], line) {
-		t.Errorf("watch: error %v; want a summary, the error and a summary:\n%s", err, out)
-	}
-	out, err = watch(view{json: true}, nil, nil)
-	d := json.NewDecoder(strings.NewReader(out))
-	for i := range 2 {
-		var st control.Status
-		if e := d.Decode(&st); e != nil || st.PID != i+1 || err != nil {
-			t.Errorf("JSON: %v %v %+v", err, e, st.PID)
-		}
-	}
-	if strings.Count(out, "\n") != 2 {
-		t.Errorf("JSON takes several lines:\n%s", out)
-	}
-	out, err = watch(view{terminal: true}, nil, gone)
-	if err != nil || strings.Count(out, "\x1b[H\x1b[2J") != 2 || !strings.Contains(out, "TARGET ") || !strings.HasSuffix(out, " the server is gone\n") {
-		t.Errorf("terminal: %v\n%q", err, out)
 	}
 }
 
@@ -390,18 +234,4 @@ func TestDrainNotPassedOn(t *testing.T) {
 	}
 	primary.reconfigure("allow: [127.0.0.1]", "allow: [{peer: 127.0.0.1, strip: true}]")
 	primary.says(`not replicated to secondaries that have "strip: true" set`, "drain", "lon")
-}
-
-func TestDrainGroupsEqualRowsOnTerminals(t *testing.T) {
-	changes := make([]control.NameChange, 6)
-	for i := range changes {
-		changes[i].Before.Name = fmt.Sprint("www", i)
-	}
-	for onTerminal, want := range map[bool]int{true: 1, false: len(changes)} {
-		var out strings.Builder
-		printChanges(newPrinter(&out), changes, onTerminal)
-		if rows := strings.Count(out.String(), " -> "); rows != want {
-			t.Errorf("with onTerminal=%t, got %d rows, want %d:\n%s", onTerminal, rows, want, &out)
-		}
-	}
 }

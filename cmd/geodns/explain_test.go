@@ -18,6 +18,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"github.com/miekg/dns"
 
+	"geodns/cmd/geodns/internal/cli"
 	"geodns/internal/resolver/explain"
 	"geodns/tests/harness"
 	"geodns/tests/harness/needs"
@@ -81,7 +82,7 @@ func explained(t *testing.T, args ...string) (stdout, stderr string, code int) {
 func reportOf(t *testing.T, args ...string) *explain.Report {
 	t.Helper()
 	out, errs, code := explained(t, append(args, "-o", "json")...)
-	if code != exitOK {
+	if code != cli.ExitOK {
 		t.Fatalf("explain %v: code %d, %s", args, code, errs)
 	}
 	d := json.NewDecoder(strings.NewReader(out))
@@ -253,7 +254,7 @@ func TestExplainSummary(t *testing.T) {
 		t.Helper()
 		stdout, stderr, code := explained(t, strings.Fields(args+socket)...)
 		for _, text := range want {
-			if code != exitOK || !strings.Contains(stdout, text) {
+			if code != cli.ExitOK || !strings.Contains(stdout, text) {
 				t.Errorf("explain %s: code %d\n%s%s\nwant %q", args, code, stdout, stderr, text)
 			}
 		}
@@ -261,7 +262,7 @@ func TestExplainSummary(t *testing.T) {
 	expect("s.example", " DNSKEY ")
 	expect("www.s.example", "North America", " get nyc: 198.51.100.10\n", "www.s.example AAAA is steered to the nearest site.")
 	var out bytes.Buffer
-	if code := run(strings.Fields("drain nyc"+socket), &out, &out); code != exitOK {
+	if code := run(strings.Fields("drain nyc"+socket), &out, &out); code != cli.ExitOK {
 		t.Fatalf("drain: code %d, %s", code, &out)
 	}
 	const leftOut = "Left out: 198.51.100.10 (nyc), drained by command"
@@ -277,28 +278,31 @@ func TestExplainErrors(t *testing.T) {
 		code         int
 		stdout, want string
 	}{
-		{"www.s.example A" + client + socket, exitOK, ".\n\nwww.s.example. A asked by 192.0.2.1, answered by the running server\n├─ zone", ""},
-		{"www.s.example A" + client + " --config " + s.config, exitOK, "answered from files, without health data", ""},
-		{client, exitUsage, "", "specify a name and optionally a type"},
-		{"www.s.example A --client=", exitUsage, "", "--client is empty"},
-		{"www.s.example --ecs 192.0.2.0/24", exitUsage, "", "--client is missing"},
-		{"www.s.example --long --short", exitUsage, "", "cannot be combined"},
-		{"www.s.example BAD", exitUsage, "", "not a record type"},
-		{"example.org" + socket, exitFailure, "This server has no zone for example.org.", "no served zone contains example.org."},
-		{"a.broken.example" + socket, exitFailure, "SERVFAIL", "geodns zone status broken.example. for details"},
-		{"www.s.example BAD" + client, exitUsage, "", "not a record type"},
-		{"www.s.example A --ecs x" + client, exitUsage, "", "not a valid prefix"},
-		{"www.s.example A --draw x" + client, exitUsage, "", "not a 64-bit number"},
-		{"www.s.example A -o yaml" + client + socket, exitUsage, "", "text or json"},
-		{"www.s.example A -o yaml --config x" + client, exitUsage, "", "text or json"},
-		{"www.s.example A --config x" + client + socket, exitUsage, "", "--config and --socket cannot be combined"},
-		{"www.s.example A --config /none/x.yaml" + client, exitConfig, "", "/none/x.yaml"},
-		{"www.s.example A --socket /none/s" + client, exitFailure, "", "start the server with geodns serve"},
-		{"www.s.example A --socket /none/s" + client, exitFailure, "", "--config FILE"},
-		{"example.org A" + client + socket, exitFailure, "REFUSED", "no served zone contains example.org.; geodns zone status lists"},
-		{"example.org A" + client + " --config " + s.config, exitFailure, "REFUSED", "contains example.org."},
-		{"a.broken.example A" + client + socket, exitFailure, "SERVFAIL", "geodns zone status broken.example. for details"},
-		{"a.broken.example A" + client + " --config " + s.config, exitFailure, "SERVFAIL", "broken.example.zone:1:"},
+		{
+			"www.s.example A" + client + socket, cli.ExitOK, ".\n\nwww.s.example. A asked by 192.0.2.1, answered by the running server\n├─ zone",
+			"",
+		},
+		{"www.s.example A" + client + " --config " + s.config, cli.ExitOK, "answered from files, without health data", ""},
+		{client, cli.ExitUsage, "", "specify a name and optionally a type"},
+		{"www.s.example A --client=", cli.ExitUsage, "", "--client is empty"},
+		{"www.s.example --ecs 192.0.2.0/24", cli.ExitUsage, "", "--client is missing"},
+		{"www.s.example --long --short", cli.ExitUsage, "", "cannot be combined"},
+		{"www.s.example BAD", cli.ExitUsage, "", "not a record type"},
+		{"example.org" + socket, cli.ExitFailure, "This server has no zone for example.org.", "no served zone contains example.org."},
+		{"a.broken.example" + socket, cli.ExitFailure, "SERVFAIL", "geodns zone status broken.example. for details"},
+		{"www.s.example BAD" + client, cli.ExitUsage, "", "not a record type"},
+		{"www.s.example A --ecs x" + client, cli.ExitUsage, "", "not a valid prefix"},
+		{"www.s.example A --draw x" + client, cli.ExitUsage, "", "not a 64-bit number"},
+		{"www.s.example A -o yaml" + client + socket, cli.ExitUsage, "", "text or json"},
+		{"www.s.example A -o yaml --config x" + client, cli.ExitUsage, "", "text or json"},
+		{"www.s.example A --config x" + client + socket, cli.ExitUsage, "", "--config and --socket cannot be combined"},
+		{"www.s.example A --config /none/x.yaml" + client, cli.ExitConfig, "", "/none/x.yaml"},
+		{"www.s.example A --socket /none/s" + client, cli.ExitFailure, "", "start the server with geodns serve"},
+		{"www.s.example A --socket /none/s" + client, cli.ExitFailure, "", "--config FILE"},
+		{"example.org A" + client + socket, cli.ExitFailure, "REFUSED", "no served zone contains example.org.; geodns zone status lists"},
+		{"example.org A" + client + " --config " + s.config, cli.ExitFailure, "REFUSED", "contains example.org."},
+		{"a.broken.example A" + client + socket, cli.ExitFailure, "SERVFAIL", "geodns zone status broken.example. for details"},
+		{"a.broken.example A" + client + " --config " + s.config, cli.ExitFailure, "SERVFAIL", "broken.example.zone:1:"},
 	}
 	for _, tt := range tests {
 		stdout, stderr, code := explained(t, strings.Fields(tt.args)...)

@@ -11,18 +11,10 @@ import (
 	"testing"
 	"time"
 
+	"geodns/cmd/geodns/internal/cli"
 	"geodns/internal/control"
 	"geodns/tests/harness"
 )
-
-func TestFailbackUsage(t *testing.T) {
-	for _, args := range [][]string{{"failback"}, {"failback", "a", "b"}} {
-		var stdout, stderr bytes.Buffer
-		if code := run(args, &stdout, &stderr); code != exitUsage || !strings.Contains(stderr.String(), "specify one name with a failover policy, such as www.example.org") {
-			t.Errorf("geodns %q: code %d, %q", args, code, &stderr)
-		}
-	}
-}
 
 const failbackZone = `$TTL 300
 @ SOA ns1 hostmaster 1 60 60 60 60
@@ -63,14 +55,16 @@ func TestFailback(t *testing.T) {
 		s.begin()
 	}
 	serves("lon", "")
-	do(exitOK, "drain", "lon", "--for", "forever")
+	do(cli.ExitOK, "drain", "lon", "--for", "forever")
 	serves("nyc", "")
-	if _, errs := do(exitFailure, "failback", "www.s.example", "--to", "lon"); errs != "refused (no changes made): www.s.example.: lon is drained; use --force to switch anyway\n" {
+	if _, errs := do(cli.ExitFailure, "failback", "www.s.example", "--to",
+		"lon"); errs != "refused (no changes made): www.s.example.: lon is drained; use --force to switch anyway\n" {
 		t.Errorf("failback to a drained step says %q, want a refusal that mentions --force", errs)
 	}
-	do(exitOK, "undrain", "lon")
+	do(cli.ExitOK, "undrain", "lon")
 	serves("nyc", "")
-	if out, _ := do(exitOK, "status"); !strings.Contains(out, ", chosen by this server: lon was drained); not probed; switches when nyc is drained or you run geodns failback\n") {
+	if out, _ := do(cli.ExitOK, "status"); !strings.Contains(out,
+		", chosen by this server: lon was drained); not probed; switches when nyc is drained or you run geodns failback\n") {
 		t.Errorf("the status does not say why nyc is active, and until when:\n%s", out)
 	}
 	restart()
@@ -79,11 +73,13 @@ func TestFailback(t *testing.T) {
 		t.Errorf("the log does not report the restored failover:\n%s", s.log)
 	}
 	const moves = "www.s.example. A: nyc (198.51.100.1) -> lon (192.0.2.1)\n"
-	if out, _ := do(exitOK, "failback", "WWW.s.example.", "--dry-run"); out != moves+"www.s.example.: not changed; would be served by lon\n" {
+	if out, _ := do(cli.ExitOK, "failback", "WWW.s.example.",
+		"--dry-run"); out != moves+"www.s.example.: not changed; would be served by lon\n" {
 		t.Errorf("dry run: %s", out)
 	}
 	serves("nyc", "")
-	if out, errs := do(exitOK, "failback", "www", "--zone", "s.example", "--reason", "repaired"); out != moves+"www.s.example.: lon is now active\n" || errs != "" {
+	if out, errs := do(cli.ExitOK, "failback", "www", "--zone", "s.example", "--reason",
+		"repaired"); out != moves+"www.s.example.: lon is now active\n" || errs != "" {
 		t.Errorf("failback does not report the switch to lon, or warns:\n%s%s", out, errs)
 	}
 	serves("lon", "command")
@@ -92,22 +88,25 @@ func TestFailback(t *testing.T) {
 			t.Errorf("the log lacks %q:\n%s", want, s.log)
 		}
 	}
-	if out, _ := do(exitOK, "failback", "www.s.example"); out != "www.s.example. A: lon (192.0.2.1) -> lon (192.0.2.1)\nwww.s.example.: lon is already active\n" {
+	if out, _ := do(cli.ExitOK, "failback",
+		"www.s.example"); out != "www.s.example. A: lon (192.0.2.1) -> lon (192.0.2.1)\nwww.s.example.: lon is already active\n" {
 		t.Errorf("a second failback prints %q, want lon already active", out)
 	}
 	restart()
 	serves("lon", "command")
-	out, _ := do(exitOK, "failback", "www.s.example", "--to", "nyc", "-o", "json")
+	out, _ := do(cli.ExitOK, "failback", "www.s.example", "--to", "nyc", "-o", "json")
 	var r control.FailbackResult
 	if err := json.Unmarshal([]byte(out), &r); err != nil || r.Refused || len(r.Failovers) != 1 || r.Failovers[0].After.Step != "nyc" || r.Failovers[0].Policy != "manual" ||
 		len(r.Failovers[0].Answers) != 1 || fmt.Sprint(r.Failovers[0].Answers[0].After) != "{normal [198.51.100.1] }" {
 		t.Errorf("failback -o json: decoding error %v; want one accepted switch to 198.51.100.1:\n%s", err, out)
 	}
 	serves("nyc", "command")
-	if _, errs := do(exitFailure, "failback", "mail.s.example"); !strings.Contains(errs, "mail.s.example has no failover policy; known failovers: www.s.example.") {
+	if _, errs := do(cli.ExitFailure, "failback", "mail.s.example"); !strings.Contains(errs,
+		"mail.s.example has no failover policy; known failovers: www.s.example.") {
 		t.Errorf("failback of a name without a failover says %q, want the known failovers", errs)
 	}
-	if _, errs := do(exitFailure, "failback", "www.s.example", "--to", "ams"); !strings.Contains(errs, "www.s.example.: ams is not a choice in order=lon,nyc") {
+	if _, errs := do(cli.ExitFailure, "failback", "www.s.example", "--to", "ams"); !strings.Contains(errs,
+		"www.s.example.: ams is not a choice in order=lon,nyc") {
 		t.Errorf("failback to an unknown step says %q, want the steps of order=", errs)
 	}
 }
@@ -121,7 +120,7 @@ func TestFailbackWhileDrained(t *testing.T) {
 			s.must(strings.Fields("drain " + drain)...)
 			code, out, errs := s.geodns("failback", "www.s.example")
 			_, undrain, _ := strings.Cut(errs, "run geodns ")
-			if code != exitOK || !strings.Contains(errs, "does not return to lon, because lon is drained") || undrain == "" {
+			if code != cli.ExitOK || !strings.Contains(errs, "does not return to lon, because lon is drained") || undrain == "" {
 				t.Fatalf("got exit code %d and %q, want 0, the drain and the command that ends it", code, out+errs)
 			}
 			s.must(strings.Fields(undrain)...)
@@ -139,7 +138,8 @@ func TestFailbackWhileDrained(t *testing.T) {
 func TestFailbackUnstored(t *testing.T) {
 	s := startSiteWith(t, "control: run/control.sock\nhttp: \"\"\n"+unwatched, [2]string{"zones/s.example.zone", fmt.Sprintf(failbackZone, "30m")})
 	code, out, errs := s.geodns("failback", "www.s.example", "--to", "nyc")
-	if code != exitOK || !strings.Contains(out, "nyc is now active; a preferred choice takes over after 30m0s (failback=)\n") || errs != "warning: this change will be lost on restart: no store is available\n" {
+	if code != cli.ExitOK || !strings.Contains(out, "nyc is now active; a preferred choice takes over after 30m0s (failback=)\n") ||
+		errs != "warning: this change will be lost on restart: no store is available\n" {
 		t.Errorf("failback --to nyc: exit code %d; want success, the time of the return, and a warning about the store:\n%s%s", code, out, errs)
 	}
 	if _, out, _ := s.geodns("status"); !strings.Contains(out, "by command on this server); a preferred choice takes over in 30m0s") && !strings.Contains(out, "takes over in 29m") {
@@ -196,7 +196,8 @@ db._steer TXT "v=steer1; policy=failover; order=127.0.0.1,127.0.0.99; failback=m
 	if run([]string{"explain", "db.s.example", "A", "--client", "192.0.2.9", "--socket", filepath.Join(s.dir, "run/control.sock")}, &out, &errs); !strings.Contains(out.String(), "no current or previous writer is known") || !strings.Contains(out.String(), "SERVFAIL") {
 		t.Errorf("explain:\n%s%s", &out, &errs)
 	}
-	if code, out, errs := s.geodns("failback", "db.s.example", "--to", "127.0.0.99", "--force"); code != exitOK || !strings.Contains(out, "none (no writable node) -> 127.0.0.99 (127.0.0.99; answered although down)\n") {
+	if code, out, errs := s.geodns("failback", "db.s.example", "--to", "127.0.0.99", "--force"); code != cli.ExitOK ||
+		!strings.Contains(out, "none (no writable node) -> 127.0.0.99 (127.0.0.99; answered although down)\n") {
 		t.Errorf("forced: %d\n%s%s", code, out, errs)
 	}
 }

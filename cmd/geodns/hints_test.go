@@ -10,6 +10,9 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
+
+	"geodns/cmd/geodns/internal/cli"
+	"geodns/cmd/geodns/internal/help"
 )
 
 func TestFirstGuessesLeadOn(t *testing.T) {
@@ -18,7 +21,7 @@ func TestFirstGuessesLeadOn(t *testing.T) {
 		"geodns undrain SITE":       "uncordon web1,node enable web1,maintenance off web1,drain cancel web1",
 		"geodns zone rollback NAME": "rollback,rollout undo",
 		"geodns check [":            "validate,config check,config test,configtest,checkconf,zone-check,zone validate,-t,serve --check",
-		incidentLog:                 "logs,logs -f,history,get events,incidents",
+		cli.IncidentLog:             "logs,logs -f,history,get events,incidents",
 		"geodns zone history":       "history",
 		"geodns explain NAME":       "status www.example.org,query www.example.org,explain www --type A",
 		"geodns status --long":      "status web1,nodes,drains,get nodes -o wide,show stat,list,undrain --all,drain --list",
@@ -39,13 +42,13 @@ func TestFirstGuessesLeadOn(t *testing.T) {
 		"did you mean reload?":      "relaod --force,zone relaod",
 	} {
 		for line := range strings.SplitSeq(guesses, ",") {
-			if out := geodns.expect(t, line, exitUsage, regexp.QuoteMeta(want)); out != "" {
+			if out := geodns.Expect(t, line, cli.ExitUsage, regexp.QuoteMeta(want)); out != "" {
 				t.Errorf("geodns %s prints %q to standard output, want nothing", line, out)
 			}
 		}
 	}
-	geodns.expect(t, "check config", exitFailure, `geodns check \[`)
-	geodns.expect(t, "drain list --socket absent", exitFailure, "geodns status --long")
+	geodns.Expect(t, "check config", cli.ExitFailure, `geodns check \[`)
+	geodns.Expect(t, "drain list --socket absent", cli.ExitFailure, "geodns status --long")
 }
 
 func TestHintsKeepErrorsInJSON(t *testing.T) {
@@ -58,9 +61,9 @@ func TestHintsKeepErrorsInJSON(t *testing.T) {
 }
 
 func TestLeadsNameRealCommandsAndFlags(t *testing.T) {
-	for _, l := range leads {
-		words := strings.Fields(l.command)
-		if words[0] != "geodns" && l.purpose != "" {
+	for _, l := range help.Leads {
+		words := strings.Fields(l.Command)
+		if words[0] != "geodns" && l.Purpose != "" {
 			continue
 		}
 		cmd, rest, err := newRoot().Find(words[1:])
@@ -68,16 +71,16 @@ func TestLeadsNameRealCommandsAndFlags(t *testing.T) {
 		if err == nil {
 			err = cmd.ParseFlags(rest)
 		}
-		if err == nil && l.purpose != "" {
+		if err == nil && l.Purpose != "" {
 			err = cmd.ValidateArgs(cmd.Flags().Args())
 		}
-		if err != nil || (l.purpose == "" && cmd.CommandPath() != l.command) {
-			t.Errorf("the lead to %q finds %s (%v), want a valid command line", l.command, cmd.CommandPath(), err)
+		if err != nil || (l.Purpose == "" && cmd.CommandPath() != l.Command) {
+			t.Errorf("the lead to %q finds %s (%v), want a valid command line", l.Command, cmd.CommandPath(), err)
 		}
 	}
-	for _, l := range flagLeads {
-		if !slices.ContainsFunc(runnableBelow(newRoot()), func(cmd *cobra.Command) bool { return cmd.Flag(l.flag) != nil }) {
-			t.Errorf("no command has --%s, want a real flag for %q", l.flag, l.guesses)
+	for _, l := range help.FlagLeads {
+		if !slices.ContainsFunc(runnableBelow(newRoot()), func(cmd *cobra.Command) bool { return cmd.Flag(l.Flag) != nil }) {
+			t.Errorf("no command has --%s, want a real flag for %q", l.Flag, l.Guesses)
 		}
 	}
 }
@@ -93,8 +96,8 @@ func TestMissingServerMentionsRunningDemo(t *testing.T) {
 		t.Fatal(err)
 	}
 	const line = "drain lon --for 2h --socket absent"
-	geodns.expect(t, line, exitFailure, "A demo is running", " drain lon --for 2h --socket run/control.sock\n")
+	geodns.Expect(t, line, cli.ExitFailure, "A demo is running", " drain lon --for 2h --socket run/control.sock\n")
 	demo.SetUnlinkOnClose(false) // as after a crash
 	demo.Close()
-	geodns.expect(t, line, exitFailure, `^geodns drain: cannot find the control socket.*\n$`)
+	geodns.Expect(t, line, cli.ExitFailure, `^geodns drain: cannot find the control socket.*\n$`)
 }

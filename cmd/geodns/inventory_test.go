@@ -18,6 +18,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"geodns/cmd/geodns/internal/geo"
+	reviewcmd "geodns/cmd/geodns/internal/review"
+	"geodns/cmd/geodns/internal/setup"
 	"geodns/internal/analyze/check"
 	"geodns/internal/analyze/drill"
 	"geodns/internal/analyze/review"
@@ -205,11 +208,11 @@ func jsonFields() []string {
 	for command, v := range map[string]any{
 		"api/v1/overview": control.Overview{}, "status": control.Status{}, "status --peers": control.Peers{}, "reload": control.Reload{},
 		"drain": control.DrainResult{}, "failback": control.FailbackResult{}, "explain": explain.Report{}, "geo report": coverage.Report{},
-		"drill plan": drill.Plan{}, "drill run": drill.Report{}, "check": checkJSON{}, "check --rules": []ruleJSON{}, "geo lookup": []foundJSON{},
+		"drill plan": drill.Plan{}, "drill run": drill.Report{}, "check": reviewcmd.CheckJSON{}, "check --rules": []reviewcmd.RuleJSON{}, "geo lookup": []geo.FoundJSON{},
 		"zone status": []control.Zone{}, "zone notify": []control.NotifyStatus{}, "zone history": control.History{}, "zone history --serial": control.ZoneChange{},
 		"zone rollback": control.RollbackResult{}, "zone restore": control.RestoreResult{}, "zone export --write": control.WriteResult{},
-		"dnssec status": []control.Signing{}, "notifications test": []control.Delivery{}, "backup": backupResult{},
-		"test": testReport{}, "diff": review.Diff{}, "join": join.Result{}, "pull": pull.Result{},
+		"dnssec status": []control.Signing{}, "notifications test": []control.Delivery{}, "backup": setup.BackupResult{},
+		"test": reviewcmd.TestReport{}, "diff": review.Diff{}, "join": join.Result{}, "pull": pull.Result{},
 	} {
 		noteFields(all, command, reflect.TypeOf(v), nil)
 	}

@@ -12,6 +12,9 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"geodns/cmd/geodns/internal/cli"
+	"geodns/cmd/geodns/internal/help"
 )
 
 // main writes the man pages and completions for packaging/build. Its arguments are a directory, a
@@ -19,7 +22,7 @@ import (
 func main() {
 	if err := writeManual(os.Args[1], os.Args[2], os.Args[3]); err != nil {
 		fmt.Fprintln(os.Stderr, err)
-		os.Exit(exitFailure)
+		os.Exit(cli.ExitFailure)
 	}
 }
 
@@ -54,7 +57,7 @@ func writeManual(dir, version, date string) error {
 	root := newRoot()
 	exits := fmt.Sprintf(
 		".SH EXIT STATUS\n%d on success, %d on failure, %d for an invalid command line, and %d for an invalid configuration.\n",
-		exitOK, exitFailure, exitUsage, exitConfig)
+		exitOK, cli.ExitFailure, exitUsage, exitConfig)
 	const intro = ".SH DESCRIPTION\nThis page lists the commands. To set up the service, see\n.BR geodns (8).\n.SH COMMANDS\n"
 	add("geodns", 1, root.Short, "geodns COMMAND [flags]", intro+manCommands(root)+exits)
 	add("geodns.yaml", 5, "Configuration of the geodns name server", defaultConfig, manKeys(string(keys)))
@@ -89,7 +92,7 @@ func manCommands(parent *cobra.Command) (text string) {
 func manFlags(c *cobra.Command) (text string) {
 	c.LocalFlags().VisitAll(func(f *pflag.Flag) {
 		if !f.Hidden {
-			name, usage := describeFlag(f)
+			name, usage := help.DescribeFlag(f)
 			text += ".TP\n.B " + roffLine(name) + roffLine(usage)
 		}
 	})

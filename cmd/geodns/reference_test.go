@@ -8,10 +8,12 @@ import (
 	"strings"
 	"testing"
 
-	"geodns/tests/harness/suite"
-
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"geodns/cmd/geodns/internal/cli"
+	"geodns/cmd/geodns/internal/help"
+	"geodns/tests/harness/suite"
 )
 
 const referenceIntro = `# Commands and flags
@@ -45,7 +47,7 @@ func reference(root *cobra.Command) string {
 	var b strings.Builder
 	commands := runnableBelow(root)
 	shared := sharedFlags(commands)
-	fmt.Fprintf(&b, referenceIntro, defaultConfig, exitOK, exitFailure, exitUsage, exitConfig)
+	fmt.Fprintf(&b, referenceIntro, cli.DefaultConfig, cli.ExitOK, cli.ExitFailure, cli.ExitUsage, cli.ExitConfig)
 	for _, name := range slices.Sorted(maps.Keys(shared)) {
 		b.WriteString(shared[name])
 	}
@@ -115,8 +117,8 @@ func sharedFlags(commands []*cobra.Command) map[string]string {
 }
 
 func flagItem(f *pflag.Flag) string {
-	name, usage := describeFlag(f)
-	usage = strings.TrimPrefix(strings.TrimSuffix(usage, " (default: "+defaultConfig+")"), "the ")
+	name, usage := help.DescribeFlag(f)
+	usage = strings.TrimPrefix(strings.TrimSuffix(usage, " (default: "+cli.DefaultConfig+")"), "the ")
 	usage = strings.TrimPrefix(usage, "output ") // the flag's name has that word
 	return "- `" + name + "`: " + markdownEscaped(usage) + "\n"
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"geodns/cmd/geodns/internal/cli"
 	"geodns/internal/control"
 	"geodns/internal/zonestore"
 	"geodns/tests/harness"
@@ -52,7 +53,7 @@ func TestBrokenFileOfAnotherName(t *testing.T) {
 		t.Fatalf("before the restart: %+v", z)
 	}
 	s.restart()
-	if code, out, errs := s.geodns("zone", "export", "other.example"); code != exitOK || strings.Contains(s.log.String(), "zone removed") {
+	if code, out, errs := s.geodns("zone", "export", "other.example"); code != cli.ExitOK || strings.Contains(s.log.String(), "zone removed") {
 		t.Errorf("after a restart, other.example cannot be exported, or a zone was removed: %s%s\n%s", out, errs, s.log)
 	}
 }

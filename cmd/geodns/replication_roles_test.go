@@ -10,6 +10,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"geodns/cmd/geodns/internal/cli"
 	"geodns/tests/harness"
 )
 
@@ -168,7 +169,7 @@ func TestFilesOfCopiesRemoved(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.write("geodns.yaml", string(text)+fmt.Sprintf("secondary: [{zone: a.example, primaries: [%q]}, {zone: b.example, primaries: [%q]}]\n", primary.addr(), primary.addr()))
-	if code, out, _ := s.geodns("reload"); code != exitFailure || !strings.Contains(out, "this file is not used") {
+	if code, out, _ := s.geodns("reload"); code != cli.ExitFailure || !strings.Contains(out, "this file is not used") {
 		t.Errorf("reload with a file for a secondary zone: exit code %d, output %q; want a failure that says the file is not used", code, out)
 	}
 	if code, out, _ := s.geodns("check", "--config", s.config); code != 0 || !strings.Contains(out, "warning: the zone is configured as a secondary") {
@@ -176,7 +177,7 @@ func TestFilesOfCopiesRemoved(t *testing.T) {
 	}
 	s.awaitSerial("b.example", 20)
 	s.remove("zones/a.example.zone", "zones/b.example.zone")
-	if code, out, errs := s.geodns("reload"); code != exitOK || strings.Contains(out, "no longer served") {
+	if code, out, errs := s.geodns("reload"); code != cli.ExitOK || strings.Contains(out, "no longer served") {
 		t.Errorf("reload without the files: exit code %d, output %q, %q; want success, with all zones still served", code, out, errs)
 	}
 	s.awaitSerial("b.example", 20)

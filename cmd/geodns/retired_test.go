@@ -6,6 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"geodns/cmd/geodns/internal/cli"
+	"geodns/cmd/geodns/internal/status"
+	"geodns/cmd/geodns/internal/term"
 	"geodns/internal/control"
 )
 
@@ -24,12 +27,12 @@ func TestRetireDrainedNode(t *testing.T) {
 		s.status()
 		s.write("zones/d.example.zone", head+policy)
 		s.must("reload", "--force")
-		status := s.status()
+		got := s.status()
 		for short, mentions := range map[bool]int{true: 0, false: 1} {
 			var out strings.Builder
-			statusText(newPrinter(&out), &status, time.Now(), short)
-			if got := out.String(); strings.Count(got, "web1") != mentions || strings.Contains(got, "undrain") {
-				t.Errorf("got the status\n%s\nwant no command to run, and web1 %d times", got, mentions)
+			status.Print(term.NewPrinter(&out), &got, time.Now(), short)
+			if text := out.String(); strings.Count(text, "web1") != mentions || strings.Contains(text, "undrain") {
+				t.Errorf("got the status\n%s\nwant no command to run, and web1 %d times", text, mentions)
 			}
 		}
 	})
@@ -45,7 +48,7 @@ func TestRetireDrainedNode(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			s := startSiteWith(t, storeAndSocket+unwatched, [2]string{"zones/d.example.zone", head + policy + record + node})
-			if code, _, errs := s.geodns("drain", c.drain, "--for", "forever"); code != exitOK {
+			if code, _, errs := s.geodns("drain", c.drain, "--for", "forever"); code != cli.ExitOK {
 				t.Fatalf("drain exits with %d, want success: %s", code, errs)
 			}
 			s.status()
@@ -89,7 +92,7 @@ web1._node TXT "v=node1; addr=10.1.0.10"
 			s.geodns(strings.Fields("drain " + c.drain)...)
 			s.write("zones/d.example.zone", strings.Replace(zone, c.from, c.to, 1))
 			for range 2 {
-				if code, _, errs := s.geodns("reload"); code != exitOK || !strings.Contains(errs, "run: geodns drain "+c.want+"\n") {
+				if code, _, errs := s.geodns("reload"); code != cli.ExitOK || !strings.Contains(errs, "run: geodns drain "+c.want+"\n") {
 					t.Errorf("reload exits with %d and warns %q, want success and the drain of %s", code, errs, c.want)
 				}
 			}

@@ -14,6 +14,9 @@ import (
 
 	"github.com/miekg/dns"
 
+	"geodns/cmd/geodns/internal/cli"
+	"geodns/cmd/geodns/internal/clitest"
+	reviewcmd "geodns/cmd/geodns/internal/review"
 	"geodns/internal/analyze/review"
 	"geodns/tests/harness"
 	"geodns/tests/harness/suite"
@@ -129,13 +132,13 @@ func TestReviewAgreesWithServer(t *testing.T) {
 		}
 	}
 	serve()
-	s.write("geo.mmdb", reviewDatabase(t, reviewCountries))
+	s.write("geo.mmdb", clitest.ReviewDatabase(t, clitest.ReviewCountries))
 	s.write("geodns.yaml", fmt.Sprintf("listen: [%q]\nstore: geodns.db\ncontrol: control.sock\nhttp: \"\"\nwatch: off\nprobe-allow: [127.0.0.0/8]\ngeo: {database: geo.mmdb}\n", at))
 	s.begin()
 	s.must("drain", "b", "--zone", "drained.example", "--force")
 
 	clients := map[string]netip.Prefix{"": netip.MustParsePrefix("99.0.0.0/24")} // by country or network
-	for i, code := range reviewCountries {
+	for i, code := range clitest.ReviewCountries {
 		clients[code] = netip.MustParsePrefix(fmt.Sprintf("%d.%d.0.0/24", 11+i, 8+rng.IntN(200)))
 	}
 	for _, p := range liveNets {
@@ -160,13 +163,14 @@ func TestReviewAgreesWithServer(t *testing.T) {
 				}
 			}
 		}
-		writeTree(t, dir, "up.example.zone", liveZone(parts, up), "up.example.expect", expect.String(), "log", log.String())
+		clitest.WriteTree(t, dir, "up.example.zone", liveZone(parts, up), "up.example.expect", expect.String(), "log", log.String())
 		return answers, dir
 	}
 	config := " --config " + s.config
 	decode := func(line string, into any) {
 		var out, errs strings.Builder
-		if code := run(strings.Fields(line+" -o json"+config), &out, &errs); code > exitFailure || json.Unmarshal([]byte(out.String()), into) != nil {
+		if code := run(strings.Fields(line+" -o json"+config), &out, &errs); code > cli.ExitFailure ||
+			json.Unmarshal([]byte(out.String()), into) != nil {
 			t.Fatalf("geodns %s: %d %s", line, code, &errs)
 		}
 	}
@@ -174,11 +178,11 @@ func TestReviewAgreesWithServer(t *testing.T) {
 	settled := func() (answers map[key][]string, dir string) {
 		if !harness.Within(harness.Patience, 100*time.Millisecond, func() bool {
 			answers, dir = look()
-			var tested testReport
+			var tested reviewcmd.TestReport
 			decode("test "+dir, &tested)
 			return tested.Failed == 0
 		}) {
-			geodns.expect(t, "test "+dir+config, exitOK)
+			geodns.Expect(t, "test "+dir+config, cli.ExitOK)
 			t.Fatalf("the server does not meet the expectations for this zone:\n%s", liveZone(parts, up))
 		}
 		return answers, dir
@@ -193,13 +197,13 @@ func TestReviewAgreesWithServer(t *testing.T) {
 			parts[i] = fresh[i]
 		}
 		serve()
-		if code, out, errs := s.geodns("reload"); code != exitOK {
+		if code, out, errs := s.geodns("reload"); code != cli.ExitOK {
 			t.Fatalf("reload: %s%s", out, errs)
 		}
 		after, now := settled()
 
 		// The old expectations fail against the server exactly where its answers have changed.
-		var stale testReport
+		var stale reviewcmd.TestReport
 		decode("test --server "+at+" "+old, &stale)
 		var world, logged review.Diff
 		decode("diff "+old+" "+now, &world)
@@ -251,10 +255,10 @@ func TestReviewAgreesWithServer(t *testing.T) {
 		if stale.Failed != changed || stale.Skipped != 2*(stale.Passed+stale.Failed) {
 			t.Errorf("test --server: %d passed, %d failed, %d skipped; want %d failed", stale.Passed, stale.Failed, stale.Skipped, changed)
 		}
-		writeTree(t, now, "recorded/up.example.zone", liveZone(parts, up))
-		geodns.expect(t, "test --record "+now+"/recorded"+config, exitOK)
-		geodns.expect(t, "test "+now+"/recorded"+config, exitOK)
-		geodns.expect(t, "test --server "+at+" "+now+"/recorded"+config, exitOK)
+		clitest.WriteTree(t, now, "recorded/up.example.zone", liveZone(parts, up))
+		geodns.Expect(t, "test --record "+now+"/recorded"+config, cli.ExitOK)
+		geodns.Expect(t, "test "+now+"/recorded"+config, cli.ExitOK)
+		geodns.Expect(t, "test --server "+at+" "+now+"/recorded"+config, cli.ExitOK)
 		if t.Failed() {
 			t.Fatalf("round %d:\n%s", round, liveZone(parts, up))
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"geodns/cmd/geodns/internal/cli"
 	"geodns/tests/harness"
 )
 
@@ -27,7 +28,7 @@ func (m member) configure(more string) {
 func (m member) reloads() string {
 	m.t.Helper()
 	code, out, errs := m.geodns("reload")
-	if out += errs; code != exitOK || strings.Contains(out, "broken") || strings.Contains(out, "no longer served") {
+	if out += errs; code != cli.ExitOK || strings.Contains(out, "broken") || strings.Contains(out, "no longer served") {
 		m.t.Errorf("reload: exit code %d\n%s", code, out)
 	}
 	return out

@@ -1,6 +1,7 @@
 // Command geodns is an authoritative DNS server.
 //
-// This package owns the command line: flags, output and exit codes, with one file per subcommand.
+// This package only assembles the command line. Below internal, term prints, cli has what the commands share,
+// and each family of commands has its own package.
 // Commands reach a running server through package control; package daemon implements serve.
 package main
 
@@ -11,26 +12,33 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"geodns/internal/base/humanize"
-	"geodns/internal/base/lists"
+	"geodns/cmd/geodns/internal/cli"
+	"geodns/cmd/geodns/internal/drill"
+	"geodns/cmd/geodns/internal/geo"
+	"geodns/cmd/geodns/internal/help"
+	"geodns/cmd/geodns/internal/inspect"
+	"geodns/cmd/geodns/internal/keys"
+	"geodns/cmd/geodns/internal/review"
+	"geodns/cmd/geodns/internal/setup"
+	"geodns/cmd/geodns/internal/status"
+	"geodns/cmd/geodns/internal/term"
+	"geodns/cmd/geodns/internal/traffic"
+	"geodns/cmd/geodns/internal/zones"
 )
 
 // run executes a command line and returns its exit code.
 func run(args []string, stdout, stderr io.Writer) int {
 	root := newRoot()
-	root.SetArgs(args)
-	root.SetOut(stdout)
-	root.SetErr(stderr)
-	if isTerminal(stdout) {
-		fitHelp(root, cmp.Or(measureWidth(stdout), usualColumns))
+	if term.IsTerminal(stdout) {
+		help.FitWidth(root, cmp.Or(term.MeasureWidth(stdout), term.UsualColumns))
 	}
-	cmd, err := root.ExecuteC()
+	cmd, err := cli.Execute(root, args, stdout, stderr)
 	stderr = cmd.ErrOrStderr()
 	if queue, ok := stderr.(logQueue); ok {
 		defer queue.Flush()
 		stderr = queue.AsErrors()
 	}
-	return report(stderr, cmd, correctTypo(cmd, err), findHints(cmd, args, err)...)
+	return cli.Report(stderr, cmd, help.CorrectTypo(cmd, err), help.FindHints(cmd, args, err)...)
 }
 
 // logQueue is what geodns serve puts in front of stderr.
@@ -49,39 +57,37 @@ Start here:
 
 func newRoot() *cobra.Command {
 	root := &cobra.Command{
-		Use:           "geodns",
-		Short:         "Authoritative DNS server that steers traffic",
-		Long:          rootHelp + "\n\nMessages name pages of the manual as docs/PAGE.md. The pages are in\n  " + installedDocs(),
-		Version:       version,
-		SilenceErrors: true,
-		SilenceUsage:  true,
-		Args:          unknownCommand,
+		Use:     "geodns",
+		Short:   "Authoritative DNS server that steers traffic",
+		Long:    rootHelp + "\n\nMessages name pages of the manual as docs/PAGE.md. The pages are in\n  " + term.InstalledDocs(),
+		Version: version,
+		Args:    cli.RejectCommand,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			cmd.SetOut(cmd.ErrOrStderr()) // a script that has lost its command must get no output
 			cmd.HelpFunc()(cmd, nil)
-			return usagef("missing command")
+			return cli.Usagef("missing command")
 		},
 	}
 	root.SetVersionTemplate("geodns {{.Version}}\n")
-	root.SetFlagErrorFunc(rejectFlag)
 	root.SuggestionsMinimumDistance = 2
 	addSection(root, "start", "Set up and run a server:",
-		newDemo(version), newInit(), newJoin(), newImport(), newServe(version), newUpgrade(), newBackup())
+		setup.NewDemo(version), setup.NewInit(), setup.NewJoin(), setup.NewImport(),
+		setup.NewServe(version), setup.NewUpgrade(), setup.NewBackup())
 	addSection(root, "change", "Check and apply changes:",
-		newCheck(), newTest(), newDiff(), newReload(), newPull(), newZone())
+		review.NewCheck(), review.NewTest(), review.NewDiff(), zones.NewReload(), zones.NewPull(), zones.NewZone())
 	addSection(root, "inspect", "Find out what is happening:",
-		newStatus(), newExplain(), newLog(), newNotifications())
+		status.NewStatus(), inspect.NewExplain(), inspect.NewLog(), inspect.NewNotifications())
 	addSection(root, "traffic", "Move traffic, and handle outages:",
-		newDrain(), newUndrain(), newFailback(), newPromote(), newRoute(), newDrill())
-	fleet := newFleet()
-	addEtcdServer(fleet)
+		traffic.NewDrain(), traffic.NewUndrain(), traffic.NewFailback(), traffic.NewPromote(), traffic.NewRoute(), drill.NewDrill())
+	fleet := keys.NewFleet()
+	setup.AddEtcdServer(fleet)
 	addSection(root, "keys", "Manage keys and tokens:",
-		newDNSSEC(), newTSIG(), fleet, newSeal(), newUnseal(), newAPI())
+		keys.NewDNSSEC(), keys.NewTSIG(), fleet, keys.NewSeal(), keys.NewUnseal(), keys.NewAPI())
 	addSection(root, "places", "Locate clients:",
-		newGeo(), newMap())
+		geo.NewGeo(), geo.NewMap())
 	addSection(root, "other", "Other commands:",
-		newSchema(), newVersion(), newCompletion())
-	addNameCompletion(root)
+		setup.NewSchema(), newVersion(), help.NewCompletion())
+	help.AddNameCompletion(root)
 	root.SetHelpCommandGroupID("other")
 	root.SetUsageTemplate(joinSections(root.UsageTemplate()))
 	return root
@@ -102,48 +108,4 @@ func addSection(root *cobra.Command, id, title string, commands ...*cobra.Comman
 		cmd.GroupID = id
 		root.AddCommand(cmd)
 	}
-}
-
-// newGroup returns a command that only groups subcommands.
-func newGroup(use, short string, commands ...*cobra.Command) *cobra.Command {
-	names := lists.Map(commands, (*cobra.Command).Name)
-	cmd := &cobra.Command{
-		Use: use, Short: short, Args: unknownCommand, SuggestionsMinimumDistance: 2,
-		RunE: func(*cobra.Command, []string) error { return usagef("missing command: %s", humanize.Join(names, "or")) },
-	}
-	cmd.AddCommand(commands...)
-	return cmd
-}
-
-// unknownCommand rejects an unknown subcommand.
-func unknownCommand(cmd *cobra.Command, args []string) error {
-	if len(args) == 0 {
-		return nil
-	}
-	return asUsage(commandError{args[0]})
-}
-
-// rejectFlag reports an invalid flag, or the unknown command before it, whose flags are all unknown.
-func rejectFlag(cmd *cobra.Command, err error) error {
-	if args := cmd.Flags().Args(); cmd.HasAvailableSubCommands() && len(args) > 0 {
-		return unknownCommand(cmd, args)
-	}
-	return asUsage(flagError{err})
-}
-
-// exactly returns a validator that requires n arguments. wanted is the error message.
-func exactly(n int, wanted string) cobra.PositionalArgs {
-	return func(_ *cobra.Command, args []string) error {
-		if len(args) != n {
-			return usagef("%s", wanted)
-		}
-		return nil
-	}
-}
-
-func noArgs(_ *cobra.Command, args []string) error {
-	if len(args) == 0 {
-		return nil
-	}
-	return usagef("unexpected argument %q", args[0])
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"geodns/cmd/geodns/internal/cli"
 	"geodns/internal/config"
 )
 
@@ -20,22 +21,28 @@ func TestRun(t *testing.T) {
 		stdout string // expected prefix
 		stderr string // expected error output
 	}{
-		{"", exitUsage, "", "Authoritative DNS server"},
-		{"versoin", exitUsage, "", "geodns: unknown command \"versoin\", did you mean version?; see geodns --help\n"},
-		{"flatten", exitUsage, "", "geodns: unknown command \"flatten\"; see geodns --help\n"},
-		{"--colour", exitUsage, "", "geodns: unknown flag: --colour; see geodns --help\n"},
-		{"version now", exitUsage, "", "geodns version: unexpected argument \"now\"; see geodns version --help\n"},
-		{"version --json", exitUsage, "", "geodns version: unknown flag: --json; see geodns version --help\n"},
-		{"version", exitOK, "geodns ", ""},
-		{"--version", exitOK, "geodns ", ""},
-		{"version -o json", exitOK, "{\n  \"version\": ", ""},
-		{"version -o yaml", exitUsage, "", "geodns version: --output \"yaml\" is invalid: expected text or json; see geodns version --help\n"},
+		{"", cli.ExitUsage, "", "Authoritative DNS server"},
+		{"versoin", cli.ExitUsage, "", "geodns: unknown command \"versoin\", did you mean version?; see geodns --help\n"},
+		{"flatten", cli.ExitUsage, "", "geodns: unknown command \"flatten\"; see geodns --help\n"},
+		{"--colour", cli.ExitUsage, "", "geodns: unknown flag: --colour; see geodns --help\n"},
+		{"version now", cli.ExitUsage, "", "geodns version: unexpected argument \"now\"; see geodns version --help\n"},
+		{"version --json", cli.ExitUsage, "", "geodns version: unknown flag: --json; see geodns version --help\n"},
+		{"version", cli.ExitOK, "geodns ", ""},
+		{"--version", cli.ExitOK, "geodns ", ""},
+		{"version -o json", cli.ExitOK, "{\n  \"version\": ", ""},
+		{
+			"version -o yaml", cli.ExitUsage, "",
+			"geodns version: --output \"yaml\" is invalid: expected text or json; see geodns version --help\n",
+		},
 		// With -o json, errors are JSON too.
-		{"geo lookup -o json --config x 1.2.3", exitUsage, "", "{\n  \"error\": \"geodns geo lookup: "},
-		{"--help", exitOK, "Authoritative DNS server", ""},
-		{"help version", exitOK, "Print the version", ""},
-		{"completion fish", exitOK, "# fish completion for geodns", ""},
-		{"completion csh", exitUsage, "", "geodns completion: unknown shell \"csh\": expected bash, zsh or fish; see geodns completion --help\n"},
+		{"geo lookup -o json --config x 1.2.3", cli.ExitUsage, "", "{\n  \"error\": \"geodns geo lookup: "},
+		{"--help", cli.ExitOK, "Authoritative DNS server", ""},
+		{"help version", cli.ExitOK, "Print the version", ""},
+		{"completion fish", cli.ExitOK, "# fish completion for geodns", ""},
+		{
+			"completion csh", cli.ExitUsage, "",
+			"geodns completion: unknown shell \"csh\": expected bash, zsh or fish; see geodns completion --help\n",
+		},
 	}
 	for _, tt := range tests {
 		var stdout, stderr bytes.Buffer
@@ -43,7 +50,7 @@ func TestRun(t *testing.T) {
 		if code != tt.code || !strings.HasPrefix(stdout.String(), tt.stdout) || !strings.HasPrefix(stderr.String(), tt.stderr) || tt.stderr == "" && stderr.Len() > 0 {
 			t.Errorf("geodns %s: code %d, stdout %q, stderr %q; want %d, %q.., %q", tt.args, code, &stdout, &stderr, tt.code, tt.stdout, tt.stderr)
 		}
-		if tt.code != exitOK && stdout.Len() > 0 {
+		if tt.code != cli.ExitOK && stdout.Len() > 0 {
 			t.Errorf("geodns %s: writes to stdout although it fails: %q", tt.args, &stdout)
 		}
 	}
@@ -80,9 +87,9 @@ func TestReport(t *testing.T) {
 	}{
 		{nil, 0, ""},
 		{errors.New("no luck"), 1, "geodns serve: no luck\n"},
-		{errReported, 1, ""},
-		{fmt.Errorf("zones: %w", errReported), 1, ""},
-		{usagef("what?"), 2, "geodns serve: what?; see geodns serve --help\n"},
+		{cli.ErrReported, 1, ""},
+		{fmt.Errorf("zones: %w", cli.ErrReported), 1, ""},
+		{cli.Usagef("what?"), 2, "geodns serve: what?; see geodns serve --help\n"},
 		{invalid, 78, "a:1:2: bad\na:3:4: worse\n"},
 		{fmt.Errorf("start: %w", invalid), 78, "a:1:2: bad\na:3:4: worse\n"},
 	}
@@ -92,7 +99,8 @@ func TestReport(t *testing.T) {
 	}
 	for _, tt := range tests {
 		var stderr bytes.Buffer
-		if code := report(&stderr, serve, tt.err); code != tt.code || !strings.HasPrefix(stderr.String(), tt.stderr) || tt.stderr == "" && stderr.Len() > 0 {
+		if code := cli.Report(&stderr, serve, tt.err); code != tt.code || !strings.HasPrefix(stderr.String(), tt.stderr) || tt.stderr == "" &&
+			stderr.Len() > 0 {
 			t.Errorf("report(%v): code %d, %q; want %d, %q", tt.err, code, &stderr, tt.code, tt.stderr)
 		}
 	}

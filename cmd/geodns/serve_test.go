@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"geodns/cmd/geodns/internal/cli"
 	"geodns/internal/config"
 	"geodns/internal/control"
 	"geodns/internal/daemon"
@@ -124,7 +125,7 @@ func (s *site) geodns(args ...string) (code int, stdout, stderr string) {
 func (s *site) status() (st control.Status) {
 	s.t.Helper()
 	code, out, errs := s.geodns("status", "-o", "json")
-	if err := json.Unmarshal([]byte(out), &st); code != exitOK || err != nil {
+	if err := json.Unmarshal([]byte(out), &st); code != cli.ExitOK || err != nil {
 		s.t.Fatalf("status: %d %v %s", code, err, errs)
 	}
 	return st
@@ -161,7 +162,7 @@ func TestOperate(t *testing.T) {
 	s.geodns("reload")
 	code, out, _ := s.geodns("reload") // repeats the error even though nothing changed
 	for _, want := range []string{"a.example.zone:2:10: ", "a.example.: broken, serial 1 stays in service\n", "nothing changed, 1 broken"} {
-		if code != exitFailure || !strings.Contains(out, want) {
+		if code != cli.ExitFailure || !strings.Contains(out, want) {
 			t.Errorf("reload of a broken zone: code %d, lacks %q:\n%s", code, want, out)
 		}
 	}
@@ -186,7 +187,8 @@ func TestOperate(t *testing.T) {
 	}
 
 	s.write("zones/a.example.zone", harness.ZoneText(3, 6))
-	if code, out, _ = s.geodns("zone", "reload", "A.example"); code != exitOK || !strings.Contains(out, "a.example.: serial 3, 6 records\n1 zone read, in ") {
+	if code, out, _ = s.geodns("zone", "reload", "A.example"); code != cli.ExitOK ||
+		!strings.Contains(out, "a.example.: serial 3, 6 records\n1 zone read, in ") {
 		t.Errorf("zone reload: %d\n%s", code, out)
 	}
 	if code, body := s.get("/readyz"); code != 200 {
@@ -195,19 +197,21 @@ func TestOperate(t *testing.T) {
 	if err := os.Remove(filepath.Join(s.dir, "zones/b.example.zone")); err != nil {
 		t.Fatal(err)
 	}
-	if code, out, _ = s.geodns("reload"); code != exitOK || !strings.Contains(out, "b.example.: no longer served\n") {
+	if code, out, _ = s.geodns("reload"); code != cli.ExitOK || !strings.Contains(out, "b.example.: no longer served\n") {
 		t.Errorf("reload of a zone that is gone: %d\n%s", code, out)
 	}
-	if code, out, _ = s.geodns("zone", "status"); code != exitOK || !strings.HasPrefix(out, "ZONE ") || !strings.Contains(out, "a.example.") || strings.Contains(out, "b.example.") {
+	if code, out, _ = s.geodns("zone", "status"); code != cli.ExitOK || !strings.HasPrefix(out, "ZONE ") ||
+		!strings.Contains(out, "a.example.") || strings.Contains(out, "b.example.") {
 		t.Errorf("zone status: %d\n%s", code, out)
 	}
-	if code, _, errs := s.geodns("zone", "status", "b.example"); code != exitFailure || !strings.Contains(errs, "zone b.example. is not served here") {
+	if code, _, errs := s.geodns("zone", "status", "b.example"); code != cli.ExitFailure ||
+		!strings.Contains(errs, "zone b.example. is not served here") {
 		t.Errorf("zone status of a removed zone: exit code %d, %s; want it reported as not served", code, errs)
 	}
 	if err := s.end(); err != nil {
 		t.Fatal(err)
 	}
-	if code, _, errs := s.geodns("status"); code != exitFailure || !strings.Contains(errs, "start the server with geodns serve") {
+	if code, _, errs := s.geodns("status"); code != cli.ExitFailure || !strings.Contains(errs, "start the server with geodns serve") {
 		t.Errorf("status without a server: %d %s", code, errs)
 	}
 }
@@ -216,15 +220,15 @@ func TestOperate(t *testing.T) {
 func TestReloadForce(t *testing.T) {
 	s := startSite(t, unwatched)
 	s.write("zones/a.example.zone", harness.ZoneText(2, 40))
-	if code, out, _ := s.geodns("reload"); code != exitOK {
+	if code, out, _ := s.geodns("reload"); code != cli.ExitOK {
 		t.Fatalf("reload: %d\n%s", code, out)
 	}
 	s.write("zones/a.example.zone", harness.ZoneText(3, 4))
 	code, out, _ := s.geodns("reload")
-	if code != exitFailure || !strings.Contains(out, "serial 2 stays in service") || !strings.Contains(out, "--force") {
+	if code != cli.ExitFailure || !strings.Contains(out, "serial 2 stays in service") || !strings.Contains(out, "--force") {
 		t.Errorf("reload of a zone that shrank: %d\n%s", code, out)
 	}
-	if code, out, _ := s.geodns("reload", "--force"); code != exitOK || !strings.Contains(out, "serial 3, 4 records") {
+	if code, out, _ := s.geodns("reload", "--force"); code != cli.ExitOK || !strings.Contains(out, "serial 3, 4 records") {
 		t.Errorf("reload --force: %d\n%s", code, out)
 	}
 }
@@ -272,18 +276,19 @@ func TestReloadConfiguration(t *testing.T) {
 	var errs bytes.Buffer
 	socket := filepath.Join(s.dir, "run/control.sock")
 	code := run([]string{"reload", "--socket", socket}, io.Discard, &errs)
-	if code != exitFailure || !strings.Contains(errs.String(), "geodns.yaml:1:1: ") || !strings.Contains(errs.String(), "nothing was reloaded") {
+	if code != cli.ExitFailure || !strings.Contains(errs.String(), "geodns.yaml:1:1: ") ||
+		!strings.Contains(errs.String(), "nothing was reloaded") {
 		t.Errorf("reload: %d %s", code, &errs)
 	}
 	if code, body := s.get("/readyz"); code != 503 || !strings.Contains(body, "the last reload failed: the configuration is invalid: ") {
 		t.Errorf("readyz: %d %s", code, body)
 	}
 	// An unrelated configuration error does not prevent finding the socket.
-	if code, _, errs := s.geodns("status"); code != exitOK || !strings.Contains(errs, "geodns.yaml:1:1: ") {
+	if code, _, errs := s.geodns("status"); code != cli.ExitOK || !strings.Contains(errs, "geodns.yaml:1:1: ") {
 		t.Errorf("status: %d %s", code, errs)
 	}
 	s.write("geodns.yaml", string(good)+"workers: 3\n")
-	if code, _, errs := s.geodns("reload"); code != exitFailure || !strings.Contains(errs, "restart required for: workers") {
+	if code, _, errs := s.geodns("reload"); code != cli.ExitFailure || !strings.Contains(errs, "restart required for: workers") {
 		t.Errorf("reload: %d %s", code, errs)
 	}
 	if code, body := s.get("/readyz"); code != 200 {
@@ -302,7 +307,8 @@ func TestHTTPAddressesInEachOthersWay(t *testing.T) {
 	all := strings.Replace(s.http, "127.0.0.1", "0.0.0.0", 1)
 	for _, text := range []string{strings.Replace(string(good), s.http, all, 1), string(good)} {
 		s.write("geodns.yaml", text)
-		if code, out, errs := s.geodns("reload"); code != exitOK || !strings.Contains(out, "configuration changed: http") || strings.Contains(out+errs, "in use") {
+		if code, out, errs := s.geodns("reload"); code != cli.ExitOK || !strings.Contains(out, "configuration changed: http") ||
+			strings.Contains(out+errs, "in use") {
 			t.Errorf("reload: %d %s%s", code, out, errs)
 		}
 		if code, _ := s.get("/healthz"); code != 200 {

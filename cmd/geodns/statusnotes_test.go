@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"geodns/cmd/geodns/internal/cli"
 	"geodns/internal/control"
 )
 
@@ -47,7 +48,7 @@ c._steer TXT "v=steer1; policy=failover; order=192.0.2.1,192.0.2.2"
 		"check old in d.example pass at a redirect",
 		"check new in d.example end at a redirect that leads away",
 	} {
-		if code != exitOK || !strings.Contains(out, want) {
+		if code != cli.ExitOK || !strings.Contains(out, want) {
 			t.Errorf("the status exits with %d and prints %q, want success and %q", code, out, want)
 		}
 	}

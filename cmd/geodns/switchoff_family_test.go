@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+
+	"geodns/cmd/geodns/internal/cli"
 )
 
 // Regression: after a drain by address, a machine "can be switched off" although its IPv6 address was still in answers.
@@ -24,7 +26,7 @@ www._steer TXT "v=steer1"
 		t.Helper()
 		code, out, _ := s.geodns(args...)
 		got := strings.Join(strings.Fields(out), " ")
-		if code != exitOK || !strings.Contains(got, want) || strings.Contains(got, unwanted) {
+		if code != cli.ExitOK || !strings.Contains(got, want) || strings.Contains(got, unwanted) {
 			t.Errorf("geodns %s: got %q and exit code %d, want %q without %q", strings.Join(args, " "), got, code, want, unwanted)
 		}
 	}
@@ -36,7 +38,7 @@ www._steer TXT "v=steer1"
 
 	expect("Can 203.0.113.1 be switched off? Only if", "can be switched off", "drain", "203.0.113.1", "--wait", "1m")
 	code, out, errs := s.geodns("drain", "203.0.113.1", "--wait", "1m", "-o", "json")
-	if code != exitOK || !json.Valid([]byte(out)) || !strings.Contains(errs, "switched off? Only if") {
+	if code != cli.ExitOK || !json.Valid([]byte(out)) || !strings.Contains(errs, "switched off? Only if") {
 		t.Errorf("with JSON: got %q, the notes %q and exit code %d, want JSON and the condition as a note", out, errs, code)
 	}
 	expect(hint, "Yes, since", "status")

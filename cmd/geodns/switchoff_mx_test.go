@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"geodns/cmd/geodns/internal/cli"
 	"geodns/tests/harness"
 )
 
@@ -40,15 +41,15 @@ func TestDrainWaitWithUnsteeredMX(t *testing.T) {
 // Regression: drain --wait timed out if more than four domains had ordinary MX records for the node.
 func TestDrainWaitWithManyUnsteeredMX(t *testing.T) {
 	const both = "@ MX 10 mx1.d.example.\n@ MX 10 mx2.d.example.\n"
-	for last, want := range map[string]int{both: exitOK, "@ MX 10 mx1.d.example.\n": exitFailure} {
+	for last, want := range map[string]int{both: cli.ExitOK, "@ MX 10 mx1.d.example.\n": cli.ExitFailure} {
 		files := [][2]string{{"zones/d.example.zone", mailZone + mailNode}, {"zones/last.example.zone", mailZoneHead + last}}
 		for i := range 6 {
 			files = append(files, [2]string{fmt.Sprintf("zones/shop%d.example.zone", i), mailZoneHead + both})
 		}
 		s := startSiteWith(t, storeAndSocket+unwatched, files...)
-		limit := map[int]string{exitOK: "20s", exitFailure: "3s"}[want]
+		limit := map[int]string{cli.ExitOK: "20s", cli.ExitFailure: "3s"}[want]
 		code, stdout, stderr := s.geodns("drain", "mx1", "--wait", limit)
-		if got := stdout + stderr; code != want || want == exitFailure && !strings.Contains(got, "last.example MX is not steered and") {
+		if got := stdout + stderr; code != want || want == cli.ExitFailure && !strings.Contains(got, "last.example MX is not steered and") {
 			t.Errorf("with %q, got exit code %d and %q, want %d", last, code, got, want)
 		}
 	}
@@ -59,7 +60,7 @@ func TestDrainOfDeletedNode(t *testing.T) {
 	s := startSiteWith(t, storeAndSocket+unwatched, [2]string{"zones/d.example.zone", mailZone + mailNode})
 	s.must("drain", "mx1")
 	s.write("zones/d.example.zone", mailZone)
-	if code, _, errs := s.geodns("reload", "--force"); code != exitOK {
+	if code, _, errs := s.geodns("reload", "--force"); code != cli.ExitOK {
 		t.Fatalf("reload exits with %d, want success: %s", code, errs)
 	}
 	var got string

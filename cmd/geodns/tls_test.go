@@ -21,6 +21,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"geodns/cmd/geodns/internal/cli"
 	"geodns/tests/harness"
 	"geodns/tests/harness/needs"
 	"geodns/tests/harness/thirdparty"
@@ -147,7 +148,7 @@ func TestTLSRenewal(t *testing.T) {
 		}
 		s.write("zones/a.example.zone", harness.ZoneText(serial, 5))
 		code, out, errs := s.geodns("reload")
-		if code != exitOK || !strings.Contains(out, fmt.Sprintf("serial %d,", serial)) {
+		if code != cli.ExitOK || !strings.Contains(out, fmt.Sprintf("serial %d,", serial)) {
 			t.Errorf("reload with %q: code %d\n%s%s", step.warning, code, out, errs)
 		}
 		if step.warning == "" && strings.Contains(errs, ".pem") || !strings.Contains(errs, step.warning) {
@@ -160,9 +161,9 @@ func TestTLSRenewal(t *testing.T) {
 		if (step.reason == "") != (code == 200) || !strings.Contains(body, step.reason) {
 			t.Errorf("after %q readyz says %d %s", step.warning, code, body)
 		}
-		checked := exitOK
+		checked := cli.ExitOK
 		if step.reason != "" && !strings.HasPrefix(step.reason, "TLS") {
-			checked = exitFailure
+			checked = cli.ExitFailure
 		}
 		if code, out, _ := s.geodns("check"); code != checked || step.warning != "" && !strings.Contains(out, "[tls-certificate]") {
 			t.Errorf("check with %q: code %d\n%s", step.warning, code, out)
@@ -205,8 +206,9 @@ func TestTLSStart(t *testing.T) {
 	}
 	var errs harness.Output
 	code := run([]string{"serve", "--config", filepath.Join(dir, "geodns.yaml")}, &errs, &errs)
-	if want := filepath.Join(dir, "key.pem") + ": private key does not match the certificate in "; code != exitConfig || !strings.Contains(errs.String(), want) {
-		t.Errorf("code %d, want %d and %q:\n%s", code, exitConfig, want, &errs)
+	if want := filepath.Join(dir, "key.pem") + ": private key does not match the certificate in "; code != cli.ExitConfig ||
+		!strings.Contains(errs.String(), want) {
+		t.Errorf("code %d, want %d and %q:\n%s", code, cli.ExitConfig, want, &errs)
 	}
 }
 
@@ -237,7 +239,7 @@ zone a.example { type secondary; primaries { %s port %s tls geo; }; file "a.db";
 	awaitSerial(t, bind.String(), "a.example.", 1)
 
 	s.write("zones/b.example.zone", harness.ZoneText(7, 5))
-	if code, out, errs := s.geodns("reload"); code != exitOK {
+	if code, out, errs := s.geodns("reload"); code != cli.ExitOK {
 		t.Fatalf("reload: %d\n%s%s", code, out, errs)
 	}
 	other := startSiteWith(t, fmt.Sprintf("control: run/control.sock\nhttp: \"\"\nsecondary: [{zone: b.example, primaries: [{at: %q, tls: \"on\"}]}]\n", at))
@@ -245,7 +247,7 @@ zone a.example { type secondary; primaries { %s port %s tls geo; }; file "a.db";
 
 	for serial := 2; serial <= 4; serial++ {
 		s.write("zones/a.example.zone", harness.ZoneText(serial, 5+serial))
-		if code, out, errs := s.geodns("reload"); code != exitOK {
+		if code, out, errs := s.geodns("reload"); code != cli.ExitOK {
 			t.Fatalf("reload: %d\n%s%s", code, out, errs)
 		}
 		awaitSerial(t, bind.String(), "a.example.", uint32(serial))

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"geodns/cmd/geodns/internal/cli"
 )
 
 const undrainZone = `$TTL 60
@@ -52,34 +54,34 @@ func TestUndrainNamesRemainingDrains(t *testing.T) {
 		want            string // the arguments of the printed commands
 		unrelated       int    // the number of drains that must outlast those commands
 	}{
-		{"192.0.2.1", "web1", exitFailure, "192.0.2.1", 0},
-		{"web1", "192.0.2.1", exitFailure, "web1", 0},
-		{"lon", "web1", exitFailure, "lon", 0},
-		{"web1", "London", exitFailure, "web1", 0},
-		{"2001:db8:1::1", "192.0.2.1", exitFailure, "2001:db8:1::1", 0},
-		{"2001:db8:1::25", "192.0.2.25", exitFailure, "2001:db8:1::25", 0},
-		{"web1,192.0.2.1,lon", "web1", exitOK, "192.0.2.1,lon", 0},
-		{"web1,lon", "lon", exitOK, "web1", 0},
-		{"web1,lon", "web1 --dry-run", exitOK, "lon", 1},
-		{"web1", "web1 --zone d.example", exitFailure, "web1", 0},
-		{"lon --zone d.example,lon --zone e.example", "web1", exitFailure, "lon", 0},
-		{"lon --zone d.example,lon --zone e.example", "web1 --zone d.example", exitFailure, "lon --zone d.example.", 1},
-		{"web1,web1 --name api.d.example", "web1", exitOK, "web1 --name api.d.example.", 0},
-		{"lon,lon --name api.d.example", "web1", exitFailure, "lon,lon --name api.d.example.", 0},
-		{"lon --name api.d.example", "web2", exitFailure, "", 1},
-		{"lon --name api.d.example", "web1 --name www.d.example", exitFailure, "", 1},
-		{"web1,web2,nyc,192.0.2.25", "web1", exitOK, "", 3},
-		{"web1,198.51.100.25", "192.0.2.25", exitFailure, "", 2},
-		{"web1,lon --at 2099-01-01T00:00:00Z", "web1", exitOK, "", 1},
+		{"192.0.2.1", "web1", cli.ExitFailure, "192.0.2.1", 0},
+		{"web1", "192.0.2.1", cli.ExitFailure, "web1", 0},
+		{"lon", "web1", cli.ExitFailure, "lon", 0},
+		{"web1", "London", cli.ExitFailure, "web1", 0},
+		{"2001:db8:1::1", "192.0.2.1", cli.ExitFailure, "2001:db8:1::1", 0},
+		{"2001:db8:1::25", "192.0.2.25", cli.ExitFailure, "2001:db8:1::25", 0},
+		{"web1,192.0.2.1,lon", "web1", cli.ExitOK, "192.0.2.1,lon", 0},
+		{"web1,lon", "lon", cli.ExitOK, "web1", 0},
+		{"web1,lon", "web1 --dry-run", cli.ExitOK, "lon", 1},
+		{"web1", "web1 --zone d.example", cli.ExitFailure, "web1", 0},
+		{"lon --zone d.example,lon --zone e.example", "web1", cli.ExitFailure, "lon", 0},
+		{"lon --zone d.example,lon --zone e.example", "web1 --zone d.example", cli.ExitFailure, "lon --zone d.example.", 1},
+		{"web1,web1 --name api.d.example", "web1", cli.ExitOK, "web1 --name api.d.example.", 0},
+		{"lon,lon --name api.d.example", "web1", cli.ExitFailure, "lon,lon --name api.d.example.", 0},
+		{"lon --name api.d.example", "web2", cli.ExitFailure, "", 1},
+		{"lon --name api.d.example", "web1 --name www.d.example", cli.ExitFailure, "", 1},
+		{"web1,web2,nyc,192.0.2.25", "web1", cli.ExitOK, "", 3},
+		{"web1,198.51.100.25", "192.0.2.25", cli.ExitFailure, "", 2},
+		{"web1,lon --at 2099-01-01T00:00:00Z", "web1", cli.ExitOK, "", 1},
 	} {
 		for drain := range strings.SplitSeq(c.drains, ",") {
-			geodns.expect(t, "drain --force --config "+s.config+" "+drain, exitOK)
+			geodns.Expect(t, "drain --force --config "+s.config+" "+drain, cli.ExitOK)
 		}
 		code, out, errs := s.geodns(strings.Fields("undrain " + c.undrain)...)
 		out += errs
 		var got []string
 		for _, match := range printedCommand.FindAllStringSubmatch(out, -1) {
-			geodns.expect(t, match[1], exitOK)
+			geodns.Expect(t, match[1], cli.ExitOK)
 			got = append(got, match[2])
 		}
 		slices.Sort(got)
@@ -95,5 +97,5 @@ func TestUndrainNamesRemainingDrains(t *testing.T) {
 			s.geodns("undrain", d.Name)
 		}
 	}
-	geodns.expect(t, "undrain web3 --config "+s.config, exitFailure, `fra of d.example. has drain=yes`)
+	geodns.Expect(t, "undrain web3 --config "+s.config, cli.ExitFailure, `fra of d.example. has drain=yes`)
 }

@@ -7,10 +7,12 @@ import (
 	"runtime/debug"
 	"strings"
 
+	"github.com/spf13/cobra"
+
+	"geodns/cmd/geodns/internal/cli"
+	"geodns/cmd/geodns/internal/term"
 	"geodns/internal/geo/builtin"
 	"geodns/internal/geo/towns"
-
-	"github.com/spf13/cobra"
 )
 
 // version is the release's number, which stands only here; packaging/version reads this line. After
@@ -34,7 +36,7 @@ func features() []string {
 // details.
 func credits(world builtin.Info) []string {
 	return []string{
-		fmt.Sprintf("%s of %s (%s), https://db-ip.com and https://location.ipfire.org/", world.Source, day(world.Date), world.Licence),
+		fmt.Sprintf("%s of %s (%s), https://db-ip.com and https://location.ipfire.org/", world.Source, term.FormatDay(world.Date), world.Licence),
 		fmt.Sprintf("%s (%s), https://www.geonames.org/", towns.Source(), towns.Licence),
 		"subdivisions from Unicode CLDR (Unicode-DFS-2016)",
 	}
@@ -45,9 +47,9 @@ func newVersion() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "version",
 		Short: "Print the version and build information",
-		Args:  noArgs,
+		Args:  cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := checkOutput(output); err != nil {
+			if err := cli.CheckOutput(output); err != nil {
 				return err
 			}
 			world, err := builtin.Metadata()
@@ -58,7 +60,7 @@ func newVersion() *cobra.Command {
 			info, _ := debug.ReadBuildInfo()
 			built := commitOf(commit, info)
 			if output == "json" {
-				return encode(out, struct {
+				return term.PrintJSON(out, struct {
 					Version  string   `json:"version"`
 					Commit   string   `json:"commit"`
 					Go       string   `json:"go"`
@@ -72,7 +74,7 @@ func newVersion() *cobra.Command {
 			return err
 		},
 	}
-	addOutputFlag(cmd, &output)
+	cli.AddOutputFlag(cmd, &output)
 	return cmd
 }
 

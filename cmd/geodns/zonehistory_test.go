@@ -15,6 +15,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"geodns/cmd/geodns/internal/cli"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
@@ -31,7 +32,7 @@ func (s *site) must(args ...string) string {
 	code, out, errs := s.geodns(args...)
 	// Removing a zone gets this warning if anyone has queried it, which may be a secondary's poll.
 	removal := regexp.MustCompile(`.* removes the zone, so its clients get REFUSED; .*\n(  .*\n)*`)
-	if code != exitOK || removal.ReplaceAllString(errs, "") != "" {
+	if code != cli.ExitOK || removal.ReplaceAllString(errs, "") != "" {
 		s.t.Fatalf("geodns %s: %d %s%s", strings.Join(args, " "), code, out, errs)
 	}
 	return out
@@ -40,7 +41,7 @@ func (s *site) must(args ...string) string {
 // refused runs a command that has to fail with a message.
 func (s *site) refused(message string, args ...string) {
 	s.t.Helper()
-	if code, out, errs := s.geodns(args...); code != exitFailure || !strings.Contains(errs, message) {
+	if code, out, errs := s.geodns(args...); code != cli.ExitFailure || !strings.Contains(errs, message) {
 		s.t.Errorf("geodns %s: %d %s%s; want %s", strings.Join(args, " "), code, out, errs, message)
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"geodns/cmd/geodns/internal/cli"
 	"geodns/internal/control"
 	"geodns/tests/harness"
 )
@@ -95,7 +96,8 @@ func TestZoneRetransfer(t *testing.T) {
 	secondary.has(`a\.example\.: serial 10, up to date with 127\.0\.0\.1:\d+\n`, "zone", "retransfer", "a.example")
 	secondary.has(`a\.example\.: serial 10, up to date with 127\.0\.0\.1:\d+\n`, "zone", "retransfer", "a.example", "--full")
 	secondary.has(`a\.example\.: refresh requested\n`, "zone", "retransfer", "a.example", "--wait", "0s")
-	if code, out, _ := secondary.geodns("zone", "retransfer", "missing.example"); code != exitFailure || !strings.HasPrefix(out, "missing.example.: not transferred: ") {
+	if code, out, _ := secondary.geodns("zone", "retransfer", "missing.example"); code != cli.ExitFailure ||
+		!strings.HasPrefix(out, "missing.example.: not transferred: ") {
 		t.Errorf("retransfer of a zone that the primary lacks: exit code %d, output %q; want 1 and \"not transferred\"", code, out)
 	}
 
@@ -120,7 +122,8 @@ func TestZoneRetransfer(t *testing.T) {
 	if err := primary.end(); err != nil {
 		t.Fatal(err)
 	}
-	if code, out, _ := secondary.geodns("zone", "retransfer", "a.example"); code != exitFailure || !strings.Contains(out, "not transferred: ") {
+	if code, out, _ := secondary.geodns("zone", "retransfer", "a.example"); code != cli.ExitFailure ||
+		!strings.Contains(out, "not transferred: ") {
 		t.Errorf("retransfer without the primary: exit code %d, output %q; want 1 and \"not transferred\"", code, out)
 	}
 	if _, body := secondary.get("/metrics"); !strings.Contains(body, `geodns_secondary_zones{state="failing"} 1`) {
@@ -196,7 +199,7 @@ func TestFileBesideCopy(t *testing.T) {
 	}
 	s.write("zones/a.example.zone", pairText(5, ""))
 	code, out, _ := s.geodns("reload")
-	if code != exitFailure || !strings.Contains(out, "this file is not used") {
+	if code != cli.ExitFailure || !strings.Contains(out, "this file is not used") {
 		t.Errorf("reload with a file for a secondary zone: exit code %d, output %q; want a failure that says the file is not used", code, out)
 	}
 	serves("beside a file", 10)

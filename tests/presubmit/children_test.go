@@ -13,7 +13,7 @@ func TestProgramsStartThroughChild(t *testing.T) {
 	startsCommand := regexp.MustCompile(`(cmd|\))\.(Run|Start|Wait|Output|CombinedOutput)\(\)`)
 	seen := 0
 	for _, p := range list(t) {
-		inProduct := strings.HasPrefix(p.name(), "internal/") || p.name() == "cmd/geodns"
+		inProduct := isWithin(p.name(), "cmd", "internal")
 		if !p.ours() || !inProduct || p.name() == "internal/base/child" {
 			continue
 		}

@@ -32,22 +32,22 @@ var ownWording = map[string]int{
 	"internal/service/secondary/overlaps.go": 1,
 	// The text asks for no edit.
 	"internal/daemon/services.go":         1,
-	"cmd/geodns/zone.go":                  1,
+	"cmd/geodns/internal/zones/zone.go":   1,
 	"internal/daemon/takeover.go":         1,
 	"internal/service/files/private.go":   1,
 	"internal/service/persist/removed.go": 1,
 	// The text names both ways, or is printed for only one.
-	"cmd/geodns/inittext.go":               1,
-	"cmd/geodns/standbytext.go":            2,
-	"cmd/geodns/zonerollback.go":           1,
-	"internal/cluster/standby/status.go":   3,
-	"internal/service/versions/restore.go": 1,
+	"cmd/geodns/internal/setup/inittext.go":  1,
+	"cmd/geodns/internal/traffic/promote.go": 2,
+	"cmd/geodns/internal/zones/rollback.go":  1,
+	"internal/cluster/standby/status.go":     3,
+	"internal/service/versions/restore.go":   1,
 	// The command runs in the clone.
-	"cmd/geodns/check.go":            1,
-	"cmd/geodns/rotate.go":           6,
-	"cmd/geodns/seal.go":             1,
-	"internal/base/sealed/sealed.go": 1,
-	"internal/config/sealed.go":      1,
+	"cmd/geodns/internal/review/check.go": 1,
+	"cmd/geodns/internal/keys/rotate.go":  6,
+	"cmd/geodns/internal/keys/seal.go":    1,
+	"internal/base/sealed/sealed.go":      1,
+	"internal/config/sealed.go":           1,
 }
 
 // findApplying returns the matches in a source file. It joins added strings, and skips comments.
@@ -74,7 +74,7 @@ func findApplying(source []byte) []string {
 // "Edit the file and reload" stops the pulls of a server that has joined a repository.
 func TestOnePlaceSaysHowToApply(t *testing.T) {
 	for _, p := range list(t) {
-		ofServer := p.name() == "cmd/geodns" || strings.HasPrefix(p.name(), "internal/") && !strings.HasPrefix(p.name(), "internal/tools/")
+		ofServer := isWithin(p.name(), "cmd", "internal") && !isWithin(p.name(), "internal/tools")
 		if !p.ours() || !ofServer || p.name() == "internal/base/problem" {
 			continue
 		}

@@ -1,0 +1,2 @@
+// Package geo has the commands that locate clients: geo and map.
+package geo

@@ -1,0 +1,87 @@
+package review
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"geodns/cmd/geodns/internal/cli"
+	"geodns/cmd/geodns/internal/clitest"
+	"geodns/tests/harness"
+)
+
+// Checking a configuration also checks the files it refers to.
+func TestCheckConfiguration(t *testing.T) {
+	const twoSites = checkedTop + `www 60 A 192.0.2.10
+    60 A 198.51.100.10
+fra._site TXT "v=site1; net=192.0.2.0/24; at=50.11,8.68"
+ber._site TXT "v=site1; net=198.51.100.0/24; at=52.52,13.40"
+www._steer TXT "v=steer1; policy=nearest"
+`
+	dir := zoneFiles(t, map[string]string{
+		"example.org.zone": twoSites,
+		"plain.yaml":       "zones: .\n",
+		"good.csv":         "prefix,country,lat,lon\n192.0.2.0/24,GB,51.5,-0.1\n",
+		"bad.csv":          "prefix,country,lat,lon\n192.0.2.0/24,GB,91,0\n198.51.100.0/33,GB,1,1\n",
+		"own.yaml":         "zones: .\ngeo: {networks: good.csv}\n",
+		"cities.csv":       "192.0.2.0/24,DE,,Bonn\n198.51.100.0/24,DE,,Potsdam\n",
+		"cities.yaml":      "zones: .\ngeo: {database: cities.mmdb}\n",
+		"badown.yaml":      "zones: .\ngeo: {networks: bad.csv}\n",
+		"bad.mmdb":         "no database",
+		"baddata.yaml":     "zones: .\ngeo: {database: bad.mmdb}\n",
+		"weak.yaml":        "zones: .\nkeys: [{name: a., algorithm: hmac-sha256, secret: MTIzNDU2Nzg5}]\n",
+		"badkey.yaml":      "zones: .\nkeys: [{name: a., algorithm: hmac-sha256, secret-file: none}]\n",
+	})
+	if err := os.Chmod(filepath.Join(dir, "weak.yaml"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if code, _, errs := geodns.RunIn(dir, "geo build --out DIR/cities.mmdb --geofeed DIR/cities.csv"); code != cli.ExitOK {
+		t.Fatalf("geo build failed: %s", errs)
+	}
+	tests := []struct {
+		args string
+		code int
+		want string // position and rule of each finding
+	}{
+		{"--config DIR/plain.yaml", cli.ExitOK, "example.org.zone:12:34 steer-one-country"},
+		{"DIR/example.org.zone", cli.ExitOK, "example.org.zone:12:34 steer-one-country"},
+		{"--warnings=false --config DIR/plain.yaml", cli.ExitOK, ""},
+		// A city database resolves locations within a country; a few custom networks do not.
+		{"--config DIR/cities.yaml", cli.ExitOK, ""},
+		{"--config DIR/own.yaml", cli.ExitOK, "example.org.zone:12:34 steer-one-country"},
+		{"--config DIR/badown.yaml", cli.ExitFailure, "bad.csv:2:17 geo-networks bad.csv:3:1 geo-networks"},
+		{"--config DIR/baddata.yaml", cli.ExitFailure, "bad.mmdb:1:1 geo-database"},
+		{"--config DIR/weak.yaml", cli.ExitOK, "example.org.zone:12:34 steer-one-country weak.yaml:2:51 configuration"},
+		{"--warnings=false --config DIR/weak.yaml", cli.ExitOK, ""},
+		{"--strict --config DIR/weak.yaml", cli.ExitFailure, "example.org.zone:12:34 steer-one-country weak.yaml:2:51 configuration"},
+		{"--config DIR/badkey.yaml", cli.ExitConfig, ""},
+	}
+	for _, tt := range tests {
+		var stdout, stderr bytes.Buffer
+		code := geodns(strings.Fields("check -q "+strings.ReplaceAll(tt.args, "DIR", dir)), &stdout, &stderr)
+		var got []string
+		for line := range strings.Lines(stdout.String()) {
+			place, _, _ := strings.Cut(strings.TrimPrefix(line, dir+"/"), ": ")
+			rule := line[strings.LastIndex(line, "[")+1:]
+			got = append(got, place+" "+strings.TrimSuffix(rule, "]\n"))
+		}
+		if d := cmp.Diff(tt.want, strings.Join(got, " ")); d != "" || code != tt.code {
+			t.Errorf("check %s: code %d, want %d (-want +got):\n%s%s", tt.args, code, tt.code, d, &stderr)
+		}
+	}
+}
+
+// The server gives such a name no address, so check must not pass it in silence.
+func TestCheckAliasIntoPrivateZone(t *testing.T) {
+	const file, warning = "zones/b.example.zone", "leads into the private zone a.example"
+	dir := privateDir(t, "10.0.0.0/8", file, harness.ZoneText(1, 3)+"db 60 ALIAS www.a.example.\n")
+	geodns.Expect(t, "check --config "+dir+"/geodns.yaml", cli.ExitOK, warning)
+	clitest.WriteTree(t, dir, "geodns.yaml", "zones: zones\nzone: {\"*\": {query-allow: [10.0.0.0/8]}}\n")
+	if out := geodns.Expect(t, "check --config "+dir+"/geodns.yaml", cli.ExitOK); strings.Contains(out, warning) {
+		t.Errorf("both zones have the same clients:\n%s", out)
+	}
+}

@@ -1,0 +1,2 @@
+// Package review has the commands that judge files before they are served: check, test and diff.
+package review

@@ -1,0 +1,241 @@
+package traffic
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"geodns/cmd/geodns/internal/term"
+	"geodns/internal/base/humanize"
+	"geodns/internal/control"
+)
+
+// drainText prints the changes to the answers, then the action taken.
+func drainText(w *term.Printer, cmd *cobra.Command, res *control.DrainResult, undrain bool, now time.Time) {
+	stderr := cmd.ErrOrStderr()
+	if len(res.Primaries) > 0 {
+		w.Printf("this drain is local because this server is a secondary of %s; other servers still answer with %s; "+
+			"to drain it everywhere, run geodns drain on the primary%s\n",
+			strings.Join(res.Primaries, ", "), res.Drains[0].Name, humanize.Aside(res.Primary))
+	}
+	printChanges(w, res.Changed, term.IsTerminal(w.Out))
+	w.More(res.ChangedAll-len(res.Changed), "names")
+	if res.ChangedAll == 0 {
+		w.Printf("no steered answers are affected\n")
+	}
+	for _, note := range res.Undrained {
+		w.Printf("note: %s\n", note)
+	}
+	verb := "drained"
+	if undrain {
+		verb = "no longer drained"
+	}
+	switch {
+	case res.Refused:
+		term.Notef(stderr, "refused (no changes made): %s would have no live nodes left; use --force to drain anyway\n",
+			humanize.Count(res.Lost, "name"))
+		return
+	case len(res.Remaining) > 0 && res.DryRun:
+		verb = "not changed; the drain would be cancelled"
+	case len(res.Remaining) > 0:
+		verb = "drain cancelled"
+	case res.DryRun:
+		verb = "not changed; would be " + verb
+	}
+	for _, d := range res.Drains {
+		extent := d.For()
+		if !undrain {
+			extent += spanText(&d, now, time.Local)
+		}
+		if len(res.Remaining) > 0 {
+			extent += ", but another drain still applies"
+		}
+		w.Printf("%s: %s%s\n", drainSubject(&d, res.Places), verb, extent)
+	}
+	if !undrain && len(res.Drains) > 0 && res.Drains[0].Isolated {
+		w.Printf("note: this server is isolated; the drain applies only here and ends when connectivity returns\n")
+	}
+	for i := range res.Others {
+		if d := &res.Others[i]; !isRemaining(res, d) {
+			w.Printf("note: %s\n", FormatDrain(d, now, time.Local))
+		}
+	}
+	if len(res.Remaining) > 0 {
+		w.Printf("%s\n", describeRemaining(cmd, res.Remaining, now))
+	}
+	if !undrain && len(res.Drains) > 0 && res.Drains[0].Until.IsZero() {
+		fmt.Fprintln(stderr, "warning: the drain has no end time: cancel it with geodns undrain")
+	}
+	for _, text := range res.Withheld {
+		term.Notef(stderr, "warning: %s\n", text)
+	}
+	if res.Unstored != "" {
+		term.Notef(stderr, "warning: this change will be lost on restart: %s\n", res.Unstored)
+	}
+}
+
+// drainSubject names the drained site or node and the zones that declare it.
+func drainSubject(d *control.Drain, places []control.Place) string {
+	var of []string
+	for i := range places {
+		if p := &places[i]; p.Name == d.Name && (d.Zone == "" || p.Zone == d.Zone) {
+			of = append(of, p.Kind+" of "+p.Zone)
+		}
+	}
+	return d.Name + humanize.Aside(humanize.List(of, maxEqualRows))
+}
+
+// spanText formats a drain's start and end. zone is as for term.FormatTime.
+func spanText(d *control.Drain, now time.Time, zone *time.Location) (text string) {
+	if d.From.After(now) {
+		name := d.From.In(zone).Format(" MST") // always, so that a mistaken --at is noticed
+		text = " from " + strings.TrimSuffix(term.FormatTime(zone, d.From, now), name) + name + term.FormatRemaining(d.From, now)
+	}
+	if d.Until.IsZero() {
+		return text + " until geodns undrain"
+	}
+	return text + " until " + term.FormatTime(zone, d.Until, now) + term.FormatRemaining(d.Until, now)
+}
+
+// changeRow is the effect of a command on a name, without that name.
+type changeRow struct{ colour, recordType, text string }
+
+// printChanges prints a row for each name. On a terminal, many names with the same change share one. In a pipe, grep must
+// find each name.
+func printChanges(w *term.Printer, changes []control.NameChange, onTerminal bool) {
+	const examples = 2
+	rows := make([]changeRow, len(changes))
+	names := map[changeRow][]string{}
+	for i := range changes {
+		colour, text := describeChange(&changes[i])
+		rows[i] = changeRow{colour, changes[i].Before.Type, text}
+		names[rows[i]] = append(names[rows[i]], changes[i].Before.Name)
+	}
+	grouped := false
+	for i, row := range rows {
+		subject := changes[i].Before.Name
+		if equal := names[row]; onTerminal && len(equal) > maxEqualRows {
+			if subject != equal[0] {
+				continue
+			}
+			subject = humanize.List(equal, examples) + " names,"
+			grouped = true
+		}
+		w.Line(row.colour, subject+" "+row.recordType+": "+row.text)
+	}
+	if grouped {
+		w.Printf("note: -o json lists the names\n")
+	}
+}
+
+func describeChange(c *control.NameChange) (colour, text string) {
+	if n := &c.After; n.Unfiltered {
+		return term.Yellow, fmt.Sprintf("no effect, all %d records stay in the answer: %s; edit the zone file instead",
+			n.Records.All, control.UnfilteredText)
+	}
+	text = answerText(&c.Before) + " -> " + answerText(&c.After)
+	if c.Lost {
+		return term.Red, text + ": no live nodes left" + control.StrandedText(c.After.Stranded)
+	}
+	if f := c.Failover; f != nil && len(f.Answers) == 1 {
+		text = movedText(f)
+	}
+	if kept := c.After.KeptText(); kept != "" {
+		text += "; " + kept
+	}
+	return "", text
+}
+
+// movedText describes how a drain or undrain affects a failover's active step.
+func movedText(f *control.Failback) string {
+	serves := activeStepText(&f.After, &f.Answers[0].After)
+	// Manual failback does not apply if the primary or the database role decides.
+	manual := f.Policy == "manual" && !f.After.Role && f.After.By != control.ByPrimary
+	before, after := f.Answers[0].Before.StandIn, f.Answers[0].After.StandIn
+	hasStandIn := before != "" || after != ""
+	moves := cmp.Or(before, f.Before.Step) != cmp.Or(after, f.After.Step)
+	switch {
+	case f.Command != "" && f.After.PrimaryLost:
+		return serves + " stays active (failover=manual); check the primary's site from outside; to move the clients, run: " + f.Command
+	case f.Command != "":
+		return serves + " stays active (failover=manual); to move the clients, run: " + f.Command
+	case f.After.Manual && f.After.Held:
+		return serves + " stays active (failover=manual), and no other choice is up"
+	case hasStandIn && !moves:
+		return serves + " keeps serving"
+	case !f.Same && manual:
+		return activeStepText(&f.Before, &f.Answers[0].Before) + " -> " + serves + "; stays there until you run geodns failback"
+	case moves:
+		return activeStepText(&f.Before, &f.Answers[0].Before) + " -> " + serves + nextText(f)
+	case f.After.Role:
+		return activeStepText(&f.After, &control.AnswerSet{Addresses: f.Answers[0].After.Addresses, Stage: control.StageNormal}) +
+			" stays active until another node is writable"
+	case f.After.PrimaryLost && f.After.Held:
+		return serves + " stays active: the primary is unreachable; check its site from outside; " +
+			"to switch, run geodns failback --to STEP --local on this server"
+	case manual && !f.After.First:
+		return serves + " stays active until you run geodns failback"
+	}
+	return serves + " stays active" + nextText(f)
+}
+
+// answerText summarises a name's live records by site, and any fallback stage.
+func answerText(n *control.Name) string {
+	text := fmt.Sprintf("%d of %d", n.Records.Live, n.Records.All)
+	var at []string
+	for i := range n.Sites {
+		if s := &n.Sites[i]; s.Records.Live > 0 {
+			at = append(at, fmt.Sprintf("%s %d", s.Site, s.Records.Live))
+		}
+	}
+	text += humanize.Aside(strings.Join(at, ", "))
+	if fallback := n.FallbackText(); fallback != "" {
+		text += ", " + fallback
+	}
+	return text
+}
+
+// FormatDrain describes a drain in one line, with its times in the given zone.
+func FormatDrain(d *control.Drain, now time.Time, zone *time.Location) string {
+	text := d.Name
+	if d.Zone != "" {
+		text += " of " + d.Zone
+	}
+	switch {
+	case d.Retired:
+		return text + " was removed; its drain" + d.For() + spanText(d, now, zone) + " applies again if it is added back"
+	case d.Unmatched && d.Owner != "":
+		return text + " is not used by " + d.Owner +
+			", so its drain for that name has no effect: unless the zone is out of service, cancel it with geodns undrain"
+	case d.Unmatched:
+		var flags []string
+		if d.Zone != "" && !d.Primary { // a transferred drain has a zone even if its command had none
+			flags = []string{"--zone", d.Zone}
+		}
+		return text + " is not in any zone that is served, so its drain" + spanText(d, now, zone) +
+			" has no effect here: if it was renamed, drain it by its new name; to cancel this drain, run " +
+			control.CLI{Program: "geodns"}.CommandOn("undrain", d.Name, flags...)
+	case d.Active && d.Primary:
+		text += " is drained by the primary"
+	case d.Active && d.Token != "":
+		text += " is drained"
+	case d.Active:
+		text += " is drained by command"
+	default:
+		text += " will be drained"
+	}
+	if d.Token != "" {
+		text += " with token " + d.Token
+	}
+	text += d.For() + spanText(d, now, zone)
+	if d.Isolated {
+		text += " (on this server only, while it is isolated)"
+	}
+	if d.Reason != "" {
+		text += ": " + d.Reason
+	}
+	return text
+}

@@ -1,0 +1,98 @@
+package zones
+
+import (
+	"github.com/spf13/cobra"
+
+	"geodns/cmd/geodns/internal/cli"
+	"geodns/cmd/geodns/internal/term"
+	"geodns/internal/base/humanize"
+	"geodns/internal/control"
+)
+
+func newZoneDiff() *cobra.Command {
+	var r cli.Remote
+	cmd := &cobra.Command{
+		Use:   "diff NAME",
+		Short: "Compare a zone with its file, to show what dynamic updates have changed",
+		Args:  cli.ExactArgs(1, "specify one zone"),
+		RunE: func(cmd *cobra.Command, names []string) error {
+			d, err := r.Server.Diff(cmd.Context(), names[0])
+			return r.Show(cmd, d, err, func(w *term.Printer) { zoneDiffText(w, &d) })
+		},
+	}
+	r.Flags(cmd, cli.ReloadTimeout)
+	return cmd
+}
+
+func zoneDiffText(w *term.Printer, d *control.ZoneDiff) {
+	section := func(heading, sign string, list control.RecordList) {
+		if list.All > 0 {
+			w.Printf("%s:\n", heading)
+			linesText(w, sign, list.First, list.All)
+		}
+	}
+	section("in the file, but deleted by updates", "-", d.Missing)
+	section("in the file, but replaced by updates", "-", d.Replaced)
+	section("put in place of the file's address, and now served beside its new one", "+", d.StandIns)
+	section("added by updates", "+", d.Added)
+	if d.Missing.All+d.Replaced.All+d.StandIns.All+d.Added.All == 0 {
+		w.Printf("%s: no update has changed its records\n", d.Zone)
+	}
+	if d.Differs != "" {
+		w.Printf("warning: %s\n", d.Differs)
+	}
+}
+
+func newZoneRevert() *cobra.Command {
+	var r cli.Remote
+	var o control.RevertRequest
+	cmd := &cobra.Command{
+		Use:   "revert ZONE [NAME...]",
+		Short: "Restore records from the zone file after dynamic updates have deleted them",
+		Long: `Revert puts back the records of the zone file that dynamic updates have deleted, and keeps
+all other updates. It removes only records that conflict with the file's, such as a second
+SPF record.
+
+If an update has replaced an address of the file, the new address stays, because the file may only
+have a placeholder. To revert such an address, give its NAME. Revert then changes only those names.
+
+With --drop-updates, revert undoes all updates, and so also deletes the records that they have added.`,
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) == 0 {
+				return cli.Usagef("specify a zone")
+			}
+			return nil
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			o.Names = args[1:]
+			res, err := r.Server.Revert(cmd.Context(), args[0], o)
+			return r.Show(cmd, res, err, func(w *term.Printer) { revertText(w, &res) })
+		},
+	}
+	r.Flags(cmd, cli.ReloadTimeout)
+	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false, "only show what would change")
+	cmd.Flags().BoolVar(&o.DropUpdates, "drop-updates", false, "also delete the records that updates have added")
+	return cmd
+}
+
+func revertText(w *term.Printer, res *control.RevertResult) {
+	linesText(w, "-", res.Removed.First, res.Removed.All)
+	linesText(w, "+", res.Added.First, res.Added.All)
+	back := humanize.Count(res.Added.All, "record")
+	switch {
+	case res.Added.All+res.Removed.All == 0:
+		w.Printf("%s: nothing to put back\n", res.Zone)
+	case res.DryRun:
+		w.Printf("%s: not changed; would put back %s, and remove %d\n", res.Zone, back, res.Removed.All)
+	default:
+		w.Printf("%s: put back %s, and removed %d (published as %d); to undo that, run geodns zone rollback %[1]s %[5]d\n",
+			res.Zone, back, res.Removed.All, res.After, res.Before)
+	}
+	for _, text := range res.Warnings {
+		w.Printf("warning: %s\n", text)
+	}
+	if res.Left > 0 {
+		w.Printf("updates still replace %s of the file; geodns zone diff %s lists the names that you can add to this command\n",
+			humanize.Count(res.Left, "record"), res.Zone)
+	}
+}

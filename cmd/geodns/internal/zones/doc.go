@@ -1,0 +1,2 @@
+// Package zones has the commands that apply, list and undo changes of zones: reload, pull and zone.
+package zones

@@ -1,0 +1,186 @@
+package zones
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"geodns/cmd/geodns/internal/cli"
+	"geodns/cmd/geodns/internal/term"
+	"geodns/internal/base/due"
+	"geodns/internal/base/humanize"
+	"geodns/internal/control"
+)
+
+func newZoneRetransfer() *cobra.Command {
+	var r cli.Remote
+	var full bool
+	var wait time.Duration
+	cmd := &cobra.Command{
+		Use:   "retransfer NAME",
+		Short: "Refresh a secondary zone from its primaries now",
+		Long: `Retransfer asks the primaries of a secondary zone for a newer version now, without
+waiting for the zone's refresh time. With --full it transfers the whole zone (AXFR),
+regardless of its serial. It waits for the result.`,
+		Args: cli.ExactArgs(1, zoneUsage),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			before, err := r.Server.Zone(cmd.Context(), args[0])
+			if err != nil {
+				return err
+			}
+			if err := r.Server.Retransfer(cmd.Context(), args[0], full); err != nil {
+				return err
+			}
+			asked := cmp.Or(before.Copy, &control.TransferStatus{}).LastAttempt
+			now, err := watchZone(cmd.Context(), r.Server, args[0], wait, func(z *control.Zone) bool {
+				return z.Copy != nil && z.Copy.LastAttempt.After(asked) && !z.Copy.Next.IsZero()
+			})
+			if now == nil {
+				err = r.Show(cmd, before, err, func(w *term.Printer) { unansweredText(w, &before, wait) })
+				return cli.FailedIf(wait > 0 && r.Output != "json", err)
+			}
+			return cli.FailedIf(now.Copy.Error != "", r.Show(cmd, now, err, func(w *term.Printer) { retransferText(w, &before, now) }))
+		},
+	}
+	r.Flags(cmd, cli.ReadTimeout)
+	cmd.Flags().BoolVar(&full, "full", false, "transfer the whole zone regardless of its serial")
+	cmd.Flags().DurationVar(&wait, "wait", 30*time.Second, "how long to wait for the result; use 0s to return immediately")
+	return cmd
+}
+
+const watchEvery = 50 * time.Millisecond
+
+// watchZone polls a zone until done returns true. It returns nil if wait elapses first.
+func watchZone(
+	ctx context.Context, client *control.Client, name string, wait time.Duration, done func(*control.Zone) bool,
+) (*control.Zone, error) {
+	for end := time.Now().Add(wait); wait > 0; {
+		z, err := client.Zone(ctx, name)
+		if err != nil {
+			return nil, err
+		}
+		if done(&z) {
+			return &z, nil
+		}
+		if time.Now().After(end) {
+			break
+		}
+		if !due.Sleep(ctx, watchEvery) {
+			return nil, ctx.Err()
+		}
+	}
+	return nil, nil
+}
+
+// unansweredText prints the status of a retransfer that has not finished yet.
+func unansweredText(w *term.Printer, z *control.Zone, wait time.Duration) {
+	name := z.Name
+	if wait > 0 {
+		w.Printf("%s: refresh still pending after %v; see geodns zone status %s\n", name, wait, name)
+		return
+	}
+	w.Printf("%s: refresh requested\n", name)
+}
+
+func retransferText(w *term.Printer, before, now *control.Zone) {
+	c, text := now.Copy, fmt.Sprintf("serial %d, up to date with %s", now.Serial, now.Copy.Primary)
+	switch {
+	case c.Error != "":
+		text = "not transferred: " + c.Error
+	case now.Serial != before.Serial || before.State == control.StateWaiting:
+		text = fmt.Sprintf("serial %d, transferred by %s from %s", now.Serial, c.Kind, c.Primary)
+	}
+	w.Printf("%s: %s\n", before.Name, text)
+}
+
+func newZoneNotify() *cobra.Command {
+	var r cli.Remote
+	var wait time.Duration
+	cmd := &cobra.Command{
+		Use:   "notify NAME",
+		Short: "Send NOTIFY to a zone's secondaries",
+		Long: `Notify sends a NOTIFY for a zone to all its secondaries, as the server also does after
+each change. It waits for their acknowledgements, but not for the zone transfers.`,
+		Args: cli.ExactArgs(1, zoneUsage),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			list, err := r.Server.Notify(cmd.Context(), args[0])
+			if err != nil {
+				return err
+			}
+			z, err := watchZone(cmd.Context(), r.Server, args[0], wait, func(z *control.Zone) bool {
+				list = z.Notified
+				return !slices.ContainsFunc(list, func(t control.NotifyStatus) bool { return t.Pending })
+			})
+			failed := z == nil || slices.ContainsFunc(list, func(t control.NotifyStatus) bool { return t.Error != "" })
+			return cli.FailedIf(wait > 0 && failed, r.Show(cmd, list, err, func(w *term.Printer) { notifiedText(w, list) }))
+		},
+	}
+	r.Flags(cmd, cli.ReadTimeout)
+	cmd.Flags().DurationVar(&wait, "wait", 10*time.Second, "how long to wait for acknowledgements; use 0s to return immediately")
+	return cmd
+}
+
+// notifiedText prints the NOTIFY status of each secondary.
+func notifiedText(w *term.Printer, list []control.NotifyStatus) {
+	for _, t := range list {
+		what := "not notified yet"
+		switch {
+		case t.Known && t.Acknowledged == t.Serial && !t.Pending:
+			what = fmt.Sprintf("acknowledged serial %d at %s", t.Acknowledged, t.At.UTC().Format(time.RFC3339))
+		case t.Pending && t.Attempts > 0:
+			what = fmt.Sprintf("notified of serial %d, no response after %s", t.Serial, humanize.Count(t.Attempts, "attempt"))
+		case !t.Pending:
+			what = fmt.Sprintf("did not acknowledge serial %d after %s", t.Serial, humanize.Count(t.Attempts, "attempt"))
+		}
+		if t.Error != "" {
+			what += ": " + t.Error
+		}
+		w.Printf("%s: %s\n", t.Server, what)
+	}
+}
+
+// copyText prints the transfer status of a secondary zone.
+func copyText(w *term.Printer, z *control.Zone, now time.Time) {
+	c, name := z.Copy, z.Name
+	var parts []string
+	switch {
+	case c.Primary == "":
+		parts = append(parts, "not transferred yet")
+	case c.Confirmed.IsZero():
+		parts = append(parts, "from "+c.Primary+" before the server was started")
+	default:
+		text := "confirmed by " + c.Primary + " " + humanize.Age(now.Sub(c.Confirmed)) + " ago"
+		if c.Kind != "" {
+			text += ", transferred by " + c.Kind
+		}
+		parts = append(parts, text)
+	}
+	if c.Behind {
+		parts = append(parts, fmt.Sprintf("serial %d is available", c.Seen))
+	}
+	if c.Lost {
+		parts = append(parts, "primary considered lost")
+	}
+	if c.Next.IsZero() {
+		parts = append(parts, "refreshing now")
+	} else {
+		parts = append(parts, "next refresh in "+humanize.Age(c.Next.Sub(now)))
+	}
+	switch {
+	case z.State == control.StateExpired:
+		parts = append(parts, "expired "+humanize.Age(now.Sub(c.Expires))+" ago")
+	case !c.Expires.IsZero():
+		parts = append(parts, "expires in "+humanize.Age(c.Expires.Sub(now)))
+	}
+	w.Printf("%s: %s\n", name, strings.Join(parts, "; "))
+	for _, text := range []string{c.Error, c.Warning} {
+		if text != "" {
+			w.Printf("%s: %s\n", name, text)
+		}
+	}
+}

@@ -1,0 +1,115 @@
+package zones
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"geodns/cmd/geodns/internal/cli"
+	"geodns/cmd/geodns/internal/term"
+	"geodns/internal/control"
+)
+
+// NewZone returns the command geodns zone.
+func NewZone() *cobra.Command {
+	return cli.NewGroup("zone", "Inspect and change zones on the running server",
+		newZoneStatus(), newZoneReload(), newZoneHistory(), newZoneExport(), newZoneRollback(),
+		newZoneDiff(), newZoneRevert(), newZoneRestore(), newZoneRetransfer(), newZoneNotify())
+}
+
+func newZoneStatus() *cobra.Command {
+	var r cli.Remote
+	cmd := &cobra.Command{
+		Use:   "status [NAME...]",
+		Short: "Show the status of the given zones, or of all zones",
+		RunE: func(cmd *cobra.Command, names []string) (err error) {
+			zones := []control.Zone{}
+			if len(names) == 0 {
+				zones, err = r.Server.Zones(cmd.Context())
+			}
+			for _, name := range names {
+				var z control.Zone
+				if z, err = r.Server.Zone(cmd.Context(), name); err != nil {
+					break
+				}
+				zones = append(zones, z)
+			}
+			return r.Show(cmd, zones, err, func(w *term.Printer) { zonesText(w, zones, len(names) > 0, time.Now()) })
+		},
+	}
+	r.Flags(cmd, cli.ReadTimeout)
+	return cmd
+}
+
+// zonesText prints a table of zones, followed by any problems. If detail is set, it also prints
+// each zone's transfer and NOTIFY status.
+func zonesText(w *term.Printer, zones []control.Zone, detail bool, now time.Time) {
+	term.PrintGrid(w, "ZONE\tSERIAL\tRECORDS\tREAD\tFROM\tSTATE", zones, func(z *control.Zone) {
+		code := term.Green
+		if z.State != control.StateServing {
+			code = term.Red
+		}
+		w.Printf("%s\t%d\t%d\t%s\t%s\t%s\n", cmp.Or(z.Name, "-"), z.Serial, z.Records, zoneRead(z), zoneSource(z), w.Paint(code, z.State))
+	})
+	for _, z := range zones {
+		if z.Broken() || z.State == control.StateUnavailable {
+			brokenText(w, &z)
+		}
+		if z.Differs != "" {
+			w.Printf("%s\n", z.Differs)
+		}
+		if z.Copy != nil && (detail || z.State != control.StateServing || z.Copy.Error != "") {
+			copyText(w, &z, now)
+		}
+		if detail {
+			notifiedText(w, z.Notified)
+		}
+	}
+}
+
+// zoneRead formats the time when a zone was loaded or last confirmed by a primary.
+func zoneRead(z *control.Zone) string {
+	at := z.Loaded
+	if z.Copy != nil {
+		at = z.Copy.Confirmed
+	}
+	if at.IsZero() {
+		return "never"
+	}
+	return at.UTC().Format(time.RFC3339)
+}
+
+// zoneSource returns the file or primary server that a zone was loaded from.
+func zoneSource(z *control.Zone) string {
+	if z.Copy == nil {
+		return cmp.Or(z.File, "geodns")
+	}
+	return cmp.Or(z.File, z.Copy.Primary, "-")
+}
+
+func newZoneReload() *cobra.Command {
+	r := cli.Remote{OnlyOnPrimary: true}
+	var force bool
+	cmd := &cobra.Command{
+		Use:   "reload NAME",
+		Short: "Reload one zone file, even if it is unchanged",
+		Long: `Reload reads one zone's file again. With --force, it accepts a refused change to that zone, or
+removes the zone if its file was deleted. Refused changes to other zones stay refused.
+
+With fleet.relay-commands, --force on a secondary acts on the primary, which must have the
+same commit checked out.`,
+		Args: cli.ExactArgs(1, "specify one zone, or run geodns reload to reload all changed zones"),
+		RunE: func(cmd *cobra.Command, names []string) error {
+			if !force {
+				r.Server = r.Server.Local()
+			}
+			res, err := r.Server.ReloadZone(cmd.Context(), names[0], force)
+			return showReload(cmd, &r, &res, err)
+		},
+	}
+	r.Flags(cmd, cli.ReloadTimeout)
+	r.FollowPrimary(cmd)
+	cmd.Flags().BoolVar(&force, "force", false, "accept a change that looks like a mistake, such as deleting the file or most of its records")
+	return cmd
+}
