@@ -76,7 +76,7 @@ func notifyByMail(o operator) {
 	var mailbox harness.Output
 	go receiveMail(listener, &mailbox)
 
-	page := o.readSection("receivers.md", "Mail and other commands")
+	page := o.readSection("notifications.md", "Mail and other commands")
 	o.Clone.Write("../mail-on-call", strings.ReplaceAll(page.findBlock("#!"), "127.0.0.1", o.Web[0]))
 	o.applyChange(page.findBlock("receivers:"))
 	for _, m := range o.Members {
