@@ -42,7 +42,7 @@ func TestPullAfterAPowerCutDamagesGit(t *testing.T) {
 	term.obeys(nextCommit+"; : > .git/refs/remotes/origin/main", `cannot fetch.*delete (\S+)\n`, "rm $1")
 	term.obeys("touch .git/index.lock", `cannot check out.*delete (\S+)\n`, "rm $1")
 
-	page := markdown.Read(t, "docs/by-hand.md", strings.NewReplacer("/etc/geodns", "~/ns1", "/var/tmp", "$TMPDIR"))
+	page := markdown.Read(t, "docs/unlisted.md", strings.NewReplacer("/etc/geodns", "~/ns1", "/var/tmp", "$TMPDIR"))
 	repair := "REPO=~/remote\n" + markdown.Blocks(markdown.Below(t, page, "Repair a damaged checkout"), "sh")
 	term.obeys(": > .git/index", "is damaged; follow docs/git.md#repair-a-damaged-checkout", repair)
 	term.accepts(nextCommit)

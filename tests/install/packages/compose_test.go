@@ -125,7 +125,7 @@ func restoresWithCompose(m *machine) {
 		return strings.ReplaceAll(documentedIn(m.t, page, heading), " &&\n", "\n")
 	}
 	m.run(inCompose + steps("containers.md", "Restore a backup"))
-	m.must(os.WriteFile(m.path("/root/repair"), []byte(steps("by-hand.md", "Repair a damaged checkout")), 0o644))
+	m.must(os.WriteFile(m.path("/root/repair"), []byte(steps("unlisted.md", "Repair a damaged checkout")), 0o644))
 	m.run(inCompose + `docker compose run --rm -e TMPDIR=/tmp -e REPO="$REPO" --entrypoint sh pull -ec "$(cat /root/repair)"`)
 	m.run(inCompose + "docker compose run --rm pull pull; docker compose up -d")
 	m.await(inCompose+"ask new.example.org", `\A192.0.2.7\z`)

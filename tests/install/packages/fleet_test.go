@@ -32,7 +32,7 @@ func TestFleet(t *testing.T) {
 	m := serving(t)
 	text, err := os.ReadFile(project.Path("docs/unlisted.md"))
 	m.must(err)
-	_, section, _ := strings.Cut(string(text), "\n## Voting\n")
+	_, section, _ := strings.Cut(string(text), "\n### Voting\n")
 	blocks := regexp.MustCompile("(?s)```(?:sh|yaml)\n(.*?)```").FindAllStringSubmatch(section, 3)
 	if len(blocks) != 3 {
 		t.Fatalf(`docs/unlisted.md has %d blocks of sh or yaml below "Voting", want 3`, len(blocks))

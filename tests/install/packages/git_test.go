@@ -51,7 +51,7 @@ const (
 func adopt(t *testing.T, all []*machine) {
 	ns1 := all[0]
 	ns1.run(`sed -i 's/^ns? /ns?,192.0.2.53 /' .ssh/known_hosts; cd author
-		` + documentedIn(t, "by-hand.md", "Adopt the guide's set-up") + `
+		` + documentedIn(t, "unlisted.md", "Adopt the guide's set-up") + `
 		geodns tsig keygen deploy deploy.key; geodns seal deploy.key
 		echo 'keys: [{file: deploy.key.age}]' >>geodns.yaml
 		sed -i 's/^fleet:/&\n  relay-commands: true\n  etcd: {built-in: true}/' geodns.yaml

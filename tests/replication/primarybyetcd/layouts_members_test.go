@@ -28,7 +28,7 @@ const (
 // manualInit matches the command geodns init with its continuation lines, and captures the arguments.
 var manualInit = regexp.MustCompile(`(?m)^geodns (init (?:.*\\\n)*.*)`)
 
-// rentedFleet is three name servers without etcd, set up by "Without git" in docs/by-hand.md.
+// rentedFleet is three name servers without etcd, set up by "Without git" in docs/unlisted.md.
 type rentedFleet struct {
 	internet
 	members []*member
@@ -76,12 +76,12 @@ func (f *rentedFleet) must(err error) {
 
 // initArguments returns the manual's arguments for geodns init, with the addresses of this fleet.
 func (f *rentedFleet) initArguments() string {
-	page, err := os.ReadFile(project.Path("docs/by-hand.md"))
+	page, err := os.ReadFile(project.Path("docs/unlisted.md"))
 	f.must(err)
 	_, section, _ := strings.Cut(string(page), "# Without git\n")
 	match := manualInit.FindStringSubmatch(section)
 	if match == nil {
-		f.Fatal(`"Without git" in docs/by-hand.md has no geodns init, want one`)
+		f.Fatal(`"Without git" in docs/unlisted.md has no geodns init, want one`)
 	}
 	join := func(addrs []netip.Addr, separator string) string {
 		return strings.Join(lists.Map(addrs, netip.Addr.String), separator)

@@ -23,9 +23,9 @@ var (
 	needsPackages = regexp.MustCompile(`(?m) -g \w+|^.*systemctl .*`)
 )
 
-// section returns the text below a heading of docs/etcd.md or docs/by-hand.md, with the cluster's addresses.
+// section returns the text below a heading of docs/etcd.md or docs/unlisted.md, with the cluster's addresses.
 func (c *cluster) section(title string) string {
-	page, err := os.ReadFile(project.Path("docs/by-hand.md"))
+	page, err := os.ReadFile(project.Path("docs/unlisted.md"))
 	c.must(err)
 	ownEtcd, err := os.ReadFile(project.Path("docs/etcd.md"))
 	c.must(err)
@@ -43,7 +43,7 @@ func (c *cluster) blocks(title string, want int) (blocks []string) {
 		blocks = append(blocks, match[1])
 	}
 	if len(blocks) != want {
-		c.Fatalf("%q in docs/etcd.md or docs/by-hand.md has %d blocks of sh or yaml, want %d", title, len(blocks), want)
+		c.Fatalf("%q in docs/etcd.md or docs/unlisted.md has %d blocks of sh or yaml, want %d", title, len(blocks), want)
 	}
 	return blocks
 }
