@@ -43,7 +43,7 @@ func learnMap(o operator) {
 	for site, microseconds := range map[string]int{"lon": 90_000, "nyc": 10_000, "sin": 200_000} {
 		o.Clone.Write("../"+site+".log", strings.Repeat(fmt.Sprintln("81.2.69.1", microseconds), 30))
 	}
-	page := o.readSection("learn.md", "Learn")
+	page := o.readSection("maps.md", "Learn")
 	o.runInClone(page.findBlock("map learn"))
 	o.Clone.Append(o.ZoneFile, page.findCode("$INCLUDE"))
 	o.Clone.Replace(o.ZoneFile, "check=none", "check=none; "+page.findCode("map="))
