@@ -1,5 +1,5 @@
 # The configuration of `make samples`: the sample zones beside this file. That target adds the demo
-# cluster (docs/demo.md), takes its ports from PORT, and starts with an empty store of its own.
+# cluster (docs/guide/demo.md), takes its ports from PORT, and starts with an empty store of its own.
 listen: ["127.0.0.1:5353", "[::1]:5353"]
 zones: .
 store: ../run/geodns.db # what updates and commands have done; make clean forgets it

@@ -52,7 +52,8 @@ func TestReadme(t *testing.T) {
 	if headline, _, _ := strings.Cut(status, "\n"); !strings.Contains(headline, "are up") {
 		t.Fatalf("the status must begin by saying that the nodes are up:\n%s", status)
 	}
-	second.Follow(markdown.Blocks(markdown.Read(t, "docs/demo.md", ports), "console"), 5)
+	samples := markdown.Below(t, markdown.Read(t, "docs/guide/demo.md", ports), "The sample zones")
+	second.Follow(markdown.Blocks(samples, "console"), 5)
 	second.Patient = true // edited zones take effect in the background
 	steering := markdown.Read(t, "docs/steering.md", ports)
 	if !strings.Contains(steering, "`make samples`") {
