@@ -508,7 +508,7 @@ fleet:
   # receives those messages on this IP:PORT. The default is the server's own address, with port 7946.
   servers: []
   # If true, commands such as geodns drain work on every name server, because a secondary passes
-  # them to the primary. See control.md.
+  # them to the primary. See servers.md.
   relay-commands: false
   # These settings connect geodns to an etcd cluster. With etcd, another name server automatically
   # becomes the primary if the primary is lost. See takeover.md.

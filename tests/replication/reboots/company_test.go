@@ -92,7 +92,7 @@ func (c *company) follow(p procedure, rebootsAfter func(step int) bool) {
 	}
 }
 
-// rebootPrimary follows "Restart the servers in turn" in control.md.
+// rebootPrimary follows "Restart the servers in turn" in servers.md.
 func (c *company) rebootPrimary() {
 	before := c.readSigning().String()
 	c.awaitSafe()
