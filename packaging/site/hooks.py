@@ -12,6 +12,7 @@ from markdown.extensions.toc import nest_toc_tokens
 from mkdocs.structure.toc import get_toc
 
 INDEX = "docs/README.md"
+TOPICS = "docs/topics.md"
 
 # A pointer page has a link after each of its old anchors. Its first link is for all other anchors.
 REDIRECT = """<!doctype html><html lang="en"><meta charset="utf-8"><title>This page has moved</title>
@@ -43,36 +44,28 @@ def is_pointer(text):
 
 
 def on_config(config):
-    """Builds the sidebar from the index: its headings, and the first link of each list item and table row."""
+    """Builds the sidebar: the short manual from the index, and then the list of all topics with its sections."""
     root = Path(config.docs_dir)
-    config.nav = [{"Contents": INDEX}]
-    section = entries = config.nav
-    seen = {INDEX}
-    for line in (root / INDEX).read_text("utf-8").splitlines():
-        if line.startswith("## "):
-            section = entries = []
-            config.nav.append({line[3:]: section})
-        elif line.startswith("### "):
-            entries = []
-            section.append({line[4:]: entries})
-        elif link := re.match(r"\s*(?:\||-|\d+\.) .*?\]\(([^)#]*)", line):
-            page = posixpath.normpath("docs/" + link[1])
-            if page.endswith(".md") and page not in seen and (root / page).exists():
-                seen.add(page)
-                entries.append(page)
-    config.nav = without_empty_sections(config.nav)
+    seen = {INDEX, TOPICS}
+    manual, topics = sections(root, INDEX, seen), sections(root, TOPICS, seen)
+    config.nav = [{"Contents": INDEX}, *manual, TOPICS, *topics]
 
 
-def without_empty_sections(entries):
-    kept = []
-    for entry in entries:
-        if isinstance(entry, dict):
-            [(title, inside)] = entry.items()
-            inside = without_empty_sections(inside) if isinstance(inside, list) else inside
-            entry = {title: inside} if inside else None
-        if entry:
-            kept.append(entry)
-    return kept
+def sections(root, source, seen):
+    """Returns a page's sections, each with the first link of its list items and table rows. It skips the pages in seen, and adds to it."""
+    found = []
+    for section in (root / source).read_text("utf-8").split("\n## ")[1:]:
+        title, *lines = section.splitlines()
+        pages = []
+        for line in lines:
+            if link := re.match(r"\s*(?:\||-|\d+\.) .*?\]\(([^)#]*)", line):
+                page = posixpath.normpath("docs/" + link[1])
+                if page.endswith(".md") and page not in seen and (root / page).exists():
+                    seen.add(page)
+                    pages.append(page)
+        if pages:
+            found.append({title: pages})
+    return found
 
 
 def on_files(files, config):

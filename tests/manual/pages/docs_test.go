@@ -29,14 +29,20 @@ func TestManual(t *testing.T) {
 	}
 }
 
+// Each page is in the index, or one link away in the list of all topics.
 func TestIndexListsEveryPage(t *testing.T) {
 	listed := map[string]bool{"README.md": true}
-	for _, m := range link.FindAllStringSubmatch(markdown.Read(t, "docs/README.md", strings.NewReplacer()), -1) {
-		listed[m[1]] = true
+	for _, list := range []string{"README.md", "topics.md"} {
+		if !listed[list] {
+			t.Errorf("docs/README.md has no link to %s; add it to the index", list)
+		}
+		for _, m := range link.FindAllStringSubmatch(markdown.Read(t, "docs/"+list, strings.NewReplacer()), -1) {
+			listed[m[1]] = true
+		}
 	}
 	must(t, fs.WalkDir(os.DirFS(project.Path("docs")), ".", func(file string, _ fs.DirEntry, err error) error {
 		if path.Ext(file) == ".md" && !listed[file] && !markdown.IsPointer(os.DirFS(project.Path("docs")), file) {
-			t.Errorf("docs/README.md has no link to %s; add it to the index", file)
+			t.Errorf("neither docs/README.md nor docs/topics.md links to %s; add it to docs/topics.md", file)
 		}
 		return err
 	}))

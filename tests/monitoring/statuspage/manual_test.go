@@ -121,7 +121,8 @@ func checkSidebar(t *testing.T, manual, site map[string]string) {
 			want = 0
 		}
 		if got := strings.Count(sidebar, `<a href="`+name+`" class="md-nav__link`); got != want {
-			t.Errorf("%s is %d times in the sidebar, want %d; the first link of a list item or row in docs/README.md puts it there", page, got, want)
+			t.Errorf("%s is %d times in the sidebar, want %d; the first link of a list item or row in docs/topics.md puts it there",
+				page, got, want)
 		}
 		if got := strings.Count(site["search/search_index.js"], `"location": "`+name+`"`); got != want {
 			t.Errorf("%s is %d times in the search, want %d", page, got, want)
