@@ -14,7 +14,8 @@ import (
 // yet.
 type Decision struct {
 	// Commands counts the operator commands so far. Turns counts the automatic failovers since the
-	// last command.
+	// last command. A change of primary counts as a command, so that the new primary's decision wins. It also
+	// counts as a turn unless an operator chose the step, because a decision without turns is taken for an operator's.
 	Commands, Turns uint64
 	Step            string
 	// Forced is true if an operator chose a step that was not up. Automatic failover is suspended

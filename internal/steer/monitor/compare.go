@@ -154,6 +154,7 @@ func (cs *comparisons) gradeTarget(c *cohort, i int) probe.Grade {
 func (cs *comparisons) expectsValid(c *cohort) bool {
 	var valid, counted int
 	for i, t := range c.targets {
+		// A dead node counts with its last certificate. One that has not replied since the start has shown none.
 		if alwaysDead := t.standing.probed && !t.standing.replied; alwaysDead {
 			continue
 		}

@@ -239,6 +239,7 @@ func (ro *probeGroup) weigh(from *turn, r *probe.Result) (aboutMachine bool) {
 		return !suspect || machineDown
 	}
 	ro.release(from)
+	// After a start, a new node or an edit, few names are proven. If the machine fails then, each name may wait for its own turn.
 	mayBeUnknown := !from.proven && !machineDown // the machine may not know the name at all
 	if suspect || (mayBeUnknown && ro.hasWorkingName()) {
 		from.blamed = true

@@ -20,7 +20,8 @@ const (
 	Foreign                 // that serial has not left this server
 )
 
-// Standing is what is known of a secondary's past.
+// Standing is what is known of a secondary's past. At a start after a crash or a restore, a zone or secondary that the store
+// lacks is not MovedIn, because a backup also lacks what was added later.
 type Standing uint8
 
 // Values of Standing.
