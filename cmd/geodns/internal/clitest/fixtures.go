@@ -115,7 +115,7 @@ func WriteTree(t testing.TB, dir string, files ...string) {
 	}
 }
 
-// ReviewDir returns a directory with a configuration and reviewZone. files adds or replaces files.
+// ReviewDir returns a directory with a configuration and ReviewZone. files adds or replaces files.
 func ReviewDir(t *testing.T, files ...string) string {
 	dir := t.TempDir()
 	WriteTree(t, dir,

@@ -110,7 +110,7 @@ func parsePast(flag, text string, now, after time.Time) (time.Time, error) {
 		return now.Add(-age), nil
 	}
 	if len(text) > len(time.TimeOnly) {
-		after = time.Time{}.In(now.Location()) // parseAt refuses earlier times
+		after = time.Time{}.In(now.Location()) // cli.ParseAt refuses earlier times
 	}
 	at, err := cli.ParseAt(text, after)
 	if err != nil {

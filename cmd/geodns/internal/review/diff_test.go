@@ -16,7 +16,7 @@ import (
 	"geodns/tests/harness"
 )
 
-// diffOf returns the command that compares reviewZone after two lists of replacements.
+// diffOf returns the command that compares clitest.ReviewZone after two lists of replacements.
 func diffOf(t *testing.T, before, after []string) string {
 	dir := func(pairs []string) string {
 		return clitest.ReviewDir(t, "zones/a.example.zone", strings.NewReplacer(pairs...).Replace(clitest.ReviewZone))

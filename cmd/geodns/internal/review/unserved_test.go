@@ -10,7 +10,7 @@ import (
 	"geodns/tests/harness"
 )
 
-// privateDir returns a reviewDir in which only the given networks may query a.example.
+// privateDir returns a clitest.ReviewDir in which only the given networks may query a.example.
 func privateDir(t *testing.T, networks string, files ...string) string {
 	settings := "zones: zones\ngeo: {database: geo.mmdb}\nzone: {a.example: {query-allow: [" + networks + "]}}\n"
 	return clitest.ReviewDir(t, append(files, "geodns.yaml", settings)...)
