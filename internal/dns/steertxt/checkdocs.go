@@ -141,7 +141,7 @@ var checkDocs = []TagDoc{
 	{
 		Record: check, Tag: "mail", Values: "yes|no", Default: "no",
 		Text: "After any TLS, the node must reply 250 to `MAIL FROM:<>`. That finds a full queue or a dead mail filter, and sends no mail. " +
-			"[Some healthy servers refuse it](health.md#mail-servers-that-greet-but-refuse-mail), and releases up to 1.6 lack the tag",
+			"[Some healthy servers refuse it](health.md#mail-servers-that-greet-but-refuse-mail)",
 		Example: "mail=yes",
 	},
 	{

@@ -246,8 +246,7 @@ var answerDocs = []TagDoc{
 		Record: steer, Tag: "failover", Values: "auto|manual", Default: "auto",
 		Text: "With failover=manual, [only a person moves the clients](fleet.md#failover-by-hand) to another entry of order=, " +
 			"by running `geodns failback`. geodns still probes all entries, and reports a critical incident if the active one is down. " +
-			"The tag implies failback=manual, and cannot be combined with lead=self or role=writable. " +
-			"Upgrade all name servers to 1.6 before you use it",
+			"The tag implies failback=manual, and cannot be combined with lead=self or role=writable",
 		Example: "failover=manual",
 	},
 	{

@@ -263,7 +263,7 @@ func declareKinds() map[string]kind {
 			explains: []problem.Code{problem.Unprotected, problem.FleetCapacityPartial}, hides: ofHeard, unheard: true,
 		},
 		kindStopped: {
-			level: planned, runbook: "control.md#restart-the-servers-in-turn", about: ofServers, causes: []string{kindSiteDown, kindDrain},
+			level: planned, runbook: "servers.md#restart-the-servers-in-turn", about: ofServers, causes: []string{kindSiteDown, kindDrain},
 			explains: []problem.Code{problem.FleetCapacityPartial}, hides: ofHeard, unheard: true,
 		},
 		kindRelayed: {

@@ -31,7 +31,7 @@ func factsOfRows() map[string]func(*facts) {
 		"The drained node was removed":                 func(f *facts) { f.nodeRetired = true },
 		"The drain names nothing that is being served": func(f *facts) { f.drainUnmatched = true },
 		"A name has no live node, but its answered nodes pass their probes": func(f *facts) { f.answeredNodesPass = true },
-		"It is the [own fault](hosting.md) of zones with `critical: false`": func(f *facts) { f.onlyNonCritical = true },
+		"It is the [own fault](notifications.md#alerts-with-many-domains) of zones with `critical: false`": func(f *facts) { f.onlyNonCritical = true },
 		"Only one resolver shows it, and the other members are stopped":     func(f *facts) { f.unconfirmed = true },
 		"Its cause is the planned stop of a member":                         func(f *facts) { f.followsStop = true },
 	}

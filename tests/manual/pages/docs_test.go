@@ -84,7 +84,6 @@ func TestManualChecker(t *testing.T) {
 	for _, test := range []struct{ file, text, want string }{
 		{"docs/b.md", "[a](a.md#a-5--share) [b](../docs/a.md) 2026112001 defaced", ""},
 		{"docs/b.md", "since 12ab34c", "commit"},
-		{"docs/upgrade-old.md", "since 12ab34c", ""},
 		{"docs/b.md", "run `../elsewhere/script`", "outside the tree"},
 		{"docs/b.md", "[a](c.md)", "no such file"},
 		{"docs/b.md", "[a](a.md#comment)", "no such section"},
@@ -137,7 +136,7 @@ func manualProblems(t *testing.T, tree fs.FS) (problems []string) {
 
 func pageProblems(tree fs.FS, file, text string) (problems []string) {
 	for _, m := range hashLike.FindAllStringSubmatch(text, -1) {
-		if file != "docs/upgrade-old.md" && m[1] != "ed25519" && strings.ContainsAny(m[1], "abcdef") && strings.ContainsAny(m[1], "0123456789") {
+		if m[1] != "ed25519" && strings.ContainsAny(m[1], "abcdef") && strings.ContainsAny(m[1], "0123456789") {
 			problems = append(problems, m[1]+" looks like a commit; describe the present")
 		}
 	}

@@ -67,7 +67,7 @@ func Read(im *migrate.Import) error {
 	if controls := c.top.get("controls"); !controls.isNone() {
 		im.Note(cmp.Or(controls, c.top).at,
 			`rndc stops working: "reload" and "reconfig" become "geodns reload", "status" and "zonestatus" `+
-				`become "geodns status", and "named-checkconf -z" becomes "geodns check"; see docs/control.md`)
+				`become "geodns status", and "named-checkconf -z" becomes "geodns check"; see docs/reference.md`)
 	}
 	c.reportUnused(c.top)
 	return im.Source.Err()
