@@ -114,6 +114,10 @@ func TestVersionOutput(t *testing.T) {
 		!strings.Contains(lines[1], runtime.Version()) || !strings.HasPrefix(lines[2], "features: udp") {
 		t.Fatalf("version prints %q", &stdout)
 	}
+	const credits = `data: DB-IP.*IPFire.*CC BY-SA 4.0.*https://db-ip.com.*\ndata: GeoNames.*CC BY 4.0`
+	if !regexp.MustCompile(credits).MatchString(stdout.String()) {
+		t.Errorf("version prints %q, want the credits %s", &stdout, credits)
+	}
 	for word := range strings.FieldsSeq("signing maps fleet dnstap proxy xdp alias api promote query-allow") {
 		if !strings.Contains(lines[2]+" ", " "+word+" ") {
 			t.Errorf("%q lacks %s", lines[2], word)

@@ -11,7 +11,8 @@
 // Invariant: a Program is immutable. Choosing does not allocate or read the clock, and its work is
 // bounded by the size of the RRset.
 //
-// Packages report, advice and sigtables use only the read-only view, so a new report or warning needs no change here.
+// A file's prefix names its stage. Packages report, advice and sigtables use only the read-only view in view*.go, so
+// a new report or warning needs no change here.
 //
 // # Rules
 //

@@ -2,7 +2,6 @@ package presubmit
 
 import (
 	"regexp"
-	"strings"
 	"testing"
 )
 

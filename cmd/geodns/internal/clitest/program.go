@@ -13,12 +13,13 @@ import (
 	"go.uber.org/goleak"
 
 	"geodns/cmd/geodns/internal/cli"
+	"geodns/cmd/geodns/internal/help"
 )
 
 // Program runs a command line, and returns its exit code.
 type Program func(args []string, stdout, stderr io.Writer) int
 
-// NewProgram returns a geodns that has only the given commands, and prints no hints after an error.
+// NewProgram returns a geodns that has only the given commands, and no hints that lead to others.
 func NewProgram(commands ...func() *cobra.Command) Program {
 	return func(args []string, stdout, stderr io.Writer) int {
 		root := cli.NewGroup("geodns", "")
@@ -26,7 +27,7 @@ func NewProgram(commands ...func() *cobra.Command) Program {
 			root.AddCommand(newCommand())
 		}
 		cmd, err := cli.Execute(root, args, stdout, stderr)
-		return cli.Report(stderr, cmd, err)
+		return cli.Report(stderr, cmd, help.CorrectTypo(cmd, err))
 	}
 }
 

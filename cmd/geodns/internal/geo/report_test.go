@@ -35,7 +35,6 @@ func TestGeoReportAndPoints(t *testing.T) {
 			"geo lookup --config DIR/a.yaml 192.0.2.1 2404:6800:40ff::1", cli.ExitOK,
 			`(?s)47.610 N 122.330 W\npoint +city coordinates.*unknown\nnote +Google.*geofeed`,
 		},
-		{"version", cli.ExitOK, `data: DB-IP.*IPFire.*CC BY-SA 4.0.*https://db-ip.com.*\ndata: GeoNames.*CC BY 4.0`},
 	} {
 		if code, out, errs := geodns.RunIn(dir, tt.line); code != tt.code || !regexp.MustCompile(tt.want).MatchString(out+errs) {
 			t.Errorf("%s: exit %d, want %d and %s\n%s%s", tt.line, code, tt.code, tt.want, out, errs)
