@@ -57,8 +57,9 @@ func TestDrain(t *testing.T) {
 	}
 	active(0)
 	code, out, errs = s.geodns("drain", "LON", "--force", "--reason", "new switch")
-	if code != cli.ExitOK || !strings.Contains(out, "lon (site of s.example.): drained until ") || !strings.Contains(out, "(in 1h0m)") &&
-		!strings.Contains(out, "(in 59m") || !strings.Contains(errs, "lost on restart: no store is available") {
+	if code != cli.ExitOK || !strings.Contains(out, "lon (site of s.example.): drained until ") ||
+		!strings.Contains(out, "(in 1h0m)") && !strings.Contains(out, "(in 59m") ||
+		!strings.Contains(errs, "lost on restart: no store is available") {
 		t.Errorf("forced: %d\n%s%s", code, out, errs)
 	}
 	// Active drains are independent of the zone version.

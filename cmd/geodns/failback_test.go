@@ -57,14 +57,15 @@ func TestFailback(t *testing.T) {
 	serves("lon", "")
 	do(cli.ExitOK, "drain", "lon", "--for", "forever")
 	serves("nyc", "")
-	if _, errs := do(cli.ExitFailure, "failback", "www.s.example", "--to",
-		"lon"); errs != "refused (no changes made): www.s.example.: lon is drained; use --force to switch anyway\n" {
+	_, errs := do(cli.ExitFailure, "failback", "www.s.example", "--to", "lon")
+	if errs != "refused (no changes made): www.s.example.: lon is drained; use --force to switch anyway\n" {
 		t.Errorf("failback to a drained step says %q, want a refusal that mentions --force", errs)
 	}
 	do(cli.ExitOK, "undrain", "lon")
 	serves("nyc", "")
-	if out, _ := do(cli.ExitOK, "status"); !strings.Contains(out,
-		", chosen by this server: lon was drained); not probed; switches when nyc is drained or you run geodns failback\n") {
+	out, _ := do(cli.ExitOK, "status")
+	const chosen = ", chosen by this server: lon was drained); not probed; switches when nyc is drained or you run geodns failback\n"
+	if !strings.Contains(out, chosen) {
 		t.Errorf("the status does not say why nyc is active, and until when:\n%s", out)
 	}
 	restart()
@@ -73,13 +74,13 @@ func TestFailback(t *testing.T) {
 		t.Errorf("the log does not report the restored failover:\n%s", s.log)
 	}
 	const moves = "www.s.example. A: nyc (198.51.100.1) -> lon (192.0.2.1)\n"
-	if out, _ := do(cli.ExitOK, "failback", "WWW.s.example.",
-		"--dry-run"); out != moves+"www.s.example.: not changed; would be served by lon\n" {
+	out, _ = do(cli.ExitOK, "failback", "WWW.s.example.", "--dry-run")
+	if out != moves+"www.s.example.: not changed; would be served by lon\n" {
 		t.Errorf("dry run: %s", out)
 	}
 	serves("nyc", "")
-	if out, errs := do(cli.ExitOK, "failback", "www", "--zone", "s.example", "--reason",
-		"repaired"); out != moves+"www.s.example.: lon is now active\n" || errs != "" {
+	out, errs = do(cli.ExitOK, "failback", "www", "--zone", "s.example", "--reason", "repaired")
+	if out != moves+"www.s.example.: lon is now active\n" || errs != "" {
 		t.Errorf("failback does not report the switch to lon, or warns:\n%s%s", out, errs)
 	}
 	serves("lon", "command")
@@ -88,25 +89,25 @@ func TestFailback(t *testing.T) {
 			t.Errorf("the log lacks %q:\n%s", want, s.log)
 		}
 	}
-	if out, _ := do(cli.ExitOK, "failback",
-		"www.s.example"); out != "www.s.example. A: lon (192.0.2.1) -> lon (192.0.2.1)\nwww.s.example.: lon is already active\n" {
+	out, _ = do(cli.ExitOK, "failback", "www.s.example")
+	if out != "www.s.example. A: lon (192.0.2.1) -> lon (192.0.2.1)\nwww.s.example.: lon is already active\n" {
 		t.Errorf("a second failback prints %q, want lon already active", out)
 	}
 	restart()
 	serves("lon", "command")
-	out, _ := do(cli.ExitOK, "failback", "www.s.example", "--to", "nyc", "-o", "json")
+	out, _ = do(cli.ExitOK, "failback", "www.s.example", "--to", "nyc", "-o", "json")
 	var r control.FailbackResult
 	if err := json.Unmarshal([]byte(out), &r); err != nil || r.Refused || len(r.Failovers) != 1 || r.Failovers[0].After.Step != "nyc" || r.Failovers[0].Policy != "manual" ||
 		len(r.Failovers[0].Answers) != 1 || fmt.Sprint(r.Failovers[0].Answers[0].After) != "{normal [198.51.100.1] }" {
 		t.Errorf("failback -o json: decoding error %v; want one accepted switch to 198.51.100.1:\n%s", err, out)
 	}
 	serves("nyc", "command")
-	if _, errs := do(cli.ExitFailure, "failback", "mail.s.example"); !strings.Contains(errs,
-		"mail.s.example has no failover policy; known failovers: www.s.example.") {
+	_, errs = do(cli.ExitFailure, "failback", "mail.s.example")
+	if !strings.Contains(errs, "mail.s.example has no failover policy; known failovers: www.s.example.") {
 		t.Errorf("failback of a name without a failover says %q, want the known failovers", errs)
 	}
-	if _, errs := do(cli.ExitFailure, "failback", "www.s.example", "--to", "ams"); !strings.Contains(errs,
-		"www.s.example.: ams is not a choice in order=lon,nyc") {
+	_, errs = do(cli.ExitFailure, "failback", "www.s.example", "--to", "ams")
+	if !strings.Contains(errs, "www.s.example.: ams is not a choice in order=lon,nyc") {
 		t.Errorf("failback to an unknown step says %q, want the steps of order=", errs)
 	}
 }

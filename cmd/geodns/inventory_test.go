@@ -208,7 +208,8 @@ func jsonFields() []string {
 	for command, v := range map[string]any{
 		"api/v1/overview": control.Overview{}, "status": control.Status{}, "status --peers": control.Peers{}, "reload": control.Reload{},
 		"drain": control.DrainResult{}, "failback": control.FailbackResult{}, "explain": explain.Report{}, "geo report": coverage.Report{},
-		"drill plan": drill.Plan{}, "drill run": drill.Report{}, "check": reviewcmd.CheckJSON{}, "check --rules": []reviewcmd.RuleJSON{}, "geo lookup": []geo.FoundJSON{},
+		"drill plan": drill.Plan{}, "drill run": drill.Report{},
+		"check": reviewcmd.CheckJSON{}, "check --rules": []reviewcmd.RuleJSON{}, "geo lookup": []geo.FoundJSON{},
 		"zone status": []control.Zone{}, "zone notify": []control.NotifyStatus{}, "zone history": control.History{}, "zone history --serial": control.ZoneChange{},
 		"zone rollback": control.RollbackResult{}, "zone restore": control.RestoreResult{}, "zone export --write": control.WriteResult{},
 		"dnssec status": []control.Signing{}, "notifications test": []control.Delivery{}, "backup": setup.BackupResult{},

@@ -99,9 +99,9 @@ func TestReport(t *testing.T) {
 	}
 	for _, tt := range tests {
 		var stderr bytes.Buffer
-		if code := cli.Report(&stderr, serve, tt.err); code != tt.code || !strings.HasPrefix(stderr.String(), tt.stderr) || tt.stderr == "" &&
-			stderr.Len() > 0 {
-			t.Errorf("report(%v): code %d, %q; want %d, %q", tt.err, code, &stderr, tt.code, tt.stderr)
+		code := cli.Report(&stderr, serve, tt.err)
+		if code != tt.code || !strings.HasPrefix(stderr.String(), tt.stderr) || tt.stderr == "" && stderr.Len() > 0 {
+			t.Errorf("Report(%v): code %d, %q; want %d, %q", tt.err, code, &stderr, tt.code, tt.stderr)
 		}
 	}
 }

@@ -34,6 +34,7 @@ var boundaries = []boundary{
 	{"cluster/builtinetcd/embedded", []string{"cmd"}, "every importer and its tests would link etcd's server"},
 	{"daemon", []string{"cmd"}, "tools reach the server through the control socket"},
 	{"tests", nil, "the program contains no test helpers"},
+	{"cmd/geodns/internal/clitest", nil, "the program contains no test helpers"},
 }
 
 // servicesInOrder lists the packages in service. Each imports only those before it, so that their locks have an order.

@@ -4,9 +4,6 @@ import (
 	"path/filepath"
 
 	"github.com/spf13/cobra"
-
-	"geodns/internal/base/humanize"
-	"geodns/internal/base/lists"
 )
 
 // HasYAMLSuffix reports whether a path ends in .yaml or .yml.
@@ -14,18 +11,7 @@ func HasYAMLSuffix(path string) bool {
 	return filepath.Ext(path) == ".yaml" || filepath.Ext(path) == ".yml"
 }
 
-// NewGroup returns a command that only groups subcommands.
-func NewGroup(use, short string, commands ...*cobra.Command) *cobra.Command {
-	names := lists.Map(commands, (*cobra.Command).Name)
-	cmd := &cobra.Command{
-		Use: use, Short: short, Args: RejectCommand, SuggestionsMinimumDistance: 2,
-		RunE: func(*cobra.Command, []string) error { return Usagef("missing command: %s", humanize.Join(names, "or")) },
-	}
-	cmd.AddCommand(commands...)
-	return cmd
-}
-
-// RejectCommand rejects an unknown subcommand.
+// RejectCommand rejects an unknown subcommand. help.CorrectTypo adds the closest match.
 func RejectCommand(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil

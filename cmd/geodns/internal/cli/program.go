@@ -6,10 +6,12 @@ import (
 	"os/exec"
 	"path/filepath"
 
+	"geodns/internal/base/humanize"
+	"geodns/internal/base/lists"
 	"github.com/spf13/cobra"
 )
 
-// Execute runs a command line, and returns the command that it has selected. Pass both results to Report.
+// Execute runs a command line, and returns the command that it has selected. It leaves the error for Report to print.
 func Execute(root *cobra.Command, args []string, stdout, stderr io.Writer) (*cobra.Command, error) {
 	root.SilenceErrors = true
 	root.SilenceUsage = true
@@ -31,3 +33,17 @@ func FindBinary() string {
 	resolved, _ := os.Executable()
 	return resolved
 }
+
+// NewGroup returns a command that only groups subcommands.
+func NewGroup(use, short string, commands ...*cobra.Command) *cobra.Command {
+	names := lists.Map(commands, (*cobra.Command).Name)
+	cmd := &cobra.Command{
+		Use: use, Short: short, Args: RejectCommand, SuggestionsMinimumDistance: 2,
+		RunE: func(*cobra.Command, []string) error { return Usagef("missing command: %s", humanize.Join(names, "or")) },
+	}
+	cmd.AddCommand(commands...)
+	return cmd
+}
+
+// IncidentLog is the command that shows past incidents.
+const IncidentLog = "journalctl -u geodns -p warning"

@@ -13,6 +13,3 @@ func ReadQueries(stdin io.Reader, file string, keep querylog.Keep) (*querylog.Lo
 	}
 	return keep.ReadFiles(file)
 }
-
-// IncidentLog is the command that shows past incidents.
-const IncidentLog = "journalctl -u geodns -p warning"

@@ -179,5 +179,5 @@ func (r *Remote) path(stderr io.Writer) (string, error) {
 	return socket, nil
 }
 
-// WaitPoll is the interval at which drain --wait asks the server.
+// WaitPoll is the interval at which drain --wait and status --wait-safe ask the server.
 const WaitPoll = 500 * time.Millisecond

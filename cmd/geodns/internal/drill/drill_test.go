@@ -152,8 +152,8 @@ func TestDrillManual(t *testing.T) {
 		}
 	}
 	var stdout, stderr bytes.Buffer
-	if geodns([]string{"drill", "plan", "--lose", "lon", "--config", filepath.Join(dir, "geodns.yaml")}, &stdout,
-		&stderr); stdout.String() != want {
+	geodns([]string{"drill", "plan", "--lose", "lon", "--config", filepath.Join(dir, "geodns.yaml")}, &stdout, &stderr)
+	if stdout.String() != want {
 		t.Errorf("docs/drill.md should show this:\n%s%s", &stdout, &stderr)
 	}
 }

@@ -7,7 +7,7 @@ type lead struct {
 	// A command line must have one of the verbs, and one of the nouns. An empty list is not required.
 	verbs, nouns string
 	Command      string
-	// Purpose is empty if command is only a command's path. Its summary and its arguments are shown then.
+	// Purpose is empty if Command is only a command's path. Its summary and its arguments are shown then.
 	Purpose string
 }
 
@@ -24,7 +24,7 @@ const (
 	nodeNouns   = "node site server backend host pool target upstream endpoint service datacenter dc"
 )
 
-// Leads also matches the plural of each word.
+// Leads points from the commands of other tools to ours. A row also matches the plural of each word.
 var Leads = []lead{
 	{"start run daemon", "", "geodns serve", ""},
 	{"", "server", "geodns serve", ""},

@@ -76,9 +76,12 @@ func TestCheckCommand(t *testing.T) {
 		{"-q DIR/none.zone", cli.ExitFailure, "DIR/none.zone:1:1: no such file or directory; check the path and permissions [unreadable]\n", ""},
 		{
 			"--config DIR/good.yaml -q", cli.ExitFailure,
-			missing + address + "DIR/good.yaml:1:1: warning: DIR/snippet is ignored because neither its name nor a $ORIGIN makes clear which zone it is; put `$ORIGIN NAME.` above the SOA, or add `zone: {NAME: {file: snippet}}` to the configuration [configuration]\n" +
+			missing + address + "DIR/good.yaml:1:1: warning: DIR/snippet is ignored " +
+				"because neither its name nor a $ORIGIN makes clear which zone it is; " +
+				"put `$ORIGIN NAME.` above the SOA, or add `zone: {NAME: {file: snippet}}` to the configuration [configuration]\n" +
 				"DIR/good.zone:1:1: zone example.org. is already defined by DIR/bad.zone; remove one of the two files [zone-twice]\n" +
-				"DIR/warned.zone:1:1: zone example.org. is already defined by DIR/bad.zone; remove one of the two files [zone-twice]\n" + dangling + twice, "",
+				"DIR/warned.zone:1:1: zone example.org. is already defined by DIR/bad.zone; remove one of the two files [zone-twice]\n" +
+				dangling + twice, "",
 		},
 		{"--config DIR/invalid.yaml", cli.ExitConfig, "", "invalid.yaml:1:1: "},
 		{"--config DIR/good.yaml DIR/good.zone", cli.ExitUsage, "", "cannot be combined with zone file arguments"},

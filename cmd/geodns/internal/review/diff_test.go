@@ -157,7 +157,8 @@ func TestDiff(t *testing.T) {
 	}
 
 	moved := changed("order=fra,nyc", "order=nyc", "ftp CNAME www", "ftp TXT \"```\"\n*._x_ A 192.0.2.7\n*._x_._steer TXT \"v=steer1\"")
-	geodns.Expect(t, moved+" -o markdown", cli.ExitFailure, `^\*\*2 records removed`, "```diff\n- ", `\| - \| fra \| nyc \| \d+\.\d% \| DE `, `### \\\*.\\_x\\_.a`)
+	geodns.Expect(t, moved+" -o markdown", cli.ExitFailure, `^\*\*2 records removed`, "```diff\n- ",
+		`\| - \| fra \| nyc \| \d+\.\d% \| DE `, `### \\\*.\\_x\\_.a`)
 	svg := geodns.Expect(t, changed("order=fra,nyc", "order=nyc")+" -o svg", cli.ExitFailure, "<title>Germany: fra → nyc .100 %.<",
 		"<title>Japan: few or no clients move<", "www.a.example. A: ")
 	if err := xml.Unmarshal([]byte(svg), new(struct{})); err != nil {

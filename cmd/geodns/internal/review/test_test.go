@@ -170,8 +170,8 @@ func TestExpectationFiles(t *testing.T) {
 	dir = clitest.ReviewDir(t, "geodns.yaml", "zones: zones\nstore: \"\"\nzone-files: detect\ngeo: {database: geo.mmdb}\n",
 		"zones/sub/db.b.example", "$ORIGIN b.example.\n"+harness.ZoneText(1, 5),
 		"zones/sub/db.b.example.expect", "$ORIGIN c.example.\n"+harness.ZoneText(1, 5))
-	if out := geodns.Expect(t, "check --warnings=false --config "+dir+"/geodns.yaml", cli.ExitOK, "zone b.example"); strings.Contains(out,
-		"expect") {
+	out := geodns.Expect(t, "check --warnings=false --config "+dir+"/geodns.yaml", cli.ExitOK, "zone b.example")
+	if strings.Contains(out, "expect") {
 		t.Errorf("check reads the expectations:\n%s", out)
 	}
 	geodns.Expect(t, "test "+dir, cli.ExitFailure, "db.b.example.expect:1: the line is incomplete")

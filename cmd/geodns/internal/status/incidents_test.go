@@ -11,7 +11,7 @@ import (
 func TestLongRunbookPathStaysWhole(t *testing.T) {
 	page := strings.Repeat("long/", 20) + "page.md"
 	lines := formatRunbook(&term.Printer{Width: term.MaxColumns}, page+"#first-step")
-	if want := term.PackagedDocs + "/" + page; !strings.Contains(fmt.Sprint(lines), want) {
+	if want := term.InstalledDocs() + "/" + page; !strings.Contains(fmt.Sprint(lines), want) {
 		t.Errorf("the status prints %q, want %s on one line", lines, want)
 	}
 }

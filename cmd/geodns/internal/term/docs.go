@@ -7,14 +7,14 @@ import (
 	"strings"
 )
 
-// PackagedDocs is where the packages and the container images put docs/.
-const PackagedDocs = "/usr/share/doc/geodns/docs"
+// packagedDocs is where the packages and the container images put docs/.
+const packagedDocs = "/usr/share/doc/geodns/docs"
 
 // InstalledDocs returns the directory of the manual that was installed with this program.
 func InstalledDocs() string {
 	program, err := os.Executable()
 	if err != nil {
-		return PackagedDocs
+		return packagedDocs
 	}
 	return docsBeside(program)
 }
@@ -29,7 +29,7 @@ func docsBeside(program string) string {
 			return dir
 		}
 	}
-	return PackagedDocs
+	return packagedDocs
 }
 
 // LocateSection names a link's section apart from the file, so that the path can be given to a pager.

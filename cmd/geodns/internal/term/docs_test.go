@@ -17,13 +17,13 @@ func TestDocsBeside(t *testing.T) {
 		{"make install", fstest.MapFS{usual + "/README.md": {}}, usual},
 		{"a package", fstest.MapFS{usual + "/README.md": {}, copied + "/README.md": {}}, usual},
 		{"a minimal image", fstest.MapFS{usual: {Mode: os.ModeDir}, copied + "/README.md": {}}, copied},
-		{"go install", fstest.MapFS{}, PackagedDocs},
+		{"go install", fstest.MapFS{}, packagedDocs},
 	} {
 		prefix, want := t.TempDir(), test.want
 		if err := os.CopyFS(prefix, test.files); err != nil {
 			t.Fatal(err)
 		}
-		if want != PackagedDocs {
+		if want != packagedDocs {
 			want = filepath.Join(prefix, want)
 		}
 		if got := docsBeside(filepath.Join(prefix, "bin/geodns")); got != want {

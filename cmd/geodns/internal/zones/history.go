@@ -15,9 +15,6 @@ import (
 	"geodns/internal/dns/steertxt"
 )
 
-// zoneUsage is the usage error for commands that take one zone.
-const zoneUsage = "specify one zone, such as example.org; geodns zone status lists them"
-
 func parseSerial(what, text string) (uint32, error) {
 	n, err := strconv.ParseUint(text, 10, 32)
 	if err != nil {

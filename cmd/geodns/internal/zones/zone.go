@@ -2,12 +2,15 @@ package zones
 
 import (
 	"cmp"
+	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"geodns/cmd/geodns/internal/cli"
 	"geodns/cmd/geodns/internal/term"
+	"geodns/internal/base/humanize"
 	"geodns/internal/control"
 )
 
@@ -113,3 +116,47 @@ same commit checked out.`,
 	cmd.Flags().BoolVar(&force, "force", false, "accept a change that looks like a mistake, such as deleting the file or most of its records")
 	return cmd
 }
+
+// copyText prints the transfer status of a secondary zone.
+func copyText(w *term.Printer, z *control.Zone, now time.Time) {
+	c, name := z.Copy, z.Name
+	var parts []string
+	switch {
+	case c.Primary == "":
+		parts = append(parts, "not transferred yet")
+	case c.Confirmed.IsZero():
+		parts = append(parts, "from "+c.Primary+" before the server was started")
+	default:
+		text := "confirmed by " + c.Primary + " " + humanize.Age(now.Sub(c.Confirmed)) + " ago"
+		if c.Kind != "" {
+			text += ", transferred by " + c.Kind
+		}
+		parts = append(parts, text)
+	}
+	if c.Behind {
+		parts = append(parts, fmt.Sprintf("serial %d is available", c.Seen))
+	}
+	if c.Lost {
+		parts = append(parts, "primary considered lost")
+	}
+	if c.Next.IsZero() {
+		parts = append(parts, "refreshing now")
+	} else {
+		parts = append(parts, "next refresh in "+humanize.Age(c.Next.Sub(now)))
+	}
+	switch {
+	case z.State == control.StateExpired:
+		parts = append(parts, "expired "+humanize.Age(now.Sub(c.Expires))+" ago")
+	case !c.Expires.IsZero():
+		parts = append(parts, "expires in "+humanize.Age(c.Expires.Sub(now)))
+	}
+	w.Printf("%s: %s\n", name, strings.Join(parts, "; "))
+	for _, text := range []string{c.Error, c.Warning} {
+		if text != "" {
+			w.Printf("%s: %s\n", name, text)
+		}
+	}
+}
+
+// zoneUsage is the usage error for commands that take one zone.
+const zoneUsage = "specify one zone, such as example.org; geodns zone status lists them"

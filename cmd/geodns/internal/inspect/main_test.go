@@ -1,0 +1,9 @@
+package inspect
+
+import (
+	"testing"
+
+	"geodns/cmd/geodns/internal/clitest"
+)
+
+func TestMain(m *testing.M) { clitest.RunTests(m) }
