@@ -214,7 +214,7 @@ func (m *machine) foundEtcdByForce() {
 	})
 	m.awaitOutput("status", "promote --new-etcd")
 	m.c.await("the short status has the command", func() error {
-		return hasAll(m.statusOnTerminal(), []string{"permanently lost, on " + m.Name + ", run:", "geodns promote --new-etcd --force"})
+		return hasAll(m.statusOnTerminal(), []string{"permanently lost, run geodns promote --new-etcd --force on " + m.Name})
 	})
 	if out, err := m.RunWithConfig("promote", "--new-etcd"); err == nil || hasAll(out, []string{"--force"}) != nil {
 		m.c.Fatalf("promote --new-etcd gives %v and prints %q, want a refusal that names --force", err, out)
