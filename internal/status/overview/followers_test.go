@@ -193,6 +193,26 @@ func TestManyFollowersAreNamed(t *testing.T) {
 	}
 }
 
+// Regression: while the primary was stopped, the remedy was to bring back a node, although another node worked.
+func TestDeadFollowerNeedsAPrimary(t *testing.T) {
+	const promote = "Start ns1, or run geodns promote on ns2."
+	for _, c := range []struct {
+		name, published, down string
+		needsPrimary          bool
+	}{
+		{"the other nodes work", "10.0.1.1", "10.0.1.1", true},
+		{"the other site works", london, "10.0.1.", true},
+		{"all nodes are down", bothSites, "10.0.", false},
+	} {
+		sc := scene{down: c.down, after: time.Minute}
+		sc.edit = withoutPrimaryOfPair(following(t, "shop", "www", c.published), true)
+		got := fmt.Sprint(sc.overview(t).Incidents[0])
+		if strings.Contains(got, promote) != c.needsPrimary {
+			t.Errorf("%s: got %s\nwant the advice %q: %t", c.name, got, promote, c.needsPrimary)
+		}
+	}
+}
+
 // A node may fail the check of a name that nobody follows.
 func TestFollowerIgnoresOtherNames(t *testing.T) {
 	const other = "db A 10.0.1.1\ndb A 10.0.2.1\ndb._check TXT \"v=check1; type=tcp; port=5432\"\ndb._steer TXT \"v=steer1; check=db\"\n"

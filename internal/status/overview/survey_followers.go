@@ -155,3 +155,13 @@ func findWaitingFollowers(s *survey) []follower {
 	}
 	return where(s.tracer.findHarmful(e.followers), func(f follower) bool { return f.awaitsPromotion })
 }
+
+// isWaitingFollower reports whether a name keeps failed nodes only because there is no primary to publish others.
+func isWaitingFollower(s *survey, n *name) bool {
+	if !s.fleet.awaitsPromotion(n.zone) {
+		return false
+	}
+	return slices.ContainsFunc(findWaitingFollowers(s), func(f follower) bool {
+		return f.String() == n.Name && !s.tracer.isInService(&f)
+	})
+}
