@@ -15,6 +15,7 @@ import (
 
 	"geodns/cmd/geodns/internal/cli"
 	"geodns/cmd/geodns/internal/help"
+	"geodns/cmd/geodns/internal/setup"
 )
 
 // main writes the man pages and completions for packaging/build. Its arguments are a directory, a
@@ -57,18 +58,18 @@ func writeManual(dir, version, date string) error {
 	root := newRoot()
 	exits := fmt.Sprintf(
 		".SH EXIT STATUS\n%d on success, %d on failure, %d for an invalid command line, and %d for an invalid configuration.\n",
-		exitOK, cli.ExitFailure, exitUsage, exitConfig)
+		cli.ExitOK, cli.ExitFailure, cli.ExitUsage, cli.ExitConfig)
 	const intro = ".SH DESCRIPTION\nThis page lists the commands. To set up the service, see\n.BR geodns (8).\n.SH COMMANDS\n"
 	add("geodns", 1, root.Short, "geodns COMMAND [flags]", intro+manCommands(root)+exits)
-	add("geodns.yaml", 5, "Configuration of the geodns name server", defaultConfig, manKeys(string(keys)))
+	add("geodns.yaml", 5, "Configuration of the geodns name server", cli.DefaultConfig, manKeys(string(keys)))
 	add("geodns-steering", 5, "Steering records in the zone files of geodns", `NAME._steer TXT \(dqv=steer2; TAG=VALUE; ...\(dq`,
 		string(steering)+manMarkdown(string(tags)))
 	add("geodns", 8, "The geodns name server as a system service", "geodns serve [flags]",
-		string(service)+".SH OPTIONS\n"+manFlags(newServe())+exits)
-	for _, shell := range newCompletion().ValidArgs {
+		string(service)+".SH OPTIONS\n"+manFlags(setup.NewServe(version))+exits)
+	for _, shell := range help.NewCompletion().ValidArgs {
 		var script strings.Builder
-		if run([]string{"completion", shell}, &script, os.Stderr) != exitOK {
-			return errReported
+		if run([]string{"completion", shell}, &script, os.Stderr) != cli.ExitOK {
+			return cli.ErrReported
 		}
 		files[shell] = script.String()
 	}
