@@ -16,6 +16,7 @@ const waitRow = "The kind's wait is not over"
 
 // factsOfRows translates the first column of the manual's tables.
 func factsOfRows() map[string]func(*facts) {
+	const ownFault = "It is the [own fault](notifications.md#alerts-with-many-domains) of zones with `critical: false`"
 	return map[string]func(*facts){
 		"All failed nodes pass their probes again, and no name lacks them": func(f *facts) { f.nodesReturn = true },
 		"No node can serve some users":                                     func(f *facts) { f.effect = unserved },
@@ -31,9 +32,9 @@ func factsOfRows() map[string]func(*facts) {
 		"The drained node was removed":                 func(f *facts) { f.nodeRetired = true },
 		"The drain names nothing that is being served": func(f *facts) { f.drainUnmatched = true },
 		"A name has no live node, but its answered nodes pass their probes": func(f *facts) { f.answeredNodesPass = true },
-		"It is the [own fault](notifications.md#alerts-with-many-domains) of zones with `critical: false`": func(f *facts) { f.onlyNonCritical = true },
-		"Only one resolver shows it, and the other members are stopped":     func(f *facts) { f.unconfirmed = true },
-		"Its cause is the planned stop of a member":                         func(f *facts) { f.followsStop = true },
+		ownFault: func(f *facts) { f.onlyNonCritical = true },
+		"Only one resolver shows it, and the other members are stopped": func(f *facts) { f.unconfirmed = true },
+		"Its cause is the planned stop of a member":                     func(f *facts) { f.followsStop = true },
 	}
 }
 
