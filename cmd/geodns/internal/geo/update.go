@@ -16,13 +16,11 @@ import (
 	"geodns/internal/base/egress"
 	"geodns/internal/base/garbage"
 	"geodns/internal/base/humanize"
-	"geodns/internal/base/lists"
 	"geodns/internal/config"
 	"geodns/internal/geo"
 	"geodns/internal/service/geography"
 	"geodns/internal/tools/geo/download"
 	georemote "geodns/internal/tools/geo/remote"
-	"geodns/internal/tools/join"
 )
 
 const downloadTimeout = 10 * time.Minute
@@ -167,13 +165,4 @@ func updateText(info *geo.Info, credit string) string {
 		text += "; " + credit
 	}
 	return text
-}
-
-// JoinDownloads returns the downloads of geodns geo update. It prints nothing, because join has its own output.
-func JoinDownloads(cfg *config.Config) ([]join.Download, error) {
-	jobs, err := downloads(cfg, io.Discard)
-	update := geoUpdate{timeout: downloadTimeout}
-	return lists.Map(jobs, func(job *download.Job) join.Download {
-		return join.Download{File: job.File, Run: func(ctx context.Context) error { return update.renew(ctx, job, io.Discard) }}
-	}), err
 }
