@@ -53,7 +53,7 @@ func TestStartWithCNAME(t *testing.T) {
 	c := newCompany(t)
 	delegation := c.startFleet("gslb.example.org")
 	c.enterAtProvider(delegation, c.oldWWW)
-	c.visitors.expireCache()
+	c.expireCaches()
 	c.enterAtProvider(delegation, c.readBlock("one-name.md", " CNAME "))
 	c.visitors.awaitAnswer("www.example.org", dns.TypeA, c.Web...)
 
@@ -69,7 +69,7 @@ func TestStartWithCNAME(t *testing.T) {
 func (c *company) removeProviderDS() {
 	c.visitors.expectValidation()
 	c.tree.Delegate(c.providerNS)
-	c.visitors.expireCache()
+	c.expireCaches()
 }
 
 // answerChallenge sends certbot's update with the guide's key. tests/replication/updates runs certbot itself.
@@ -120,11 +120,11 @@ func (c *company) moveDomain() {
 		})
 	}
 	c.tree.Delegate(c.listFleet())
-	c.visitors.expireCache()
+	c.expireCaches()
 	c.visitors.awaitAnswer("example.org", dns.TypeA, c.Web...)
 
 	c.tree.Delegate(c.listFleet(), c.AwaitPrimary().MustRun("dnssec", "ds", "--force", "example.org"))
-	c.visitors.expireCache()
+	c.expireCaches()
 	c.visitors.expectValidation()
 	c.awaitDelegations(delegations{Delegated: 2})
 }
@@ -139,16 +139,16 @@ func (c *company) moveDomainBack() {
 	c.stopWatching(c.readBlock("zone.md", "watch-delegation"))
 	c.AwaitPrimary().MustRun("dnssec", "off", "example.org")
 	c.tree.Delegate(c.listFleet())
-	c.visitors.expireCache()
+	c.expireCaches()
 	c.tree.Delegate(c.providerNS)
-	c.visitors.expireCache()
+	c.expireCaches()
 	c.visitors.awaitAnswer("example.org", dns.TypeA, c.Web[0])
 	c.awaitDelegations(delegations{Delegated: 1})
 }
 
 // retireFleet checks the messages of the whole move, and returns to the state before it.
 func (c *company) retireFleet() {
-	c.visitors.expireCache()
+	c.expireCaches()
 	c.awaitDelegations(delegations{})
 	// The message about a dead node shows that the chat works.
 	c.stopWeb1()
@@ -170,7 +170,7 @@ func (c *company) retireFleet() {
 		}
 	}
 	c.tree.Delegate(c.providerNS, c.providerDS)
-	c.visitors.expireCache()
+	c.expireCaches()
 	c.visitors.expectValidation()
 	c.visitors.awaitAnswer("www.example.org", dns.TypeA, c.Web[0])
 	c.Logf("the visitors have made %d look-ups", c.visitors.lookUps.Load())

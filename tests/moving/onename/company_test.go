@@ -29,6 +29,7 @@ type company struct {
 	*harness.Fleet
 	tree     *dnstree.Tree
 	provider *dnstree.Server
+	resolver *dnstree.Resolver // the one that the fleet asks
 	visitors *visitors
 	chat     harness.Output
 	stopWeb1 func()
@@ -51,6 +52,7 @@ func newCompany(t *testing.T) *company {
 	c.oldWWW = "www 1 A " + c.Web[0]
 	c.enterAtProvider(c.oldWWW)
 	c.tree.Delegate(c.providerNS, c.providerDS)
+	c.resolver = c.tree.StartResolver(c.Address(outside, 4), 0) // geodns must see each step, although it takes only seconds
 	c.visitors = startVisitors(t, c.tree.StartResolver(c.Address(outside, 3), 48*time.Hour), c.Web)
 	return c
 }
@@ -94,9 +96,8 @@ func (c *company) readBlock(page, part string) string {
 func (c *company) startFleet(zone string) (delegation string) {
 	printed := c.Clone.MustShell(c.readBlock("one-name.md", "geodns init "+zone))
 	c.Clone.Replace("zones/"+zone+".zone", "check=web", "check=web; ttl=1")
-	resolver := c.tree.StartResolver(c.Address(outside, 4), 0) // geodns must see each step, although it takes only seconds
 	c.Clone.Set(c.Clone.LocalSettings()...)
-	c.Clone.Set(`dnssec: {resolver: "`+resolver.Addr+`:53"}`, "probe-allow: ["+c.Address(0, 0)+"/16]",
+	c.Clone.Set(`dnssec: {resolver: "`+c.resolver.Addr+`:53"}`, "probe-allow: ["+c.Address(0, 0)+"/16]",
 		"notifications: {wait: 1s, receivers: [{name: chat, url-file: chat.secret.age}]}")
 	c.Clone.MustShell("echo " + c.startChat() + " > chat.secret; geodns seal chat.secret")
 	c.Start()
@@ -134,6 +135,14 @@ func (c *company) awaitOnMembers(name, want string) {
 func (c *company) awaitWebServers(name string) {
 	c.Helper()
 	c.awaitOnMembers(name, strings.Join(c.Web, " "))
+}
+
+// expireCaches stands for the guide's waits between two changes at the registrar. The fleet's resolver needs them too: it keeps
+// a key until the current second ends, and would then reject the answers of a provider with other keys.
+func (c *company) expireCaches() {
+	c.Helper()
+	c.resolver.Flush()
+	c.visitors.expireCache()
 }
 
 func (c *company) applyChange() {
