@@ -193,22 +193,33 @@ func TestManyFollowersAreNamed(t *testing.T) {
 	}
 }
 
-// Regression: while the primary was stopped, the remedy was to bring back a node, although another node worked.
+// Regression: without a primary, the remedy was to bring back a node, although another node worked.
 func TestDeadFollowerNeedsAPrimary(t *testing.T) {
-	const promote = "Start ns1, or run geodns promote on ns2."
+	const lastResort = "wiki A 10.0.1.1\nwiki A 10.0.1.2\nwiki._steer TXT \"v=steer1; check=web; empty=10.0.9.9\"\n"
+	passProbes := func(in *Input) {
+		in.Target = func(uint32) control.Target { return control.Target{Verdict: "down", Since: onset(), OK: true, Rise: 2} }
+	}
+	web1 := following(t, "shop", "www", "10.0.1.1")
 	for _, c := range []struct {
-		name, published, down string
-		needsPrimary          bool
+		scene
+		want string
 	}{
-		{"the other nodes work", "10.0.1.1", "10.0.1.1", true},
-		{"the other site works", london, "10.0.1.", true},
-		{"all nodes are down", bothSites, "10.0.", false},
+		{scene{name: "the other nodes work", down: "10.0.1.1", edit: web1}, "Get a primary."},
+		{scene{name: "the other site works", down: "10.0.1.", edit: following(t, "shop", "www", london)}, "Get a primary."},
+		{scene{name: "all nodes are down", down: "10.0.", edit: following(t, "shop", "www", bothSites)}, "Bring back a node."},
+		{scene{name: "empty= is left", records: lastResort, down: "10.0.1.", edit: following(t, "shop", "wiki", london)}, "Bring back a node."},
+		{scene{name: "the node is recovering", down: "10.0.1.1", edit: editAll(web1, passProbes)}, "Wait."},
 	} {
-		sc := scene{down: c.down, after: time.Minute}
-		sc.edit = withoutPrimaryOfPair(following(t, "shop", "www", c.published), true)
-		got := fmt.Sprint(sc.overview(t).Incidents[0])
-		if strings.Contains(got, promote) != c.needsPrimary {
-			t.Errorf("%s: got %s\nwant the advice %q: %t", c.name, got, promote, c.needsPrimary)
+		sc := c.scene
+		sc.after, sc.edit = time.Minute, withoutPrimaryOfPair(sc.edit, true)
+		outages := where(sc.overview(t).Incidents, func(x control.Incident) bool { return x.Level == control.LevelCritical })
+		if len(outages) == 0 {
+			t.Errorf("%s: got no critical incident, want one about shop", c.name)
+		}
+		for _, x := range outages {
+			if got := x.Answer(control.TodoQuestion); got.Short != c.want {
+				t.Errorf("%s: %q has the remedy %q (%s), want %q", c.name, x.Headline, got.Short, got.Long, c.want)
+			}
 		}
 	}
 }

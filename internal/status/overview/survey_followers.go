@@ -156,12 +156,20 @@ func findWaitingFollowers(s *survey) []follower {
 	return where(s.tracer.findHarmful(e.followers), func(f follower) bool { return f.awaitsPromotion })
 }
 
-// isWaitingFollower reports whether a name keeps failed nodes only because there is no primary to publish others.
-func isWaitingFollower(s *survey, n *name) bool {
-	if !s.fleet.awaitsPromotion(n.zone) {
+// lackOnlyPrimary reports whether dead names keep failed nodes only because there is no primary to publish live ones.
+func lackOnlyPrimary(s *survey, dead []*name) bool {
+	if !allAre(dead, func(n *name) bool { return s.fleet.awaitsPromotion(n.zone) && !n.recovering() }) {
 		return false
 	}
-	return slices.ContainsFunc(findWaitingFollowers(s), func(f follower) bool {
-		return f.String() == n.Name && !s.tracer.isInService(&f)
-	})
+	live := map[string]bool{}
+	for _, n := range s.names {
+		live[n.Name] = live[n.Name] || (n.addresses() && n.census.Stage.IsLive())
+	}
+	waiting := map[string]bool{}
+	for _, f := range findWaitingFollowers(s) {
+		if live[f.targetName()] && !s.tracer.isInService(&f) {
+			waiting[f.String()] = true
+		}
+	}
+	return allAre(dead, func(n *name) bool { return waiting[n.Name] })
 }

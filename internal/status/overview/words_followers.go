@@ -53,6 +53,12 @@ func mentionWaitingFollowers(s *survey, list []finding) {
 	}
 }
 
+// adviseOnWaitingFollowers returns the remedy for dead names that lack only a primary.
+func adviseOnWaitingFollowers(s *survey, dead []*name) control.Advice {
+	cause := "Other nodes work, but " + clause(dead, "waits", "wait") + " until a primary publishes them."
+	return todo("Get a primary.", sentences(cause, describeGettingPrimary(s)))
+}
+
 // adviseOnFollowedTargets returns the remedy for a secondary that serves the targets of followers, or "" if there are none.
 func adviseOnFollowedTargets(targets []*name) string {
 	if len(targets) == 0 {

@@ -68,8 +68,8 @@ func describeLoss(s *survey, x *control.Incident, why loss, names []*name, faile
 		}
 	case len(n.failed) == 0:
 		fix.Short, fix.Long = "Check the policy and its probes.", ""
-	case isWaitingFollower(s, n):
-		fix = todo("Get a primary.", "Other nodes work, but "+n.Name+" waits until a primary publishes them. "+describeGettingPrimary(s))
+	case lackOnlyPrimary(s, names):
+		fix = adviseOnWaitingFollowers(s, names)
 	default:
 		fix = adviseOnDead(s, fix, n)
 	}

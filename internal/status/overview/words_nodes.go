@@ -55,6 +55,9 @@ func describeLostSite(s *survey, x *control.Incident, at *site, m *impact) {
 		if !s.moves.aboutToSwitch(dead) {
 			did.Short = "It did not switch " + join(dead) + "."
 		}
+	case lackOnlyPrimary(s, dead):
+		did.Short = movedSome
+		fix = adviseOnWaitingFollowers(s, dead)
 	case len(dead) > 0:
 		did.Short = "It cannot move names without other live nodes."
 		fix = adviseOnDead(s, todo("Bring back a node.", ""), dead[0])
