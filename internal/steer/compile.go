@@ -45,8 +45,8 @@ type Options struct {
 	WithCache *WithCache
 	// Rankings provides the location data.
 	Rankings *Rankings
-	// Lenient tolerates steering errors in zones received by transfer or dynamic update: see
-	// steertxt.Origin.
+	// Lenient tolerates steering errors in a transferred zone, and in a version that must be served
+	// despite them: see steertxt.Origin.
 	Lenient bool
 	// Dynamic accepts policies whose records are missing, because updates may add them.
 	Dynamic bool

@@ -13,7 +13,7 @@ type Origin struct {
 	// relative to it.
 	Apex []byte
 	// Lenient turns unknown tags into warnings unless must= lists them. It is set for records from
-	// transfers or updates, which may come from a newer primary. Files are parsed strictly.
+	// transfers, which may come from a newer primary. Files and dynamic updates are parsed strictly.
 	Lenient bool
 }
 
