@@ -32,3 +32,15 @@ func TestUpgradeOlderRPM(t *testing.T) {
 	m.expect(rpm+"rpm -U /dist/1.0.0/*.rpm; dig @192.0.2.53 +short www.example.org", "^192.0.2.10$")
 	m.runs("1.0.0")
 }
+
+func TestDowngradeDeb(t *testing.T) {
+	m := serving(t)
+	m.upgrade("1.0.1")
+	m.allowUpdates()
+	m.update("newer")
+	m.run("cp /dist/1.0.0/*.deb geodns-previous.deb")
+	m.losesNothing(200, func() { m.run(documentedIn(t, "upgrade.md", "Downgrade")) })
+	m.runs("1.0.0")
+	m.expect("ask newer.example.org", "^192.0.2.77$")
+	m.update("older") // the edited geodns.yaml has stayed
+}

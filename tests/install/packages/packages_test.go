@@ -106,6 +106,8 @@ func TestRPM(t *testing.T) {
 	m.expect(documentedIn(t, "single-server.md", "Serve a zone"), "^192.0.2.10$")
 	m.expect(rpm+"rpm -U /dist/1.0.1/*.rpm; dig @192.0.2.53 +short www.example.org", "^192.0.2.10$")
 	m.runs("1.0.1")
+	m.run(rpm + "rpm -U --oldpackage /dist/1.0.0/*.rpm")
+	m.runs("1.0.0")
 	m.run(rpm + "rpm -e geodns; fails pgrep -x geodns; ls /etc/geodns/{geodns.yaml.rpmsave,zones/example.org.zone}")
 }
 
