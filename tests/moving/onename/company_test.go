@@ -137,7 +137,7 @@ func (c *company) awaitWebServers(name string) {
 	c.awaitOnMembers(name, strings.Join(c.Web, " "))
 }
 
-// expireCaches stands for the guide's waits between two changes at the registrar. The fleet's resolver needs them too: it keeps
+// expireCaches stands for the guide's waits between two changes. The fleet's resolver needs them too: it keeps
 // a key until the current second ends, and would then reject the answers of a provider with other keys.
 func (c *company) expireCaches() {
 	c.Helper()
