@@ -193,7 +193,7 @@ func TestManyFollowersAreNamed(t *testing.T) {
 	}
 }
 
-// Regression: without a primary, the remedy was to bring back a node, although another node worked.
+// Regression: while the primary was stopped, the remedy was to bring back a node, although another node worked.
 func TestDeadFollowerNeedsAPrimary(t *testing.T) {
 	const lastResort = "wiki A 10.0.1.1\nwiki A 10.0.1.2\nwiki._steer TXT \"v=steer1; check=web; empty=10.0.9.9\"\n"
 	passProbes := func(in *Input) {
@@ -221,6 +221,34 @@ func TestDeadFollowerNeedsAPrimary(t *testing.T) {
 				t.Errorf("%s: %q has the remedy %q (%s), want %q", c.name, x.Headline, got.Short, got.Long, c.want)
 			}
 		}
+	}
+}
+
+// The page must give both remedies, whichever name comes first.
+func TestDeadFollowerBesideOtherDeadName(t *testing.T) {
+	for _, other := range []string{"app", "wiki"} {
+		records := other + " A 10.0.1.1\n" + other + `._steer TXT "v=steer1; check=web"` + "\n"
+		lose := func(down, published string) control.Overview {
+			edit := withoutPrimaryOfPair(following(t, "shop", "www", published), true)
+			return scene{records: records, down: down, after: time.Minute, edit: edit}.overview(t)
+		}
+		const getPrimary = "Get a primary for shop. The primary ns1 was stopped. Start ns1, or run geodns promote on ns2."
+		want := getPrimary + " For " + other + ".example: bring back a node."
+		expectFirstMessage(t, lose("10.0.1.1", "10.0.1.1"), want)
+		site := lose("10.0.1.", london)
+		if got := receiveFirstMessages(t, site.Server, site.Incidents); len(got) != 1 || !strings.Contains(got[0], want) {
+			t.Errorf("after the loss of a site, got the messages %q, want one with %q", got, want)
+		}
+	}
+}
+
+// A live IPv6 node is no reason to promise that a primary would mend IPv4.
+func TestDeadFollowerNeedsItsOwnFamily(t *testing.T) {
+	const records = "wiki A 10.0.1.1\nwiki A 10.0.1.2\nwiki AAAA 2001:db8::1\nwiki._steer TXT \"v=steer1; check=web; empty=10.0.9.9\"\n"
+	sc := scene{records: records, down: "10.0.1.", after: time.Minute}
+	sc.edit = withoutPrimaryOfPair(following(t, "shop", "wiki", london+" 2001:db8::1"), true)
+	if got := fmt.Sprint(sc.overview(t).Incidents); !strings.Contains(got, "Bring back a node.") || strings.Contains(got, "Other nodes work") {
+		t.Errorf("got %s\nwant the advice to bring back a node, and no claim that other nodes work", got)
 	}
 }
 

@@ -156,20 +156,25 @@ func findWaitingFollowers(s *survey) []follower {
 	return where(s.tracer.findHarmful(e.followers), func(f follower) bool { return f.awaitsPromotion })
 }
 
-// lackOnlyPrimary reports whether dead names keep failed nodes only because there is no primary to publish live ones.
-func lackOnlyPrimary(s *survey, dead []*name) bool {
-	if !allAre(dead, func(n *name) bool { return s.fleet.awaitsPromotion(n.zone) && !n.recovering() }) {
-		return false
+// findLackingPrimary returns those dead names that keep failed nodes only because there is no primary to publish live ones.
+func findLackingPrimary(s *survey, dead []*name) []*name {
+	dead = where(dead, func(n *name) bool { return s.fleet.awaitsPromotion(n.zone) && !n.recovering() })
+	if dead == nil {
+		return nil
 	}
-	live := map[string]bool{}
+	type key struct {
+		name   string
+		family wire.Type
+	}
+	live := map[key]bool{}
 	for _, n := range s.names {
-		live[n.Name] = live[n.Name] || (n.addresses() && n.census.Stage.IsLive())
+		live[key{n.Name, n.census.Type}] = n.census.Stage.IsLive()
 	}
-	waiting := map[string]bool{}
+	waiting := map[key]bool{}
 	for _, f := range findWaitingFollowers(s) {
-		if live[f.targetName()] && !s.tracer.isInService(&f) {
-			waiting[f.String()] = true
+		if live[key{f.targetName(), f.Type}] && !s.tracer.isInService(&f) {
+			waiting[key{f.String(), f.Type}] = true
 		}
 	}
-	return allAre(dead, func(n *name) bool { return waiting[n.Name] })
+	return where(dead, func(n *name) bool { return waiting[key{n.Name, n.census.Type}] })
 }

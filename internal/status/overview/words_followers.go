@@ -53,10 +53,19 @@ func mentionWaitingFollowers(s *survey, list []finding) {
 	}
 }
 
-// adviseOnWaitingFollowers returns the remedy for dead names that lack only a primary.
-func adviseOnWaitingFollowers(s *survey, dead []*name) control.Advice {
-	cause := "Other nodes work, but " + clause(dead, "waits", "wait") + " until a primary publishes them."
-	return todo("Get a primary.", sentences(cause, describeGettingPrimary(s)))
+// adviseOnWaitingFollowers returns the remedy for dead names, of which those in waiting lack only a primary.
+func adviseOnWaitingFollowers(s *survey, waiting, dead []*name) control.Advice {
+	cause := "Other nodes work, but " + clause(waiting, "waits", "wait") + " until a primary publishes them."
+	fix := todo("Get a primary.", sentences(cause, describeGettingPrimary(s)))
+	fix.Brief = sentences("Get a primary for "+join(waiting)+".", describeGettingPrimary(s))
+	waits := setOf(waiting)
+	if others := where(dead, func(n *name) bool { return !waits[n] }); others != nil {
+		repair := adviseOnDead(s, todo("Bring back a node.", nodesNeeded(others)), others[0])
+		step := limitTo(join(others), repair.Short)
+		fix.Long = sentences(fix.Long, step, repair.Long)
+		fix.Brief = sentences(fix.Brief, step)
+	}
+	return fix
 }
 
 // adviseOnFollowedTargets returns the remedy for a secondary that serves the targets of followers, or "" if there are none.

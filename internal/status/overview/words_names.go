@@ -30,6 +30,7 @@ func describeLoss(s *survey, x *control.Incident, why loss, names []*name, faile
 		}
 	}
 	fix := todo("Bring back a node.", nodesNeeded(names))
+	waiting := findLackingPrimary(s, names)
 	switch {
 	case why == awaitsCommand:
 		x.Runbook = "runbooks/failback.md#switching-by-hand"
@@ -68,8 +69,8 @@ func describeLoss(s *survey, x *control.Incident, why loss, names []*name, faile
 		}
 	case len(n.failed) == 0:
 		fix.Short, fix.Long = "Check the policy and its probes.", ""
-	case lackOnlyPrimary(s, names):
-		fix = adviseOnWaitingFollowers(s, names)
+	case waiting != nil:
+		fix = adviseOnWaitingFollowers(s, waiting, names)
 	default:
 		fix = adviseOnDead(s, fix, n)
 	}
@@ -170,9 +171,13 @@ func fallbackOfFirst(names []*name) (affected, did control.Advice) {
 	if slices.ContainsFunc(others, func(o *name) bool { return o.Name == n.Name }) {
 		subject += " " + n.Type
 	}
-	about := func(text string) string { return "For " + subject + ": " + strings.ToLower(text[:1]) + text[1:] }
-	affected.Short, did.Short = about(affected.Short), about(did.Short)
+	affected.Short, did.Short = limitTo(subject, affected.Short), limitTo(subject, did.Short)
 	return affected, did
+}
+
+// limitTo says that a sentence holds only for a subject.
+func limitTo(subject, sentence string) string {
+	return "For " + subject + ": " + strings.ToLower(sentence[:1]) + sentence[1:]
 }
 
 // fallbackOf describes what users get from a name without a live node, and what the server does.
