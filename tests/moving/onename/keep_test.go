@@ -135,7 +135,7 @@ func (a *administrator) letBareDomainFailOver() {
 	a.Clone.Replace("geodns.yaml", zoneEntry, a.readNext(zoneEntry))
 	a.run(a.readNext("git push"))
 	for _, s := range []*bindServer{a.ns1, a.ns2} {
-		a.awaitShown("dig @" + s.Addr + " +noall +answer example.org\n...30...IN...A...\n")
+		a.awaitShown("dig @" + s.Addr + " +noall +answer example.org | awk '{print $2, $4}' | uniq\n30 A\n")
 	}
 }
 
