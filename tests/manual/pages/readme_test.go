@@ -1,6 +1,8 @@
 package pages
 
 import (
+	"bytes"
+	"fmt"
 	"net"
 	"os"
 	"path/filepath"
@@ -10,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"geodns/internal/geo"
+	"geodns/internal/geo/builtin"
 	"geodns/tests/harness"
 	"geodns/tests/harness/markdown"
 	"geodns/tests/harness/project"
@@ -29,7 +33,8 @@ func TestReadme(t *testing.T) {
 	}
 	must(t, os.CopyFS(filepath.Join(dir, "zones"), os.DirFS(project.Path("zones"))))
 	must(t, os.WriteFile(filepath.Join(dir, ".gitignore"), []byte(markdown.Read(t, ".gitignore", ports)), 0o644))
-	first, second := terminal.Open(t, dir, ports.Replace("PORT=5353")), terminal.Open(t, dir)
+	env := append(renewGeoData(t, dir), ports.Replace("PORT=5353"))
+	first, second := terminal.Open(t, dir, env...), terminal.Open(t, dir)
 	second.Expect("unset ${!GIT_@}; git init -q -b main && git add .", "")
 
 	readme := markdown.Read(t, "README.md", ports)
@@ -45,7 +50,7 @@ func TestReadme(t *testing.T) {
 	second.Expect("git ls-files --modified --others --exclude-standard", "")
 	first.End(syscall.SIGTERM)
 
-	first = terminal.Open(t, dir, ports.Replace("PORT=5353"))
+	first = terminal.Open(t, dir, env...)
 	startDemo(first, "make samples")
 	// The samples are not probed, and must not greet a new user with an alarm.
 	status, _ := second.Start("bin/geodns status --socket run/control.sock", terminal.ExitMark)
@@ -74,6 +79,25 @@ func TestReadme(t *testing.T) {
 	}
 	first.End(syscall.SIGTERM)
 	second.Expect("test ! -e zones/db.demo.example", "")
+}
+
+// renewGeoData returns the variables that date the built-in geolocation data today, for a build in dir. It does so only if the
+// demo would warn of the data's age, because the build then compiles many packages again.
+func renewGeoData(t *testing.T, dir string) (env []string) {
+	info, err := builtin.Metadata()
+	must(t, err)
+	tomorrow := time.Now().AddDate(0, 0, 1)
+	if text, _ := geo.FindOldBuiltIn([]geo.Info{{Source: geo.BuiltIn, Built: info.Date}}, tomorrow); text == "" {
+		return nil
+	}
+	original := filepath.Join(dir, "internal/geo/builtin/world.bin")
+	data, err := os.ReadFile(original)
+	must(t, err)
+	renewed, overlay := filepath.Join(t.TempDir(), "world.bin"), filepath.Join(t.TempDir(), "overlay.json")
+	data = bytes.Replace(data, []byte(info.Date.Format(time.DateOnly)), []byte(time.Now().Format(time.DateOnly)), 1)
+	must(t, os.WriteFile(renewed, data, 0o644))
+	must(t, os.WriteFile(overlay, fmt.Appendf(nil, `{"Replace": {%q: %q}}`, original, renewed), 0o644))
+	return []string{"GOFLAGS=" + os.Getenv("GOFLAGS") + " -overlay=" + overlay}
 }
 
 // startDemo runs a target of make that starts the demo, and returns the tour.

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -92,7 +93,7 @@ place    unknown
 scope    203.0.113.0/24
 source   none: address not found in any source
 `
-	if code != cli.ExitOK || out != want || errs != "" {
+	if code != cli.ExitOK || out != want || dropAgeWarning(errs) != "" {
 		t.Errorf("lookup: %d\n%s%s", code, out, errs)
 	}
 	// The later source overrides the earlier one: the feed's Paris is gone.
@@ -106,6 +107,11 @@ source   none: address not found in any source
 	if code != cli.ExitOK || !strings.Contains(out, "Paris, FR-75C, FR-IDF, France (FR)") || !strings.Contains(out, "Sweden (SE)") {
 		t.Errorf("lookup: %d\n%s", code, out)
 	}
+}
+
+// dropAgeWarning removes the one warning that depends on today's date. TestGeoLookupBuiltIn checks that one.
+func dropAgeWarning(errs string) string {
+	return regexp.MustCompile(`warning: the built-in geolocation data dates from .*\n`).ReplaceAllString(errs, "")
 }
 
 func TestGeoLookupJSON(t *testing.T) {
@@ -158,7 +164,7 @@ func TestGeoLookupJSON(t *testing.T) {
   }
 ]
 `
-	if code != cli.ExitOK || out != want || errs != "" {
+	if code != cli.ExitOK || out != want || dropAgeWarning(errs) != "" {
 		t.Errorf("geo lookup: exit code %d, output:\n%s%s\nwant success and:\n%s", code, out, errs, want)
 	}
 }
