@@ -16,6 +16,7 @@ import (
 	"geodns/internal/dns/alias"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
+	"geodns/internal/health"
 	"geodns/internal/status/cacheexpiry"
 	"geodns/internal/steer"
 	"geodns/internal/steer/snapshot"
@@ -240,6 +241,35 @@ func TestDeadFollowerBesideOtherDeadName(t *testing.T) {
 			t.Errorf("after the loss of a site, got the messages %q, want one with %q", got, want)
 		}
 	}
+}
+
+// A primary would also publish a node that passes its probes again, although it has yet to count as up.
+func TestDeadFollowerBesideRecoveringNode(t *testing.T) {
+	recoverNewYork := func(in *Input) {
+		targets := in.Snapshot.Zones.Get([]byte(simApex)).Steering.Targets
+		passes := func(slot uint32) bool { return strings.HasPrefix(targets[slot].Name(), "10.0.2.") }
+		var table health.Table
+		for slot := range uint32(len(targets)) {
+			table.Set(health.Down, false, health.AgentRequest{Slot: slot, Share: health.WholeShare})
+			table.SetMark(health.Reached, slot, passes(slot))
+		}
+		in.Snapshot.Verdicts = table.Verdicts()
+		in.Target = func(slot uint32) control.Target {
+			return control.Target{Verdict: "down", Since: onset(), At: in.Now, Reason: "connection refused", OK: passes(slot), Rise: 30}
+		}
+	}
+	sc := scene{after: time.Minute, edit: withoutPrimaryOfPair(editAll(following(t, "shop", "www", london), recoverNewYork), true)}
+	o := sc.overview(t)
+	const want = "Get a primary for shop."
+	if got := receiveFirstMessages(t, o.Server, o.Incidents); len(got) != 1 || !strings.Contains(got[0], want) {
+		t.Errorf("got the messages %q, want one with %q", got, want)
+	}
+}
+
+// A follower lacks the drained nodes of its target, and its name may come first.
+func TestDeadFollowerOfDrainedName(t *testing.T) {
+	sc := scene{down: "10.0.1.", drained: "nyc", after: time.Minute, edit: following(t, "shop", "www", london)}
+	expectFirstMessage(t, sc.overview(t), "Cancel a drain, if that is safe.", "geodns undrain nyc")
 }
 
 // A live IPv6 node is no reason to promise that a primary would mend IPv4.

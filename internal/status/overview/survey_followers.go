@@ -156,7 +156,7 @@ func findWaitingFollowers(s *survey) []follower {
 	return where(s.tracer.findHarmful(e.followers), func(f follower) bool { return f.awaitsPromotion })
 }
 
-// findLackingPrimary returns those dead names that keep failed nodes only because there is no primary to publish live ones.
+// findLackingPrimary returns those dead names that keep failed nodes only because there is no primary to publish working ones.
 func findLackingPrimary(s *survey, dead []*name) []*name {
 	dead = where(dead, func(n *name) bool { return s.fleet.awaitsPromotion(n.zone) && !n.recovering() })
 	if dead == nil {
@@ -166,13 +166,13 @@ func findLackingPrimary(s *survey, dead []*name) []*name {
 		name   string
 		family wire.Type
 	}
-	live := map[key]bool{}
+	works := map[key]bool{}
 	for _, n := range s.names {
-		live[key{n.Name, n.census.Type}] = n.census.Stage.IsLive()
+		works[key{n.Name, n.census.Type}] = n.census.Stage.IsLive() || (n.census.Stage == steer.Reached && n.recovering())
 	}
 	waiting := map[key]bool{}
 	for _, f := range findWaitingFollowers(s) {
-		if live[key{f.targetName(), f.Type}] && !s.tracer.isInService(&f) {
+		if works[key{f.targetName(), f.Type}] && !s.tracer.isInService(&f) {
 			waiting[key{f.String(), f.Type}] = true
 		}
 	}

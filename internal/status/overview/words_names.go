@@ -51,28 +51,15 @@ func describeLoss(s *survey, x *control.Incident, why loss, names []*name, faile
 		affected = users("Yes, some.", "Clients that have only "+n.family()+" cannot reach "+n.Name+".")
 		did = done("It keeps "+n.Name+" at "+step+".", "No other choice is better, and all clients must use one choice.")
 		fix = todo("Repair "+n.family()+" at "+step+".", "")
-	case n.Records.Drained > 0:
-		fix.Short, fix.Long = "Cancel a drain, or bring back a node.",
-			clause(where(n.nodes, func(x *node) bool { return x.drained }), "is", "are")+" drained."
-		for _, d := range s.drains.list {
-			if d.Active && n.coveredBy(&d) &&
-				slices.ContainsFunc(n.nodes, func(x *node) bool { return x.failure == nil && x.coveredBy(&d) }) {
-				cli, at := s.adviser.cliFor(&d)
-				run := "Run this" + at + ":"
-				if d.Primary && s.fleet.awaitsPromotion(d.Zone) {
-					run = describeGettingPrimary(s) + " Then run this on the primary:"
-				}
-				fix = todo("Cancel a drain, if that is safe.", s.displayName(d.Name, d.Zone)+" is drained, but not down. "+run,
-					commandOn(cli, "undrain", &d, s.drains.zoneFlag(&d)))
-				break
-			}
-		}
-	case len(n.failed) == 0:
-		fix.Short, fix.Long = "Check the policy and its probes.", ""
 	case waiting != nil:
 		fix = adviseOnWaitingFollowers(s, waiting, names)
+	case n.Records.Drained > 0:
+		drained := where(n.nodes, func(x *node) bool { return x.drained })
+		fix = offerUndrain(s, names, todo("Cancel a drain, or bring back a node.", clause(drained, "is", "are")+" drained."))
+	case len(n.failed) == 0:
+		fix.Short, fix.Long = "Check the policy and its probes.", ""
 	default:
-		fix = adviseOnDead(s, fix, n)
+		fix = adviseOnDead(s, offerUndrain(s, names, fix), n)
 	}
 	isLiveSibling := func(o *name) bool { return o.Name == n.Name && o.probed && !o.dead() && o.census.Stage.IsLive() }
 	if i := slices.IndexFunc(s.names, isLiveSibling); i >= 0 {
@@ -80,6 +67,21 @@ func describeLoss(s *survey, x *control.Incident, why loss, names []*name, faile
 	}
 	b := draftAdvice{Users: affected, Done: did, Todo: fix}
 	qualify(s, x, b, x.Headline, failed)
+}
+
+// offerUndrain returns the command that gives one of some dead names a working node, or else the other remedy.
+func offerUndrain(s *survey, names []*name, other control.Advice) control.Advice {
+	d := s.drains.findWithholding(names)
+	if d == nil {
+		return other
+	}
+	cli, at := s.adviser.cliFor(d)
+	run := "Run this" + at + ":"
+	if d.Primary && s.fleet.awaitsPromotion(d.Zone) {
+		run = describeGettingPrimary(s) + " Then run this on the primary:"
+	}
+	return todo("Cancel a drain, if that is safe.", s.displayName(d.Name, d.Zone)+" is drained, but not down. "+run,
+		commandOn(cli, "undrain", d, s.drains.zoneFlag(d)))
 }
 
 // noneLive returns the sentences that dead names have what, such as "no live node", or point to a step that has failed.
