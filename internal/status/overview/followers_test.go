@@ -272,6 +272,24 @@ func TestDeadFollowerOfDrainedName(t *testing.T) {
 	expectFirstMessage(t, sc.overview(t), "Cancel a drain, if that is safe.", "geodns undrain nyc")
 }
 
+// Neither another name's drain nor a node that works only in part may hide the remedy.
+func TestRemedyFitsTheFirstName(t *testing.T) {
+	const wiki = "wiki A 10.0.2.1\nwiki._steer TXT \"v=steer1; check=web\"\n"
+	const app = "app A 10.0.1.1\napp._steer TXT \"v=steer1; check=web\"\n"
+	const partly = app + "app A 10.0.3.1\nbig._node TXT \"v=node1; addr=10.0.3.1; probe=10.0.3.2; probe=10.0.1.19; need=2\"\n"
+	stopped := func(target string) func(*Input) { return withoutPrimaryOfPair(following(t, "shop", target, "10.0.1.1"), true) }
+	for _, c := range []followerCase{
+		{scene: scene{name: "no ALIAS", records: app + wiki, drained: "nyc"}, want: "Bring back a node.", not: "Cancel a drain"},
+		{scene: scene{name: "an ALIAS waits", records: wiki, drained: "nyc", edit: stopped("www")}, want: "Get a primary.", not: "bring back"},
+		{scene: scene{name: "a partly live target", records: partly, edit: stopped("app")}, want: "Get a primary.", not: "Cancel a drain"},
+	} {
+		c.down, c.after = "10.0.1.1", time.Minute
+		if got := fmt.Sprint(c.overview(t).Incidents[0].Next); !strings.Contains(got, c.want) || strings.Contains(got, c.not) {
+			t.Errorf("%s: got the remedy %s, want %q and not %q", c.name, got, c.want, c.not)
+		}
+	}
+}
+
 // A live IPv6 node is no reason to promise that a primary would mend IPv4.
 func TestDeadFollowerNeedsItsOwnFamily(t *testing.T) {
 	const records = "wiki A 10.0.1.1\nwiki A 10.0.1.2\nwiki AAAA 2001:db8::1\nwiki._steer TXT \"v=steer1; check=web; empty=10.0.9.9\"\n"

@@ -109,20 +109,6 @@ func (x *site) coveredBy(d *control.Drain) bool {
 	return d.Name == x.Label && (d.Zone == "" || x.zones[d.Zone])
 }
 
-// findWithholding returns the first drain that keeps a working node from one of some dead names, or nil.
-func (dl *drainList) findWithholding(dead []*name) *control.Drain {
-	for _, n := range where(dead, func(n *name) bool { return n.Records.Drained > 0 }) {
-		for i := range dl.list {
-			drain := &dl.list[i]
-			works := func(x *node) bool { return x.failure == nil && x.coveredBy(drain) }
-			if drain.Active && n.coveredBy(drain) && slices.ContainsFunc(n.nodes, works) {
-				return drain
-			}
-		}
-	}
-	return nil
-}
-
 func (n *name) coveredBy(d *control.Drain) bool { return d.Owner == "" || short(d.Owner) == n.Name }
 
 func (n *node) coveredBy(d *control.Drain) bool {

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"geodns/internal/base/due"
+	"geodns/internal/base/lists"
+	"geodns/internal/dns/alias"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/status/cacheexpiry"
@@ -156,6 +158,29 @@ func findWaitingFollowers(s *survey) []follower {
 	return where(s.tracer.findHarmful(e.followers), func(f follower) bool { return f.awaitsPromotion })
 }
 
+// findDrainedSource returns a dead name if it has drained records, or else a dead name with such records that it follows, or nil.
+// A follower itself lacks the drained addresses, because the primary does not publish them.
+func findDrainedSource(s *survey, n *name) *name {
+	if n.Records.Drained > 0 {
+		return n
+	}
+	f, ok := alias.FollowerAt(n.served.Zone, n.rule.Owner)
+	if !ok {
+		return nil
+	}
+	targets := listTargets(f)
+	for _, o := range s.names {
+		if o.Records.Drained > 0 && o.dead() && o.census.Type == n.census.Type && slices.Contains(targets, o.Name) {
+			return o
+		}
+	}
+	return nil
+}
+
+func listTargets(f alias.Follower) []string {
+	return lists.Map(lists.Map(f.Steered, wire.Domain.String), short)
+}
+
 // findLackingPrimary returns those dead names that keep failed nodes only because there is no primary to publish working ones.
 func findLackingPrimary(s *survey, dead []*name) []*name {
 	dead = where(dead, func(n *name) bool { return s.fleet.awaitsPromotion(n.zone) && !n.recovering() })
@@ -168,7 +193,8 @@ func findLackingPrimary(s *survey, dead []*name) []*name {
 	}
 	works := map[key]bool{}
 	for _, n := range s.names {
-		works[key{n.Name, n.census.Type}] = n.census.Stage.IsLive() || (n.census.Stage == steer.Reached && n.recovering())
+		stage := n.census.Stage
+		works[key{n.Name, n.census.Type}] = stage <= steer.PartlyLive || (stage == steer.Reached && n.recovering())
 	}
 	waiting := map[key]bool{}
 	for _, f := range findWaitingFollowers(s) {

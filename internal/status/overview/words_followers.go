@@ -6,7 +6,6 @@ import (
 	"geodns/internal/base/lists"
 	"geodns/internal/control"
 	"geodns/internal/dns/alias"
-	"geodns/internal/dns/wire"
 )
 
 // describeFollowers says why and where followers keep failed nodes, which place stands for. It returns "" if there are none.
@@ -59,7 +58,7 @@ func adviseOnWaitingFollowers(s *survey, waiting, dead []*name) control.Advice {
 	fix := todo("Get a primary.", sentences(cause, describeGettingPrimary(s)))
 	fix.Brief = sentences("Get a primary for "+join(waiting)+".", describeGettingPrimary(s))
 	waits := setOf(waiting)
-	if others := where(dead, func(n *name) bool { return !waits[n] }); others != nil {
+	if others := where(dead, func(n *name) bool { return !waits[n] && len(n.failed) > 0 }); others != nil {
 		repair := adviseOnDead(s, todo("Bring back a node.", nodesNeeded(others)), others[0])
 		step := limitTo(join(others), repair.Short)
 		fix.Long = sentences(fix.Long, step, repair.Long)
@@ -82,5 +81,5 @@ func (n *name) fallsBackToTargets() string {
 	if !ok || len(f.Published) == 0 || !slices.Contains(n.rule.Spec.EmptyAddrs, f.Published[0]) {
 		return ""
 	}
-	return join(lists.Map(lists.Map(f.Steered, wire.Domain.String), short))
+	return join(listTargets(f))
 }

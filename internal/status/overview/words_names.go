@@ -30,6 +30,7 @@ func describeLoss(s *survey, x *control.Incident, why loss, names []*name, faile
 		}
 	}
 	fix := todo("Bring back a node.", nodesNeeded(names))
+	drained := findDrainedSource(s, n)
 	waiting := findLackingPrimary(s, names)
 	switch {
 	case why == awaitsCommand:
@@ -51,15 +52,14 @@ func describeLoss(s *survey, x *control.Incident, why loss, names []*name, faile
 		affected = users("Yes, some.", "Clients that have only "+n.family()+" cannot reach "+n.Name+".")
 		did = done("It keeps "+n.Name+" at "+step+".", "No other choice is better, and all clients must use one choice.")
 		fix = todo("Repair "+n.family()+" at "+step+".", "")
-	case waiting != nil:
-		fix = adviseOnWaitingFollowers(s, waiting, names)
-	case n.Records.Drained > 0:
-		drained := where(n.nodes, func(x *node) bool { return x.drained })
-		fix = offerUndrain(s, names, todo("Cancel a drain, or bring back a node.", clause(drained, "is", "are")+" drained."))
+	case drained != nil:
+		fix = adviseOnDrained(s, drained)
 	case len(n.failed) == 0:
 		fix.Short, fix.Long = "Check the policy and its probes.", ""
+	case waiting != nil:
+		fix = adviseOnWaitingFollowers(s, waiting, names)
 	default:
-		fix = adviseOnDead(s, offerUndrain(s, names, fix), n)
+		fix = adviseOnDead(s, fix, n)
 	}
 	isLiveSibling := func(o *name) bool { return o.Name == n.Name && o.probed && !o.dead() && o.census.Stage.IsLive() }
 	if i := slices.IndexFunc(s.names, isLiveSibling); i >= 0 {
@@ -69,19 +69,23 @@ func describeLoss(s *survey, x *control.Incident, why loss, names []*name, faile
 	qualify(s, x, b, x.Headline, failed)
 }
 
-// offerUndrain returns the command that gives one of some dead names a working node, or else the other remedy.
-func offerUndrain(s *survey, names []*name, other control.Advice) control.Advice {
-	d := s.drains.findWithholding(names)
-	if d == nil {
-		return other
+// adviseOnDrained returns the remedy for a dead name that has drained records.
+func adviseOnDrained(s *survey, n *name) control.Advice {
+	for _, d := range s.drains.list {
+		worksButIsDrained := func(x *node) bool { return x.failure == nil && x.coveredBy(&d) }
+		if !d.Active || !n.coveredBy(&d) || !slices.ContainsFunc(n.nodes, worksButIsDrained) {
+			continue
+		}
+		cli, at := s.adviser.cliFor(&d)
+		run := "Run this" + at + ":"
+		if d.Primary && s.fleet.awaitsPromotion(d.Zone) {
+			run = describeGettingPrimary(s) + " Then run this on the primary:"
+		}
+		return todo("Cancel a drain, if that is safe.", s.displayName(d.Name, d.Zone)+" is drained, but not down. "+run,
+			commandOn(cli, "undrain", &d, s.drains.zoneFlag(&d)))
 	}
-	cli, at := s.adviser.cliFor(d)
-	run := "Run this" + at + ":"
-	if d.Primary && s.fleet.awaitsPromotion(d.Zone) {
-		run = describeGettingPrimary(s) + " Then run this on the primary:"
-	}
-	return todo("Cancel a drain, if that is safe.", s.displayName(d.Name, d.Zone)+" is drained, but not down. "+run,
-		commandOn(cli, "undrain", d, s.drains.zoneFlag(d)))
+	drained := where(n.nodes, func(x *node) bool { return x.drained })
+	return todo("Cancel a drain, or bring back a node.", clause(drained, "is", "are")+" drained.")
 }
 
 // noneLive returns the sentences that dead names have what, such as "no live node", or point to a step that has failed.
