@@ -260,9 +260,11 @@ func TestDeadFollowerBesideRecoveringNode(t *testing.T) {
 	}
 	sc := scene{after: time.Minute, edit: withoutPrimaryOfPair(editAll(following(t, "shop", "www", london), recoverNewYork), true)}
 	o := sc.overview(t)
-	const want = "Get a primary for shop."
-	if got := receiveFirstMessages(t, o.Server, o.Incidents); len(got) != 1 || !strings.Contains(got[0], want) {
-		t.Errorf("got the messages %q, want one with %q", got, want)
+	got := receiveFirstMessages(t, o.Server, o.Incidents)
+	for _, want := range []string{"Are users affected? Yes, some.", "Get a primary for shop."} {
+		if len(got) != 1 || !strings.Contains(got[0], want) {
+			t.Errorf("got the messages %q, want one with %q", got, want)
+		}
 	}
 }
 
@@ -277,7 +279,9 @@ func TestRemedyFitsTheFirstName(t *testing.T) {
 	const wiki = "wiki A 10.0.2.1\nwiki._steer TXT \"v=steer1; check=web\"\n"
 	const app = "app A 10.0.1.1\napp._steer TXT \"v=steer1; check=web\"\n"
 	const partly = app + "app A 10.0.3.1\nbig._node TXT \"v=node1; addr=10.0.3.1; probe=10.0.3.2; probe=10.0.1.19; need=2\"\n"
-	stopped := func(target string) func(*Input) { return withoutPrimaryOfPair(following(t, "shop", target, "10.0.1.1"), true) }
+	stopped := func(target string) func(*Input) {
+		return withoutPrimaryOfPair(following(t, "shop", target, "10.0.1.1"), true)
+	}
 	for _, c := range []followerCase{
 		{scene: scene{name: "no ALIAS", records: app + wiki, drained: "nyc"}, want: "Bring back a node.", not: "Cancel a drain"},
 		{scene: scene{name: "an ALIAS waits", records: wiki, drained: "nyc", edit: stopped("www")}, want: "Get a primary.", not: "bring back"},

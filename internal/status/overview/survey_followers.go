@@ -158,6 +158,12 @@ func findWaitingFollowers(s *survey) []follower {
 	return where(s.tracer.findHarmful(e.followers), func(f follower) bool { return f.awaitsPromotion })
 }
 
+// hasWaitingFollower reports whether some follower of a name keeps a node that still fails its probes, until a promotion.
+func hasWaitingFollower(s *survey, n *name) bool {
+	isStillBroken := func(f follower) bool { return f.targetName() == n.Name && !f.node.recovering() }
+	return s.fleet.awaitsPromotion(n.zone) && slices.ContainsFunc(findWaitingFollowers(s), isStillBroken)
+}
+
 // findDrainedSource returns a dead name if it has drained records, or else a dead name with such records that it follows, or nil.
 // A follower itself lacks the drained addresses, because the primary does not publish them.
 func findDrainedSource(s *survey, n *name) *name {

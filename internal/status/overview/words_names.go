@@ -29,6 +29,9 @@ func describeLoss(s *survey, x *control.Incident, why loss, names []*name, faile
 			affected = users("Possibly.", "The nodes of "+n.Name+" pass their probes again, but "+clause(others, "is", "are")+" still down.")
 		}
 	}
+	if n.recovering() && hasWaitingFollower(s, n) {
+		affected = users("Yes, some.", "The nodes of "+n.Name+" pass their probes again, but an ALIAS to it still points to failed nodes.")
+	}
 	fix := todo("Bring back a node.", nodesNeeded(names))
 	drained := findDrainedSource(s, n)
 	waiting := findLackingPrimary(s, names)
