@@ -200,7 +200,7 @@ func TestDeadFollowerNeedsAPrimary(t *testing.T) {
 	passProbes := func(in *Input) {
 		in.Target = func(uint32) control.Target { return control.Target{Verdict: "down", Since: onset(), OK: true, Rise: 2} }
 	}
-	web1 := following(t, "shop", "www", "10.0.1.1")
+	web1, wiki := following(t, "shop", "www", "10.0.1.1"), following(t, "shop", "wiki", london)
 	for _, c := range []struct {
 		scene
 		want string
@@ -208,7 +208,7 @@ func TestDeadFollowerNeedsAPrimary(t *testing.T) {
 		{scene{name: "the other nodes work", down: "10.0.1.1", edit: web1}, "Get a primary."},
 		{scene{name: "the other site works", down: "10.0.1.", edit: following(t, "shop", "www", london)}, "Get a primary."},
 		{scene{name: "all nodes are down", down: "10.0.", edit: following(t, "shop", "www", bothSites)}, "Bring back a node."},
-		{scene{name: "empty= is left", records: lastResort, down: "10.0.1.", edit: following(t, "shop", "wiki", london)}, "Bring back a node."},
+		{scene{name: "empty= is left", records: lastResort, down: "10.0.1.", edit: wiki}, "Bring back a node."},
 		{scene{name: "the node is recovering", down: "10.0.1.1", edit: editAll(web1, passProbes)}, "Wait."},
 	} {
 		sc := c.scene
@@ -250,7 +250,8 @@ func TestDeadFollowerBesideRecoveringNode(t *testing.T) {
 		passes := func(slot uint32) bool { return strings.HasPrefix(targets[slot].Name(), "10.0.2.") }
 		var table health.Table
 		for slot := range uint32(len(targets)) {
-			table.Set(health.Down, false, health.AgentRequest{Slot: slot, Share: health.WholeShare})
+			isSpare := targets[slot].Name() == "10.0.3.1"
+			table.Set(health.StateOf(isSpare), false, health.AgentRequest{Slot: slot, Share: health.WholeShare})
 			table.SetMark(health.Reached, slot, passes(slot))
 		}
 		in.Snapshot.Verdicts = table.Verdicts()
@@ -258,7 +259,9 @@ func TestDeadFollowerBesideRecoveringNode(t *testing.T) {
 			return control.Target{Verdict: "down", Since: onset(), At: in.Now, Reason: "connection refused", OK: passes(slot), Rise: 30}
 		}
 	}
-	sc := scene{after: time.Minute, edit: withoutPrimaryOfPair(editAll(following(t, "shop", "www", london), recoverNewYork), true)}
+	const spare = "www A 10.0.3.1\nfra._site TXT \"v=site1; net=10.0.3.0/24; at=50,9\"\n" // its drain can stay
+	sc := scene{records: spare, drained: "fra", after: time.Minute}
+	sc.edit = withoutPrimaryOfPair(editAll(following(t, "shop", "www", london), recoverNewYork), true)
 	o := sc.overview(t)
 	got := receiveFirstMessages(t, o.Server, o.Incidents)
 	for _, want := range []string{"Are users affected? Yes, some.", "Get a primary for shop."} {
@@ -272,6 +275,11 @@ func TestDeadFollowerBesideRecoveringNode(t *testing.T) {
 func TestDeadFollowerOfDrainedName(t *testing.T) {
 	sc := scene{down: "10.0.1.", drained: "nyc", after: time.Minute, edit: following(t, "shop", "www", london)}
 	expectFirstMessage(t, sc.overview(t), "Cancel a drain, if that is safe.", "geodns undrain nyc")
+
+	sc.down = "10.0."
+	if x := sc.overview(t).Incidents[0]; x.Kind != kindNameDown || x.Answer(control.TodoQuestion).Short != "Bring back a node." {
+		t.Errorf("while the drained nodes are down too, got %v, want dead names and the advice to bring back a node", x)
+	}
 }
 
 // Neither another name's drain nor a node that works only in part may hide the remedy.
@@ -284,7 +292,7 @@ func TestRemedyFitsTheFirstName(t *testing.T) {
 	}
 	for _, c := range []followerCase{
 		{scene: scene{name: "no ALIAS", records: app + wiki, drained: "nyc"}, want: "Bring back a node.", not: "Cancel a drain"},
-		{scene: scene{name: "an ALIAS waits", records: wiki, drained: "nyc", edit: stopped("www")}, want: "Get a primary.", not: "bring back"},
+		{scene: scene{name: "an ALIAS", records: wiki, drained: "nyc", edit: stopped("www")}, want: "Get a primary.", not: "bring back"},
 		{scene: scene{name: "a partly live target", records: partly, edit: stopped("app")}, want: "Get a primary.", not: "Cancel a drain"},
 	} {
 		c.down, c.after = "10.0.1.1", time.Minute
@@ -299,7 +307,8 @@ func TestDeadFollowerNeedsItsOwnFamily(t *testing.T) {
 	const records = "wiki A 10.0.1.1\nwiki A 10.0.1.2\nwiki AAAA 2001:db8::1\nwiki._steer TXT \"v=steer1; check=web; empty=10.0.9.9\"\n"
 	sc := scene{records: records, down: "10.0.1.", after: time.Minute}
 	sc.edit = withoutPrimaryOfPair(following(t, "shop", "wiki", london+" 2001:db8::1"), true)
-	if got := fmt.Sprint(sc.overview(t).Incidents); !strings.Contains(got, "Bring back a node.") || strings.Contains(got, "Other nodes work") {
+	got := fmt.Sprint(sc.overview(t).Incidents)
+	if !strings.Contains(got, "Bring back a node.") || strings.Contains(got, "Other nodes work") {
 		t.Errorf("got %s\nwant the advice to bring back a node, and no claim that other nodes work", got)
 	}
 }

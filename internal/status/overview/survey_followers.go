@@ -164,8 +164,8 @@ func hasWaitingFollower(s *survey, n *name) bool {
 	return s.fleet.awaitsPromotion(n.zone) && slices.ContainsFunc(findWaitingFollowers(s), isStillBroken)
 }
 
-// findDrainedSource returns a dead name if it has drained records, or else a dead name with such records that it follows, or nil.
-// A follower itself lacks the drained addresses, because the primary does not publish them.
+// findDrainedSource returns a dead name if it has drained records, or else a name that it follows and that needs its drained nodes.
+// It returns nil if there is neither. A follower itself lacks the drained addresses, because the primary does not publish them.
 func findDrainedSource(s *survey, n *name) *name {
 	if n.Records.Drained > 0 {
 		return n
@@ -175,8 +175,10 @@ func findDrainedSource(s *survey, n *name) *name {
 		return nil
 	}
 	targets := listTargets(f)
+	worksButIsDrained := func(x *node) bool { return x.drained && x.failure == nil }
 	for _, o := range s.names {
-		if o.Records.Drained > 0 && o.dead() && o.census.Type == n.census.Type && slices.Contains(targets, o.Name) {
+		isTarget := o.census.Type == n.census.Type && slices.Contains(targets, o.Name)
+		if isTarget && o.dead() && !o.recovering() && slices.ContainsFunc(o.nodes, worksButIsDrained) {
 			return o
 		}
 	}
