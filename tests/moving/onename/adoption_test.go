@@ -122,6 +122,7 @@ func (c *company) moveDomain() {
 	c.tree.Delegate(c.listFleet())
 	c.expireCaches()
 	c.visitors.awaitAnswer("example.org", dns.TypeA, c.Web...)
+	c.awaitDelegations(delegations{Delegated: 2}) // a check that began before the zone was signed must not meet the DS record
 
 	c.tree.Delegate(c.listFleet(), c.AwaitPrimary().MustRun("dnssec", "ds", "--force", "example.org"))
 	c.expireCaches()

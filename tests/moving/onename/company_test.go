@@ -154,17 +154,20 @@ func (c *company) applyChange() {
 // delegations counts the zones in a server's status.
 type delegations struct{ Delegated, Undelegated, Faulty, Unknown int }
 
-// awaitDelegations makes the primary ask the parents now, and waits for the result.
+// awaitDelegations makes all members ask the parents now, and waits for the results.
 func (c *company) awaitDelegations(want delegations) {
 	c.Helper()
-	primary := c.AwaitPrimary()
-	primary.MustRun("reload")
-	await(c.T, func() error {
-		var status struct{ Delegations delegations }
-		body, err := primary.Get("status")
-		if err = cmp.Or(err, json.Unmarshal(body, &status)); err != nil || status.Delegations != want {
-			return fmt.Errorf("the status of %s has %+v (%v), want %+v:\n%s", primary, status.Delegations, err, want, body)
-		}
-		return nil
-	})
+	for _, m := range c.Members {
+		m.MustRun("reload")
+	}
+	for _, m := range c.Members {
+		await(c.T, func() error {
+			var status struct{ Delegations delegations }
+			body, err := m.Get("status")
+			if err = cmp.Or(err, json.Unmarshal(body, &status)); err != nil || status.Delegations != want {
+				return fmt.Errorf("the status of %s has %+v (%v), want %+v:\n%s", m, status.Delegations, err, want, body)
+			}
+			return nil
+		})
+	}
 }
