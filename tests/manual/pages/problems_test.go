@@ -36,7 +36,7 @@ The column "reported by" says how you learn of a problem without reading the sta
   With "possibly", that incident begins only if the fault does harm or lasts.
 
 ~geodns status~ prints one next step with each problem, and its command on a line of its own. In the JSON output, ~remedy~ is one line,
-and ~command~ repeats its command.
+and ~command~ repeats its command. In the JSON of a reload or a rollback, ~warning-commands~ lists the commands that the warnings advise.
 Where the table has a link, the linked page covers the other cases.
 
 A problem ends with its cause, and a zone that you have removed raises
