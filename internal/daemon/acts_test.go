@@ -103,6 +103,7 @@ func failedOnce() []string {
 		"strand@plain.0; dnssec@seeded.0; strand@seeded.1; strand@seeded.2",
 		"update@seeded.0; reuse@seeded.0; update@seeded.1; dnssec@seeded.0; reuse@seeded.1",
 		"list@seeded.5; private@plain.2; list@copied.5", // the stamp went under the same serial
+		"private@plain.4; strict@plain.0",               // a restart forgot the file's serial
 		// The corrected file was refused.
 		"update@seeded.0; steering@seeded.2; rollback@seeded.0; restart@seeded.0; check@seeded.0",
 		"steering@plain.2; rollback@plain.0; updates@plain.0; check@plain.0",

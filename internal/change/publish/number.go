@@ -151,6 +151,11 @@ func (p *Publisher) loadPrevious(d *draft, readded bool) {
 		if d.cur != nil && dnssec.Presigned(d.cur) && !d.sign.on() {
 			d.sign.err = p.Signer.mayUnsign(d)
 		}
+	case d.kept.whole && d.rules.Strict && d.kept.serial != d.file.Zone.Serial():
+		// The source does not tell whether the version notes its file's serial, and the file cannot reproduce that record.
+		if stored := p.Storage.loadNewest(d.apex); besideStamp(stored, typeFileSerial) != nil {
+			d.cur = stored
+		}
 	case d.kept.known && !d.kept.whole:
 		d.cur = p.rebuildUnstored(d)
 	}
