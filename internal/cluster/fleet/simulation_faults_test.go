@@ -29,8 +29,9 @@ type simulation struct {
 const (
 	faultRounds = 6
 	lookEvery   = 200 * time.Millisecond
-	// flakyWithin is the number of probes after which a node with any of flakyPatterns has failed eight that count.
-	flakyWithin = 17
+	// flakyWithin is the number of probes after which a node with any of flakyPatterns has failed flakyFailures that count.
+	flakyWithin   = 17
+	flakyFailures = 8
 )
 
 // flakyPatterns are values of machine.pattern. With fall= from 2 to 4, some keep a node up, some keep it down,
@@ -176,6 +177,9 @@ func (x *simulation) onlyFlakyNodeSurvives() {
 	node := v4At(x.random.IntN(len(siteNames)), 1)
 	x.makeFlaky(node)
 	x.pass(flakyWithin*x.rule.Every + heardFor)
+	if overrun := x.rule.Timeout - x.rule.Every; x.hangs && overrun > 0 {
+		x.pass(flakyFailures * overrun) // a probe that takes longer than the interval delays the next one
+	}
 	if x.turns {
 		x.pass(time.Minute) // each name and address needs failures of its own
 	}
