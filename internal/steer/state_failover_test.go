@@ -195,7 +195,10 @@ func TestLeadIsTheFirst(t *testing.T) {
 				if m.writers() || m.steer.Failback.Mode != steertxt.FailbackAuto || !plain.Stage.IsLive() {
 					continue
 				}
-				if plain.Stage != led.Stage || plain.Site != led.Site || !slices.Equal(plain.Pick, led.Pick) {
+				sameRecords := plain.Site == led.Site && slices.Equal(plain.Pick, led.Pick)
+				// A step that its first verdict may make whole keeps the clients whom no whole step can serve.
+				mayStay := plain.Stage == steer.BelowFloor && lead[0] != nil && lead[0].Unproven
+				if plain.Stage != led.Stage || (!sameRecords && !mayStay) {
 					t.Fatalf("family %d: the result is %+v, want %+v as without state\n%s", f, led, plain, m.text("www"))
 				}
 			}
