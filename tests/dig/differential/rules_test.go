@@ -320,7 +320,11 @@ func tlsaAdditional(d *difference) bool {
 
 func occludedWildcard(d *difference) bool {
 	return d.theirs.additional.drop(func(r record) bool {
-		return d.ours.additional.lacks(r) && !d.zone.Exists(r.name) && d.place(d.source(r.name)) == zonegen.Delegated
+		// Among many name servers, Knot keeps the wildcard's own name, to which no record points.
+		unexpanded := d.peer == harness.Knot && strings.HasPrefix(r.name, "*.") &&
+			!d.theirs.answer.pointsTo(r.name) && !d.theirs.authority.pointsTo(r.name)
+		fromWildcard := !d.zone.Exists(r.name) || unexpanded
+		return d.ours.additional.lacks(r) && fromWildcard && d.place(d.source(r.name)) == zonegen.Delegated
 	})
 }
 
