@@ -110,6 +110,26 @@ func (m *model) stepExpects(f int, what string) bool {
 	})
 }
 
+// picksJoiningStep reports whether a step has all picked records of the family, and a record that awaits its first verdict.
+func (m *model) picksJoiningStep(f int, what string, pick []uint16) bool {
+	own := m.stepRecords(f, what)
+	isForeign := func(i uint16) bool { return !slices.Contains(own, m.addrs[f][i]) }
+	awaits := func(a netip.Addr) bool { return m.counts(a, asIs) && !m.eligible(a, asIs) }
+	return !slices.ContainsFunc(pick, isForeign) && slices.ContainsFunc(slices.Concat(own, m.stepRecords(1-f, what)), awaits)
+}
+
+// stepRecords returns a step's records of the family, whatever their health.
+func (m *model) stepRecords(f int, what string) (records []netip.Addr) {
+	for _, part := range steertxt.Parts(what) {
+		if _, ok := m.sites[part]; ok {
+			records = append(records, m.at(f, part)...)
+		} else if a := m.recordOf(f, part); a.IsValid() {
+			records = append(records, a)
+		}
+	}
+	return records
+}
+
 // writers reports whether the policy has a check with role=writable.
 func (m *model) writers() bool {
 	return slices.ContainsFunc(m.steer.Check, func(check string) bool { return m.checks[check].Role == steertxt.RoleWritable })
