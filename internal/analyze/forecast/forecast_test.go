@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -31,7 +32,9 @@ unchecked._steer TXT "v=steer1; policy=nearest"
 confined._steer TXT "v=steer1; policy=nearest; map=home; check=web"
 db._steer TXT "v=steer1; policy=failover; order=nyc,lon; check=web; empty=203.0.113.9"
 split._steer TXT "v=steer1; pick=weighted; weight=3@192.0.2.1; weight=1@198.51.100.1; answers=1"
+closed._steer TXT "v=steer1; policy=nearest; map=home; check=web; empty=none"
 shop CNAME www
+outlet CNAME closed
 cdn CNAME cdn.other.
 child NS ns.other.
 note TXT "no address"
@@ -56,7 +59,7 @@ func newModel(t *testing.T) *Model {
 		t.Fatal(err)
 	}
 	text, b := zoneText, zone.NewBuilder()
-	for _, name := range []string{"www", "unchecked", "confined", "db", "split"} {
+	for _, name := range []string{"www", "unchecked", "confined", "closed", "db", "split"} {
 		text += name + " A 192.0.2.1\n A 198.51.100.1\n"
 	}
 	_, err = zonefile.Parse(strings.NewReader(text), zonefile.Options{}, func(rr *wire.RR, _ zonefile.Pos) error {
@@ -114,6 +117,25 @@ func TestAsk(t *testing.T) {
 		client := ExactClient(m.Table(), netip.MustParsePrefix(tt.client))
 		if got := m.With(tt.outage).Ask(question(tt.name), client).String(); got != tt.want {
 			t.Errorf("Ask(%s) from %s during %#v = %s, want %s", tt.name, tt.client, tt.outage, got, tt.want)
+		}
+	}
+}
+
+// SERVFAIL empties the response, so no CNAME leads to the policy that has caused it.
+func TestFailureBehindAlias(t *testing.T) {
+	m := newModel(t).With(Outage{Down: "lon"})
+	clients := []*Client{ExactClient(m.Table(), netip.MustParsePrefix(britain)), ExactClient(m.Table(), netip.MustParsePrefix(usa))}
+	for _, name := range []string{"closed", "outlet"} {
+		var got []string
+		_, answers := m.Answers(NewPopulation(clients, m), question(name))
+		for _, a := range answers {
+			got = append(got, a.String())
+			if !a.Steered {
+				t.Errorf("%s: got %s as an unsteered answer, want a steered one", name, a)
+			}
+		}
+		if want := []string{"SERVFAIL", "nyc"}; !slices.Equal(got, want) {
+			t.Errorf("%s: Britain and the USA get %q, want %q", name, got, want)
 		}
 	}
 }

@@ -166,9 +166,12 @@ func (m *Model) Resolve(q Question, c *Client) Answer {
 	m.noteAccess(q)
 	var a Answer
 	var choice *resolver.Choice // the policy of the name, or of its last resort
+	// SERVFAIL leaves no alias to follow, so the policies behind it must count here.
+	failed := m.reply.Rcode == wire.RcodeServFail
 	for i := range trace.Choices {
 		x := &trace.Choices[i]
-		if x.Use != resolver.ForLastResort && (i > 0 || x.Use != resolver.ForAnswer || string(x.Owner) != q.Name) {
+		own := i == 0 && string(x.Owner) == q.Name
+		if x.Use != resolver.ForLastResort && (x.Use != resolver.ForAnswer || !(own || failed)) {
 			break
 		}
 		if choice == nil {
