@@ -202,10 +202,10 @@ func (f *fleet) settle() {
 	f.awaitHead()
 }
 
-// confirmLosses accepts the files that exceed shrink-limit one by one, as a new primary advises.
+// confirmLosses accepts the removals and the files that exceed shrink-limit one by one, as a new primary advises.
 func (f *fleet) confirmLosses(m *harness.Machine) {
 	for _, zone := range zones {
-		if f.head()[zone].small {
+		if z := f.head()[zone]; z.small || !z.exists() {
 			f.confirm(m, "zone", "reload", zone+".example")
 		}
 	}

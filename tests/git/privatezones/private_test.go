@@ -66,9 +66,11 @@ func TestDangerousOrders(t *testing.T) {
 		"stale-takeover": "add-public dynamic; settle; offline second; offline third; close dynamic; pull primary; confirm primary; " +
 			"takeover; pull primary; restart primary",
 		"closing-on-successor": "add plain; add-public signed; settle; edit plain; pull primary; takeover; edit plain; close signed",
-		"loss-on-successor":    "add signed; settle; strip-and-open signed; pull second; pull third; takeover",
-		"revert":               "add dynamic; update; open dynamic; settle-unforced; restart second; revert; edit dynamic; settle-unforced",
-		"widen":                "add signed; narrow signed; settle-unforced; takeover; widen signed; settle-unforced; open signed; settle-unforced",
+		"removal-on-successor": "add plain; add-public signed; add-public dynamic; settle; remove plain; reload-by-restart second; " +
+			"takeover; close signed",
+		"loss-on-successor": "add signed; settle; strip-and-open signed; pull second; pull third; takeover",
+		"revert":            "add dynamic; update; open dynamic; settle-unforced; restart second; revert; edit dynamic; settle-unforced",
+		"widen":             "add signed; narrow signed; settle-unforced; takeover; widen signed; settle-unforced; open signed; settle-unforced",
 	} {
 		t.Run(name, func(t *testing.T) {
 			suite.Extra.Case(t, name == "add-and-remove")
