@@ -12,7 +12,7 @@ DURATION ?= 1h
 VERSION  ?= $(shell packaging/version)
 PREFIX   ?= /usr/local
 # The commit or tag of the last release, which make conformance mixes with this build, and make costs compares with it.
-PREVIOUS ?= e62ce3af
+PREVIOUS ?= 54e00409
 
 COMMIT  := $(shell test -e .git && git describe --always --dirty --abbrev=12 --exclude '*' 2>/dev/null)
 BIN     := bin/geodns
