@@ -35,6 +35,8 @@ split._steer TXT "v=steer1; pick=weighted; weight=3@192.0.2.1; weight=1@198.51.1
 closed._steer TXT "v=steer1; policy=nearest; map=home; check=web; empty=none"
 shop CNAME www
 outlet CNAME closed
+front CNAME closed
+front._steer TXT "v=steer1; policy=nearest; cname=lon:closed.example.; cname=nyc:closed.example."
 cdn CNAME cdn.other.
 child NS ns.other.
 note TXT "no address"
@@ -136,6 +138,20 @@ func TestFailureBehindAlias(t *testing.T) {
 		}
 		if want := []string{"SERVFAIL", "nyc"}; !slices.Equal(got, want) {
 			t.Errorf("%s: Britain and the USA get %q, want %q", name, got, want)
+		}
+	}
+}
+
+// geodns test --server finds the site of a server's CNAME among these members.
+func TestFailureBehindSteeredAlias(t *testing.T) {
+	m := newModel(t).With(Outage{Down: "lon"})
+	a := m.Resolve(question("front"), ExactClient(m.Table(), netip.MustParsePrefix(britain)))
+	if !a.Is("SERVFAIL") || len(a.Choice.Members) == 0 {
+		t.Fatalf("got %s from %d members, want SERVFAIL from some", a, len(a.Choice.Members))
+	}
+	for _, member := range a.Choice.Members {
+		if got, want := string(member.WireHost()), question("closed").Name; got != want {
+			t.Errorf("got the member %s with the host %q, want the alias's own target %q", member.Name(), got, want)
 		}
 	}
 }

@@ -177,8 +177,11 @@ func (m *Model) Resolve(q Question, c *Client) Answer {
 		if choice == nil {
 			a.Choice = Choice{Rule: x.Rule, Type: x.Type, Stage: x.Result.Stage, Spread: x.Result.IsSpread()}
 		}
-		choice, a.Choice.Members = x, m.membersOf(x.Moment.Program, x.Rule, x.Type)
-		m.used.add(x, c, a.Choice.Members)
+		members := m.membersOf(x.Moment.Program, x.Rule, x.Type)
+		if choice == nil || x.Use == resolver.ForLastResort { // a steered alias keeps its own targets
+			choice, a.Choice.Members = x, members
+		}
+		m.used.add(x, c, members)
 		m.located = m.located || x.Rule.Locates()
 		if m.meet != nil {
 			m.meet(x.Rule.Ranking())
