@@ -196,7 +196,7 @@ func TestLeadIsTheFirst(t *testing.T) {
 					continue
 				}
 				sameRecords := plain.Site == led.Site && slices.Equal(plain.Pick, led.Pick)
-				// A step that its first verdict may make whole keeps the clients whom no whole step can serve.
+				// A step that its first verdict may make whole keeps the clients that no whole step can serve.
 				mayStay := plain.Stage == steer.BelowFloor && lead[0] != nil && m.picksJoiningStep(f, lead[0].Step, led.Pick)
 				if plain.Stage != led.Stage || (!sameRecords && !mayStay) {
 					t.Fatalf("family %d: the result is %+v, want %+v as without state\n%s", f, led, plain, m.text("www"))
