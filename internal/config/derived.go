@@ -50,7 +50,7 @@ func (c *Config) UnservedZones(served iter.Seq[wire.Domain]) (list []Zone) {
 	}
 	unmatched := map[string]bool{} // by name in wire form
 	for _, z := range c.ZoneList {
-		unmatched[string(zonefile.Apex(z.Name))] = true
+		unmatched[string(zonefile.Apex(z.Name))] = !z.Implied
 	}
 	match := func(apex []byte) {
 		delete(unmatched, string(apex))

@@ -24,9 +24,9 @@ type Fingerprint struct {
 func (c *Config) Fingerprints() map[string]Fingerprint {
 	f := &c.Fleet
 	keys := slices.DeleteFunc(slices.Clone(c.Keys), func(k Key) bool { return f.IsMemberKey(k.Name) })
-	zones := slices.Clone(c.ZoneList)
+	zones := slices.DeleteFunc(slices.Clone(c.ZoneList), func(z Zone) bool { return z.Implied })
 	for i := range zones {
-		zones[i].Exempt = false // it changes no answer, and older members lack it
+		zones[i].Trusted = ZoneTransfer{} // it follows from the other settings
 	}
 	sections := map[string]string{
 		"api":           canonical(c.API.Tokens) + canonical(len(c.API.Listen) > 0),

@@ -22,15 +22,15 @@ type Secondary struct {
 	Primaries []Primary
 }
 
-// Primary is a server that a zone is transferred from.
+// Primary is a server that a zone is transferred from. Its JSON is stored.
 type Primary struct {
-	Addr netip.AddrPort
+	Addr netip.AddrPort `json:"address"`
 	// Key names the entry of Config.Keys that signs requests, if any.
-	Key string
+	Key string `json:"key"`
 	// TLS is the TLS mode for transfers, RFC 9103 (tls: off). TLSName is the name expected in the
 	// certificate; it defaults to the address.
-	TLS     CheckTLS
-	TLSName string
+	TLS     CheckTLS `json:"tls"`
+	TLSName string `json:"tls-name"`
 }
 
 // Catalog holds the catalog zone settings (RFC 9432) in the "catalog" section.

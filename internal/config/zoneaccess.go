@@ -1,15 +1,10 @@
 package config
 
 import (
-	"fmt"
-	"iter"
 	"net/netip"
 	"slices"
 
 	"github.com/goccy/go-yaml/ast"
-
-	"geodns/internal/base/problem"
-	"geodns/internal/dns/wire"
 )
 
 // ZoneTransfer holds the peers that a zone has in addition to those of the "transfer" section. Its
@@ -29,7 +24,6 @@ func zoneAccess(n ast.Node, z *Zone) []field {
 	if hasKey(n, "query-allow") {
 		z.Private = true
 		z.QueryAllow = nil
-		z.Exempt = false
 	}
 	return []field{
 		section("transfer", peers("allow", &z.Transfer.Allow), notifyTargets("notify", &z.Transfer.Notify, &z.Transfer.NotifyNS)),
@@ -38,9 +32,27 @@ func zoneAccess(n ast.Node, z *Zone) []field {
 			if has("0.0.0.0/0") && has("::/0") {
 				z.Private = false
 				z.QueryAllow = nil
-				z.Exempt = true
 			}
 		}),
+	}
+}
+
+// inheritAccess makes z the wildcard below a zone that has its own query-allow. A public zone passes nothing on,
+// because it may be the one exception below a private entry.
+func (z *Zone) inheritAccess(wildcard string, parent Zone) {
+	if parent.Private {
+		z.Name, z.Implied = wildcard, true
+		z.Private, z.QueryAllow, z.Trusted = true, parent.QueryAllow, parent.Trusted
+	}
+}
+
+// noteTrusted sets z.Trusted, once the entry n has been read.
+func (z *Zone) noteTrusted(n ast.Node) {
+	switch {
+	case z.Private && z.Name != "*." && hasKey(n, "transfer"):
+		z.Trusted = z.Transfer
+	case hasKey(n, "query-allow"):
+		z.Trusted = ZoneTransfer{}
 	}
 }
 
@@ -57,29 +69,11 @@ func (c *Config) AllTransfers() *Transfer {
 	return &t
 }
 
-// PublicChildren warns of the served zones that lie below a private zone, but have no query-allow.
-func (c *Config) PublicChildren(served iter.Seq[wire.Domain]) (list []problem.Problem) {
-	if !slices.ContainsFunc(c.ZoneList, func(z Zone) bool { return z.Private }) {
-		return nil
+// DroppedSecondaries returns the entries of "secondary" whose zones next does not configure.
+func (c *Config) DroppedSecondaries(next *Config) []Secondary {
+	kept := map[string]bool{next.Catalog.Produce: true}
+	for _, s := range next.Secondaries() {
+		kept[s.Zone] = true
 	}
-	for apex := range served {
-		name := apex.String()
-		if own := c.SettingsOf(name); own.Private || own.Exempt || name == c.Catalog.Produce || name == c.Fleet.Catalog {
-			continue
-		}
-		for wire.Labels([]byte(apex)) > 1 { // a private root zone says nothing about the others
-			apex = apex.Parent()
-			if above := c.ZoneOf(apex.String()); above != nil && above.Exempt {
-				break
-			} else if above != nil && above.Private {
-				list = append(list, problem.Problem{
-					Code: problem.ChildZonePublic, Zone: name,
-					Text:   fmt.Sprintf("zone %s is public, although %s above it is private", name, above.Name),
-					Remedy: fmt.Sprintf(`set query-allow for it or for "*.%s"; to keep it public, list [0.0.0.0/0, "::/0"]`, above.Name),
-				})
-				break
-			}
-		}
-	}
-	return problem.Arrange(list)
+	return slices.DeleteFunc(slices.Clone(c.Secondary), func(s Secondary) bool { return kept[s.Zone] })
 }

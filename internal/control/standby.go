@@ -22,8 +22,6 @@ type Standby struct {
 	Differing []string `json:"config-differs,omitempty"`
 	// Unreloaded is true if the file on disk has other settings than those in force, or errors.
 	Unreloaded bool `json:"config-unreloaded"`
-	// ConfigHeld is true if a reload of that file needs a confirmation. A restart would apply it without one.
-	ConfigHeld bool `json:"config-held,omitempty"`
 	// Checkout compares the zone files with those that the primary loaded. It is empty for the primary.
 	Checkout Match  `json:"checkout"`
 	Commit   string `json:"commit,omitempty"`

@@ -38,8 +38,6 @@ type UpgradeResult struct {
 	Seconds float64 `json:"seconds"`
 	// Held is how many seconds updates and commands were held back.
 	Held float64 `json:"held"`
-	// Warnings says if the new process has applied a configuration that the old one held.
-	Warnings []string `json:"warnings,omitempty"`
 }
 
 // Upgrade replaces the server's process and waits for the result.

@@ -129,21 +129,16 @@ func (d *instance) reloadConfig(r *control.Reload, force bool) (followed func(),
 	for _, w := range cfg.Warnings {
 		r.Warnings = append(r.Warnings, w.Error())
 	}
-	judged := d.judge.Accept
-	if !force {
-		if judged, err = d.judge.ReviewConfig(cfg); err != nil {
-			return nil, err
-		}
-	}
 	followed = func() {
-		if judged != nil {
-			judged()
-		}
 		r.Warnings = append(r.Warnings, d.keys.Warnings()...) // only now is it known which zones are gone
 		d.admin.Delegations.Recheck()
 		d.admin.Notifications.Changed.Wake()
 		if d.member != nil {
 			d.member.Reloaded(force)
+		}
+		if force {
+			d.Publisher.ConfirmCopies()
+			d.judge.Accept()
 		}
 	}
 	return followed, d.apply(cfg, r, overview.CauseReload)

@@ -208,7 +208,7 @@ func (d *instance) serve(ctx context.Context) error {
 	}
 	uses := member.Uses{
 		Log: d.Log, Settings: d.Settings, Snapshot: d.Snapshot, Store: d.store, Fleet: d.probes.Fleet,
-		Config: standby.File{Path: d.o.Config, Load: d.configure, IsHeld: func(cfg *config.Config) bool { return d.judge.HoldsConfig(cfg) }},
+		Config: standby.File{Path: d.o.Config, Load: d.configure},
 	}
 	var err error
 	if d.member, err = member.New(uses, d.upgrade.carried.Writing, d.upgrade.carried.InSync); err != nil {
@@ -226,7 +226,6 @@ func (d *instance) serve(ctx context.Context) error {
 	if err := d.files.LoadAll(); err != nil {
 		return err
 	}
-	d.judge.ReviewStart()
 	d.keys.Start()
 
 	// Wait for the initial health checks, so that early answers don't include dead nodes.

@@ -163,7 +163,7 @@ func sourcesDigest(cfg *config.Config) string {
 		}
 	}
 	for _, z := range cfg.ZoneList {
-		if len(z.Updates) > 0 {
+		if len(z.Updates) > 0 && !z.Implied {
 			list = append(list, "updates "+z.Name)
 		}
 	}

@@ -79,9 +79,9 @@ func (z *Zone) SendsAll(from netip.Addr, key string) bool {
 	return !slices.ContainsFunc(z.Allow, func(p Peer) bool { return p.Strip })
 }
 
-// Knows reports whether a client may know that the zone exists. served is the restriction of the version in service.
-func (z *Zone) Knows(served *snapshot.Access, from netip.Addr, key string) bool {
-	if allowed, _ := z.Allows(from, key); allowed || (z.Access.Admits(from) && served.Admits(from)) || z.mayNotify(from) {
+// Concerns reports whether a client may query, update or notify the zone. served is the restriction of the version in service.
+func (z *Zone) Concerns(served *snapshot.Access, from netip.Addr, key string) bool {
+	if (z.Access.Admits(from) && served.Admits(from)) || z.mayNotify(from) {
 		return true
 	}
 	return key != "" && (len(z.Granted[key]) > 0 || slices.Contains(z.PrimaryKeys, key) || slices.Contains(z.Deciders, key))

@@ -28,6 +28,10 @@ import (
 type Rules interface {
 	// Access returns the immutable rules for an apex in lower-case wire form. They are never nil.
 	Access(apex wire.Domain) *Zone
+	// Reaches reports whether a peer may transfer a zone. served is the restriction of the version in service.
+	Reaches(apex []byte, served *snapshot.Access, from netip.Addr, key string) bool
+	// Knows is like Reaches, but also admits the clients that may query, update or notify the zone.
+	Knows(apex []byte, served *snapshot.Access, from netip.Addr, key string) bool
 	// UpdateRate returns the limit on each key's updates per second.
 	UpdateRate() int
 	// IsMemberKey reports whether a key is that of the servers in fleet.servers.
@@ -40,6 +44,8 @@ type Rules interface {
 
 // Zones changes the served zones. primary.Primary implements it.
 type Zones interface {
+	// ConfinesCatalog reports whether a catalog may list zones that a key does not get, because they are private.
+	ConfinesCatalog(key string) bool
 	// BeforeTransfer blocks until the zone's published versions have been written to the store. It
 	// is not called for a peer that is up to date. has is the peer's serial, or nil for AXFR. The result
 	// is true if the peer's copy is known to come from this history.
@@ -183,10 +189,13 @@ func (e *Exchanger) transfer(x *server.Exchange, apex wire.Domain) {
 		return
 	case s == nil:
 		// RFC 5936 2.2.1: not authoritative. This reveals nothing that an ordinary query would not.
-		e.deny(x, apex, wire.RcodeNotAuth, e.whyNotServed(apex))
+		e.deny(x, apex, wire.RcodeNotAuth, e.whyNotServed(x, apex))
 		return
 	case !allowed:
 		e.deny(x, apex, wire.RcodeRefused, "the peer is not listed in transfer.allow")
+		return
+	case !e.reaches(x, apex, s):
+		e.deny(x, apex, wire.RcodeRefused, confinedReason)
 		return
 	case e.o.Rules.Withholds(signer(x)):
 		e.deny(x, apex, wire.RcodeServFail, "this primary has not compared its zones with another server's yet")
@@ -283,7 +292,7 @@ func (e *Exchanger) send(x *server.Exchange, apex wire.Domain, req *send.Request
 // notify handles a NOTIFY (RFC 1996).
 func (e *Exchanger) notify(x *server.Exchange, apex wire.Domain) {
 	rules := e.o.Rules.Access(apex)
-	if len(rules.Primaries) == 0 || !rules.Knows(e.served(apex).Restriction(), x.From.Addr(), signer(x)) {
+	if len(rules.Primaries) == 0 || !e.o.Rules.Knows([]byte(apex), e.served(apex).Restriction(), x.From.Addr(), signer(x)) {
 		e.count(NotifyRefused)
 		e.reply(x, wire.RcodeNotAuth)
 		return
@@ -335,7 +344,7 @@ func (e *Exchanger) update(x *server.Exchange, apex wire.Domain) {
 	}
 	switch decisions := reportedDecisions(req); {
 	case s == nil:
-		e.refuseAndRemember(x, apex, wire.RcodeNotAuth, errors.New(e.whyNotServed(apex)))
+		e.refuseAndRemember(x, apex, wire.RcodeNotAuth, errors.New(e.whyNotServed(x, apex)))
 	case len(decisions) > 0:
 		e.handleReport(x, apex, rules, decisions)
 	case x.Session != nil && e.o.Relay != nil && e.o.Relay.Relays(apex):

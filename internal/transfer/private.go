@@ -18,24 +18,39 @@ import (
 // from an outsider.
 func (e *Exchanger) servedTo(x *server.Exchange, apex wire.Domain) *snapshot.Served {
 	s := e.served(apex)
-	if !e.o.Rules.Access(apex).Knows(s.Restriction(), x.From.Addr(), signer(x)) {
+	if !e.o.Rules.Knows([]byte(apex), s.Restriction(), x.From.Addr(), signer(x)) {
 		return nil
 	}
 	return s
 }
 
-// whyNotServed returns the reason to log when servedTo finds nothing.
-func (e *Exchanger) whyNotServed(apex wire.Domain) string {
-	if e.served(apex) != nil {
-		return "the zone is private, and the peer is not listed in its transfer.allow, updates or query-allow"
+// reaches reports whether x may transfer a zone. s may be nil.
+func (e *Exchanger) reaches(x *server.Exchange, apex wire.Domain, s *snapshot.Served) bool {
+	access := e.o.Rules.Access(apex).Access
+	if s != nil {
+		access = s.Access
 	}
-	return "the zone is not served here"
+	return e.o.Rules.Reaches([]byte(apex), access, x.From.Addr(), signer(x))
+}
+
+const confinedReason = "the zone is private, and the peer may not query it; " +
+	"only if the peer restricts the zone too, list it under transfer in the entry that has the zone's query-allow"
+
+// whyNotServed returns the reason to log when servedTo finds nothing.
+func (e *Exchanger) whyNotServed(x *server.Exchange, apex wire.Domain) string {
+	switch isListed, _ := e.o.Rules.Access(apex).Allows(x.From.Addr(), signer(x)); {
+	case e.served(apex) == nil:
+		return "the zone is not served here"
+	case isListed:
+		return confinedReason
+	}
+	return "the zone is private, and the peer is not listed in its transfer.allow, updates or query-allow"
 }
 
 // foreignMembers returns a function that selects a catalog's entries for the zones that the peer may not
 // transfer, or nil if there are none.
 func (e *Exchanger) foreignMembers(x *server.Exchange, z *zone.Zone, rules *Zone) func(rel []byte) bool {
-	if !rules.Catalog || rules.allowsEverywhere(x.From.Addr(), signer(x)) {
+	if !rules.Catalog || (rules.allowsEverywhere(x.From.Addr(), signer(x)) && !e.o.Zones.ConfinesCatalog(signer(x))) {
 		return nil
 	}
 	return func(rel []byte) bool {
@@ -43,8 +58,8 @@ func (e *Exchanger) foreignMembers(x *server.Exchange, z *zone.Zone, rules *Zone
 		if member == nil {
 			return false
 		}
-		allowed, _ := e.o.Rules.Access(wire.Domain(wire.AppendLower(nil, member))).Allows(x.From.Addr(), signer(x))
-		return !allowed
+		apex := wire.Domain(wire.AppendLower(nil, member))
+		return !e.reaches(x, apex, e.served(apex))
 	}
 }
 

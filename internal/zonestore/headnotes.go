@@ -13,9 +13,10 @@ import (
 type Privacy struct {
 	// List is the caller's encoding of a query-allow that the zone's records cannot carry, or "".
 	List string
-	// Closed is true if the zone was last served as private. Opened is when that last ended.
-	Closed bool
-	Opened time.Time
+	// Closed is true if the zone was last served as private. Switched is when the zone was last opened or closed, or zero.
+	// Before layout 1.19, a closing did not set it.
+	Closed   bool
+	Switched time.Time
 	// Inherited is true if the zone's list may be newer than this server's configuration.
 	Inherited bool
 	// Foreign is true if the list in the zone's records is that of a server outside fleet.servers.
@@ -39,14 +40,14 @@ func appendPrivacy(b []byte, p Privacy) []byte {
 	if p.Foreign {
 		flags |= privacyForeign
 	}
-	return appendTime(appendText(append(b, flags), p.List), p.Opened)
+	return appendTime(appendText(append(b, flags), p.List), p.Switched)
 }
 
 func (d *decoder) privacy() Privacy {
 	flags := d.octet()
 	return Privacy{
 		Closed: flags&privacyClosed != 0, Inherited: flags&privacyInherited != 0, Foreign: flags&privacyForeign != 0,
-		List: d.text(), Opened: d.time(),
+		List: d.text(), Switched: d.time(),
 	}
 }
 

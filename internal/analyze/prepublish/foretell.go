@@ -17,9 +17,11 @@ import (
 	"geodns/internal/geo"
 	"geodns/internal/service"
 	"geodns/internal/service/changeguard"
+	"geodns/internal/service/secondary"
 	"geodns/internal/service/settings"
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/snapshot"
+	"geodns/internal/zonestore"
 )
 
 // ForetellHolds returns what a server that has accepted one version of the files would hold of the next.
@@ -76,32 +78,29 @@ func newRehearsal(before, after *offline.Version) (*rehearsal, error) {
 	return r, nil
 }
 
-// reloadConfig judges the new configuration, and puts it in force.
+// reloadConfig puts the new configuration in force, and returns what that holds of the secondary zones.
 func (r *rehearsal) reloadConfig() (holds []review.Hold, err error) {
-	zones := slices.Collect(r.Snapshot.Load().Zones.Each)
-	for apex := range r.Settings.Zones().Primaries {
-		transferred := snapshot.Unavailable(apex)
-		transferred.Access = r.Settings.Zones().Zone(apex).Access
-		zones = append(zones, transferred)
-	}
-	cfg := r.after.Config()
-	closings, err := r.judge.FindClosings(cfg, zones)
+	was, cfg := r.Settings.Zones(), r.after.Config()
+	next, err := settings.NewZones(cfg, cfg.Secondaries())
 	if err != nil {
 		return nil, err
 	}
-	for _, c := range closings {
-		h := review.Hold{Zone: c.Zone.String(), Reason: c.Text, Command: r.Settings.Config().Mistakes().ForceHere(), EachServer: true}
-		if c.BecomesPrivate {
-			h.Reason += " (a server on which the zone was private before needs no confirmation)"
-		}
-		if c.Held {
-			holds = append(holds, h)
+	hold := func(zone, harm string) {
+		holds = append(holds, review.Hold{Zone: zone, Reason: "this change " + harm, Command: cfg.Mistakes().ForceHere(), EachServer: true})
+	}
+	for _, s := range secondary.FindHeldRemovals(r.Settings.Config(), cfg, r.after.Dir()) {
+		hold(s.Zone, secondary.RemovalHarm)
+	}
+	for _, s := range cfg.Secondary {
+		apex := zonefile.Apex(s.Zone)
+		list := was.Zone(apex).Access
+		if change := publish.JudgeAccess(list, next.Zone(apex).Access, zonestore.Privacy{Closed: !list.IsPublic()}); change != 0 && was.Secondary(apex) {
+			hold(s.Zone, change.Harm())
 		}
 	}
 	slices.SortFunc(holds, func(a, b review.Hold) int { return cmp.Compare(a.Zone, b.Zone) })
-	next, err := settings.NewZones(cfg, cfg.Secondaries())
 	r.Settings.Set(cfg, next)
-	return holds, err
+	return holds, nil
 }
 
 func (r *rehearsal) reloadGeography() (holds []review.Hold) {
@@ -142,7 +141,8 @@ func (r *rehearsal) reloadZones() (holds []review.Hold, err error) {
 func (r *rehearsal) acceptZones(files []*zonedir.Result) {
 	changed := slices.DeleteFunc(slices.Clone(files), func(file *zonedir.Result) bool {
 		was := r.accepted[file.Name]
-		return was != nil && was.Source == file.Source
+		keepsAccess := r.Snapshot.Load().Zones.Named(file.Apex).Restriction().Equal(r.Settings.Zones().Zone(file.Apex).Access)
+		return was != nil && was.Source == file.Source && keepsAccess
 	})
 	zonedir.Check(r.Publisher, changed)
 	for _, file := range changed {
@@ -162,6 +162,9 @@ func describeHold(file *zonedir.Result) review.Hold {
 	if file.Risk != nil && slices.Contains(flaws, file.Risk.Summary) {
 		h.Reason = "this change " + file.Risk.Harm
 		h.Flawed = true
+	}
+	if file.Risk != nil && file.Risk.Access != "" {
+		h.Reason += " (undoing a closing within a day, and closing a zone that was private before, need no confirmation)"
 	}
 	if file.Risk != nil && file.Risk.Active != "" {
 		h.Reason += "; this assumes that " + file.Risk.Active + " is active, so check geodns status"

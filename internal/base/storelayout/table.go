@@ -43,6 +43,8 @@ var (
 	FilesMissing = Mark{Subject: "directory", Name: "zones", Kind: "missing"}
 	// Strips identifies the peers that get stripped zones.
 	Strips = Mark{Subject: "peers", Name: "transfer.allow", Kind: "strip"}
+	// Confined says which zones are kept from the secondaries outside the fleet.
+	Confined = Mark{Subject: "peers", Name: "query-allow", Kind: "confined"}
 	// Unrecovered says that acknowledged updates were lost.
 	Unrecovered = Mark{Subject: "peers", Name: "updates", Kind: "unrecovered"}
 )
@@ -63,6 +65,8 @@ var (
 	Ineffective = Mark{Subject: "file", Name: "steering", Kind: "ineffective"}
 	// DrainFates says whether edits have removed or renamed drained sites and nodes.
 	DrainFates = Mark{Subject: "file", Name: "drains", Kind: "fates"}
+	// Dropped holds the removal of a secondary zone whose entry was deleted.
+	Dropped = Mark{Subject: "copy", Kind: "dropped"}
 	// Forced lets the next version of a consumed catalog exceed the limits.
 	Forced = Mark{Subject: "catalog", Kind: "forced"}
 )
@@ -88,6 +92,7 @@ func ListItems() []Item {
 		{Mark: Unconfigured, Writer: "service/persist", Backup: Copied, Encoding: "no value"},
 		{Mark: FilesMissing, Writer: "service/files", Backup: Copied, Encoding: "no value"},
 		{Mark: Strips, Writer: "service/primary", Backup: Copied, Encoding: "a fingerprint; see viewsFingerprint"},
+		{Mark: Confined, Writer: "service/primary", Backup: Copied, Encoding: "a fingerprint, after 'hidden ' on a hidden primary; see confinedFingerprint"},
 		{Mark: Unrecovered, Writer: "service/member", Backup: Copied, Encoding: "the time (RFC 3339), a space, and the member's name"},
 		{Mark: Diverged, Writer: "service/primary", Backup: Copied, Encoding: "its serial in decimal, after 'moved ' if changes may pass it"},
 		{Mark: Recovered, Writer: "service/primary", Backup: Copied, Encoding: "the copy's serial in decimal"},
@@ -96,6 +101,7 @@ func ListItems() []Item {
 		{Mark: Vacated, Writer: "service/files", Backup: Copied, Encoding: "no value"},
 		{Mark: Ineffective, Writer: "service/files", Backup: Copied, Encoding: "the text of the warning"},
 		{Mark: DrainFates, Writer: "service/files", Backup: Copied, Encoding: "words of the form NAME/OWNER=FATE; see fatePrefix"},
+		{Mark: Dropped, Writer: "service/secondary", Backup: Copied, Encoding: "the primaries as JSON; see config.Primary"},
 		{Mark: Forced, Writer: "service/secondary", Backup: Copied, Encoding: "the current serial in decimal; Entry.Until ends the permission"},
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"geodns/internal/dns/alias"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
+	"geodns/internal/steer/snapshot"
 	"geodns/internal/steer"
 )
 
@@ -33,12 +34,20 @@ func (x *expansion) Zone(apex wire.Domain) (s alias.Source, ok bool) {
 	x.seen[apex] = s.Zone
 	theirs := x.p.o.Rules.ZoneSettings(apex)
 	s.Copy = theirs.Copy
-	access := theirs.Access.Within(served.Restriction())
-	if next := x.contents[apex]; next != nil {
-		access = theirs.Access.Within(CarriedList(next))
-	}
-	s.Private = apex != x.apex && !access.Covers(x.p.o.Rules.ZoneSettings(x.apex).Access)
+	s.Private = apex != x.apex && !x.audienceOf(apex).Covers(x.audienceOf(x.apex))
 	return s, s.Zone != nil || served != nil || s.Copy
+}
+
+// audienceOf returns who may query a zone. That differs from the configuration while an opening or a closing is held.
+func (x *expansion) audienceOf(apex wire.Domain) *snapshot.Access {
+	configured := x.p.o.Rules.ZoneSettings(apex).Access
+	if next := x.contents[apex]; next != nil {
+		return configured.Within(CarriedList(next))
+	}
+	if served := x.p.conditions.Snapshot().Zones.Named(apex); served != nil {
+		return served.Access
+	}
+	return configured
 }
 
 // Answer implements alias.Sources.

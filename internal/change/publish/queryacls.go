@@ -14,20 +14,21 @@ import (
 
 // QueryACLs decides who may query each zone here, and owns what this server remembers about private zones.
 //
-// Invariant: a client is answered only if both the configuration and the version's query ACL admit it. So either closes a zone,
-// but only both open it, in whichever order they arrive.
+// Invariant: a client is answered only if the version's query ACL admits it. The configuration can narrow that at once, but only
+// a new version opens or closes a zone: see JudgeAccess.
 type QueryACLs struct {
 	o  *Options
 	st *Storage
-	// ClosedByStart lists the zones that the previous run is known to have served to everyone, and that now have a query-allow.
-	ClosedByStart []wire.Domain
 
 	mu    sync.Mutex                        // is taken last
 	zones map[wire.Domain]zonestore.Privacy // by apex; only those that are or were private
+	// keptPublic has the zones that were last served to everyone, also before this start, and that now have a query-allow.
+	keptPublic map[wire.Domain]bool
+	matched    map[wire.Domain]bool // the copies whose lists the last FollowCheckout has judged
 }
 
 func newQueryACLs(o *Options, st *Storage) *QueryACLs {
-	au := &QueryACLs{o: o, st: st, zones: map[wire.Domain]zonestore.Privacy{}}
+	au := &QueryACLs{o: o, st: st, zones: map[wire.Domain]zonestore.Privacy{}, keptPublic: map[wire.Domain]bool{}}
 	if o.Store == nil {
 		return au
 	}
@@ -38,7 +39,7 @@ func newQueryACLs(o *Options, st *Storage) *QueryACLs {
 			au.zones[z.Apex] = z.Privacy
 		}
 		if wasServedPublicly(z) && !o.Rules.ZoneSettings(z.Apex).Access.IsPublic() {
-			au.ClosedByStart = append(au.ClosedByStart, z.Apex)
+			au.keptPublic[z.Apex] = true
 		}
 	}
 	return au
@@ -56,11 +57,46 @@ func (au *QueryACLs) Memory(apex wire.Domain) zonestore.Privacy {
 	return au.zones[apex]
 }
 
-// Remembered returns the sorted apexes of the zones that are or were private.
+// Remembered returns the sorted apexes of the zones that are, were or wait to be private.
 func (au *QueryACLs) Remembered() []wire.Domain {
 	au.mu.Lock()
 	defer au.mu.Unlock()
-	return slices.Sorted(maps.Keys(au.zones))
+	list := slices.AppendSeq(slices.Collect(maps.Keys(au.zones)), maps.Keys(au.keptPublic))
+	slices.Sort(list)
+	return slices.Compact(list)
+}
+
+// HasPrivate reports whether any zone is or was private.
+func (au *QueryACLs) HasPrivate() bool {
+	au.mu.Lock()
+	defer au.mu.Unlock()
+	return len(au.zones) > 0
+}
+
+// isPublicSoFar reports whether a zone is served to everyone, or was until this start.
+func (au *QueryACLs) isPublicSoFar(apex wire.Domain) bool {
+	if s := au.st.conditions.Snapshot().Zones.Named(apex); s != nil && s.Zone != nil {
+		return s.Access.IsPublic()
+	}
+	au.mu.Lock()
+	defer au.mu.Unlock()
+	return au.keptPublic[apex]
+}
+
+// forgetUnserved lets the zones that have left the Snapshot return as new ones.
+func (au *QueryACLs) forgetUnserved() {
+	zones := au.st.conditions.Snapshot().Zones
+	au.mu.Lock()
+	defer au.mu.Unlock()
+	maps.DeleteFunc(au.keptPublic, func(apex wire.Domain, _ bool) bool { return zones.Named(apex) == nil })
+}
+
+func (au *QueryACLs) noteKeptPublic(apex wire.Domain, kept bool) {
+	au.mu.Lock()
+	defer au.mu.Unlock()
+	if delete(au.keptPublic, apex); kept {
+		au.keptPublic[apex] = true
+	}
 }
 
 func (au *QueryACLs) editMemory(apex wire.Domain, edit func(*zonestore.Privacy)) {
@@ -110,6 +146,7 @@ func (au *QueryACLs) noteVersion(d *draft) {
 	rules := au.o.Rules.ZoneSettings(d.apex)
 	hasRecord := queryACLOf(d.zone).list != nil
 	transferred := d.version.Origin == zonestore.FromTransfer
+	narrowed := au.narrow(d.apex, decodeQueryACL([]byte(au.Memory(d.apex).List)).list, rules.Access)
 	au.editMemory(d.apex, func(m *zonestore.Privacy) {
 		if outside := rules.Copy && !rules.FromMembers; outside || d.fresh || d.origin == fromFile {
 			m.Foreign = hasRecord && outside
@@ -126,7 +163,7 @@ func (au *QueryACLs) noteVersion(d *draft) {
 		case transferred, d.edited, d.mode == alreadyStored:
 			// A list that this server has never served was stored by an older release, which got it by transfer.
 			m.Inherited = m.Inherited || (carried && !m.Closed && d.mode == alreadyStored)
-			own = own.Within(rules.Access)
+			own = narrowed
 		}
 		if carried {
 			own = nil
@@ -137,29 +174,37 @@ func (au *QueryACLs) noteVersion(d *draft) {
 
 // accessTo returns who may query a zone. before is the entry that s replaces, or nil.
 func (au *QueryACLs) accessTo(s, before *snapshot.Served) *snapshot.Access {
-	rules := au.o.Rules.ZoneSettings(s.Domain())
+	apex := s.Domain()
+	rules := au.o.Rules.ZoneSettings(apex)
 	switch {
 	case rules.Leaving && before != nil: // its settings have gone before it
 		return rules.Access.Within(before.Access)
-	case s.Zone == nil, rules.Access != nil && rules.Access.Catalog:
+	case s.Zone == nil, rules.isCatalog():
 		return rules.Access
-	case rules.Copy && !rules.FromMembers: // its primary may be a hidden one, which admits nobody
-		return rules.Access
-	case rules.Copy && canCarryStamp(s.Zone) && !au.Memory(s.Domain()).Foreign:
+	case rules.Copy && !rules.FromMembers: // it ignores a carried list: its primary may be a hidden one, which admits nobody
+		if au.judge(apex, au.of(s.Zone).list, rules.Access) == 0 {
+			return rules.Access
+		}
+	case rules.Copy && canCarryStamp(s.Zone) && !au.Memory(apex).Foreign: // the primary decides, even if the copy is new here
+		if JudgeAccess(CarriedList(s.Zone), rules.Access, au.Memory(apex)) == Closes {
+			return CarriedList(s.Zone)
+		}
 		return rules.Access.Within(CarriedList(s.Zone))
 	}
-	return rules.Access.Within(au.of(s.Zone).list)
+	return au.narrow(apex, au.of(s.Zone).list, rules.Access)
 }
 
-// noteServed remembers how a zone is served.
+// noteServed remembers how a zone is about to be served.
 func (au *QueryACLs) noteServed(s *snapshot.Served) {
 	if s.Zone == nil {
 		return
 	}
+	closes := !s.Access.IsPublic() && au.isPublicSoFar(s.Domain())
 	rules := au.o.Rules.ZoneSettings(s.Domain())
+	au.noteKeptPublic(s.Domain(), s.Access.IsPublic() && !rules.Access.IsPublic())
 	au.editMemory(s.Domain(), func(m *zonestore.Privacy) {
-		if m.Closed && s.Access.IsPublic() {
-			m.Opened = time.Now()
+		if closes || (m.Closed && s.Access.IsPublic()) {
+			m.Switched = time.Now()
 		}
 		m.Closed = !s.Access.IsPublic()
 		switch {
@@ -172,32 +217,4 @@ func (au *QueryACLs) noteServed(s *snapshot.Served) {
 			m.List = string(queryACL{list: s.Access}.encode())
 		}
 	})
-}
-
-// MatchedCopy is a member's copy that has the same records as its file in the checkout.
-type MatchedCopy struct {
-	Zone *zone.Zone
-	// Access is the query-allow in the configuration of that checkout.
-	Access *snapshot.Access
-}
-
-// FollowCheckout does for the copies that cannot carry a query ACL what loading their files does on the primary.
-func (p *Publisher) FollowCheckout(copies []MatchedCopy) {
-	changed := false
-	for _, c := range copies {
-		apex := c.Zone.Domain()
-		list := string(queryACL{list: c.Access}.encode())
-		if canCarryStamp(c.Zone) || p.QueryACLs.Memory(apex).List == list {
-			continue
-		}
-		unlock := p.locks.lock(apex)
-		if p.Serving(apex) == c.Zone {
-			p.QueryACLs.editMemory(apex, func(m *zonestore.Privacy) { m.List = list })
-			changed = true
-		}
-		unlock()
-	}
-	if changed {
-		p.Programs.ApplyAccess()
-	}
 }

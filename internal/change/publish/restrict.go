@@ -15,8 +15,8 @@ import (
 
 // carriesQueryACL reports whether the query ACL can be one of the version's records. Otherwise each server stores its own.
 func (d *draft) carriesQueryACL() bool {
-	switch a := d.rules.Access; {
-	case !canCarryStamp(d.zone), a != nil && a.Catalog:
+	switch {
+	case !canCarryStamp(d.zone), d.rules.isCatalog():
 		return false
 	case d.rules.Term != 0, d.source.Modified:
 		return true
@@ -28,10 +28,11 @@ func (d *draft) carriesQueryACL() bool {
 
 // restrictFile gives the records of a file the query-allow in force.
 func (p *Publisher) restrictFile(d *draft) error {
+	d.queryACL = queryACL{list: d.rules.Access.Within(d.file.Awaited)}
 	if p.o.Offline {
 		return nil
 	}
-	d.queryACL = queryACL{list: d.rules.Access.Within(d.file.Awaited)}
+	d.queryACL.list = d.queryACL.list.Within(p.listOfHeldParent(d))
 	was := p.QueryACLs.of(d.cur)
 	switch {
 	case d.file.Reapply, d.startsAfresh && !p.QueryACLs.IsInherited(d.apex), was.list == nil:
@@ -63,7 +64,7 @@ func (p *Publisher) restrictEdit(d *draft) error {
 		return nil
 	}
 	a := p.QueryACLs.of(d.zone)
-	a.list = a.list.Within(d.rules.Access)
+	a.list = p.QueryACLs.narrow(d.apex, a.list, d.rules.Access)
 	return d.applyUnsteered(setQueryACL(d.zone, a))
 }
 

@@ -123,23 +123,33 @@ func listArrivals(program *steer.Program, snap *snapshot.Snapshot) []steer.Arriv
 // serve applies a change to the Snapshot. The old health slots are released afterwards, because
 // queries read them until the change takes effect.
 func (ps *Programs) serve(c snapshot.Change) {
-	before := ps.conditions.Snapshot().Zones
+	au, before := ps.queryACLs, ps.conditions.Snapshot().Zones
+	var closings []Closing
+	accessChanged := false
 	for _, s := range c.Put {
-		s.CountAfter(before.Get(s.Apex()))
-		s.Access = ps.queryACLs.accessTo(s, before.Get(s.Apex()))
-		ps.queryACLs.noteServed(s)
+		was := before.Get(s.Apex())
+		s.CountAfter(was)
+		s.Access = au.accessTo(s, was)
+		accessChanged = accessChanged || !s.Access.Equal(was.Restriction())
+		if closing, closes := au.findClosing(s, was); closes {
+			closings = append(closings, closing)
+		}
+		au.noteServed(s)
 	}
 	ps.conditions.Serve(c)
 	for _, s := range c.Put {
-		was := before.Get(s.Apex())
-		ps.release(s.Domain(), was, s)
-		wasPublic := was != nil && was.Zone != nil && was.Access.IsPublic()
-		if wasPublic && !s.Access.IsPublic() && ps.o.Judge != nil {
-			ps.o.Judge.Closed(s.Domain())
-		}
+		ps.release(s.Domain(), before.Get(s.Apex()), s)
 	}
 	for _, apex := range c.Remove {
 		ps.release(apex, before.Named(apex), nil)
+		au.noteKeptPublic(apex, false)
+		accessChanged = accessChanged || !before.Named(apex).Restriction().IsPublic()
+	}
+	for _, closing := range closings {
+		ps.o.Judge.Closed(closing)
+	}
+	if accessChanged {
+		ps.o.AccessChanged()
 	}
 }
 
@@ -148,6 +158,7 @@ func (ps *Programs) ApplyAccess() {
 	defer ps.storage.SaveNotes()
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
+	ps.queryACLs.forgetUnserved()
 	var c snapshot.Change
 	for s := range ps.conditions.Snapshot().Zones.Each {
 		switch {

@@ -107,7 +107,8 @@ func (r *Result) Warn(rule, message, remedy string) {
 
 // RiskIneffective makes the first of r.Ineffective the Risk of a file that replaces another version.
 func (r *Result) RiskIneffective(w problem.Workflow) {
-	if r.Served != nil && len(r.Ineffective) > 0 {
+	changesAccess := r.Risk != nil && r.Risk.Access != ""
+	if r.Served != nil && len(r.Ineffective) > 0 && !changesAccess {
 		r.Risk = &publish.RiskError{
 			Harm: riskychange.FailsCheck + ": " + r.Ineffective[0].Message, Summary: riskychange.FailsCheck, Remedy: publish.FileRemedy(w, r.Apex),
 		}

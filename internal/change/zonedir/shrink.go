@@ -44,6 +44,9 @@ func (s *scan) compare(f *file, r *reading) {
 		r.Warn("shrink-limit", "the new version removes "+text, "if that is not intended, undo the edit or revert the commit")
 		return
 	}
+	if r.Risk != nil && r.Risk.Access != "" {
+		text += "; it also " + r.Risk.Access
+	}
 	r.problem("shrink-limit", "the new version would remove "+text,
 		"undo the edit or revert the commit; if it is intended, run "+publish.ConfirmCommand(r.Apex.String()))
 	r.Zone = nil

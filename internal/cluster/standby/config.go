@@ -24,8 +24,6 @@ type File struct {
 	Path string
 	// Load returns what a reload would put in force.
 	Load func() (*config.Config, error)
-	// IsHeld, if set, reports whether a reload would hold what Load has returned.
-	IsHeld func(*config.Config) bool
 }
 
 // reference is the fingerprint of a primary's configuration. Different releases exchange it as JSON.
@@ -45,7 +43,6 @@ type localConfig struct {
 	prints     map[string]config.Fingerprint
 	file       os.FileInfo
 	unreloaded bool
-	held       bool // see File.IsHeld
 }
 
 // update reads the file again if it has changed, or if the configuration in force has.
@@ -64,7 +61,6 @@ func (l *localConfig) update(cfg *config.Config, f File) {
 	onDisk, err := f.Load()
 	key := cfg.Fleet.MemberKeys[0]
 	l.unreloaded = err != nil || !maps.Equal(onDisk.Fingerprints()[key].Sections, l.prints[key].Sections)
-	l.held = l.unreloaded && err == nil && f.IsHeld != nil && f.IsHeld(onDisk)
 }
 
 // unchanged reports whether two looks at a path found the same file, with the same time and size. was may be nil.

@@ -8,7 +8,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"time"
 
 	"geodns/internal/base/humanize"
 	"geodns/internal/base/problem"
@@ -55,8 +54,6 @@ type harm struct {
 	lasts func(*snapshot.Served) bool
 	// moot, if set, reports whether something other than the zones has ended the harm. Its result is not cached.
 	moot func() bool
-	// grace is how long the harm may last before it is reported.
-	grace time.Duration
 	// acrossZones is true if a change to another zone may repair the harm.
 	acrossZones bool
 	// needs is the number of records at which a loss counts as repaired, or 0 for another harm.

@@ -27,9 +27,7 @@ type warning struct {
 	problem.Problem
 	*harm
 	apex wire.Domain
-	at   time.Time // in the future during the grace
-	// unlogged is true until a warning that is news has been logged.
-	unlogged atomic.Bool
+	at   time.Time
 	// adopted is true if a former primary has judged the change.
 	adopted bool
 	// confirmed is the last state in which the harm was found, or nil.
@@ -90,8 +88,6 @@ func (ws *warnings) add(w *warning) (news bool) {
 
 func (w *warning) expired() bool { return time.Since(w.at) >= shownFor }
 
-func (w *warning) isDue() bool { return w.grace == 0 || !time.Now().Before(w.at) }
-
 func (j *Judge) warn(apex wire.Domain, author string, h *harm, undo string) {
 	j.warnWith(apex, author, h, problem.Problem{Remedy: "to undo it, " + undo, Command: problem.InPlace.Command()}) // undo may end in a reload
 }
@@ -125,18 +121,11 @@ func (j *Judge) problem(w *warning) problem.Problem {
 func (j *Judge) report(apex wire.Domain, h *harm, code problem.Code, text string, advice problem.Problem) {
 	name := apex.String()
 	p := problem.Problem{Code: code, Zone: name, Text: humanize.Text(name + ": " + text), Remedy: advice.Remedy, Command: advice.Command}
-	j.raise(&warning{Problem: p, harm: h, apex: apex, at: time.Now().Add(h.grace)})
+	j.raise(&warning{Problem: p, harm: h, apex: apex, at: time.Now()})
 }
 
 func (j *Judge) raise(w *warning) {
-	w.unlogged.Store(j.warnings.add(w))
-	if w.isDue() {
-		j.logOnce(w)
-	}
-}
-
-func (j *Judge) logOnce(w *warning) {
-	if w.unlogged.Swap(false) {
+	if j.warnings.add(w) {
 		j.Log.With("event", string(w.Code)).Warn(w.Text, "zone", w.Zone, "remedy", j.problem(w).Remedy)
 	}
 }
@@ -156,8 +145,7 @@ func (j *Judge) current() (list []*warning) {
 	for _, w := range j.warnings.remove((*warning).expired) {
 		if !w.stillApplies(j.Snapshot.Load().Zones) {
 			j.warnings.remove(func(o *warning) bool { return o == w })
-		} else if w.isDue() {
-			j.logOnce(w)
+		} else {
 			list = append(list, w)
 		}
 	}
@@ -186,8 +174,7 @@ func (j *Judge) AcceptZone(apex wire.Domain) {
 
 // Accept ends all warnings, and forgets the losses of earlier updates.
 func (j *Judge) Accept() {
-	// A closing by a carried list stays, because the operator has not seen it yet.
-	j.warnings.remove(func(w *warning) bool { return w.isDue() || w.grace != pullGrace })
+	j.warnings.remove(func(*warning) bool { return true })
 	for apex := range j.tallies.Where(func(*tally) bool { return true }) {
 		j.Replaced(apex)
 	}

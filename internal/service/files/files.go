@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"geodns/internal/base/due"
 	"geodns/internal/base/lasting"
@@ -44,6 +45,7 @@ type Loader struct {
 	watcher   *zonedir.Watcher
 	broken    atomic.Pointer[brokenFiles]
 	zones     service.Notes[zoneState]
+	copies    heldSince
 	// unread is set while every scan since this server was promoted has failed.
 	unread atomic.Bool
 	// accepting holds the names of the zones whose files are being validated. Dir lists a new file only afterwards.
@@ -89,7 +91,7 @@ func New(
 ) *Loader {
 	ld := &Loader{
 		Parts: parts, History: history, store: store, primary: pr, secondary: sec, retrying: due.NewSignal(), warned: map[string][]string{},
-		config: newConfigFile(c),
+		config: newConfigFile(c), copies: heldSince{zones: map[wire.Domain]time.Time{}},
 	}
 	ld.Dir.Postpone = func() bool { return ld.Serving.Load() && ld.config.comesFirst(ld.Settings.Start.Zones) }
 	ld.broken.Store(&brokenFiles{list: []control.Zone{}})

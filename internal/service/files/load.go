@@ -234,15 +234,17 @@ func (ld *Loader) reloadAll(r *control.Reload, o control.ReloadRequest) ([]zoned
 	if err != nil {
 		return nil, err
 	}
+	if o.Force {
+		if err := ld.secondary.ConfirmRemovals(); err != nil {
+			return nil, err
+		}
+	}
 	if !o.Stale && ld.Settings.Role().Phase.Writes() {
 		ld.Publisher.QueryACLs.TrustConfiguration()
 	}
 	results, err := ld.loadChanged(zonedir.ScanOptions{Force: o.Force, Again: ld.affectedFiles(before)})
 	r.Warnings = append(r.Warnings, ld.updatesEnded(before)...)
 	r.Warnings = append(r.Warnings, ld.UnservedWarnings()...)
-	for _, p := range ld.Settings.Config().PublicChildren(ld.Snapshot.Load().Apexes) {
-		r.Warnings = append(r.Warnings, p.String())
-	}
 	r.Warnings = append(r.Warnings, ld.awaitedWarnings()...)
 	ld.warnOfUnloaded(r)
 	if o.Force && err == nil {
@@ -318,9 +320,9 @@ func (ld *Loader) affectedFiles(before *settings.Zones) map[string]bool {
 		conflicted := ld.zones.Get(apex).conflict != "" || s.First.Rule == zonedir.RuleMerged
 		unpublished := s.First.Rule == zonedir.RuleVersion
 		relisted := s.Zone != "" && before.Lists(apex) != now.Lists(apex)
-		narrowed := s.Zone != "" && ld.isNarrowed(ld.Snapshot.Load().Zones.Named(apex))
+		keepsList := s.Zone != "" && ld.keepsList(ld.Snapshot.Load().Zones.Named(apex))
 		reconfigured := before.Settings(apex) != now.Settings(apex)
-		if conflicted || unpublished || relisted || narrowed || reconfigured {
+		if conflicted || unpublished || relisted || keepsList || reconfigured {
 			files[ld.Dir.Name(s.File)] = true
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"geodns/internal/change/zonedir"
 	"geodns/internal/config"
 	"geodns/internal/control"
+	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
 	"geodns/internal/service/persist"
 	"geodns/internal/service/settings"
@@ -27,6 +28,11 @@ const openingShownFor = time.Hour
 // isNarrowed reports whether a zone, which may be nil, turns away clients that the configuration admits.
 func (ld *Loader) isNarrowed(s *snapshot.Served) bool {
 	return s != nil && s.Zone != nil && !s.Access.Covers(ld.Settings.Zones().Zone(s.Domain()).Access)
+}
+
+// keepsList is like isNarrowed, but also counts a zone that admits other clients than the configuration does.
+func (ld *Loader) keepsList(s *snapshot.Served) bool {
+	return ld.isNarrowed(s) || (s != nil && s.Zone != nil && !ld.Settings.Zones().Zone(s.Domain()).Access.Covers(s.Access))
 }
 
 // applyAwaitedAccess keeps the records of files private that are read before the reload that applies their query-allow.
@@ -61,7 +67,7 @@ func (ld *Loader) applyAwaitedAccess(list []*zonedir.Result) (accepted []*zonedi
 		case isNew || ld.isNarrowed(s):
 			r.Awaited = next.Zone(r.Apex).Access
 		case s.Access.IsPublic() && !next.Zone(r.Apex).Access.IsPublic() && !publish.Matches(s.Zone, r.Zone):
-			// Closing the zone here would bypass the judge of the configuration.
+			// The closing is judged only once it is in force.
 			r.Refuse(zonedir.RuleVersion, "this edit would be public, because the zone's new query-allow is not in force yet", reloadRemedy)
 			continue
 		}
@@ -150,16 +156,21 @@ func (ld *Loader) noteOpening(r *zonedir.Result, o *publish.Opening) {
 	ld.zones.Edit(r.Apex, func(z *zoneState) { z.opening = text })
 }
 
-// privacyProblems lists the zones that have been opened, and those that stay more private than the configuration says.
+// privacyProblems lists the zones that have been opened, and those that do not follow their configured query-allow.
 func (ld *Loader) privacyProblems() (list []problem.Problem) {
 	workflows := sync.OnceValue(ld.Settings.Workflows)
+	heldCopies := map[string]bool{}
+	for _, z := range ld.heldCopies() {
+		heldCopies[z.Name] = true
+	}
 	for _, apex := range ld.Publisher.QueryACLs.Remembered() {
 		s := ld.Snapshot.Load().Zones.Named(apex)
-		opened := ld.Publisher.QueryACLs.Memory(apex).Opened
+		opened := ld.Publisher.QueryACLs.Memory(apex).Switched
 		switch {
 		case s == nil || s.Zone == nil:
-		case ld.isNarrowed(s):
-			list = append(list, ld.explainNarrowed(s, workflows().Config)...)
+		case heldCopies[apex.String()]: // Broken has it
+		case ld.keepsList(s):
+			list = append(list, ld.explainKeptList(s, workflows().Config)...)
 		case s.Access.IsPublic() && time.Since(opened) < openingShownFor:
 			name := wire.NameString(s.Apex())
 			list = append(list, problem.Problem{
@@ -173,21 +184,26 @@ func (ld *Loader) privacyProblems() (list []problem.Problem) {
 	return list
 }
 
-// explainNarrowed says what a wider query-allow waits for.
-func (ld *Loader) explainNarrowed(s *snapshot.Served, w problem.Workflow) []problem.Problem {
+// explainKeptList says what the configured query-allow waits for.
+func (ld *Loader) explainKeptList(s *snapshot.Served, w problem.Workflow) []problem.Problem {
 	name := wire.NameString(s.Apex())
 	p := problem.Problem{Code: problem.QueryAllowKept, Zone: name, Text: name + " keeps a narrower query-allow than the configuration has, "}
+	if !s.Access.IsPublic() && !ld.Settings.Zones().Zone(s.Domain()).Access.Covers(s.Access) {
+		p.Text = name + " keeps another query-allow than the configuration has, "
+	} else if s.Access.IsPublic() {
+		p.Text = name + " is still open to everyone despite its query-allow, "
+	}
 	state := ld.Dir.StateOf(name)
 	switch {
-	case ld.Settings.Secondary(s.Domain()) && publish.CarriedList(s.Zone) == nil:
+	case ld.Settings.Secondary(s.Domain()) && dnssec.Presigned(s.Zone):
 		p.Text += "because this server lacks the file that the primary loaded"
 		p.Remedy, p.Command = "unless the zone is being removed, "+w.Update("copy that file here"), w.Command()
 	case ld.Settings.Secondary(s.Domain()):
-		p.Text += "because the primary's version has that list"
+		p.Text += "because the primary has not made that change"
 		p = p.Advise("if this lasts once all servers have the same configuration, on the primary, run", "geodns status")
 	case !ld.Settings.Role().Phase.Writes():
 		return nil
-	case ld.Publisher.QueryACLs.IsInherited(s.Domain()):
+	case ld.Publisher.QueryACLs.IsInherited(s.Domain()) && state.Broken.IsZero():
 		p.Code = problem.QueryAllowInherited
 		p.Text += "because the former primary may have had a newer geodns.yaml"
 		p.Remedy, p.Command = w.Update("check that this server's geodns.yaml is up to date,"), w.Command()
@@ -205,7 +221,7 @@ func (ld *Loader) explainNarrowed(s *snapshot.Served, w problem.Workflow) []prob
 	default:
 		p.Text += "because a rollback has restored private records"
 		p.Text += ", and saving them in the file would disclose them"
-		p = p.Advise("only if the configured clients may see the file and all dynamic records, run", control.OnPrimary().CommandOn("zone reload", name))
+		p = p.Advise("only if the configured clients may see the file and all dynamic records, run", control.OnPrimary().CommandOn("zone reload", name, "--force"))
 	}
 	return []problem.Problem{p}
 }

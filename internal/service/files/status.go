@@ -113,7 +113,7 @@ func (ld *Loader) cacheBroken(results []zonedir.Result) {
 	now, needs := brokenFiles{[]control.Zone{}, map[string][]wire.Domain{}}, map[string][]wire.Domain{}
 	if ld.Dir.Counts().Broken > 0 {
 		known := map[string][]control.Finding{}
-		for _, z := range ld.Broken() {
+		for _, z := range ld.broken.Load().list {
 			known[z.File] = z.Findings
 		}
 		maps.Copy(needs, ld.broken.Load().needs)
@@ -134,8 +134,8 @@ func (ld *Loader) cacheBroken(results []zonedir.Result) {
 	ld.broken.Store(&now)
 }
 
-// Broken returns the broken files. The caller must not modify the list.
-func (ld *Loader) Broken() []control.Zone { return ld.broken.Load().list }
+// Broken returns the broken files, and the copies with a held change. The caller must not modify the list.
+func (ld *Loader) Broken() []control.Zone { return append(slices.Clip(ld.broken.Load().list), ld.heldCopies()...) }
 
 // Watching returns how changes to files are detected.
 func (ld *Loader) Watching() string { return ld.watcher.How() }
@@ -161,7 +161,7 @@ func (ld *Loader) Counts() zonedir.Counts {
 			c.Zones--
 		}
 	}
-	for _, z := range ld.Broken() {
+	for _, z := range ld.broken.Load().list {
 		if z.Loaded.IsZero() && ld.FillFromServed(&z) {
 			c.Zones++
 		}

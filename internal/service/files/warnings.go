@@ -27,7 +27,7 @@ import (
 // their files, or whose with= zone is gone.
 func (ld *Loader) Problems(scope problem.Scope) (list []problem.Problem) {
 	if err := ld.History.Reloads().Err(); err != nil {
-		list = append(list, ld.describeFailedReload(err))
+		list = append(list, describeFailedReload(err))
 	}
 	list = append(list, ld.brokenProblems()...)
 	if scope == problem.OnlyUnready {
@@ -56,10 +56,7 @@ func (ld *Loader) Problems(scope problem.Scope) (list []problem.Problem) {
 	return slices.Concat(list, ld.heldProblems(), ld.privacyProblems(), rollbacks, merges, ld.driftProblems(), ld.withWarnings())
 }
 
-func (ld *Loader) describeFailedReload(err error) problem.Problem {
-	if held, ok := errors.AsType[problem.HeldConfigError](err); ok {
-		return held.Describe(ld.Settings.Workflows().Config)
-	}
+func describeFailedReload(err error) problem.Problem {
 	text := "the last reload failed: " + strings.ReplaceAll(err.Error(), "\n", " ")
 	return problem.Problem{Code: problem.ReloadFailed, Text: text}.Advise("correct that, then run", "geodns reload")
 }
@@ -83,7 +80,7 @@ func (ld *Loader) brokenProblems() (list []problem.Problem) {
 			text += fmt.Sprintf(" (still serving serial %d)", served.Serial())
 		}
 		if held && !z.Missing {
-			text += ", and later edits of this zone wait too"
+			text += z.DescribeWaiting()
 		}
 		p := problem.Problem{Text: text}
 		if len(z.Findings) > 0 {

@@ -152,7 +152,7 @@ func (ob *observer) memberRemedy(to netip.AddrPort) string {
 // each runs a check on all other name servers of z and on the notified servers, and returns the worst
 // result. Resolvers follow the parent's NS records, so those count too if it is served here.
 func (ob *observer) each(ctx context.Context, z *zone.Zone, check func(netip.AddrPort) checkResult) checkResult {
-	peers := ob.Settings.Zones().Zone(z.Domain()).Notify
+	peers := ob.Settings.Notified(z.Domain(), ob.served.Load().Zones.Named(z.Domain()))
 	sources := []*zone.Zone{z}
 	if above := ob.delegating(z.Domain()); above != nil {
 		sources = append(sources, above)

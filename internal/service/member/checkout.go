@@ -15,6 +15,7 @@ import (
 	"geodns/internal/cluster/role"
 	"geodns/internal/cluster/standby"
 	"geodns/internal/control"
+	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/lineage"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -125,15 +126,15 @@ func (c *checkout) compareFiles() {
 	c.result.Store(c.differences(err))
 	c.Publisher.Storage.SaveNotes()
 	// A file says nothing about the query-allow of another commit.
-	if copies := c.matchedCopies(rules); copies != nil && err == nil && !c.Files.ConfigAwaitsReload() && c.Settings.Zones() == rules {
-		c.Publisher.FollowCheckout(copies)
+	if err == nil && !c.Files.ConfigAwaitsReload() && c.Settings.Zones() == rules {
+		c.Publisher.FollowCheckout(c.matchedCopies(rules))
 	}
 }
 
-// matchedCopies returns the private copies whose files match. c.mu is held.
+// matchedCopies returns the copies that are or should be private, and whose files match. c.mu is held.
 func (c *checkout) matchedCopies(rules *settings.Zones) (list []publish.MatchedCopy) {
 	for _, f := range c.files {
-		if !f.matches || !c.Publisher.QueryACLs.Memory(f.apex).Closed {
+		if !f.matches || (!c.Publisher.QueryACLs.Memory(f.apex).Closed && rules.Zone(f.apex).Access.IsPublic()) {
 			continue
 		}
 		if z := c.Publisher.Serving(f.apex); z != nil && f.compared == identity(z) {
@@ -146,9 +147,13 @@ func (c *checkout) matchedCopies(rules *settings.Zones) (list []publish.MatchedC
 // Reloaded is called once the zones follow a new configuration. accepted is true for geodns reload --force.
 func (m *Member) Reloaded(accepted bool) {
 	m.Standby.Reloaded(accepted)
-	queryACLs := m.checkout.Publisher.QueryACLs
-	if slices.ContainsFunc(queryACLs.Remembered(), func(apex wire.Domain) bool { return queryACLs.Memory(apex).List != "" }) {
-		m.checkout.compareFiles() // a wider query-allow of those zones waits for it
+	publisher := m.checkout.Publisher
+	lacksList := func(apex wire.Domain) bool {
+		z := publisher.Serving(apex)
+		return z != nil && dnssec.Presigned(z)
+	}
+	if slices.ContainsFunc(publisher.QueryACLs.Remembered(), lacksList) {
+		m.checkout.compareFiles() // a new query-allow of those zones waits for it
 	}
 }
 

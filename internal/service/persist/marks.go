@@ -33,7 +33,7 @@ func markQuotas() map[storelayout.Mark]markQuota {
 			loss: "cannot store the serials of all diverged zones: resolve the conflicts before the next restart",
 		},
 		storelayout.Recovered: {
-			max: 966, event: "recovery-store-failed",
+			max: 865, event: "recovery-store-failed",
 			loss: "cannot store for all zones that their drains were recovered: a restart may recover cancelled drains again",
 		},
 		storelayout.Replaced: {
@@ -63,6 +63,14 @@ func markQuotas() map[storelayout.Mark]markQuota {
 		storelayout.Strips: {
 			max: 1, event: "strip-store-failed",
 			loss: "cannot store the transfer.allow settings: zones may get new serials at the next start",
+		},
+		storelayout.Confined: {
+			max: 1, event: "private-zones-store-failed",
+			loss: "cannot store which zones are kept from other secondaries: the catalog may get a new serial at the next start",
+		},
+		storelayout.Dropped: {
+			max: 100, event: "held-removals-store-failed",
+			loss: "cannot store all held removals of secondary zones: restore their entries before the next restart",
 		},
 		storelayout.DrainFates: {
 			max: 20, event: "drain-fates-store-failed",

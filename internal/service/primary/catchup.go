@@ -57,7 +57,7 @@ func (cu *catchUp) fetch(ctx context.Context, zones []*snapshot.Served, absence 
 		}
 		timers := s.Steering.MayMiss(absence)
 		z := rules.Zone(s.Domain())
-		for _, p := range z.Notify {
+		for _, p := range cu.Settings.Notified(s.Domain(), s) {
 			keys := findCatchUpKeys(&z.Zone, p)
 			if len(keys) == 0 || s.Steering.Copy {
 				continue

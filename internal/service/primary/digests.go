@@ -16,7 +16,9 @@ import (
 // askSecondary queries a secondary's serial, and compares digests unless its copy is meant to differ.
 func (pr *Primary) askSecondary(ctx context.Context, p converge.Peer, apex wire.Domain) (fetch.SOAResult, error) {
 	server := pr.Settings.Server(p.Addr, p.Key)
-	if z := pr.Publisher.Serving(apex); z != nil && pr.Settings.Access(apex).SendsAll(p.Addr.Addr(), p.Key) {
+	rules := pr.Settings.Access(apex)
+	lacksEntries := rules.Catalog && pr.ConfinesCatalog(p.Key)
+	if z := pr.Publisher.Serving(apex); z != nil && !lacksEntries && rules.SendsAll(p.Addr.Addr(), p.Key) {
 		return fetch.Compare(ctx, server, z, pr.Settings.Keys())
 	}
 	return fetch.Serial(ctx, server, apex, pr.Settings.Keys())

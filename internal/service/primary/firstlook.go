@@ -79,7 +79,7 @@ func (pr *Primary) lookBeforeUpdate(apex wire.Domain) {
 
 // outsidePeers returns a zone's listed secondaries, except the members.
 func (pr *Primary) outsidePeers(apex wire.Domain) (peers []notify.Peer) {
-	for _, p := range pr.Settings.Zones().Zone(apex).Notify {
+	for _, p := range pr.notified(apex) {
 		if !pr.Settings.IsMemberKey(p.Key) && pr.Settings.Concerns(apex, p) {
 			peers = append(peers, p)
 		}

@@ -74,6 +74,7 @@ func (s *selector) peers(z *zone.Zone) []notify.Peer {
 			peers = append(peers, notify.Peer{Addr: netip.AddrPortFrom(a, dnsPort)})
 		}
 	}
+	peers = settings.Confine(z.Domain(), s.pr.Snapshot.Load().Zones.Named(z.Domain()), peers)
 	return slices.DeleteFunc(peers, func(p notify.Peer) bool { return !settings.Concerns(z.Domain(), p) })
 }
 

@@ -121,6 +121,7 @@ func New(parts *service.Parts, store *persist.Store, write func(io.Writer, *zone
 	for _, apex := range slices.Concat(pr.diverged.apexes(), pr.recovered.apexes()) {
 		pr.clearPassedMarks(apex) // release 1.1 kept them all
 	}
+	pr.Settings.SetHidden(pr.confinedMark().hidden)
 	pr.atStart = pr.Settings.Zones()
 	pr.notedSerials = sync.OnceValue(store.Serials)
 	pr.transferLogs = newTransferLogs(store.KeepSent(pr.encodeTransferLogs))
@@ -148,6 +149,7 @@ func New(parts *service.Parts, store *persist.Store, write func(io.Writer, *zone
 // Start begins to watch the secondaries, and to maintain the catalog, until ctx is done. announced is
 // closed once all zones are stored and queued for NOTIFY.
 func (pr *Primary) Start(ctx context.Context, work *sync.WaitGroup, reloading sync.Locker) (announced <-chan struct{}) {
+	pr.noteHidden()
 	pr.peering.Lock()
 	pr.logUnnotified()
 	pr.peering.Unlock()
@@ -170,6 +172,7 @@ func (pr *Primary) Start(ctx context.Context, work *sync.WaitGroup, reloading sy
 	})
 	work.Go(func() {
 		for strips := pr.applyStripChanges("", first); ; {
+			pr.confine()
 			select {
 			case <-ctx.Done():
 				return

@@ -109,6 +109,7 @@ func (sec *Secondary) wantedSecondaries(cfg *config.Config, owners map[wire.Doma
 			list = append(list, config.Secondary{Zone: text, Primaries: primaries[by]})
 		}
 	}
+	list = append(list, sec.findHeld(cfg, list)...)
 	return append(list, sec.unlisted(cfg, list, owners)...)
 }
 
@@ -119,6 +120,8 @@ func (sec *Secondary) Follow(cfg *config.Config) error {
 	defer sec.following.Unlock()
 	if cfg == nil {
 		cfg = sec.Settings.Config()
+	} else {
+		sec.holdRemovals(cfg)
 	}
 	sec.readServed(cfg)
 	now := sec.ownership(cfg)

@@ -87,9 +87,9 @@ func (zs *Zones) WithOwnPeers() iter.Seq2[string, *Zone] {
 	}
 }
 
-// Knows implements resolver.Permissions.
+// Knows implements resolver.Permissions and transfer.Rules.
 func (c *Current) Knows(apex []byte, served *snapshot.Access, from netip.Addr, key string) bool {
-	return findZone(c.Zones(), apex).Knows(served, from, key)
+	return findZone(c.Zones(), apex).Concerns(served, from, key) || c.Reaches(apex, served, from, key)
 }
 
 // MayUpdate implements resolver.Permissions.

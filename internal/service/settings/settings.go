@@ -37,6 +37,7 @@ type Current struct {
 	zones  atomic.Pointer[Zones]
 	keys   atomic.Pointer[tsig.Keyring]
 	role   atomic.Pointer[standing]
+	hidden atomic.Bool
 	// connections holds the connections to primaries.
 	connections fetch.Pool
 	// unwanted holds the apexes of former secondary zones that no file provides.

@@ -40,6 +40,8 @@ type Zone struct {
 	Chosen []notify.Peer
 	// NotifyNS is true if the zone's own name servers are also notified.
 	NotifyNS bool
+	// trusted has the peers that get the zone although it is private, and they may not query it. It may be nil.
+	trusted *Zone
 
 	Strict bool // the serial comes from the file
 	Sealed bool // generate a ZONEMD record
@@ -150,6 +152,7 @@ func (zs *Zones) addEntry(z *config.Zone, common *Zone) (err error) {
 	t.Own = len(z.Transfer.Allow)
 	if z.Private {
 		t.Access = &snapshot.Access{Private: true, Networks: z.QueryAllow}
+		t.trust(z.Trusted)
 	}
 	switch name, wildcard := z.Wildcard(); {
 	case !wildcard:

@@ -117,7 +117,7 @@ func adviseOnFile(s *survey, z *control.Zone) draftAdvice {
 		effect = "The zone is still served, because its removal is held."
 		remedy = "Restore the file, or confirm the removal."
 	} else if z.Confirm != "" {
-		effect = "This change is not served, and later edits of this zone wait too."
+		effect = "This change is not served" + z.DescribeWaiting() + "."
 		remedy = "Revert the change, or confirm it."
 	}
 	affected := "No."
@@ -146,7 +146,7 @@ func adviseOnFinding(s *survey, z *control.Zone, summary string) control.Advice 
 		return fix
 	}
 	confirm := " Only if the change is intended, run this on " + s.adviser.self() + ":"
-	undo := sentence(s.Status.Workflows.Zones.Revert("undo the edit of the file"))
+	undo := sentence(s.Status.Workflows.Zones.Revert("undo the edit"))
 	fix := todo(undo, found+confirm, z.Confirm)
 	fix.Brief = undo + confirm
 	return fix
@@ -203,10 +203,6 @@ func findDegradation(s *survey) (list []control.Incident) {
 		x.Brief = control.Brief{Next: new(adviseOnProblem(reasons[0])), OmitsDetail: true}
 		if len(reasons) > 1 {
 			x.Brief.Next.Brief = fmt.Sprintf("Start with the first of %d reasons. %s", len(reasons), x.Brief.Next.Brief)
-		}
-		if p := reasons[0]; len(reasons) == 1 && p.Code == problem.ReloadFailed && p.Held {
-			x.Headline, x.Detail = "A change of geodns.yaml is held.", sentence(p.Text)
-			x.Advice = []control.Advice{adviseOnRemedy(p)}
 		}
 		if len(s.problems.listed(problem.ReloadFailed)) > 0 {
 			x.Advice = append([]control.Advice{users(rightsMayRemain, "")}, x.Advice...)

@@ -71,3 +71,16 @@ func (a *Access) Within(limit *Access) *Access {
 	}
 	return both
 }
+
+// IsOpen reports whether a admits everyone, or at least a whole address family.
+func (a *Access) IsOpen() bool {
+	return a.IsPublic() || slices.ContainsFunc(a.Networks, func(n netip.Prefix) bool { return n.Bits() == 0 })
+}
+
+// ShutsOut reports whether a turns away the public that was admitted, or all of the networks.
+func (a *Access) ShutsOut(was *Access) bool {
+	if a.Covers(was) || a.IsOpen() {
+		return false
+	}
+	return was.IsPublic() || !slices.ContainsFunc(a.Networks, func(n netip.Prefix) bool { return slices.ContainsFunc(was.Networks, n.Overlaps) })
+}

@@ -98,7 +98,7 @@ func (j *Job) noteRefused(res *control.Reload) {
 			continue
 		}
 		others--
-		text := "a change of " + z.Name + " is held, and later edits of this zone wait too: "
+		text := "a change of " + z.Name + " is held" + z.DescribeWaiting() + ": "
 		if z.Missing {
 			text = "the removal of " + z.Name + " is held: "
 		}

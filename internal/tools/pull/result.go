@@ -3,6 +3,7 @@
 package pull
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -67,7 +68,7 @@ func (r Result) Caveat() string {
 
 // Refusal returns an error unless a server is running, and accepts all zone files.
 func (r Result) Refusal() error {
-	refused := lists.Map(r.Broken, func(z control.Zone) string { return z.File })
+	refused := lists.Map(r.Broken, func(z control.Zone) string { return cmp.Or(z.File, z.Name) })
 	refused = append(refused, r.shrinking...)
 	switch {
 	case !r.Running:

@@ -25,10 +25,9 @@ import (
 const steadyFor = 2 * role.HeardFor
 
 const waitSafeHelp = `With --wait-safe it only waits until one server of fleet.servers can be stopped: all
-servers are heard and in sync, none holds a configuration, the primary accepts changes, and
-with fleet.etcd the fleet is protected and a successor has pulled the primary's commit. If
-that takes too long, it prints the reason and exits with 1. It also waits for a server that
-is still starting.`
+servers are heard and in sync, the primary accepts changes, and with fleet.etcd the fleet is
+protected and a successor has pulled the primary's commit. If that takes too long, it prints
+the reason and exits with 1. It also waits for a server that is still starting.`
 
 // runWaitSafe implements status --wait-safe.
 func runWaitSafe(cmd *cobra.Command, r *cli.Remote, limit string) error {
@@ -109,9 +108,6 @@ func fleetFault(s *control.Status) error {
 		switch {
 		case !m.Heard:
 			return fmt.Errorf("%s is not heard", m.Name)
-		case m.ConfigHeld:
-			return fmt.Errorf("%s holds a change of its configuration, which a restart would apply; "+
-				"revert the change, or accept it on %[1]s with geodns reload --force --local", m.Name)
 		case m.Name == r.Primary && m.Phase != string(role.Writing):
 			return fmt.Errorf("the primary %s does not accept changes", m.Name)
 		case m.Name != r.Primary && m.Phase != string(role.Following):

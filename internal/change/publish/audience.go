@@ -1,0 +1,214 @@
+package publish
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"geodns/internal/base/humanize"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
+	"geodns/internal/steer/snapshot"
+	"geodns/internal/zonestore"
+)
+
+// Opening or closing a zone is a change of that zone, and waits for a confirmation. On the primary, the zone's file waits with it.
+// A copy that no member's version speaks for is judged by each server.
+
+// AccessChange is what a new query-allow does that needs a confirmation. It is zero if it needs none.
+type AccessChange uint8
+
+// Values of AccessChange.
+const (
+	Opens AccessChange = iota + 1
+	Closes
+)
+
+// RepairWindow is how long after a zone was opened or closed that can be undone without a confirmation or a warning.
+const RepairWindow = 24 * time.Hour
+
+// JudgeAccess compares the list of a zone's version with its next one. m is what this server remembers of the zone.
+func JudgeAccess(was, next *snapshot.Access, m zonestore.Privacy) AccessChange {
+	revertsClosing := time.Since(m.Switched) < RepairWindow && m.Closed
+	mayEndLeak := was.Covers(next) && (m.Closed || !m.Switched.IsZero())
+	switch {
+	case next.IsOpen() && !was.IsOpen() && !revertsClosing:
+		return Opens
+	case next.ShutsOut(was) && !mayEndLeak:
+		return Closes
+	}
+	return 0
+}
+
+// Harm returns a text that follows "this change".
+func (c AccessChange) Harm() string {
+	if c == Opens {
+		return "opens a private zone to everyone, because geodns.yaml has no query-allow that limits it"
+	}
+	return "sets a query-allow that refuses the zone's clients, who get answers until it is confirmed"
+}
+
+// judge is JudgeAccess for a list of this server. A zone that is not known to have been public has no clients to lose.
+func (au *QueryACLs) judge(apex wire.Domain, was, next *snapshot.Access) AccessChange {
+	if was.IsPublic() && (next.IsPublic() || !au.isPublicSoFar(apex)) {
+		return 0
+	}
+	return JudgeAccess(was, next, au.Memory(apex))
+}
+
+// narrow returns what the configuration leaves of a zone's list without a confirmation.
+func (au *QueryACLs) narrow(apex wire.Domain, list, configured *snapshot.Access) *snapshot.Access {
+	if au.judge(apex, list, configured) == Closes {
+		return list
+	}
+	return configured.Within(list)
+}
+
+// findClosing reports whether s turns away the clients of was, which may be nil, and a Judge must hear of that.
+func (au *QueryACLs) findClosing(s, was *snapshot.Served) (c Closing, closes bool) {
+	if au.o.Judge == nil || s.Zone == nil || s.Access.IsOpen() || s.Access.Catalog {
+		return c, false
+	}
+	c = Closing{Apex: s.Domain(), Opened: au.Memory(s.Domain()).Switched}
+	if au.isPublicSoFar(c.Apex) {
+		return c, true
+	}
+	c.Was = was.Restriction()
+	return c, was != nil && was.Zone != nil && s.Access.ShutsOut(c.Was)
+}
+
+// judgeFile compares the list of a file's draft with that of the zone's last version.
+func (p *Publisher) judgeFile(d *draft) AccessChange {
+	au, last := p.QueryACLs, d.cur
+	if last == nil && au.Memory(d.apex).Closed {
+		last = p.Storage.loadNewest(d.apex)
+	}
+	change := au.judge(d.apex, au.of(last).list, d.queryACL.list)
+	isRemoved := d.kept.removed && p.Serving(d.apex) == nil
+	reusesName := isRemoved || d.startsAfresh
+	if reusesName && (change != Opens || !repeatsRecords(d.file.Zone, last)) {
+		return 0 // it is a new zone, unless the old file has returned without its query-allow
+	}
+	return change
+}
+
+// repeatsRecords reports whether a file has a record of another version, apart from those at the apex. old may be nil.
+func repeatsRecords(file, old *zone.Zone) (found bool) {
+	if old == nil {
+		return false
+	}
+	file.Each(func(owner []byte, set *zone.RRset) bool {
+		isOld := func(rr wire.RR) bool { return has(old, &rr) }
+		found = len(owner) > len(file.Apex()) && slices.ContainsFunc(set.AppendTo(nil, owner), isOld)
+		return !found
+	})
+	return found
+}
+
+// holdAccess adds a change of access to the risks of a file.
+func (p *Publisher) holdAccess(d *draft, c *Checked) {
+	change := p.judgeFile(d)
+	if change == 0 {
+		return
+	}
+	e := &RiskError{Harm: change.Harm(), Summary: "changes query-allow", Remedy: p.o.Judge.AdviseOnAccess(ConfirmCommand(d.apex.String()))}
+	if c.Opening != nil && c.Opening.Published > 0 {
+		e.Harm += ", and publishes " + humanize.Count(c.Opening.Published, "dynamic record")
+	}
+	e.Access = e.Harm
+	if other, isRisky := c.Risk.(*RiskError); isRisky {
+		e.Harm += "; it also " + other.Harm
+		e.Active, e.Needs = other.Active, other.Needs
+	}
+	c.Risk = e
+}
+
+// listOfHeldParent returns the list of a zone above a new one that is private only because its opening is held, or nil.
+// The new zone would have inherited that list, but for the mistake.
+func (p *Publisher) listOfHeldParent(d *draft) *snapshot.Access {
+	if d.cur != nil || (d.kept.known && !d.kept.removed) {
+		return nil
+	}
+	for above := d.apex; wire.Labels([]byte(above)) > 1; {
+		above = above.Parent()
+		if !p.QueryACLs.Memory(above).Closed || !p.o.Rules.ZoneSettings(above).Access.IsPublic() {
+			continue
+		}
+		if z := p.Serving(above); z != nil || (p.o.Store != nil && !p.Storage.last(above).removed) {
+			return p.QueryACLs.of(cmp.Or(z, p.Storage.loadNewest(above))).list
+		}
+	}
+	return nil
+}
+
+// HeldCopy is a copy whose opening or closing waits for a confirmation on this server.
+type HeldCopy struct {
+	Apex   wire.Domain
+	Change AccessChange
+}
+
+// HeldCopies returns those copies, sorted.
+func (au *QueryACLs) HeldCopies() (list []HeldCopy) {
+	for _, apex := range au.Remembered() {
+		z, rules := serving(au.st.conditions, apex), au.o.Rules.ZoneSettings(apex)
+		if z == nil || !rules.Copy || rules.isCatalog() || (rules.FromMembers && !au.isMatched(apex)) {
+			continue
+		}
+		if change := au.judge(apex, au.of(z).list, rules.Access); change != 0 {
+			list = append(list, HeldCopy{apex, change})
+		}
+	}
+	return list
+}
+
+// ConfirmCopies gives the HeldCopies the configured query-allow.
+func (p *Publisher) ConfirmCopies() {
+	held := p.QueryACLs.HeldCopies()
+	for _, c := range held {
+		list := queryACL{list: p.o.Rules.ZoneSettings(c.Apex).Access}
+		hasRecord := CarriedList(p.Serving(c.Apex)) != nil
+		p.QueryACLs.editMemory(c.Apex, func(m *zonestore.Privacy) { m.List, m.Foreign = string(list.encode()), hasRecord })
+	}
+	if held != nil {
+		p.Programs.ApplyAccess()
+	}
+}
+
+// MatchedCopy is a member's copy that has the same records as its file in the checkout.
+type MatchedCopy struct {
+	Zone *zone.Zone
+	// Access is the query-allow in the configuration of that checkout.
+	Access *snapshot.Access
+}
+
+// FollowCheckout does for the copies that cannot carry a query ACL what loading their files does on the primary.
+func (p *Publisher) FollowCheckout(copies []MatchedCopy) {
+	au, changed := p.QueryACLs, false
+	matched := map[wire.Domain]bool{}
+	for _, c := range copies {
+		apex := c.Zone.Domain()
+		list := string(queryACL{list: c.Access}.encode())
+		if canCarryStamp(c.Zone) || au.Memory(apex).List == list {
+			continue
+		}
+		matched[apex] = true
+		unlock := p.locks.lock(apex)
+		if p.Serving(apex) == c.Zone && au.judge(apex, au.of(c.Zone).list, c.Access) == 0 {
+			au.editMemory(apex, func(m *zonestore.Privacy) { m.List = list })
+			changed = true
+		}
+		unlock()
+	}
+	au.mu.Lock()
+	au.matched = matched
+	au.mu.Unlock()
+	if changed {
+		p.Programs.ApplyAccess()
+	}
+}
+
+func (au *QueryACLs) isMatched(apex wire.Domain) bool {
+	au.mu.Lock()
+	defer au.mu.Unlock()
+	return au.matched[apex]
+}

@@ -1,0 +1,77 @@
+package secondary
+
+import (
+	"encoding/json"
+	"maps"
+	"slices"
+	"sync"
+
+	"geodns/internal/base/storelayout"
+	"geodns/internal/change/zonedir"
+	"geodns/internal/config"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zonefile"
+	"geodns/internal/service/persist"
+)
+
+// Deleting an entry of "secondary" is a risky change, like deleting a zone's file. While it is held, a mark takes the entry's place.
+
+// RemovalHarm follows "this change".
+const RemovalHarm = "removes the secondary zone, so its clients get REFUSED"
+
+// FindHeldRemovals returns the secondary zones of a configuration whose removal by next needs a confirmation.
+func FindHeldRemovals(was, next *config.Config, zonesDir string) []config.Secondary {
+	// Both settings count, because the same mistake may have deleted risky-changes.
+	if !was.RefusesRisky() && !next.RefusesRisky() {
+		return nil
+	}
+	// The directory is read, because the file that replaces a copy arrives with the configuration, and followers load no files.
+	files := sync.OnceValue(zonedir.NewFinder(zonesDir, zonedir.Layout{Names: next.FileNames(), Detect: next.DetectZones}).Zones)
+	return slices.DeleteFunc(was.DroppedSecondaries(next), func(s config.Secondary) bool { return files()[zonefile.Apex(s.Zone)] })
+}
+
+// holdRemovals marks the served zones that next would remove. sec.following is held.
+func (sec *Secondary) holdRemovals(next *config.Config) {
+	was, marks := sec.Settings.Config(), sec.store.Marks(storelayout.Dropped)
+	for _, s := range FindHeldRemovals(was, next, sec.Settings.Start.Zones) {
+		if apex := zonefile.Apex(s.Zone); sec.Publisher.Serving(apex) != nil {
+			primaries, _ := json.Marshal(s.Primaries) // it cannot fail
+			marks.Set(apex, persist.Mark{Value: string(primaries)})
+		}
+	}
+	_ = sec.store.SaveMarks() // it logs a failure
+}
+
+// findHeld returns the zones whose removal is held. The hold of a zone ends once wanted or a file provides it.
+func (sec *Secondary) findHeld(cfg *config.Config, wanted []config.Secondary) (held []config.Secondary) {
+	marks := sec.store.Marks(storelayout.Dropped)
+	provided := sync.OnceValue(func() map[wire.Domain]bool { return namesOf(wanted) })
+	for _, apex := range sec.HeldRemovals() {
+		s := config.Secondary{Zone: apex.String()}
+		mark, _ := marks.Get(apex)
+		if provided()[apex] || sec.Dir.HasZone(s.Zone) || s.Zone == cfg.Catalog.Produce || json.Unmarshal([]byte(mark.Value), &s.Primaries) != nil {
+			marks.Clear(apex)
+		} else {
+			held = append(held, s)
+		}
+	}
+	return held
+}
+
+// HeldRemovals returns the sorted zones that are served only because their removal is held.
+func (sec *Secondary) HeldRemovals() []wire.Domain {
+	return slices.Sorted(maps.Keys(sec.store.Marks(storelayout.Dropped).All()))
+}
+
+// ConfirmRemovals lets the next DropLeaving remove the HeldRemovals.
+func (sec *Secondary) ConfirmRemovals() error {
+	held := sec.HeldRemovals()
+	if held == nil {
+		return nil
+	}
+	for _, apex := range held {
+		sec.store.Marks(storelayout.Dropped).Clear(apex)
+	}
+	_ = sec.store.SaveMarks() // it logs a failure
+	return sec.Follow(nil)
+}
