@@ -49,11 +49,17 @@ func (z *Zone) inheritAccess(wildcard string, parent Zone) {
 // noteTrusted sets z.Trusted, once the entry n has been read.
 func (z *Zone) noteTrusted(n ast.Node) {
 	switch {
-	case z.Private && z.Name != "*." && hasKey(n, "transfer"):
+	case z.Private && hasKey(n, "transfer"):
 		z.Trusted = z.Transfer
 	case hasKey(n, "query-allow"):
 		z.Trusted = ZoneTransfer{}
 	}
+}
+
+// HidesAllZones reports whether "*" is private, and no entry makes an exception, as on a hidden primary.
+func (c *Config) HidesAllZones() bool {
+	isPublic := func(z Zone) bool { return !z.Private && z.Name != c.Catalog.Produce }
+	return c.SettingsOf("*.").Private && !slices.ContainsFunc(c.ZoneList, isPublic)
 }
 
 // AllTransfers returns the "transfer" section together with the peers of every zone.

@@ -3,6 +3,7 @@ package daemon
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"geodns/internal/control"
@@ -75,6 +76,26 @@ box 60 A `
 	_, _ = x.control().ReloadZone(x.ctx, z.name, true)
 	x.setRiskyChanges("")
 	x.believe(z) // these edits have ended any rollback
+}
+
+// switchPrivacy opens or closes a zone, by a reload or while the server is stopped.
+func (x *stage) switchPrivacy(z *actedZone, n int) {
+	x.reload()
+	z.private = !z.private
+	x.configure()
+	actNamed([...]string{"reload", "restart", "upgrade"}[n%3]).do(x, z, 0)
+}
+
+// confirmAccess confirms the openings and closings that are held.
+func (x *stage) confirmAccess() {
+	changesAccess := func(z control.Zone) bool {
+		return z.Confirm != "" && strings.Contains(z.Findings[0].Message, "query-allow")
+	}
+	if s, err := x.control().Status(x.ctx, false); err == nil && slices.ContainsFunc(s.Broken, changesAccess) {
+		if _, err := x.control().Reload(x.ctx, true); err != nil {
+			x.fail("confirming a query-allow: %v", err)
+		}
+	}
 }
 
 // reuseName removes a zone while it is private, and brings its file back as a public one.

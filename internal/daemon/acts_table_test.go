@@ -101,7 +101,7 @@ func acts() []act {
 		{"promote", (*stage).promote},
 		{"updates", (*stage).switchUpdates},
 		{"strict", func(x *stage, z *actedZone, _ int) { x.reload(); z.strict = !z.strict; x.configure(); x.reload() }},
-		{"private", func(x *stage, z *actedZone, _ int) { x.reload(); z.private = !z.private; x.configure(); x.reload() }},
+		{"private", (*stage).switchPrivacy},
 		{"in-service", func(x *stage, z *actedZone, _ int) { x.reload(); z.inService = !z.inService; x.configure(); x.reload() }},
 		{"strip", func(x *stage, _ *actedZone, _ int) { x.reload(); x.strip = !x.strip; x.configure(); x.reload() }},
 		{"wildcard", func(x *stage, _ *actedZone, _ int) { x.reload(); x.wildcard = !x.wildcard; x.configure(); x.reload() }},

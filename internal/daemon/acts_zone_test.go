@@ -198,6 +198,7 @@ func (x *stage) save(z *actedZone) {
 
 // hasRead updates the model after the server has read all files.
 func (x *stage) hasRead() {
+	x.confirmAccess()
 	for _, z := range x.zones {
 		if !z.copied {
 			z.hasRead()

@@ -98,6 +98,11 @@ func (trial) IsMemberKey(string) bool { return false }
 func (trial) Withholds(string) bool   { return false }
 func (trial) AwaitRole()              {}
 
+func (trial) ConfinesCatalog(string) bool { return false }
+
+func (trial) Reaches([]byte, *snapshot.Access, netip.Addr, string) bool { return true }
+func (trial) Knows([]byte, *snapshot.Access, netip.Addr, string) bool   { return true }
+
 func (trial) WasSentWhole(*zone.Zone, netip.Addr, uint32) bool { return true }
 
 func (trial) BeforeTransfer(*zone.Zone, netip.Addr, string, *uint32) bool { return true }

@@ -5,10 +5,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"geodns/internal/change/publish"
+	"geodns/internal/change/zonedir"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/service/settings"
-	"geodns/internal/zonestore"
 )
 
 const private = "zone: {example: {query-allow: [10.0.0.0/8]}}\n"
@@ -17,17 +18,26 @@ func newClosing(t *testing.T, settings string) *edit {
 	return &edit{t: t, level: "strict", database: smallDatabase(t), before: tree{"example.zone": zoneTop}, settings: settings}
 }
 
-// reconfigure reloads the configuration with other settings, which the gate must let pass.
-func (r *rig) reconfigure(e *edit, text string) {
+// reconfigure reloads the configuration with other settings.
+func (r *rig) reconfigure(e *edit, text string, force bool) {
 	e.settings = text
 	cfg := e.load(e.install(e.before))
-	zones, invalid := settings.NewZones(cfg, nil)
-	reloaded, held := r.judge.ReviewConfig(cfg)
-	must(r.t, invalid, held)
+	zones, err := settings.NewZones(cfg, nil)
+	must(r.t, err)
 	r.Settings.Set(cfg, zones)
 	r.Publisher.Programs.ApplyAccess()
-	r.loadFiles(e.before)
-	reloaded()
+	results, err := r.Dir.Scan(zonedir.ScanOptions{All: true, Force: force})
+	must(r.t, err)
+	if x := &results[0]; x.Zone != nil {
+		r.Publisher.Publish([]publish.Change{x.Change()})
+	}
+}
+
+func (r *rig) requirePublic(when string, want bool) {
+	r.t.Helper()
+	if got := r.Snapshot.Load().Zones.Named(wire.Domain(apex)).Access.IsPublic(); got != want {
+		r.t.Errorf("%s, the zone is public: %t, want %t", when, got, want)
+	}
 }
 
 func (r *rig) requireOutcome(when string, want outcome) {
@@ -42,9 +52,12 @@ func TestClosingOfLaunchedZone(t *testing.T) {
 		e := newClosing(t, private)
 		r := e.start(false)
 		synctest.Test(t, func(*testing.T) {
-			r.reconfigure(e, "")
+			r.reconfigure(e, "", false)
+			r.requirePublic("before the confirmation", false)
+			r.reconfigure(e, "", true)
 			time.Sleep(after)
-			r.reconfigure(e, private)
+			r.reconfigure(e, private, false)
+			r.requirePublic(after.String()+" after the launch", false)
 			r.requireOutcome(after.String()+" after the launch", want)
 			if first, second := r.judge.AnnounceClosed(), r.judge.AnnounceClosed(); len(first) != 1 || len(second) != 0 {
 				t.Errorf("two reloads print %q and %q, want one line in the first", first, second)
@@ -53,49 +66,30 @@ func TestClosingOfLaunchedZone(t *testing.T) {
 	}
 }
 
-func TestClosingByCarriedList(t *testing.T) {
-	carrying := newClosing(t, private).start(false).Publisher.Serving(wire.Domain(apex))
-	for name, c := range map[string]struct {
-		isNew, justOpened, pulls bool
-		want                     outcome
-	}{
-		"public zone":      {want: warned},
-		"pulled in time":   {pulls: true, want: accepted},
-		"new zone":         {isNew: true, want: accepted},
-		"reverted opening": {justOpened: true, want: accepted},
-	} {
+func TestRevertedClosingWaitsOnlyAfterADay(t *testing.T) {
+	for after, reopens := range map[time.Duration]bool{23 * time.Hour: true, 25 * time.Hour: false} {
 		e := newClosing(t, "")
-		if c.justOpened {
-			e.settings = private
-		}
 		r := e.start(false)
 		synctest.Test(t, func(*testing.T) {
-			r.reconfigure(e, "")
-			if c.isNew {
-				r.Publisher.Vacate(wire.Domain(apex))
-			}
-			r.Publisher.Install(carrying, nil, zonestore.FromTransfer, "ns2", nil)
-			time.Sleep(9 * time.Minute)
-			r.requireOutcome(name+", after nine minutes", accepted)
-			r.judge.Accept() // a confirmation of something else
-			if c.pulls {
-				r.reconfigure(e, private)
-			}
-			time.Sleep(time.Minute)
-			r.requireOutcome(name+", after ten minutes", c.want)
+			r.reconfigure(e, private, false)
+			r.requirePublic("before the confirmation", true)
+			r.reconfigure(e, private, true)
+			r.requirePublic("after the confirmation", false)
+			time.Sleep(after)
+			r.reconfigure(e, "", false)
+			r.requirePublic(after.String()+" after the closing", reopens)
 		})
 	}
 }
 
-func TestConfirmedRollbackRaisesNothingLater(t *testing.T) {
+func TestConfirmedRollbackRaisesNothing(t *testing.T) {
 	e := newClosing(t, private)
 	r := e.start(false)
 	closed := r.Publisher.Serving(wire.Domain(apex))
 	synctest.Test(t, func(*testing.T) {
-		r.reconfigure(e, "")
+		r.reconfigure(e, "", true)
 		time.Sleep(25 * time.Hour)
 		must(t, r.rollBack(zone.Diff(r.Publisher.Serving(wire.Domain(apex)), closed), true))
-		time.Sleep(10 * time.Minute)
-		r.requireOutcome("ten minutes after the rollback", accepted)
+		r.requireOutcome("after the rollback", accepted)
 	})
 }

@@ -60,11 +60,11 @@ func (pr *Primary) storeConfined(fingerprint string) {
 	_ = pr.store.SaveMarks() // it logs a failure
 }
 
-// isHidden reports whether this server is a hidden primary: "*" is private. While adding or removing that list is held for
-// any zone, the server stays what it was. Otherwise one mistake would send out the private zones, or withdraw all the others.
+// isHidden reports whether this server is a hidden primary. While a change of that is held for any zone, the server
+// stays what it was. Otherwise one mistake would send out the private zones, or withdraw all the others.
 func (pr *Primary) isHidden() bool {
 	rules := pr.Settings.Zones()
-	was, wanted := pr.Settings.Hidden(), !rules.All.Access.IsPublic()
+	was, wanted := pr.Settings.Hidden(), pr.Settings.Config().HidesAllZones()
 	if was == wanted {
 		return was
 	}

@@ -97,24 +97,6 @@ func TestWayBackIsForThePrimary(t *testing.T) {
 	})
 }
 
-// Regression: the server was only "degraded", and the command that stood out was a reload that fails again.
-func TestHeldConfigurationIsCalledHeld(t *testing.T) {
-	held := problem.HeldConfigError{
-		Reason: "example.org.: the new configuration sets a query-allow that refuses the zone's clients (1 zone in all); " +
-			"example.org. is still open to everyone",
-		Accept: "geodns reload --force --local",
-	}
-	for w, undo := range map[problem.Workflow]string{problem.Pulled: "Revert the commit and push", problem.InPlace: "Undo the edit"} {
-		o := scene{edit: func(in *Input) {
-			in.Status.Problems = problem.Arrange([]problem.Problem{problem.Workflows{Config: w}.Redirect(held.Describe(w))})
-		}}.overview(t)
-		expectFirstMessage(t, o, "A change of geodns.yaml is held.", undo, "only if the change is intended", ":\n"+held.Accept)
-		if x := o.Incidents[0]; x.ID != "degraded:ns1" || x.Next == nil || fmt.Sprint(x.Next.Commands) != "["+held.Accept+"]" {
-			t.Errorf("the incident is %+v, want degraded:ns1 with the command %q", x, held.Accept)
-		}
-	}
-}
-
 // Regression: the status said "Revert" twice.
 func TestHeldZoneSaysRevertOnce(t *testing.T) {
 	const confirm = "geodns zone reload example. --force"

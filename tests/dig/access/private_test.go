@@ -21,6 +21,7 @@ const (
 	outside  = "127.0.0.1"
 	inside   = "127.9.0.1"
 	balancer = "127.9.0.2" // inside too, so that only its PROXY header makes a client an outsider
+	everyone = `query-allow: [0.0.0.0/0, "::/0"]`
 	private  = "query-allow: [127.9.0.0/16]"
 )
 
@@ -101,6 +102,8 @@ func compareClients(t *testing.T, seed uint64, src zonegen.Source, all map[strin
 		if plain += entry + "}\n"; src(2) == 0 {
 			delete(public, apex)
 			entry, hidden = entry+", "+private, append(hidden, apex)
+		} else {
+			entry += ", " + everyone // it may lie below a private zone
 		}
 		entries += entry + "}\n"
 	}
@@ -153,9 +156,8 @@ func TestPrivateZone(t *testing.T) {
 	t.Parallel()
 	zones := map[string]string{"db.example.": steered, "plain.example.": head, "broken.example.": "nonsense", "shop.example.": head}
 	const config = `catalog: {produce: catalog.example}
-transfer: {allow: [127.7.0.1, {peer: "key:all.", strip: true}]}
 zone:
-  "*": {` + private + `, updates: [{key: red.}]}
+  "*": {` + private + `, updates: [{key: red.}], transfer: {allow: [127.7.0.1, {peer: "key:all.", strip: true}]}}
   shop.example: {query-allow: [0.0.0.0/0, "::/0"]}
 `
 	s := start(t, config, zones, "db.example.", "plain.example.", "broken.example.")
@@ -188,7 +190,8 @@ zone:
 		{config, "REFUSED", "NOERROR"},
 	} {
 		s.write("zones/broken.example.zone", head)
-		s.reconfigure(tt.config)
+		s.configure(tt.config)
+		s.geodns("reload", "--force")
 		for _, name := range []string{"db.example.", "plain.example.", "broken.example."} {
 			shows(t, tt.config, s.ask(outsider, name, dns.TypeNS), tt.outsider)
 			shows(t, tt.config, s.ask(insider, name, dns.TypeNS), tt.insider)
@@ -264,22 +267,4 @@ zone:
 	}
 	s.eventually("the misplaced record is logged", func() bool { return strings.Contains(s.Log(), `"name":"db.corp.example."`) })
 	shows(t, "the log", s.Log(), "update-misplaced", `!"name":"www.example."`)
-}
-
-func TestPublicChildOfPrivateZone(t *testing.T) {
-	t.Parallel()
-	const config = "zone:\n  corp.example: {" + private + "}\n  open.corp.example: {query-allow: [0.0.0.0/0, \"::/0\"]}\n"
-	s := start(t, config, map[string]string{"corp.example.": head, "a.lab.corp.example.": head, "open.corp.example.": head}, "corp.example.")
-	reports := func() map[string]string {
-		checked, _ := run(t, nil, "check", "--config", s.path("geodns.yaml"))
-		reloaded, _ := run(t, nil, "reload", "--socket", s.path("c.sock"))
-		return map[string]string{"check": checked, "reload": reloaded, "status": s.geodns("status")}
-	}
-	for command, out := range reports() {
-		shows(t, command, out, "a.lab.corp.example. is public", "!open.corp.example. is public")
-	}
-	s.reconfigure(config + "  \"*.corp.example\": {" + private + "}\n")
-	for command, out := range reports() {
-		shows(t, command+" after the remedy", out, "!is public")
-	}
 }

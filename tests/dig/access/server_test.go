@@ -103,9 +103,14 @@ func (s *server) write(name, text string) {
 	}
 }
 
-func (s *server) reconfigure(config string) {
+func (s *server) configure(config string) {
 	s.t.Helper()
 	s.write("geodns.yaml", configuration(fmt.Sprint(s.Port), config))
+}
+
+func (s *server) reconfigure(config string) {
+	s.t.Helper()
+	s.configure(config)
 	s.geodns("reload")
 }
 

@@ -27,12 +27,10 @@ func (c *company) commit(mayHold ...string) {
 	c.must(json.Unmarshal([]byte(c.Clone.MustShell("geodns diff --no-secrets -o json HEAD . || [ $? = 1 ]")), &diff))
 	foretold := diff.Holds != nil
 	// The manual says that the servers, unlike geodns diff, know which zones were private before.
-	diff.Holds = slices.DeleteFunc(diff.Holds, func(h hold) bool { return h.EachServer && c.wasLaunched(h.Zone) })
-	holdsConfig := slices.ContainsFunc(diff.Holds, func(h hold) bool { return h.EachServer })
+	diff.Holds = slices.DeleteFunc(diff.Holds, func(h hold) bool { return c.wasLaunched(h.Zone) && !slices.Contains(mayHold, strings.TrimSuffix(h.Zone, ".")) })
 	c.Push()
 	for _, i := range c.random.Perm(c.members) {
-		if out, err := c.Members[i].RunWithConfig("pull"); (err != nil) != holdsConfig ||
-			(!foretold && strings.Contains(out, "warning")) {
+		if out, err := c.Members[i].RunWithConfig("pull"); err != nil || (!foretold && strings.Contains(out, "warning")) {
 			c.t.Fatalf("the pull on %s printed %q (error: %v), want it to agree with the foretold holds %v", c.Members[i], out, err, diff.Holds)
 		}
 	}
@@ -228,7 +226,7 @@ func (c *company) launchZone() {
 	delete(c.entries, zone)
 	c.writeEntries()
 	c.launched = append(c.launched, zone)
-	c.commit()
+	c.commit(zone)
 }
 
 func (c *company) wasLaunched(zone string) bool {

@@ -78,6 +78,11 @@ func (f *fleet) pushAndPull() (output string) {
 	return output
 }
 
+// confirmCorp confirms the held change of the zone, and returns the output.
+func (f *fleet) confirmCorp() string {
+	return f.primary().MustRun("zone", "reload", "corp.example", "--force")
+}
+
 func requireText(t *testing.T, output string, want ...string) {
 	t.Helper()
 	for _, text := range want {
@@ -95,7 +100,8 @@ func TestOpeningIsReportedOnce(t *testing.T) {
 	f.start()
 	f.awaitCorp("secret", office)
 	f.Clone.Set(f.formatCorpEntry(everyone))
-	requireText(t, f.pushAndPull(), "corp.example. was private, and is now open to everyone")
+	requireText(t, f.pushAndPull(), "opens a private zone to everyone")
+	requireText(t, f.confirmCorp(), "corp.example. was private, and is now open to everyone")
 	f.awaitCorp("secret", everyone)
 	count := func() int { return strings.Count(f.Clone.Read("../messages"), "\n") }
 	harness.Await(t, "the receiver has a message", func() bool { return count() > 0 })
@@ -129,14 +135,13 @@ func TestRefusedClosingIsNotCalledHarmless(t *testing.T) {
 	f := newCorpFleet(t, 1, everyone)
 	f.start()
 	m := f.Members[0]
-	const unknown = "Unknown. Removed keys and permissions may still work"
 	m.Set(f.formatCorpEntry(office))
-	out, _ := m.Run("reload")
-	requireText(t, out, "corp.example. is still open to everyone", "geodns reload --force")
-	out, _ = m.Run("status")
-	requireText(t, out, unknown, "A change of geodns.yaml is held.")
 	m.Write(corpFile, formatCorp(2, "internal"))
 	f.awaitText(m, "this edit would be public", "zone", "status", "corp.example")
+	out, _ := m.Run("reload")
+	requireText(t, out, "corp.example. is still open to everyone", "geodns zone reload corp.example. --force")
+	out, _ = m.Run("status")
+	requireText(t, out, "A change of corp.example is held.")
 	f.awaitCorp("secret", everyone)
 	m.MustShell("git checkout -q .")
 	m.MustRun("reload")
@@ -144,7 +149,7 @@ func TestRefusedClosingIsNotCalledHarmless(t *testing.T) {
 	f.setOffline(m, true)
 	f.pushAndPull()
 	out, _ = m.Run("status")
-	requireText(t, out, "geodns pull is failing", unknown)
+	requireText(t, out, "geodns pull is failing", "Unknown. Removed keys and permissions may still work")
 }
 
 func TestRollbackKeepsRecordsPrivate(t *testing.T) {
@@ -158,6 +163,7 @@ func TestRollbackKeepsRecordsPrivate(t *testing.T) {
 			f.Clone.Write(corpFile, formatCorp(11, "public"))
 			f.Clone.Set(f.formatCorpEntry(everyone))
 			f.pushAndPull()
+			f.confirmCorp()
 			f.awaitCorp("public", everyone)
 
 			m := f.primary()
@@ -194,6 +200,7 @@ func TestStrictSerialsSurviveNewLists(t *testing.T) {
 	for i, a := range []audience{office | branch, everyone} {
 		f.Clone.Set(f.formatCorpEntry(a, strict))
 		f.pushAndPull()
+		f.confirmCorp()
 		f.Clone.Write(corpFile, formatCorp(11+i, fmt.Sprint("edit", i)))
 		f.pushAndPull()
 		f.awaitCorp(fmt.Sprint("edit", i), a)
@@ -224,6 +231,12 @@ ldns-signzone -o corp.example -f signed $file $key; cp signed $file`)
 
 	f.Clone.Write(corpFile, signed)
 	f.pushAndPull()
+	f.awaitCorp("secret", office)
+	f.awaitText(f.secondaries()[0], "geodns reload --force --local", "status")
+	for _, m := range f.Members { // the primary's version cannot carry its decision
+		f.awaitText(m, "opens a private zone", "status", "-o", "json")
+		m.MustRun("reload", "--force", "--local")
+	}
 	f.awaitCorp("secret", everyone)
 }
 
@@ -273,7 +286,7 @@ func TestOutsideSecondaryIgnoresCarriedList(t *testing.T) {
 	suite.Extra.Only(t) // TestPrivateZone in tests/dig/access transfers a private zone
 	f := newCorpFleet(t, 1, office)
 	public := f.NewMachine(4)
-	f.Clone.Set("transfer: {allow: [" + public.Addr + "]}")
+	f.Clone.Set(f.formatCorpEntry(office, "transfer: {allow: ["+public.Addr+"]}"))
 	f.start()
 	public.Write("zones/.keep", "")
 	public.Set(append(public.LocalSettings(), `listen: ["0.0.0.0:53"]`, "secondary: [{zone: corp.example, primaries: ["+f.Members[0].Addr+"]}]")...)
@@ -301,6 +314,7 @@ func TestRestoredUpdatesStayPrivate(t *testing.T) {
 	}
 	f.Clone.Set(f.formatCorpEntry(everyone, grant))
 	f.pushAndPull()
+	f.confirmCorp()
 	m.MustRun("zone", "rollback", "corp.example", "2", "--force")
 	f.Clone.Write(corpFile, formatCorp(1, "edited"))
 	f.pushAndPull()

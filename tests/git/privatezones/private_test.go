@@ -69,8 +69,8 @@ func TestDangerousOrders(t *testing.T) {
 		"removal-on-successor": "add plain; add-public signed; add-public dynamic; settle; remove plain; reload-by-restart second; " +
 			"takeover; close signed",
 		"loss-on-successor": "add signed; settle; strip-and-open signed; pull second; pull third; takeover",
-		"revert":            "add dynamic; update; open dynamic; settle-unforced; restart second; revert; edit dynamic; settle-unforced",
-		"widen":             "add signed; narrow signed; settle-unforced; takeover; widen signed; settle-unforced; open signed; settle-unforced",
+		"revert":            "add dynamic; update; open dynamic; settle; restart second; revert; edit dynamic; settle-unforced",
+		"widen":             "add signed; narrow signed; settle-unforced; takeover; widen signed; settle-unforced; open signed; settle",
 	} {
 		t.Run(name, func(t *testing.T) {
 			suite.Extra.Case(t, name == "add-and-remove")
@@ -93,13 +93,12 @@ func TestLongLists(t *testing.T) {
 			f.listLength = length
 			f.start()
 			f.play("add signed; add dynamic; pull primary; settle-unforced")
-			f.play("update; narrow dynamic; pull second; settle-unforced; widen dynamic; settle-unforced; open dynamic; settle-unforced")
+			f.play("update; narrow dynamic; pull second; settle-unforced; widen dynamic; settle-unforced; open dynamic; settle")
 			f.play("remove signed; pull second; pull primary; restart primary; restart second; settle")
 		})
 	}
 }
 
-// Release 1.5.0 keeps a zone private only by its own settings, so the secondaries pull a closing commit first.
 func TestPrivateZonesBesidePreviousRelease(t *testing.T) {
 	previous := suite.Previous(t)
 	suite.Extra.Case(t, previous != "") // TestRandomCommits stays
@@ -113,7 +112,6 @@ func TestPrivateZonesBesidePreviousRelease(t *testing.T) {
 			f.play("switchover second; settle; edit plain; update; widen signed; edit signed; settle")
 			f.play("open plain; settle")
 			f.play("switchover second; restart second; open signed; settle")
-			// A primary with 1.5.0 merges the carried list like a dynamic record, so this opening waits for its upgrade.
 			f.play("open dynamic; pull second; pull primary")
 			f.Members[older].Binary = target.Binary
 			f.Members[older].Restart()

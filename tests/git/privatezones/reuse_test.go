@@ -105,7 +105,8 @@ func TestRevertedRemovalKeepsUpdates(t *testing.T) {
 	f.awaitLease(office, "internal")
 
 	f.Clone.Set(f.formatCorpEntry(everyone, grant))
-	requireText(t, f.pushAndPull(), "open to everyone, including 1 dynamic record", "--drop-updates")
+	requireText(t, f.pushAndPull(), "publishes 1 dynamic record")
+	requireText(t, f.confirmCorp(), "open to everyone, including 1 dynamic record", "--drop-updates")
 	f.awaitLease(outsider, "internal")
 }
 

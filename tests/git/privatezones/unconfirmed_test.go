@@ -45,7 +45,8 @@ func TestRemovalUndoneInOnePullKeepsUpdates(t *testing.T) {
 
 			f.Clone.Write(corpFile, formatCorp(1, "launched"))
 			f.Clone.Set(f.formatCorpEntry(everyone, grant))
-			requireText(t, f.pushAndPull(), "open to everyone, including 1 dynamic record")
+			requireText(t, f.pushAndPull(), "publishes 1 dynamic record")
+			requireText(t, f.confirmCorp(), "open to everyone, including 1 dynamic record")
 			f.awaitLease(outsider, "internal")
 		})
 	}
@@ -105,12 +106,6 @@ var pauses = map[string]func(*testing.T) (f *fleet, resume func()){
 			f.primary().MustRun("reload")
 		}
 	},
-	"held-configuration": func(t *testing.T) (*fleet, func()) {
-		f := startWithLease(t, 1)
-		f.Clone.Set("zone:\n  example.org: {query-allow: [10.0.0.0/8]}\n  corp.example: {" + grant + f.formatList(office) + "}")
-		requireText(t, f.pushAndPull(), "still open to everyone")
-		return f, func() { f.primary().MustRun("reload", "--force") }
-	},
 }
 
 // Regression: a pull that only deleted the file left it to the server to notice, which a paused server never did.
@@ -142,7 +137,8 @@ func TestRemovalUndoneWhileFilesWaitKeepsUpdates(t *testing.T) {
 			f.awaitLease(office, "internal")
 
 			f.Clone.Set(f.formatCorpEntry(everyone, grant))
-			requireText(t, f.pushAndPull(), "open to everyone, including 1 dynamic record")
+			requireText(t, f.pushAndPull(), "publishes 1 dynamic record")
+			requireText(t, f.confirmCorp(), "open to everyone, including 1 dynamic record")
 			f.awaitLease(outsider, "internal")
 		})
 	}
@@ -161,7 +157,8 @@ func TestFailedCheckoutKeepsUpdates(t *testing.T) {
 	f.pushAndPull()
 
 	f.Clone.Set(f.formatCorpEntry(everyone, grant))
-	requireText(t, f.pushAndPull(), "open to everyone, including 1 dynamic record")
+	requireText(t, f.pushAndPull(), "publishes 1 dynamic record")
+	requireText(t, f.confirmCorp(), "open to everyone, including 1 dynamic record")
 	f.awaitLease(outsider, "internal")
 }
 
@@ -172,6 +169,7 @@ func TestRevertAndOpeningInOnePullKeepUpdates(t *testing.T) {
 	f.Clone.MustShell("git revert --no-edit HEAD")
 	f.Clone.Write(corpFile, formatCorp(1, "launched"))
 	f.Clone.Set(f.formatCorpEntry(everyone, grant))
-	requireText(t, f.pushAndPull(), "open to everyone, including 1 dynamic record")
+	requireText(t, f.pushAndPull(), "publishes 1 dynamic record")
+	requireText(t, f.confirmCorp(), "open to everyone, including 1 dynamic record")
 	f.awaitLease(outsider, "internal")
 }

@@ -24,7 +24,6 @@ func TestRemediesWithGit(t *testing.T) {
 	for name, play := range map[string]func(guideFleet){
 		"probe-allow":            guideFleet.allowProbes,
 		"no receiver":            guideFleet.addReceiver,
-		"child-zone-public":      guideFleet.hideChildZone,
 		"tag-ignored":            guideFleet.removeIgnoredTag,
 		"check-on-trial":         guideFleet.revertCheck,
 		"zone-file-differs":      guideFleet.keepRollback,
@@ -153,18 +152,6 @@ func (g guideFleet) addReceiver() {
 	r := g.primary().prints("geodns notifications test", "add one to notifications.receivers.*")
 	g.edit(r, func(m *harness.Machine) { m.Set("notifications: {receivers: [{name: mail, command: [/bin/true]}]}") })
 	r.from.sh("geodns notifications test")
-}
-
-func (g guideFleet) hideChildZone() {
-	const private = ": {query-allow: [10.0.0.0/8]}\n"
-	g.fleet.Clone.Write("zones/corp.example.zone", zoneText("1"))
-	g.fleet.Clone.Write("zones/lab.corp.example.zone", zoneText("1"))
-	g.fleet.Clone.Append("zones/corp.example.zone", "lab NS ns1.lab", "ns1.lab A 192.0.2.53")
-	g.fleet.Clone.Replace("geodns.yaml", "\nzone:\n", "\nzone:\n  corp.example"+private)
-	g.pushAndPull()
-	r := g.primary().reportsOther(problem.ChildZonePublic)
-	pattern := r.find(`set query-allow for it or for (".*?")`)
-	g.edit(r, func(m *harness.Machine) { m.Replace("geodns.yaml", "\nzone:\n", "\nzone:\n  "+pattern+private) })
 }
 
 func (g guideFleet) removeIgnoredTag() {

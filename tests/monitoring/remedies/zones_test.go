@@ -118,7 +118,9 @@ var zoneCases = []remedy{
 	}},
 	{code: problem.ZoneOpened, play: func(l *lab) {
 		s := l.server(privateShop).start()
-		s.reload("zone: {}")
+		s.Set("zone: {}")
+		s.sh("! geodns reload")
+		s.reportsOther(problem.FileBroken).run("geodns zone reload")
 		s.reports().says("restore its query-allow")
 		s.reload(privateShop)
 	}},
@@ -153,12 +155,6 @@ var zoneCases = []remedy{
 		ns2.eventually("geodns dnssec confirm shop.example")
 		ns1.reload(signed)
 		ns2.reports().run("geodns reload")
-	}},
-	{code: problem.ChildZonePublic, quick: true, play: func(l *lab) {
-		const private = "zone: {shop.example: {query-allow: [10.0.0.0/8]}"
-		s := l.server(private + "}").otherZone("lab.shop.example").start()
-		pattern := s.reports().find(`set query-allow for it or for (".*?")`)
-		s.reload(private + ", " + pattern + ": {query-allow: [10.0.0.0/8]}}")
 	}},
 	{code: problem.PullFailed, play: func(l *lab) {
 		s := l.server()

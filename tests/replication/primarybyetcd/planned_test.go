@@ -186,37 +186,6 @@ func TestPreviousReleaseIgnoresTheScope(t *testing.T) {
 	}
 }
 
-// Regression: the command agreed, and the restart then took a public zone off the Internet.
-func TestHeldConfigurationIsNotSafe(t *testing.T) {
-	t.Parallel()
-	c := newMembers(t, 2)
-	c.writeSubject(0, "")
-	c.clone.Replace(configFile, "zone: {", "zone: {z0.example: {critical: true}, ")
-	primary, secondary := c.startMembers(), c.servers[1]
-	c.awaitEverywhere("www.z0.example", atBoth)
-	open := secondary.Read(configFile)
-	closed := strings.Replace(open, "critical: true", "query-allow: [192.168.0.0/16]", 1)
-	secondary.Write(configFile, closed)
-	secondary.awaitOutput("reload --local", "the configuration is held")
-	for _, m := range c.servers {
-		m.awaitOutput("status --wait-safe=1s", "not safe to stop a server: ns2 holds a change of its configuration",
-			"revert the change", "geodns reload --force --local")
-	}
-	secondary.Write(configFile, open)
-	primary.MustRun("status", "--wait-safe="+patience.String())
-
-	// A new process, as after a failed upgrade, has seen no reload.
-	secondary.MustRun("reload", "--local")
-	secondary.Write(configFile, closed)
-	primary.awaitOutput("status --wait-safe=1s", "ns2 holds a change of its configuration")
-	got := secondary.MustRun("upgrade")
-	c.must(hasAll(got, []string{"warning: the upgrade has applied the held configuration: z0.example.:"}))
-	c.must(secondary.AwaitExit())
-	s, err := secondary.status()
-	c.must(err)
-	secondary.Follow(s.PID)
-}
-
 // A busy machine may need longer than a stop waits. GEODNS_TEST_SIZE sets the number of stops.
 func TestStopStrandsNoUpdate(t *testing.T) {
 	suite.Timings.Only(t)

@@ -166,9 +166,4 @@ func TestForcedReloadNeedsTheSameCommit(t *testing.T) {
 	if onPrimary, here := strings.Count(ns1.Log(), forced), strings.Count(ns3.Log(), forced); onPrimary != 1 || here != 2 {
 		t.Errorf("got %d forced reloads on the primary and %d on the secondary, want 1 and 2", onPrimary, here)
 	}
-
-	// What only this server refuses is accepted without the primary.
-	closed := strings.Replace(c.relaying(), "dnssec: on,", "dnssec: on, query-allow: [192.0.2.0/24],", 1)
-	ns3.Write("geodns.yaml", harness.WithSettings(closed, "risky-changes: refuse"))
-	ns3.refuses("reload", "accept it with geodns reload --force --local")
 }

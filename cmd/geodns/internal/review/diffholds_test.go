@@ -69,8 +69,8 @@ func TestDiffForetellsHolds(t *testing.T) {
 		{"move", "strict", files{
 			"zones/office.inc": "\n", "zones/a.example.zone": hosts + "$GENERATE 1-12 pc$ A 192.0.2.$\n$INCLUDE office.inc\n",
 		}, cli.ExitOK, none},
-		{"closing", "refuse", files{"geodns.yaml": closed}, cli.ExitFailure, eachServer},
-		{"permitted closing", "warn", files{"geodns.yaml": closed}, cli.ExitFailure, none},
+		{"closing", "warn", files{"geodns.yaml": closed}, cli.ExitFailure, `refuses the zone's clients(?s:.*) geodns zone reload b.example. --force\n`},
+		{"closed copy", "warn", files{"geodns.yaml": strings.Replace(closed, "b.example", "copy.example", 1)}, cli.ExitOK, eachServer},
 		{"secondary zone", "refuse", files{"geodns.yaml": "\n"}, cli.ExitOK, eachServer},
 		{"expectation", "refuse", files{"zones/c.example.zone": holdTop}, cli.ExitFailure, `fails geodns test.*\n.*geodns pull may reject`},
 		{"geolocation", "strict", files{"feed.csv": "5.0.0.0/16,DE,,,\n"}, cli.ExitOK, "feed.csv loses 11 of 12 networks"},

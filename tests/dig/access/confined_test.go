@@ -1,0 +1,188 @@
+package access
+
+import (
+	"fmt"
+	"net"
+	"strings"
+	"testing"
+
+	"github.com/miekg/dns"
+)
+
+var (
+	stranger = client{network: "tcp", from: outside}
+	office   = client{network: "tcp", from: inside}
+	provider = client{network: "tcp", from: outside, key: "all."}
+)
+
+// transfers returns those of the zones, by their labels below example, that a client can transfer.
+func (s *server) transfers(c client, labels string) string {
+	s.t.Helper()
+	var got []string
+	for label := range strings.FieldsSeq(labels) {
+		if strings.Contains(s.ask(c, label+".example.", dns.TypeAXFR), "NOERROR") {
+			got = append(got, label)
+		}
+	}
+	return strings.Join(got, " ")
+}
+
+func (s *server) requireTransfers(when string, c client, labels, want string) {
+	s.t.Helper()
+	if got := s.transfers(c, labels); got != want {
+		s.t.Errorf("%s, %+v transfers [%s], want [%s]", when, c, got, want)
+	}
+}
+
+// reloadHeld reloads a configuration of which something must be held, and returns the output.
+func (s *server) reloadHeld(config string) string {
+	s.t.Helper()
+	s.configure(config)
+	out, code := run(s.t, nil, "reload", "--socket", s.path("c.sock"))
+	if code != 1 {
+		s.t.Fatalf("the reload has printed %q and exited with %d, want 1", out, code)
+	}
+	return strings.Join(strings.Fields(out), " ")
+}
+
+func TestWhoGetsPrivateZones(t *testing.T) {
+	t.Parallel()
+	const peer, labels = `transfer: {allow: ["key:all."]}`, "shop corp lab.corp"
+	const corp = "corp.example: {" + private + "}"
+	zones := map[string]string{"shop.example.": head, "corp.example.": head, "lab.corp.example.": head}
+	for name, c := range map[string]struct{ config, want string }{
+		"top level":       {peer + "\nzone: {" + corp + "}", "shop"},
+		"all zones":       {`zone: {"*": {` + peer + "}, " + corp + "}", "shop"},
+		"wider pattern":   {`zone: {"*.example": {` + peer + "}, " + corp + "}", "shop"},
+		"wider list":      {`zone: {"*.example": {query-allow: [127.0.0.0/24], ` + peer + "}, " + corp + "}", "shop"},
+		"own entry":       {"zone: {corp.example: {" + private + ", " + peer + "}}", "corp lab.corp"},
+		"narrower entry":  {"zone: {" + corp + ", lab.corp.example: {" + peer + "}}", "lab.corp"},
+		"may query":       {peer + "\nzone: {corp.example: {query-allow: [" + outside + "]}}", labels},
+		"hidden primary":  {peer + "\n" + `zone: {"*": {query-allow: []}, ` + corp + "}", labels},
+		"one public zone": {peer + "\n" + `zone: {"*": {` + private + "}, shop.example: {" + everyone + "}}", "shop"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := start(t, "catalog: {produce: catalog.test}\n"+c.config+"\n", zones, "shop.example.", "corp.example.", "lab.corp.example.")
+			s.requireTransfers("at the start", provider, labels, c.want)
+			for label := range strings.FieldsSeq(labels) {
+				want := strings.Contains(" "+c.want+" ", " "+label+" ")
+				ixfr := provider.exchange(t, s.Addr(), new(dns.Msg).SetIxfr(label+".example.", 0, "ns.", "mail.")).String()
+				if strings.Contains(ixfr, "NOERROR") != want {
+					t.Errorf("the IXFR of %s is\n%s\nwant records: %t", label, ixfr, want)
+				}
+				catalog := s.ask(provider, "catalog.test.", dns.TypeAXFR)
+				if strings.HasPrefix(c.config, peer) && strings.Contains(catalog, "\t"+label+".example.") != want {
+					t.Errorf("the catalog is\n%s\nwant %s in it: %t", catalog, label, want)
+				}
+			}
+		})
+	}
+}
+
+// A hold must neither send out a private zone, nor take a zone from a provider.
+func TestHeldChangeKeepsPeers(t *testing.T) {
+	t.Parallel()
+	const top, labels = "transfer: {allow: [\"key:all.\"]}\n", "shop corp"
+	const corp, hidden = "zone: {corp.example: {" + private + "}}\n", `zone: {"*": {` + private + "}}\n"
+	zones := map[string]string{"shop.example.": head, "corp.example.": head}
+	for name, c := range map[string]struct{ before, after, want string }{
+		"mistyped entry":      {corp, strings.Replace(corp, "corp", "crop", 1), "shop"},
+		"one list for all":    {corp, hidden, "shop"},
+		"hidden primary ends": {hidden, "", labels},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := start(t, top+c.before, zones, "shop.example.", "corp.example.")
+			s.reloadHeld(top + c.after)
+			s.requireTransfers("after the reload", provider, labels, c.want)
+			s.boot(top+c.after, "shop.example.", "corp.example.")
+			s.requireTransfers("after a restart", provider, labels, c.want)
+			s.geodns("reload", "--force")
+			s.eventually("the provider gets both zones", func() bool { return s.transfers(provider, labels) == labels })
+		})
+	}
+}
+
+func TestCatalogFollowsOpening(t *testing.T) {
+	t.Parallel()
+	const top = "catalog: {produce: catalog.test}\ntransfer: {allow: [\"key:all.\"]}\n"
+	s := start(t, top+"zone: {corp.example: {"+private+"}}\n", map[string]string{"shop.example.": head, "corp.example.": head}, "corp.example.")
+	consumer := start(t, fmt.Sprintf("catalog: {consume: [{zone: catalog.test, primaries: [%q], key: all.}]}\n", s.Addr()), map[string]string{"own.example.": head})
+	serves := func(zone string) bool { return strings.Contains(consumer.ask(stranger, zone, dns.TypeNS), "NOERROR") }
+	consumer.eventually("the public zone arrives", func() bool { return serves("shop.example.") })
+	shows(t, "the consumer", consumer.geodns("zone", "status"), "!corp")
+
+	notifying := strings.Replace(top, `."]}`, fmt.Sprintf(`."], notify: [{to: %q, key: all.}]}`, consumer.Addr()), 1)
+	s.reloadHeld(notifying)
+	s.geodns("zone", "reload", "corp.example", "--force")
+	consumer.eventually("the opened zone arrives", func() bool { return serves("corp.example.") })
+	s.reconfigure(notifying + "zone: {corp.example: {" + private + "}}\n")
+	consumer.eventually("the closed zone leaves", func() bool { return !serves("corp.example.") })
+}
+
+func TestZonesBelowPrivateZone(t *testing.T) {
+	t.Parallel()
+	const open = "  open.corp.example: {" + everyone + "}\n"
+	const config = "zone:\n  corp.example: {" + private + "}\n  signed.corp.example: {zonemd: make}\n" + open
+	children := []string{"a.lab.corp.example.", "signed.corp.example.", "x.open.corp.example."}
+	zones := map[string]string{"corp.example.": head, "open.corp.example.": head}
+	for _, name := range children {
+		zones[name] = head
+	}
+	s := start(t, config, zones, append(children, "corp.example.")...)
+	shows(t, "a zone with its own list", s.ask(stranger, "open.corp.example.", dns.TypeNS), "NOERROR")
+	s.reloadHeld(strings.Replace(config, "  corp.", "  crop.", 1))
+	s.write("zones/new.corp.example.zone", head)
+	s.eventually("the new zone is served", func() bool { return strings.Contains(s.ask(office, "new.corp.example.", dns.TypeSOA), "hostmaster.new.") })
+	for _, name := range append(children, "new.corp.example.") {
+		shows(t, "a stranger", s.ask(stranger, name, dns.TypeSOA), "!hostmaster."+name)
+		shows(t, "the office", s.ask(office, name, dns.TypeSOA), "hostmaster."+name)
+	}
+}
+
+// No primary judges the copies of another server's zones, so the server holds their changes itself.
+func TestChangesOfCopiesAreHeld(t *testing.T) {
+	t.Parallel()
+	primary := start(t, "transfer: {allow: [127.0.0.0/8]}\n", map[string]string{"shop.example.": head, "corp.example.": head})
+	copies := fmt.Sprintf("risky-changes: strict\nsecondary: [{zone: shop.example, primaries: [%q]}, {zone: corp.example, primaries: [%[1]q]}]\n", primary.Addr())
+	const corp = "zone: {corp.example: {" + private + "}}\n"
+	for name, c := range map[string]struct{ config, message, shop, corp string }{
+		"opening": {copies, "opens a private zone", "NOERROR", "NOERROR"},
+		"closing": {copies + strings.Replace(corp, "corp.example", `"*.example"`, 1), "refuses the zone's clients", "REFUSED", "REFUSED"},
+		"removal": {"risky-changes: strict\n", "removes the secondary zone", "REFUSED", "REFUSED"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := start(t, copies+corp, map[string]string{"own.test.": head})
+			requireUnchanged := func(when string) {
+				for _, zone := range []string{"shop.example.", "corp.example."} {
+					s.eventually(when+", the office gets "+zone, func() bool { return strings.Contains(s.ask(office, zone, dns.TypeNS), "NOERROR") })
+				}
+				shows(t, when, s.ask(stranger, "shop.example.", dns.TypeNS), "NOERROR")
+				shows(t, when, s.ask(stranger, "corp.example.", dns.TypeNS), "REFUSED")
+			}
+			requireUnchanged("at first")
+			shows(t, "the reload", s.reloadHeld(c.config), c.message, "geodns reload --force")
+			requireUnchanged("after the reload")
+			s.boot(c.config)
+			requireUnchanged("after a restart")
+			status, _ := run(t, nil, "status", "--socket", s.path("c.sock"))
+			shows(t, "the status", status, "is held")
+			s.geodns("reload", "--force")
+			shows(t, "after the confirmation", s.ask(stranger, "shop.example.", dns.TypeNS), c.shop)
+			shows(t, "after the confirmation", s.ask(stranger, "corp.example.", dns.TypeNS), c.corp)
+		})
+	}
+}
+
+func TestEmptyLimitAllowsNothing(t *testing.T) {
+	t.Parallel()
+	s := start(t, "", map[string]string{"shop.example.": head})
+	for limit, want := range map[string]string{
+		"names: []": "REFUSED", "names: ": "REFUSED", "types: []": "REFUSED", "acme: false": "REFUSED",
+		"names: [www], types: []": "REFUSED", "names: [www], acme: false": "NOERROR", "steering: false": "NOERROR",
+	} {
+		s.reconfigure(`zone: {"*": {updates: [{key: red.}]}, shop.example: {updates: [{key: red., ` + limit + "}]}}\n")
+		m := new(dns.Msg).SetUpdate("shop.example.")
+		m.Insert([]dns.RR{&dns.A{Hdr: dns.RR_Header{Name: "www.shop.example.", Rrtype: dns.TypeA, Ttl: 60}, A: net.IPv4(192, 0, 2, 1)}})
+		shows(t, limit, client{network: "tcp", from: outside, key: "red."}.exchange(t, s.Addr(), m).String(), want)
+	}
+}
