@@ -166,8 +166,8 @@ func (d *instance) prepare() (err error) {
 	if err := d.shared.certificates.Open(cfg, d.Log); err != nil {
 		return err
 	}
-	if d.geography, err = geography.Open(cfg, d.Log); err != nil && d.fatalDuringUpgrade(err) == nil {
-		d.Log.Error("cannot load geolocation file: ignoring it until it is fixed", "event", "geography-load-failed", "error", err)
+	if d.geography, err = geography.OpenForServer(cfg, d.Log); err != nil && d.fatalDuringUpgrade(err) == nil {
+		d.Log.Error("cannot load geolocation file: using its last accepted copy, if any, until it is fixed", "event", "geography-load-failed", "error", err)
 	}
 	d.geography.Config = d.Settings.Config
 	d.geography.Downloads = downloader
@@ -203,6 +203,7 @@ func (d *instance) serve(ctx context.Context) error {
 	if err := d.takeStore(); err != nil {
 		return err
 	}
+	d.geography.Save() // not earlier, because the old process of an upgrade still owned the copies
 	if err := d.startFleet(ctx); err != nil {
 		return err
 	}

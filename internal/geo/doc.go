@@ -12,6 +12,9 @@
 // Sources other than own networks are reduced to one place per /24 or /56 as they are read. 6to4,
 // Teredo and NAT64 are ranges of a reserved class, which continues the look-up in IPv4.
 //
+// A file that loses too many networks can be held: its previous data stays in use. A server keeps a
+// copy of each accepted file, so that a start has that data too (see copies.go).
+//
 // This package never uses the network. The commands in tools/geo download databases and ask the
 // registries, and write files that the server watches.
 package geo

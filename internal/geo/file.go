@@ -22,13 +22,16 @@ type stamp struct {
 	mtime int64 // Unix time in nanoseconds
 }
 
+// absent is the stamp of a file that cannot be found.
+var absent = stamp{size: -1}
+
 func stampOf(name string) stamp {
 	if name == "" {
 		return stamp{}
 	}
 	info, err := os.Stat(name)
 	if err != nil {
-		return stamp{size: -1}
+		return absent
 	}
 	return stampOfInfo(info)
 }

@@ -26,6 +26,9 @@ func sizeOf(file string, networks int) riskychange.Size {
 	return riskychange.Size{Name: file, Unit: "networks", Count: networks, RefusedFrom: riskychange.Strict}
 }
 
+// canHold reports whether a policy refuses a file that loses too many networks.
+func canHold(p riskychange.Policy) bool { return p.ShrinkLimit > 0 && p.Refuses(riskychange.Strict) }
+
 // loss is a file that has lost more networks than the shrink limit allows.
 type loss struct {
 	riskychange.Loss
@@ -38,10 +41,14 @@ type loss struct {
 
 func (l loss) applies(now time.Time) bool { return l.held || now.Sub(l.at) < lossShownFor }
 
-func (l loss) warning() Error {
+func (l loss) warning(c copies) Error {
 	if l.held {
+		deadline := ""
+		if _, ok := c.find(l.Name); !ok {
+			deadline = " before the next restart (the server has no copy of that data)"
+		}
 		return Error{File: l.Name, Message: fmt.Sprintf("the file has lost %s, so its previous data stays in use; "+
-			"restore the file before the next restart, or accept it with %s", l.Loss, l.force)}
+			"restore the file%s, or accept it with %s", l.Loss, deadline, l.force)}
 	}
 	return Error{File: l.Name, Message: fmt.Sprintf("the file has lost %s, so their clients may have moved to other sites; "+
 		"restore the file, or end this warning with %s", l.Loss, l.force)}
@@ -76,11 +83,14 @@ func (g *guard) accepts(file string, networks int) bool {
 	if decision.Refused {
 		return false
 	}
-	if g.inUse == nil {
-		g.inUse = map[string]int{}
-	}
 	g.inUse[file] = networks
 	return true
+}
+
+// warn records a loss that cannot be held, because the previous data is gone.
+func (g *guard) warn(file string, had, networks int) {
+	l := riskychange.Loss{Size: sizeOf(file, networks), Had: had}
+	g.losses = append(slices.Clone(g.losses), loss{Loss: l, at: time.Now(), force: g.policy.ForceHere()})
 }
 
 // setPolicy ends the losses that a new policy allows, and returns the held files, which must be read again.
@@ -111,7 +121,7 @@ func (k *TableKeeper) HasLosses() bool { return len(k.last.Load().losses) > 0 }
 func (k *TableKeeper) Losses(now time.Time) (list []Error) {
 	for _, l := range k.last.Load().losses {
 		if l.applies(now) {
-			list = append(list, l.warning())
+			list = append(list, l.warning(k.copies))
 		}
 	}
 	return list

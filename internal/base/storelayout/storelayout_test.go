@@ -27,7 +27,7 @@ func TestReleasedPaths(t *testing.T) {
 		Copied:   {"/s/keys", "/s/exported", "/s/exported/secondaries", "/s/db.delegations", "/s/db.etcd/token"},
 		Emptied:  {"/s/db.serials"},
 		Omitted:  {"/s/db.answers", "/s/db.notified", "/s/db.sent", "/s/db.name", "/s/db.withdrawn"},
-		Unneeded: {"/s/db.corrupt-", "/s/db.etcd"},
+		Unneeded: {"/s/db.corrupt-", "/s/db.geo", "/s/db.etcd"},
 	} {
 		var got []string
 		for _, file := range ListFiles(backup) {
