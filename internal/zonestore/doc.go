@@ -31,7 +31,7 @@
 //
 // # Layouts
 //
-// The version is MAJOR.MINOR, currently 1.18. A release opens any file whose major version it
+// The version is MAJOR.MINOR, currently 1.19. A release opens any file whose major version it
 // knows. These rules make it always possible to downgrade by one release:
 //
 //   - Additions that can be ignored raise the minor version: a new bucket, a new key, or fields at
@@ -62,4 +62,6 @@
 //   - Before 1.17, the notes of an ALIAS never say which of its addresses are in service.
 //   - Before 1.17, the file of sent versions never says that a zone's file has not been loaded.
 //   - Before 1.18, a zone does not say which of its drains were set for all zones.
+//   - Before 1.19, there are no copies of geolocation files. No mark says which zones are kept from outside secondaries, or
+//     that the removal of a secondary zone is held. Privacy.Opened does not say when a public zone closed.
 package zonestore
