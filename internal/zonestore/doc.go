@@ -63,5 +63,5 @@
 //   - Before 1.17, the file of sent versions never says that a zone's file has not been loaded.
 //   - Before 1.18, a zone does not say which of its drains were set for all zones.
 //   - Before 1.19, there are no copies of geolocation files. No mark says which zones are kept from outside secondaries, or
-//     that the removal of a secondary zone is held. Privacy.Opened does not say when a public zone closed.
+//     that the removal of a secondary zone is held. Privacy.Switched does not say when a public zone closed.
 package zonestore

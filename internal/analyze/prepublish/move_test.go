@@ -1,15 +1,10 @@
 package prepublish
 
 import (
-	"net/netip"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
-	"geodns/internal/base/riskychange"
 	"geodns/internal/change/publish"
-	"geodns/internal/config"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/steer/moves"

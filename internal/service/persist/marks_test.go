@@ -162,6 +162,8 @@ func TestKeysOfMarks(t *testing.T) {
 		{Zone: zone, Subject: "peers", Name: "versions", Kind: "replaced"},
 		{Zone: zone, Subject: "file", Name: "drains", Kind: "fates"},
 		{Subject: "peers", Name: "updates", Kind: "unrecovered"},
+		{Subject: "peers", Name: "query-allow", Kind: "confined"},
+		{Zone: zone, Subject: "copy", Name: zone, Kind: "dropped"},
 	} {
 		s := testState(t, slog.New(slog.DiscardHandler), monitor.New(monitor.Options{}))
 		s.Marks(findMark(key.Kind)).Set(zonefile.Apex(key.Zone), Mark{"7", until})
