@@ -1,0 +1,195 @@
+package leaks
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// zone is a name that commits can give to a zone.
+type zone struct {
+	id      string // in acts
+	name    string
+	pattern string // the name of its entry, if that is not the zone's name
+	steered bool
+	parent  *zone
+}
+
+// home is always public, and has the name servers' addresses. geodns signs it, and all zones below signed.example.
+var home = &zone{id: "home", name: "home.example", steered: true}
+
+var parents = []*zone{
+	{id: "plain", name: "plain.example"},
+	{id: "shop", name: "shop.example", steered: true},
+	{id: "farm", name: "farm.example", steered: true},
+	{id: "signed", name: "corp.signed.example"},
+	{id: "store", name: "store.signed.example", steered: true},
+	{id: "inner", name: "corp.inner.example", pattern: "*.inner.example"},
+}
+
+var zones = func() []*zone {
+	all := append([]*zone{home}, parents...)
+	for _, p := range parents {
+		all = append(all, &zone{id: "lab." + p.id, name: "lab." + p.name, parent: p})
+	}
+	return all
+}()
+
+func findZone(id string) *zone {
+	if i := slices.IndexFunc(zones, func(z *zone) bool { return z.id == id }); i >= 0 {
+		return zones[i]
+	}
+	return nil
+}
+
+func (z *zone) child() *zone { return findZone("lab." + z.id) }
+
+// entry is what geodns.yaml says of a zone's clients.
+type entry int
+
+const (
+	noEntry entry = iota
+	mistyped
+	allAddresses
+	officeOnly
+	allStaff
+)
+
+// file is what a commit has for a zone.
+type file struct {
+	record string // the text at the name db, which no other file has; "" if the commit lacks the zone
+	entry  entry
+}
+
+type commit map[*zone]file
+
+func (c commit) has(z *zone) bool { return c[z].record != "" }
+
+// listOf returns the entry that decides who may query a zone.
+func (c commit) listOf(z *zone) entry {
+	if e := c[z].entry; z.parent == nil || e != noEntry && e != mistyped {
+		return e
+	}
+	return c[z.parent].entry
+}
+
+func (c commit) isPrivate(z *zone) bool {
+	return c.has(z) && (c.listOf(z) == officeOnly || c.listOf(z) == allStaff)
+}
+
+func (c commit) isPublic(z *zone) bool { return c.has(z) && !c.isPrivate(z) }
+
+func (c commit) admits(z *zone, who client) bool {
+	return c.isPublic(z) || c.has(z) && (who == office || who == branch && c.listOf(z) == allStaff)
+}
+
+func (c commit) with(z *zone, f file) commit {
+	next := maps.Clone(c)
+	next[z] = f
+	return next
+}
+
+// edit returns the commit that follows the last one by an edit of a zone, and whether the edit fits.
+// record is a text that no file has had.
+func (f *fleet) edit(verb string, z *zone, record string) (next commit, fits bool) {
+	c, known := f.head(), f.facts[z]
+	old := c[z]
+	hasList := old.entry == officeOnly || old.entry == allStaff
+	switch verb {
+	case "add":
+		return c.with(z, file{record, allStaff}), !c.has(z) && z.parent == nil
+	case "add-public": // before the removal is confirmed, the new file can also count as an edit
+		return c.with(z, file{record, noEntry}), !known.mayExist && z.parent == nil
+	case "split":
+		return c.with(z.child(), file{record, noEntry}), c.isPrivate(z) && z.parent == nil && !c.has(z.child())
+	case "remove": // if a zone with a held opening were removed, a revert could also count as a new public zone
+		return c.with(z, file{}), c.isPrivate(z) || c.has(z) && known.mayBePublic
+	case "edit":
+		return c.with(z, file{record, old.entry}), c.has(z)
+	case "mistype":
+		return c.with(z, file{old.record, mistyped}), hasList
+	case "drop":
+		return c.with(z, file{old.record, noEntry}), hasList
+	case "open":
+		return c.with(z, file{old.record, allAddresses}), c.isPrivate(z)
+	case "close":
+		return c.with(z, file{record, allStaff}), c.isPublic(z)
+	case "narrow":
+		return c.with(z, file{old.record, officeOnly}), c.has(z) && c.listOf(z) == allStaff
+	case "widen":
+		return c.with(z, file{old.record, allStaff}), c.has(z) && c.listOf(z) == officeOnly
+	}
+	return nil, false
+}
+
+// The addresses of each steered name. Nothing probes them.
+const (
+	drainedNode = "192.0.2.1"
+	otherNode   = "192.0.2.2"
+)
+
+func (f *fleet) formatZone(c commit, z *zone) string {
+	text := "$TTL 300\n@ SOA ns1.home.example. hostmaster 1 3600 600 1209600 60\ndb TXT " + c[z].record + "\n"
+	for _, m := range f.Members {
+		text += fmt.Sprintf("@ NS %s.home.example.\n", m.Name)
+		if c.has(z.child()) {
+			text += fmt.Sprintf("lab NS %s.home.example.\n", m.Name)
+		}
+		if z == home {
+			text += fmt.Sprintf("%s A %s\n", m.Name, m.Addr)
+		}
+	}
+	if z.steered {
+		text += fmt.Sprintf("www 30 A %s\nwww 30 A %s\nwww._steer TXT \"v=steer2; check=none\"\n", drainedNode, otherNode)
+	}
+	return text
+}
+
+// formatEntry lists the name servers too, as the manual asks.
+func (f *fleet) formatEntry(z *zone, e entry) string {
+	name := z.name
+	if z.pattern != "" {
+		name = z.pattern
+	}
+	list := []string{f.addressOf(office)}
+	for _, m := range f.Members {
+		list = append(list, m.Addr)
+	}
+	switch e {
+	case noEntry:
+		return ""
+	case mistyped:
+		name = strings.Replace(name, "example", "exmaple", 1)
+	case allAddresses:
+		list = []string{"0.0.0.0/0", `"::/0"`}
+	case allStaff:
+		list = append(list, f.addressOf(branch))
+	}
+	return fmt.Sprintf("  %q: {query-allow: [%s]}\n", name, strings.Join(list, ", "))
+}
+
+// writeCommit puts a commit's files into the clone.
+func (f *fleet) writeCommit(c commit) {
+	entries := "zone:\n  home.example: {dnssec: on}\n  \"*.signed.example\": {dnssec: on}\n"
+	everyZone := "updates: [{key: " + updateKey + "}]"
+	switch f.peers {
+	case "top":
+		f.Clone.Set(f.formatTransfer())
+	case "star":
+		everyZone += ", " + f.formatTransfer()
+	case "pattern":
+		entries += `  "*.example": {` + f.formatTransfer() + "}\n"
+	}
+	entries += `  "*": {` + everyZone + "}\n"
+	for _, z := range zones {
+		path := "zones/" + z.name + ".zone"
+		if !c.has(z) {
+			f.Clone.Remove(path)
+			continue
+		}
+		f.Clone.Write(path, f.formatZone(c, z))
+		entries += f.formatEntry(z, c[z].entry)
+	}
+	f.Clone.Set(entries)
+}
