@@ -18,6 +18,14 @@ func (f *fleet) findMember(role string) *harness.Machine {
 	return append([]*harness.Machine{primary}, others...)[slices.Index(roles, role)]
 }
 
+func (f *fleet) mustFindZone(id string) *zone {
+	z := findZone(id)
+	if z == nil {
+		f.t.Fatalf("the act %q is unknown, or names an unknown zone", f.acts[len(f.acts)-1])
+	}
+	return z
+}
+
 // play performs acts such as "mistype plain; pull primary", and lets the stranger search after each.
 func (f *fleet) play(history string) {
 	for act := range strings.SplitSeq(history, ";") {
@@ -76,11 +84,11 @@ func (f *fleet) perform(verb, object string) bool {
 	case "takeover":
 		f.takeOver()
 	case "update":
-		f.update(findZone(object))
+		f.update(f.mustFindZone(object))
 	case "drain":
 		f.drain()
 	case "confirm":
-		f.confirmZone(findZone(object))
+		f.confirmZone(f.mustFindZone(object))
 	case "settle":
 		f.settle()
 	default:
@@ -94,7 +102,7 @@ func (f *fleet) commitEdit(verb, object string) {
 		f.push(f.commits[len(f.commits)-2])
 		return
 	}
-	next, fits := f.edit(verb, findZone(object), f.makeMarker("file"))
+	next, fits := f.edit(verb, f.mustFindZone(object), f.makeMarker("file"))
 	if !fits {
 		f.t.Fatalf("the act %q is unknown, or does not fit the last commit", verb+" "+object)
 	}
@@ -106,7 +114,7 @@ func pick[T any](r *rand.Rand, list ...T) T { return list[r.IntN(len(list))] }
 // drawSetUp returns the acts up to the start, with three private zones, two public ones, and an unused name.
 func drawSetUp(r *rand.Rand) string {
 	acts := []string{"peers " + pick(r, "top", "star", "pattern"), "catalog " + pick(r, "bind", "knot")}
-	for _, option := range []string{"by-address", "warn"} {
+	for _, option := range []string{"warn", "by-address"} {
 		if r.IntN(4) == 0 {
 			acts = append(acts, option)
 		}
@@ -118,23 +126,36 @@ func drawSetUp(r *rand.Rand) string {
 	return strings.Join(append(acts, "start"), "; ")
 }
 
-// drawActs returns the next acts. They depend only on the seed and the history.
-func (f *fleet) drawActs(r *rand.Rand) string {
-	switch n := r.IntN(100); {
-	case n < 25:
-		return f.drawEdit(r, "add", "add-public", "add-public", "split", "split", "edit", "edit", "narrow", "widen")
-	case n < 50:
-		return f.drawRisk(r)
-	case n < 75:
-		return drawEvent(r)
-	case n < 88:
-		return f.drawUpdate(r)
-	case n < 92:
-		return "drain"
-	case n < 95:
-		return "confirm " + pick(r, parents...).id
+// playRound plays each kind of act once, in a random order. The acts depend only on the seed and the history.
+func (f *fleet) playRound(r *rand.Rand) {
+	draws := []func() string{
+		func() string { return f.drawRisk(r, "mistype", "drop") },
+		func() string { return f.drawRisk(r, "close") },
+		func() string { return f.drawRisk(r, "remove", "remove", "open") },
+		func() string { return f.drawEdit(r, "add", "add-public") },
+		func() string { return f.drawEdit(r, "split") },
+		func() string { return f.drawEdit(r, "edit") },
+		func() string { return f.drawEdit(r, "narrow", "widen") },
+		func() string { return "update " + f.pickZone(r, f.listSeenZones()).id },
+		func() string { return "drain" },
+		func() string { return drawEvent(r) },
 	}
-	return "settle"
+	for _, i := range r.Perm(len(draws)) {
+		f.play(draws[i]())
+	}
+	f.play("settle")
+}
+
+// pickZone prefers the zones that need a confirmation to open or close, because only those can show a missing hold.
+func (f *fleet) pickZone(r *rand.Rand, list []*zone) *zone {
+	preferred := slices.DeleteFunc(slices.Clone(list), func(z *zone) bool {
+		isSecret := f.facts[z].seenPrivate && !f.facts[z].mayBePublic
+		return z == home || !isSecret && !load(f.ledger, f.guarded, z)
+	})
+	if len(preferred) > 0 && r.IntN(5) > 0 {
+		return pick(r, preferred...)
+	}
+	return pick(r, list...)
 }
 
 // drawEdit returns a commit with one of the verbs, or an edit of home if none fits.
@@ -145,7 +166,7 @@ func (f *fleet) drawEdit(r *rand.Rand, verbs ...string) string {
 			return !fits || z == home
 		})
 		if len(fitting) > 0 {
-			return verbs[i] + " " + pick(r, fitting...).id
+			return verbs[i] + " " + f.pickZone(r, fitting).id
 		}
 	}
 	return "edit " + home.id
@@ -153,24 +174,31 @@ func (f *fleet) drawEdit(r *rand.Rand, verbs ...string) string {
 
 // drawRisk returns a commit that may be held, some events, and what the operator then does. Most mistakes are
 // reverted, because a zone that has once been opened can no longer show an unconfirmed opening.
-func (f *fleet) drawRisk(r *rand.Rand) string {
-	edit := f.drawEdit(r, "mistype", "mistype", "drop", "open", "close", "close", "remove", "remove")
-	acts := []string{edit}
+func (f *fleet) drawRisk(r *rand.Rand, verbs ...string) string {
+	edit := f.drawEdit(r, verbs...)
+	verb, object, _ := strings.Cut(edit, " ")
+	var acts []string
+	if f.facts[findZone(object)].seenPrivate { // a dynamic record can outlive the zone's file
+		acts = append(acts, "update "+object)
+	}
+	acts = append(acts, edit)
 	if r.IntN(3) > 0 {
 		acts = append(acts, "pull primary")
 	}
-	for range 1 + r.IntN(3) {
+	for range 1 + r.IntN(2) {
 		acts = append(acts, drawEvent(r))
 	}
-	verb, object, _ := strings.Cut(edit, " ")
 	isMistake := verb == "mistype" || verb == "drop"
 	switch n := r.IntN(10); {
-	case n < 2 || object == home.id: // the commit stays, unconfirmed
+	case n < 2 || object == home.id: // the commit stays, unconfirmed for now
 	case n < 4 || isMistake:
 		acts = append(acts, "revert")
 	default:
 		acts = append(acts, "confirm "+strings.TrimPrefix(object, "lab."))
-		if verb == "remove" && findZone(object).parent == nil && r.IntN(2) == 0 {
+		if verb == "close" { // the plain secondaries keep the public version, and must not get this record
+			acts = append(acts, "update "+object)
+		}
+		if verb == "remove" && findZone(object).parent == nil && r.IntN(4) > 0 {
 			acts = append(acts, drawEvent(r), "add-public "+object)
 		}
 	}
@@ -179,16 +207,15 @@ func (f *fleet) drawRisk(r *rand.Rand) string {
 
 func drawEvent(r *rand.Rand) string {
 	switch n := r.IntN(100); {
-	case n < 65:
+	case n < 35:
 		return "pull " + pick(r, roles...)
-	case n < 93:
-		return pick(r, "restart ", "crash ", "pull-stopped ", "pull-stopped ") + pick(r, roles...)
+	case n < 88:
+		return pick(r, "restart ", "crash ", "pull-stopped ", "pull-stopped ") + pick(r, "primary", pick(r, roles...))
 	}
 	return "takeover"
 }
 
-// drawUpdate chooses among the zones that the primary is known to have.
-func (f *fleet) drawUpdate(r *rand.Rand) string {
-	served := slices.DeleteFunc(slices.Clone(zones), func(z *zone) bool { return !f.facts[z].seenPublic && !f.facts[z].seenPrivate })
-	return "update " + pick(r, served...).id
+// listSeenZones returns the zones that the primary is known to have, and that can therefore take an update.
+func (f *fleet) listSeenZones() []*zone {
+	return slices.DeleteFunc(slices.Clone(zones), func(z *zone) bool { return !f.facts[z].seenPublic && !f.facts[z].seenPrivate })
 }

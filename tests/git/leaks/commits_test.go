@@ -108,7 +108,7 @@ func (f *fleet) edit(verb string, z *zone, record string) (next commit, fits boo
 	case "edit":
 		return c.with(z, file{record, old.entry}), c.has(z)
 	case "mistype":
-		return c.with(z, file{old.record, mistyped}), hasList
+		return c.with(z, file{record, mistyped}), hasList
 	case "drop":
 		return c.with(z, file{old.record, noEntry}), hasList
 	case "open":

@@ -33,10 +33,9 @@ func TestRandomHistory(t *testing.T) {
 		return
 	}
 	f.play(drawSetUp(r))
-	for end := len(f.acts) + suite.Count(t, 20, 80); len(f.acts) < end; {
-		f.play(f.drawActs(r))
+	for range suite.Count(t, 1, 3) {
+		f.playRound(r)
 	}
-	f.play("settle")
 }
 
 // Each history shows one way to leak, whatever the seed.
@@ -46,7 +45,7 @@ func TestKnownLeaks(t *testing.T) {
 		"star-peers":       "peers star; catalog knot; start; add plain; add inner; settle",
 		"pattern-peers":    "peers pattern; catalog bind; by-address; start; add plain; add signed; settle",
 		"steering":         "peers top; catalog knot; add-public shop; add-public store; start; drain; edit shop",
-		"drain":            "peers top; catalog bind; start; drain; add-public shop",
+		"drain":            "peers top; catalog bind; add-public store; start; drain; add-public shop",
 		"child-zone":       "add plain; start; split plain; settle; takeover",
 		"mistyped-entry":   "add plain; start; update plain; mistype plain; pull primary; pull second; takeover; pull primary; revert",
 		"dropped-entry":    "warn; add signed; start; drop signed; pull-stopped third; pull primary; crash primary; revert",

@@ -14,7 +14,7 @@ const (
 	transferSecret = "BAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQ="
 
 	// pollSeconds is how often a plain secondary asks for each zone, including those that it should never get.
-	pollSeconds = 3
+	pollSeconds = 5
 )
 
 // addSecondaries prepares BIND, NSD and Knot at a provider's site. They answer everyone, and let everyone transfer

@@ -127,7 +127,7 @@ func (f *fleet) listUsedZones() []*zone {
 func (f *fleet) askForSecrets(m *harness.Machine, z *zone) error {
 	labels := []string{"db", "lease"}
 	if z.steered {
-		labels = append(labels, "www._steer")
+		labels = append(labels, strings.ReplaceAll(drainedNode, ".", `\.`)+"._state", "www._steer")
 	}
 	for _, label := range labels {
 		if _, err := f.read(m, stranger, label, z); err != nil {
@@ -142,11 +142,15 @@ func (f *fleet) watch() {
 	var watchers sync.WaitGroup
 	f.t.Cleanup(watchers.Wait)
 	for _, m := range f.servers() {
+		pause := 50 * time.Millisecond
+		if !slices.Contains(f.Members, m) {
+			pause *= 4 // a plain secondary keeps what it has got
+		}
 		watchers.Go(func() {
 			for f.t.Context().Err() == nil {
 				for _, z := range f.listUsedZones() {
-					_ = f.askForSecrets(m, z)         // the server may be stopped
-					time.Sleep(30 * time.Millisecond) // paces the stranger
+					_ = f.askForSecrets(m, z) // the server may be stopped
+					time.Sleep(pause)         // paces the stranger
 				}
 			}
 		})
@@ -166,8 +170,10 @@ func (f *fleet) search() {
 	}
 	if f.consumer != nil {
 		f.await(func() error {
-			_, err := f.transfer(f.consumer, catalog)
-			return err
+			if count, err := f.transfer(f.consumer, catalog); count == 0 {
+				return fmt.Errorf("%v has transferred no record of the catalog (error: %v), want all", f.consumer, err)
+			}
+			return nil
 		})
 	}
 }
