@@ -45,6 +45,14 @@ func (s *server) reloadHeld(config string) string {
 	return strings.Join(strings.Fields(out), " ")
 }
 
+func (s *server) restart(config string, private ...string) {
+	s.t.Helper()
+	if err := s.Stop(); err != nil {
+		s.t.Fatal(err)
+	}
+	s.boot(config, private...)
+}
+
 func TestWhoGetsPrivateZones(t *testing.T) {
 	t.Parallel()
 	const peer, labels = `transfer: {allow: ["key:all."]}`, "shop corp lab.corp"
@@ -94,7 +102,7 @@ func TestHeldChangeKeepsPeers(t *testing.T) {
 			s := start(t, top+c.before, zones, "shop.example.", "corp.example.")
 			s.reloadHeld(top + c.after)
 			s.requireTransfers("after the reload", provider, labels, c.want)
-			s.boot(top+c.after, "shop.example.", "corp.example.")
+			s.restart(top+c.after, "shop.example.", "corp.example.")
 			s.requireTransfers("after a restart", provider, labels, c.want)
 			s.geodns("reload", "--force")
 			s.eventually("the provider gets both zones", func() bool { return s.transfers(provider, labels) == labels })
@@ -162,7 +170,7 @@ func TestChangesOfCopiesAreHeld(t *testing.T) {
 			requireUnchanged("at first")
 			shows(t, "the reload", s.reloadHeld(c.config), c.message, "geodns reload --force")
 			requireUnchanged("after the reload")
-			s.boot(c.config)
+			s.restart(c.config)
 			requireUnchanged("after a restart")
 			status, _ := run(t, nil, "status", "--socket", s.path("c.sock"))
 			shows(t, "the status", status, "is held")

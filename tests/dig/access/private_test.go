@@ -235,7 +235,8 @@ zone:
 
 	notify := fmt.Sprintf("{to: %q, key: red.}", second.Addr())
 	config = strings.Replace(config, `["key:red."]}`, `["key:red."], notify: [`+notify+"]}", 1)
-	s.reconfigure(config + fmt.Sprintf(reds, "red.example", notify) + fmt.Sprintf(reds, "green.example", notify))
+	s.configure(config + fmt.Sprintf(reds, "red.example", notify) + fmt.Sprintf(reds, "green.example", notify))
+	s.geodns("reload", "--force")
 	second.eventually("a zone that it is granted arrives", func() bool { return strings.Contains(second.ask(insider, "green.example.", dns.TypeSOA), "NOERROR") })
 	s.geodns("drain", "n1")
 	second.eventually("the drain arrives", func() bool { return strings.Contains(second.geodns("status"), "n1 is drained") })
