@@ -7,5 +7,10 @@ func (im *Import) Render() map[string]string {
 	for _, f := range append(im.files, im.config()) {
 		files[f.name] = f.text
 	}
+	for _, s := range im.servers {
+		for name, text := range s.Render() {
+			files[s.dir+"/"+name] = text
+		}
+	}
 	return files
 }

@@ -115,7 +115,7 @@ geoip => { maps => { m => { datacenters => [a, b], nets => { 10.0.0.0/8 => [b] }
 
 func (s sources) bind() map[string]string {
 	files, owners := map[string]string{}, s.owners()
-	for i, clients := range []string{"10.0.0.0/8", "203.0.113.0/24", "any"} {
+	for i, clients := range []string{"geoip country DE", "geoip continent NA", "any"} {
 		db := fmt.Sprint("db", i)
 		files["named.conf"] += fmt.Sprintf("view %s { match-clients { %s; }; zone example.org { type master; file %[1]q; }; };\n", db, clients)
 		files[db] = soa + s.one("team NS ns.example.net.\n", "team DNAME example.net.\n", "")
@@ -155,15 +155,15 @@ func TestWhatIsWrittenLoads(t *testing.T) {
 	}
 }
 
-func TestGlueOfViewsStaysPublic(t *testing.T) {
+func TestGlueComesFromDefaultView(t *testing.T) {
 	const zone = soa + "team NS ns.team\nns.team A "
 	im, err := read(t, map[string]string{
-		"named.conf": `view in { match-clients { 10.0.0.0/8; }; zone example.org { type master; file "in"; }; };
+		"named.conf": `view in { match-clients { geoip country DE; }; zone example.org { type master; file "in"; }; };
 			view out { zone example.org { type master; file "out"; }; };`,
-		"in": zone + "10.0.0.1\n", "out": zone + "192.0.2.1\n",
+		"in": zone + "198.51.100.1\n", "out": zone + "192.0.2.1\n",
 	})
 	got := im.Render()["zones/example.org.zone"] + im.Format(10)
-	if err != nil || !strings.Contains(got, "300 A 192.0.2.1") || strings.Contains(got, "10.0.0.1") || !strings.Contains(got, "hidden by") {
-		t.Errorf("got %v and\n%s\nwant only the public glue, and a report", err, got)
+	if err != nil || !strings.Contains(got, "300 A 192.0.2.1") || strings.Contains(got, "198.51.100.1") || !strings.Contains(got, "hidden by") {
+		t.Errorf("got %v and\n%s\nwant only the default view's glue, and a report", err, got)
 	}
 }

@@ -139,6 +139,7 @@ type Import struct {
 	ZonesDir string
 
 	kind    string
+	servers []server // further servers, whose files go into folders of the output
 	zones   []*Zone
 	checks  []namedCheck
 	files   []file
@@ -151,6 +152,21 @@ type Import struct {
 func New(kind, path string) *Import {
 	r := new(Report)
 	return &Import{Report: r, Source: newSource(path, r), kind: kind, names: names{}}
+}
+
+// server is the configuration of a further server, and its folder in the output.
+type server struct {
+	*Import
+	dir string
+}
+
+// AddServer returns an empty Import for a further server, with the same source and report. Write puts its
+// files into dir, which is name in the given folder unless that is taken.
+func (im *Import) AddServer(folder, name string) (other *Import, dir string) {
+	other = &Import{Report: im.Report, Source: im.Source, kind: im.kind, names: names{}}
+	dir = im.names.unique(folder+"/"+FileName(name), "")
+	im.servers = append(im.servers, server{other, dir})
+	return other, dir
 }
 
 // names hands out names that are unique even where file names ignore case.

@@ -17,8 +17,6 @@ type Zone struct {
 	Apex []byte
 	// Comment is written above everything else.
 	Comment string
-	// Withheld puts the file where it is not served. Such a zone must not be steered.
-	Withheld bool
 
 	file string // its name, once it is written
 }
@@ -108,34 +106,30 @@ type zoneWriter struct {
 
 // write adds a zone's files. The home zone must come last, because the others add resources to it.
 func (w *zoneWriter) write(z *Zone) {
-	dir := "zones"
-	if z.Withheld {
-		dir = "withheld"
-	}
 	origin := "$ORIGIN " + wire.NameString(z.Apex) + "\n"
-	text := commentLines(";", z.Comment) + origin + w.format(z, &z.Text, dir, ".")
+	text := commentLines(";", z.Comment) + origin + w.format(z, &z.Text, ".")
 	if resources := w.declared.resourceText[z]; resources != nil {
 		text += "\n" + origin + "; Resources, which ALIAS records refer to.\n" + resources.String()
 	}
 	if z == w.declared.home {
 		text += "\n" + origin + w.declared.String()
 	}
-	name := w.im.names.unique(dir+"/"+FileName(z.Name()), ".zone")
-	if z.file = path.Base(name); z.file != z.Name()+".zone" && !z.Withheld {
+	name := w.im.names.unique("zones/"+FileName(z.Name()), ".zone")
+	if z.file = path.Base(name); z.file != z.Name()+".zone" {
 		w.im.Settings.Set(Quote(z.file), "zone", z.Name(), "file")
 	}
 	w.im.files = append(w.im.files, file{name: name, text: text, mode: 0o644})
 }
 
-// format returns the text of a file that is in the given folder of dir.
-func (w *zoneWriter) format(z *Zone, t *Text, dir, folder string) string {
+// format returns the text of a file that is in the given folder of zones/.
+func (w *zoneWriter) format(z *Zone, t *Text, folder string) string {
 	var b strings.Builder
 	for _, p := range t.parts {
 		b.Write(p.text)
 		if p.steered != nil {
 			w.declared.records(&b, z, p.steered)
 		} else if in := p.include; in != nil {
-			way, _ := filepath.Rel(path.Join(dir, folder), w.include(z, in, dir))
+			way, _ := filepath.Rel(path.Join("zones", folder), w.include(z, in))
 			b.WriteString("$INCLUDE " + filepath.ToSlash(way) + in.rest)
 		}
 	}
@@ -143,12 +137,12 @@ func (w *zoneWriter) format(z *Zone, t *Text, dir, folder string) string {
 }
 
 // include adds an included file, and returns its path. Zones share it if its text is the same for them.
-func (w *zoneWriter) include(z *Zone, in *include, dir string) string {
+func (w *zoneWriter) include(z *Zone, in *include) string {
 	stem, suffix := "include/"+strings.TrimSuffix(FileName(in.name), ".inc"), ".inc"
 	if in.kept {
 		stem, suffix = in.name, ""
 	}
-	key := [2]string{dir + "/" + stem, w.format(z, in.text, dir, path.Dir(stem))}
+	key := [2]string{"zones/" + stem, w.format(z, in.text, path.Dir(stem))}
 	if w.includes[key] == "" {
 		w.includes[key] = w.im.names.unique(key[0], suffix)
 		w.im.files = append(w.im.files, file{name: w.includes[key], text: key[1], mode: 0o644})

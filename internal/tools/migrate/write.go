@@ -75,7 +75,6 @@ func (im *Import) Write(dir string) (summary string, err error) {
 	if err := cmp.Or(im.Source.Err(), im.CheckOutput(dir)); err != nil {
 		return "", err
 	}
-	served := im.render()
 	// An existing directory may be a mount point or the working directory, so it is not replaced.
 	target := resolve(dir)
 	parent := target
@@ -84,25 +83,15 @@ func (im *Import) Write(dir string) (summary string, err error) {
 	}
 	temp := filepath.Join(parent, ".import-"+rand.Text())
 	defer os.RemoveAll(temp)
-	if err := os.MkdirAll(filepath.Join(temp, "zones"), 0o755); err != nil {
-		return "", Pos{File: dir}.Errorf("cannot create the directory: %v", errors.Unwrap(err))
-	}
-	for _, f := range im.files {
-		if err := f.write(temp); err != nil {
+	served, warnings := 0, 0
+	for _, s := range append([]server{{im, "."}}, im.servers...) {
+		served += s.render()
+		staged, final := filepath.Join(temp, s.dir), filepath.Join(dir, s.dir)
+		if err := s.store(staged, final); err != nil {
 			return "", err
 		}
+		warnings += s.verify(staged, final)
 	}
-	// A zone such as docs.example.new looks like a backup, and is served only if it is listed.
-	found, err := zonedir.NewFinder(filepath.Join(temp, "zones"), zonedir.Layout{Detect: true}).Files()
-	for _, z := range im.zones {
-		if _, ok := slices.BinarySearch(found, z.file); !ok && !z.Withheld {
-			im.Settings.Set(Quote(z.file), "zone", z.Name(), "file")
-		}
-	}
-	if err := cmp.Or(err, im.config().write(temp)); err != nil {
-		return "", err
-	}
-	warnings := im.verify(temp, dir)
 	summary = fmt.Sprintf("%s imported from %s: %s, %s, %s from geodns check\n", humanize.Count(served, "zone"), humanize.Text(im.Source.Path),
 		humanize.Count(len(im.entries(true)), "difference"), humanize.Count(len(im.entries(false)), "note"), humanize.Count(warnings, "warning"))
 	if err := (file{name: ReportFile, text: im.Format(math.MaxInt) + summary, mode: 0o644}).write(temp); err != nil {
@@ -118,6 +107,26 @@ func (im *Import) Write(dir string) (summary string, err error) {
 	return summary, err
 }
 
+// store writes one server's files into temp, which will become dir.
+func (im *Import) store(temp, dir string) error {
+	if err := os.MkdirAll(filepath.Join(temp, "zones"), 0o755); err != nil {
+		return Pos{File: dir}.Errorf("cannot create the directory: %v", errors.Unwrap(err))
+	}
+	for _, f := range im.files {
+		if err := f.write(temp); err != nil {
+			return err
+		}
+	}
+	// A zone such as docs.example.new looks like a backup, and is served only if it is listed.
+	found, err := zonedir.NewFinder(filepath.Join(temp, "zones"), zonedir.Layout{Detect: true}).Files()
+	for _, z := range im.zones {
+		if _, ok := slices.BinarySearch(found, z.file); !ok {
+			im.Settings.Set(Quote(z.file), "zone", z.Name(), "file")
+		}
+	}
+	return cmp.Or(err, im.config().write(temp))
+}
+
 // render turns the zones into files, and returns the number of zones to serve.
 func (im *Import) render() (served int) {
 	for _, z := range im.zones {
@@ -125,9 +134,6 @@ func (im *Import) render() (served int) {
 	}
 	w := &zoneWriter{im: im, declared: declare(im), includes: map[[2]string]string{}}
 	for _, z := range im.zones {
-		if !z.Withheld {
-			served++
-		}
 		if z != w.declared.home {
 			w.write(z)
 		}
@@ -140,7 +146,7 @@ func (im *Import) render() (served int) {
 		ignored += "/" + dir + "/\n"
 	}
 	im.files = append(im.files, file{name: ".gitignore", text: ignored, mode: 0o644})
-	return served + len(im.Settings.root.at([]string{"secondary"}).items)
+	return len(im.zones) + len(im.Settings.root.at([]string{"secondary"}).items)
 }
 
 // config returns geodns.yaml.

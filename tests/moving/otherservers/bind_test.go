@@ -49,6 +49,51 @@ func accepts(t *testing.T, server string, m *dns.Msg, from, key string) bool {
 	return r.Rcode == dns.RcodeSuccess
 }
 
+// TestBINDInternalView checks that the two servers together answer as BIND does, and that each has only its own view.
+func TestBINDInternalView(t *testing.T) {
+	t.Parallel()
+	theirs := harness.FreePort(t)
+	dir := unpack(t, "internal", "@PORT@", fmt.Sprint(theirs.Port()), "@SECRET@", secret)
+	config, out := filepath.Join(dir, "named.conf"), filepath.Join(t.TempDir(), "out")
+	report, err := exec.Command(target.Binary, "import", "bind", config, "--out", out).CombinedOutput()
+	if err == nil || !strings.Contains(string(report), "set listen in views/office/geodns.yaml") || strings.Contains(string(report), "rejects") {
+		t.Fatalf("the import gave %v, want a difference that names the second server:\n%s", err, report)
+	}
+	startBIND(t, config, theirs.String(), "example.org")
+	public := serve(t, out, theirs.String()).Addr()
+	internal := serve(t, filepath.Join(out, "views", "office"), "127.0.0.1:5302", "example.org.", "corp.example.").Addr()
+	eventually(t, func() string {
+		if got := ask(internal, question("corp.example SOA"), netip.MustParseAddr("10.0.0.7"), true); !strings.HasPrefix(got, "NOERROR") {
+			return "the internal server: " + got
+		}
+		return ""
+	})
+
+	for from, inOffice := range map[string]bool{"10.0.0.7": true, "10.9.0.7": false, "198.51.100.7": false} {
+		client := netip.MustParseAddr(from)
+		for _, name := range []string{"www.example.org A", "www.corp.example A"} {
+			q := fromSubnet(question(name), netip.MustParseAddr("10.0.0.7"))
+			want, outer, inner := ask(theirs.String(), q, client, true), ask(public, q, client, true), ask(internal, q, client, true)
+			if strings.Contains(outer, "10.1.1.10") || (inOffice && inner != want) || (!inOffice && (outer != want || inner != "REFUSED ")) {
+				t.Errorf("%s from %s:\n BIND     %s\n public   %s\n internal %s", name, from, want, outer, inner)
+			}
+		}
+	}
+	for _, c := range []struct {
+		from, key        string
+		public, internal bool
+	}{
+		{from: "198.51.100.7"}, {from: "10.0.0.7"},
+		{from: "127.0.54.2", public: true}, {from: "198.51.100.7", key: "outside.", public: true},
+		{from: "10.0.0.53", internal: true}, {from: "198.51.100.7", key: "inside.", internal: true},
+	} {
+		m := new(dns.Msg).SetAxfr("example.org.")
+		if outer, inner := accepts(t, public, m, c.from, c.key), accepts(t, internal, m, c.from, c.key); outer != c.public || inner != c.internal {
+			t.Errorf("a transfer to %s with key %q: public %v and internal %v, want %v and %v", c.from, c.key, outer, inner, c.public, c.internal)
+		}
+	}
+}
+
 // TestBINDPermissions compares who may transfer and update, and lets geodns follow a primary.
 func TestBINDPermissions(t *testing.T) {
 	t.Parallel()
@@ -104,8 +149,8 @@ func TestBINDPermissions(t *testing.T) {
 	}
 }
 
-// TestBINDSigned checks that geodns signs with the key that BIND made, and that a secondary for which
-// named.conf says nothing can transfer the zone, and sees a newer serial.
+// TestBINDSigned checks that geodns signs with the key that BIND made, and that a secondary that only
+// the NS records name can transfer the zone, and sees a newer serial.
 func TestBINDSigned(t *testing.T) {
 	t.Parallel()
 	theirs := harness.FreePort(t)

@@ -139,8 +139,8 @@ func importInto(t *testing.T, kind, source string) string {
 	return out
 }
 
-// serve starts geodns on an import, which must listen where the other server does.
-func serve(t *testing.T, dir, other string) *harness.Server {
+// serve starts geodns on an import, which must listen where the other server does. It does not wait for the private zones.
+func serve(t *testing.T, dir, other string, private ...string) *harness.Server {
 	t.Helper()
 	config, listen := read(t, filepath.Join(dir, "geodns.yaml")), fmt.Sprintf("listen: [%q]", other)
 	if !strings.Contains(config, listen) {
@@ -149,7 +149,7 @@ func serve(t *testing.T, dir, other string) *harness.Server {
 	config = strings.Replace(config, listen, `listen: ["127.0.0.1:@PORT@"]`+"\nhttp: \"\"\nrrl: {mode: off}", 1)
 	config = strings.Replace(config, "\ndnssec:\n", "\ndnssec:\n  resolver: off\n", 1)
 	// The harness takes file names for zone names, which is wrong for the zone 0/25.
-	s, err := target.Start(harness.Spec{Dir: dir, Config: config, Probes: 100, Unloaded: []string{"0-25.100.51.198.in-addr.arpa."}})
+	s, err := target.Start(harness.Spec{Dir: dir, Config: config, Probes: 100, Unloaded: append(private, "0-25.100.51.198.in-addr.arpa.")})
 	must(t, err)
 	t.Cleanup(func() { must(t, s.Stop()) })
 	return s

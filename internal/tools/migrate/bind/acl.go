@@ -25,7 +25,10 @@ type acl struct {
 	// result is the verdict for the last client, so that a list is tried once however often it is nested.
 	last   *client
 	result matchResult
-	open   matchResult // caches acls.open
+	// open and everyone cache the methods of acls with these names.
+	open, everyone matchResult
+	// incomplete is set if the list, or one inside it, names an ACL that is not defined.
+	incomplete bool
 }
 
 // element is a prefix, a nested list, a selector, or else "any".
@@ -35,6 +38,7 @@ type element struct {
 	nested  *acl
 	// selector is a tag of a geodns map, such as country=DE, or key=NAME.
 	selector, comment string
+	undefined         bool
 }
 
 type matchResult int8
@@ -44,28 +48,6 @@ const (
 	allowed
 	denied
 )
-
-// client stands for those that a prefix or a selector matches, apart from the more specific ones.
-type client struct {
-	prefix            netip.Prefix
-	selector, comment string
-	// within lists the prefixes around it, longest first and including its own. has lists the selectors
-	// that match it, most specific first.
-	within []netip.Prefix
-	has    []string
-	// uncertain is set once a verdict depends on where its prefix or autonomous system is located.
-	uncertain bool
-}
-
-func (c *client) String() string {
-	switch {
-	case c.prefix.IsSingleIP():
-		return c.prefix.Addr().String()
-	case c.prefix.IsValid():
-		return c.prefix.String()
-	}
-	return cmp.Or(strings.Replace(c.selector, "key=", "key:", 1), "any")
-}
 
 // acls compiles and evaluates address match lists.
 type acls struct {
@@ -117,6 +99,7 @@ func (a *acls) list(s *statement, depth int) *acl {
 			break
 		}
 		e := a.element(item, depth)
+		l.incomplete = l.incomplete || e.undefined || e.nested.isIncomplete()
 		_, twice := l.prefixes[e.prefix]
 		if !e.prefix.IsValid() {
 			l.others = append(l.others, len(l.elements))
@@ -127,6 +110,8 @@ func (a *acls) list(s *statement, depth int) *acl {
 	}
 	return l
 }
+
+func (l *acl) isIncomplete() bool { return l != nil && l.incomplete }
 
 func (a *acls) element(s *statement, depth int) element {
 	e, words := element{comment: s.comment}, s.words
@@ -178,6 +163,7 @@ func (a *acls) element(s *statement, depth int) element {
 		if e.prefix = parsePrefix(name); !e.prefix.IsValid() {
 			// Whatever it excluded must stay excluded.
 			a.im.Differs(s.at, "%q is neither an address nor a defined ACL; it was read so that it allows nobody", name)
+			e.undefined = true
 			if !e.negated {
 				inline()
 			}
@@ -296,81 +282,54 @@ func (a *acls) public(l *acl) bool {
 	return slices.ContainsFunc(clients(l), func(c *client) bool { return (c.String() == "any" || c.isPublic()) && a.allows(l, c) })
 }
 
-// both returns a list that allows the clients that both lists allow. The first may be nil.
+// everyone reports whether a list allows strangers, in at least one address family.
+func (a *acls) everyone(l *acl) bool {
+	if l != nil && l.everyone == noMatch {
+		l.everyone = denied
+		if a.allows(l, stranger()) || a.allows(l, &client{within: []netip.Prefix{netip.PrefixFrom(netip.IPv6Unspecified(), 0)}}) {
+			l.everyone = allowed
+		}
+	}
+	return l == nil || l.everyone == allowed
+}
+
+// both returns a list that allows the clients that both lists allow.
 func (a *acls) both(first, second *acl) *acl {
 	if first == nil || second == nil {
-		return second
+		return cmp.Or(first, second)
 	}
 	pair := [2]*acl{first, second}
 	if a.pairs[pair] == nil {
-		others := &acl{elements: []element{{negated: true, nested: first}, {}}, others: []int{0, 1}}
-		a.pairs[pair] = &acl{at: second.at, elements: []element{{negated: true, nested: others}, {nested: second}}, others: []int{0, 1}}
+		a.pairs[pair] = &acl{at: second.at, elements: []element{{negated: true, nested: except(first)}, {nested: second}}, others: []int{0, 1}}
 	}
 	return a.pairs[pair]
 }
 
-func (c *client) isPublic() bool {
-	return c.prefix.Addr().IsGlobalUnicast() && !c.prefix.Addr().IsPrivate()
+// except returns a list that allows the clients that l does not allow.
+func except(l *acl) *acl {
+	return &acl{elements: []element{{negated: true, nested: l}, {}}, others: []int{0, 1}}
 }
 
-// stranger returns the client that no list names.
-func stranger() *client {
-	return &client{within: []netip.Prefix{netip.PrefixFrom(netip.IPv4Unspecified(), 0)}}
+// namedNetworks returns a list of the networks that l names, apart from whole address families.
+func namedNetworks(l *acl) *acl {
+	named := &acl{prefixes: map[netip.Prefix]int{}}
+	for _, c := range clients(l) {
+		if c.prefix.Bits() > 0 {
+			named.prefixes[c.prefix] = len(named.elements)
+			named.elements = append(named.elements, element{prefix: c.prefix})
+		}
+	}
+	return named
 }
 
-// clients returns the stranger, followed by a client for each prefix and selector in the lists.
-func clients(lists ...*acl) []*client {
-	all := []*client{stranger()}
-	seen := map[*acl]bool{nil: true}
-	prefixes := map[netip.Prefix]bool{}
-	selectors := map[string]bool{"": true}
-	var lengths []int
-	var walk func(*acl)
-	walk = func(l *acl) {
-		if seen[l] {
-			return
-		}
-		seen[l] = true
-		for _, e := range l.elements {
-			walk(e.nested)
-			if (e.prefix.IsValid() && !prefixes[e.prefix]) || !selectors[e.selector] {
-				prefixes[e.prefix], selectors[e.selector] = true, true
-				all = append(all, &client{prefix: e.prefix, selector: e.selector, comment: e.comment})
-				lengths = append(lengths, e.prefix.Bits())
-			}
-		}
+// privateNetworks returns a list of the networks that the Internet does not route.
+func (a *acls) privateNetworks() *acl {
+	s := &statement{}
+	for network := range strings.FieldsSeq("10/8 100.64/10 127/8 172.16/12 192.168/16 ::1 fc00::/7") {
+		s.block = append(s.block, &statement{words: []string{network}})
 	}
-	for _, l := range lists {
-		walk(l)
-	}
-	if slices.Contains(lengths, 0) { // the stranger has only one of the families
-		walk(&acl{elements: []element{{prefix: parsePrefix("0/0")}, {prefix: parsePrefix("::/0")}}})
-	}
-	slices.Sort(lengths)
-	lengths = slices.Compact(lengths)
-	for _, c := range all[1:] {
-		if c.selector == "" {
-			for _, bits := range slices.Backward(lengths) {
-				if p, err := c.prefix.Addr().Prefix(bits); err == nil && bits <= c.prefix.Bits() && prefixes[p] {
-					c.within = append(c.within, p)
-				}
-			}
-			continue
-		}
-		c.within, c.has = all[0].within, []string{c.selector}
-		if tag, code, _ := strings.Cut(c.selector, "="); tag == "subdivision" || tag == "country" {
-			c.has = append(c.has, "country="+code[:2], "continent="+country.Continent(code[:2]))
-		}
-	}
-	return all
+	return a.compile(s)
 }
-
-// signed returns the client as it would be with a key.
-func (c *client) signed(key string) *client {
-	return &client{prefix: c.prefix, selector: c.selector, within: c.within, has: append(slices.Clone(c.has), key)}
-}
-
-func (c *client) isKey() bool { return strings.HasPrefix(c.selector, "key=") }
 
 // common returns the prefixes and keys, or the stranger, that all lists allow without exception.
 func (a *acls) common(lists ...*acl) (granted []*client) {

@@ -1,7 +1,8 @@
 // Package bind owns the import of a BIND configuration: named.conf, its address match lists, zones,
 // views, keys and permissions.
 //
-// Invariant: nobody may query, transfer or update more than before, unless the report says so.
+// Invariant: nobody may query, transfer or update more than before, unless the report says so. Nothing
+// of an internal view is in the public server's files.
 package bind
 
 import (
@@ -17,11 +18,14 @@ import (
 	"geodns/internal/tools/migrate"
 )
 
-// config holds a parsed named.conf, and what all parts of its import share.
+// config holds a parsed named.conf, and what all parts of its import share. Each server has a copy, with its
+// own Import, keys and name servers.
 type config struct {
 	*loader
 	top, options *statement
 	acls         *acls
+	views        []*view
+	refuses      bool // some clients reach no view
 	keys         *keys
 	nameServers  *nameServers
 }
@@ -32,7 +36,7 @@ func Read(im *migrate.Import) error {
 	if info, err := os.Stat(at.File); err == nil && info.IsDir() {
 		return at.Errorf("this is a directory; name BIND's main configuration file, such as /etc/bind/named.conf")
 	}
-	c := &config{loader: &loader{im: im}, top: &statement{at: at}, nameServers: newNameServers()}
+	c := &config{loader: &loader{im: im}, top: &statement{at: at}}
 	var err error
 	if c.top.block, err = c.load(at.File, 0, 0); err != nil {
 		if text, _ := im.Source.Read(at.File); zoneFile.MatchString(text) {
@@ -47,21 +51,27 @@ func Read(im *migrate.Import) error {
 	for _, s := range c.top.all("acl") {
 		c.acls.named[s.value()] = s
 	}
-	views := readViews(c)
-	c.keys = newKeys(c, views.list)
-	c.top.found = map[string][]*statement{}
-	for _, v := range views.list {
-		v.found = map[string][]*statement{}
-	}
-	c.listen()
-	c.identity()
-	served := readZones(c, views)
-	if len(views.apexes) == 0 {
+	c.readViews()
+	if !slices.ContainsFunc(c.views, func(v *view) bool { return len(v.zones) > 0 }) {
 		return cmp.Or(im.Source.Err(), at.Errorf("no primary or secondary zone found in the file or its includes%s", missing(im)))
 	}
-	newPeers(c).share(served)
-	c.sources(served)
-	for _, v := range views.list {
+	c.top.found = map[string][]*statement{}
+	for _, v := range c.views {
+		v.found = map[string][]*statement{}
+		for _, key := range slices.Concat(c.top.all("key"), v.all("key")) {
+			key.used = false // until a server needs it
+		}
+	}
+	c.listen()
+	for i, vs := range c.servers() {
+		if i == 0 {
+			c.readServer(im, vs)
+		} else {
+			vs.second = true
+			c.readServer(c.addServer(vs.list[0], i-1), vs)
+		}
+	}
+	for _, v := range c.views {
 		c.resolver(scope{v.statement, c.options})
 	}
 	if controls := c.top.get("controls"); !controls.isNone() {
@@ -71,6 +81,23 @@ func Read(im *migrate.Import) error {
 	}
 	c.reportUnused(c.top)
 	return im.Source.Err()
+}
+
+// readServer imports the zones of some views into im, with their keys and peers.
+func (c *config) readServer(im *migrate.Import, vs *views) {
+	own := *c
+	own.loader = &loader{im: im, directory: c.directory}
+	own.nameServers = newNameServers()
+	own.keys = newKeys(&own, vs.list)
+	vs.c = &own
+	vs.route()
+	own.identity()
+	served := readZones(&own, vs)
+	newPeers(&own).share(served)
+	own.sources(served)
+	for _, v := range vs.list {
+		own.reportShared(v)
+	}
 }
 
 var zoneFile = regexp.MustCompile(`(?m)^[^#/{}"\n]*\sSOA\s`)
@@ -243,9 +270,16 @@ func newKeys(c *config, views []*view) *keys {
 	for _, v := range views {
 		list = append(list, v.all("key")...) // without views, these are the same again
 	}
+	for _, v := range c.views {
+		sharesZone := func(own *view) bool {
+			return slices.ContainsFunc(own.apexes, func(apex string) bool { return own.zones[apex].home == v })
+		}
+		if slices.ContainsFunc(views, sharesZone) {
+			list = append(list, v.all("key")...)
+		}
+	}
 	for _, s := range list {
 		name := keyName(s.word(1))
-		s.used = false
 		if k.defined[name] == nil {
 			k.defined[name], k.names = s, append(k.names, name)
 		}

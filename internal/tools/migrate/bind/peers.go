@@ -18,12 +18,14 @@ type peers struct {
 	*config
 	lists   map[string]*statement // named lists of servers
 	servers []*statement
-	anyone  *statement // stands in for a missing allow-transfer
-	nobody  acl
+	// granted and reported cache listed and reportLost.
+	granted  map[[2]*acl][]*client
+	reported map[lostQuestion]bool
 }
 
 func newPeers(c *config) *peers {
 	p := &peers{config: c, lists: map[string]*statement{}, servers: c.top.all("server")}
+	p.granted, p.reported = map[[2]*acl][]*client{}, map[lostQuestion]bool{}
 	for _, s := range c.top.all("primaries", "masters", "remote-servers") {
 		p.lists[s.value()] = s
 	}
@@ -34,6 +36,14 @@ func newPeers(c *config) *peers {
 type remote struct {
 	addr     netip.AddrPort
 	key, tls string
+}
+
+// client returns the server as BIND sees its requests.
+func (r remote) client() *client {
+	if r.key == "" {
+		return clientAt(r.addr.Addr())
+	}
+	return clientAt(r.addr.Addr()).signed("key=" + keyName(r.key))
 }
 
 // remotes returns the servers in a list. from holds what they inherit.
@@ -79,7 +89,7 @@ func (p *peers) remotes(s *statement, from remote, view *statement, seen map[*st
 }
 
 func (p *peers) remotesOf(z *zone, s *statement) []remote {
-	return p.remotes(s, remote{}, z.view.statement, map[*statement]bool{})
+	return p.remotes(s, remote{}, z.home.statement, map[*statement]bool{})
 }
 
 // format returns a server for geodns.yaml, where field is the key of its address.
@@ -121,9 +131,6 @@ func (p *peers) secondary(z *zone) {
 		if keyName(s.word(1)) == keyName(z.name()) {
 			path = []string{"catalog", "consume"}
 			p.im.Note(s.at, "geodns transfers a catalog's members from the catalog's own primaries")
-			if !p.acls.open(z.view.clients) || !p.acls.open(p.acls.compile(z.scope[1:].get("allow-query"))) {
-				p.im.Differs(s.at, `the catalog's members are public in geodns; set query-allow for them, or for "*", under zone`)
-			}
 		}
 	}
 	p.im.Settings.Append("{zone: "+migrate.Quote(z.name())+", primaries: ["+

@@ -1,11 +1,13 @@
 package bind
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
 
 	"geodns/internal/base/humanize"
+	"geodns/internal/dns/wire"
 	"geodns/internal/tools/migrate"
 )
 
@@ -16,20 +18,53 @@ type queryACL struct {
 	lost []string
 }
 
-// queryACLOf returns who may query a zone, or nil if that depends on the server's own address.
-func (r *zoneReader) queryACLOf(apex string) *queryACL {
-	var lists []*acl // each view's clients, and its allow-query for the zone
+// queryList returns the clients of a view that may query a zone with the given settings. geodns answers alike
+// on all its addresses, so a zone that is only for the server's private addresses is only for private networks.
+func (c *config) queryList(s scope) *acl {
+	allow := c.acls.compile(s.get("allow-query"))
+	on := s.get("allow-query-on")
+	if c.acls.public(c.acls.compile(on)) {
+		return allow
+	}
+	c.im.Differs(on.at, "geodns has no allow-query-on, so only private networks may query these zones; correct their query-allow")
+	return c.acls.both(c.acls.privateNetworks(), allow)
+}
+
+// answers reports whether a zone answers a client that has reached its view.
+func (c *config) answers(z *zone, from *client) bool {
+	return c.acls.allows(c.queryList(z.scope), from)
+}
+
+// queryACLOf returns who may query a version of a zone.
+func (r *zoneReader) queryACLOf(z *zone) *queryACL {
+	var lists []*acl
 	for _, v := range r.views.list {
 		query := &r.nobody
-		if z := v.zones[apex]; z != nil && (v.hidden || !r.acls.public(r.acls.compile(z.scope.get("allow-query-on")))) {
-			return nil
-		} else if z != nil {
-			query = r.acls.compile(z.scope.get("allow-query"))
+		if other := v.zones[z.apex]; other != nil && (other == z || r.sameSource(other, z)) {
+			query = r.queryList(other.scope)
 		}
-		if !v.hidden {
-			lists = append(lists, v.clients, query)
+		lists = append(lists, v.reach, query)
+	}
+	return r.cachedQueryACL(lists)
+}
+
+// defaultQueryACL returns who may query the zones without an entry of their own, or nil for everyone.
+// Those are the members of catalogs, and the zones that the operator adds to an internal view's server.
+func (r *zoneReader) defaultQueryACL() *queryACL {
+	for _, v := range r.views.list {
+		settings := scope{v.statement, r.options}
+		if !r.views.second && settings.get("catalog-zones") == nil {
+			continue
+		}
+		if query := r.queryList(settings); v != r.views.fallback || !r.acls.allows(query, stranger()) {
+			return r.cachedQueryACL([]*acl{v.reach, query})
 		}
 	}
+	return nil
+}
+
+// cachedQueryACL returns the same result for the same lists: each view's clients, followed by those that may query.
+func (r *zoneReader) cachedQueryACL(lists []*acl) *queryACL {
 	var key []byte
 	for _, l := range lists {
 		key = fmt.Appendf(key, "%p", l)
@@ -40,7 +75,7 @@ func (r *zoneReader) queryACLOf(apex string) *queryACL {
 	return r.queryACLs[string(key)]
 }
 
-// queryACL tries each client on the first view that matches it. lists is as in queryACLOf.
+// queryACL tries each client on the first view that matches it. lists is as in cachedQueryACL.
 func (a *acls) queryACL(lists []*acl) *queryACL {
 	admits := func(c *client) bool {
 		for pair := range slices.Chunk(lists, 2) {
@@ -98,29 +133,52 @@ func appendAllowed(list []netip.Prefix, in networkRule, rules []networkRule) []n
 	return list
 }
 
-// restrict makes an imported zone private.
-func (r *zoneReader) restrict(z *zone) {
-	var list []string
-	for _, p := range z.queryACL.networks {
-		list = append(list, (&client{prefix: p}).String())
+// restrict writes the query-allow of the zones that need one.
+func (r *zoneReader) restrict(served []*zone) {
+	standard := r.defaultQueryACL()
+	if standard != nil {
+		r.setQueryAllow("*", standard)
+		r.reportRefused(r.views.list[0].at, "the zones of view "+cmp.Or(r.views.list[0].name, "_default"), standard)
 	}
-	r.im.Settings.Set(migrate.List(list...), "zone", z.name(), "query-allow")
-	if z.stock() {
-		return
+	listed := map[string]bool{}
+	for _, z := range served {
+		listed[z.apex] = z.queryACL != standard
 	}
-	r.im.Note(z.at, "zone %s is private; others are answered as if it were not served here, so a parent zone here denies its names",
-		z.name())
-	if z.queryACL.lost != nil {
-		r.im.Differs(z.at, "queries for %s are refused to %s: query-allow lists only networks; add theirs",
-			z.name(), humanize.List(z.queryACL.lost, 10))
+	for _, z := range served {
+		// A zone without a list of its own would inherit that of a zone above it.
+		needed := false
+		for name := []byte(z.apex); !needed && len(name) > 1; name = wire.Parent(name) {
+			needed = listed[string(name)]
+		}
+		if needed || listed["\x00"] {
+			r.setQueryAllow(z.name(), z.queryACL)
+		}
+		if z.queryACL == nil || z.queryACL == standard || z.stock() {
+			continue
+		}
+		r.reportRefused(z.at, z.name(), z.queryACL)
+		if z.view.public {
+			r.im.Note(z.at, "zone %s is private; others are answered as if it were not served here, so a parent zone here denies its names",
+				z.name())
+		}
 	}
 }
 
-// statement returns an address match list of the query ACL.
-func (au *queryACL) statement(name string, at migrate.Pos) *statement {
-	s := &statement{at: at, words: []string{name}, hasBlock: true}
-	for _, p := range au.networks {
-		s.block = append(s.block, &statement{at: at, words: []string{p.String()}})
+// setQueryAllow sets the query-allow of an entry under zone. A nil list allows everyone.
+func (r *zoneReader) setQueryAllow(entry string, allow *queryACL) {
+	list := []string{"0.0.0.0/0", "::/0"}
+	if allow != nil {
+		list = nil
+		for _, p := range allow.networks {
+			list = append(list, (&client{prefix: p}).String())
+		}
 	}
-	return s
+	r.im.Settings.Set(migrate.List(list...), "zone", entry, "query-allow")
+}
+
+// reportRefused reports the clients that query-allow cannot list.
+func (r *zoneReader) reportRefused(at migrate.Pos, zones string, allow *queryACL) {
+	if allow.lost != nil {
+		r.im.Differs(at, "queries for %s are refused to %s: query-allow lists only networks; add theirs", zones, humanize.List(allow.lost, 10))
+	}
 }

@@ -19,22 +19,26 @@ import (
 // view is a view, or the whole configuration if it has none.
 type view struct {
 	*statement
-	name    string
-	zones   map[string]*zone // by apex
-	clients *acl
-	hidden  bool // it is only for the server's private addresses
-	// sample is one of its clients, or nil if only signed queries reach it.
+	name   string
+	zones  map[string]*zone // by apex
+	apexes []string         // in the order of the configuration
+	// clients is its match-clients. reach lacks those that an earlier view takes to another server.
+	clients, reach *acl
+	// destinations is its match-destinations, or nil if it is served on all addresses.
+	destinations *acl
+	hidden       bool // it is not served on the public address
+	public       bool // see findPublicViews
+	// sample is one of its clients, or nil if no unsigned query to the public address reaches it.
 	sample *client
 }
 
-// views holds the views, and which clients reach them.
+// views holds the views of one server: the public ones, or a single other one.
 type views struct {
 	c      *config
 	list   []*view
-	apexes []string // of all zones, in the order of the configuration
+	second bool // its files are in a folder of the output
 	// fallback is the view of all clients that routes does not list, or nil.
 	fallback *view
-	refuses  bool // some clients reach no view
 	routes   []route
 	policies map[string]*migrate.Policy // by their addresses
 }
@@ -44,8 +48,7 @@ type route struct {
 	view              *view // nil if the clients are refused
 }
 
-func readViews(c *config) *views {
-	vs := &views{c: c, policies: map[string]*migrate.Policy{}}
+func (c *config) readViews() {
 	for _, s := range c.top.all("view") {
 		if !isInternet(s) || s.get("match-recursive-only").value() == "yes" {
 			c.im.Differs(s.at, "view %s is for another class or for recursive queries, and was not imported", s.word(1))
@@ -53,51 +56,43 @@ func readViews(c *config) *views {
 			continue
 		}
 		v := &view{statement: s, name: s.word(1), clients: c.acls.compile(s.get("match-clients"))}
-		const alike = "geodns answers alike on all its addresses; view %s was read as if %s"
-		if to := s.get("match-destinations"); !c.acls.public(c.acls.compile(to)) {
-			c.im.Differs(to.at, alike, v.name, "no client reached it")
-			v.hidden = true
-		} else if !c.acls.open(c.acls.compile(to)) {
-			c.im.Differs(to.at, alike, v.name, "it had no match-destinations")
+		if to := c.acls.compile(s.get("match-destinations")); !c.acls.open(to) {
+			v.destinations = to
 		}
-		vs.list = append(vs.list, v)
+		c.views = append(c.views, v)
 	}
-	if vs.list == nil {
-		vs.list = []*view{{statement: c.top}}
+	if c.views == nil {
+		c.views = []*view{{statement: c.top}}
 	}
-	seen := map[string]bool{}
-	for _, v := range vs.list {
+	for _, v := range c.views {
 		v.zones = map[string]*zone{}
 		for _, s := range v.all("zone") {
-			if z := vs.zone(v, s); z != nil {
-				v.zones[z.apex] = z
-				if !seen[z.apex] {
-					seen[z.apex], vs.apexes = true, append(vs.apexes, z.apex)
-				}
+			if z := c.zone(v, s); z != nil {
+				v.zones[z.apex], v.apexes = z, append(v.apexes, z.apex)
 			}
 		}
 	}
-	vs.route()
-	return vs
 }
 
 func isInternet(s *statement) bool { return strings.EqualFold(cmp.Or(s.word(2), "IN"), "IN") }
 
 // zone returns the primary or secondary zone that a statement defines, or nil.
-func (vs *views) zone(v *view, s *statement) *zone {
-	im := vs.c.im
+func (c *config) zone(v *view, s *statement) *zone {
+	im := c.im
 	apex, err := zonefile.ParseNameLower(strings.TrimSuffix(s.word(1), ".")+".", nil)
-	z := &zone{statement: s, apex: string(apex), view: v, scope: scope{s, vs.c.options}}
-	if v.statement != vs.c.top {
-		z.scope = scope{s, v.statement, vs.c.options}
+	z := &zone{statement: s, apex: string(apex), view: v, home: v, scope: scope{s, c.options}}
+	if v.statement != c.top {
+		z.scope = scope{s, v.statement, c.options}
 	}
 	switch kind, shared := s.get("type").value(), s.get("in-view"); {
 	case err != nil:
 		im.Differs(s.at, "%q is not a valid zone name%s", s.word(1), because(s.word(1)))
 	case shared != nil:
-		for _, other := range vs.list {
+		for _, other := range c.views {
 			if other.name == shared.word(1) && other.zones[z.apex] != nil {
-				return other.zones[z.apex]
+				*z = *other.zones[z.apex]
+				z.view = v
+				return z
 			}
 		}
 		im.Differs(s.at, "zone %s was not imported: it is not in view %s", s.word(1), shared.word(1))
@@ -123,29 +118,21 @@ func because(text string) string {
 	return ""
 }
 
-// route finds the view of each client, and keeps the selectors that make a difference.
+// route finds the public view of each client, and keeps the selectors that make a difference.
 func (vs *views) route() {
-	var lists []*acl
-	for _, v := range vs.list {
-		lists = append(lists, v.clients)
-		if v.hidden {
-			lists[len(lists)-1] = &acl{}
-		}
+	vs.policies = map[string]*migrate.Policy{}
+	if !slices.ContainsFunc(vs.list, func(v *view) bool { return v.public }) {
+		return
 	}
-	all := slices.DeleteFunc(clients(lists...), (*client).isKey)
+	all := clientsOf(vs.list)
 	bySelector, byPrefix := map[string]*view{}, map[netip.Prefix]*view{}
 	for _, c := range all {
-		var v *view
-		if i := slices.IndexFunc(lists, func(l *acl) bool { return vs.c.acls.allows(l, c) }); i >= 0 {
-			v = vs.list[i]
-			v.sample = cmp.Or(v.sample, c)
-			if c.uncertain {
-				vs.c.im.Differs(v.at,
-					"a geoip element may match some of this view's networks or autonomous systems first; "+
-						"in a map, net= and then asn= always win")
-			}
+		v := vs.c.firstView(vs.list, c)
+		if v != nil && c.uncertain {
+			vs.c.im.Differs(v.at,
+				"a geoip element may match some of this view's networks or autonomous systems first; "+
+					"in a map, net= and then asn= always win")
 		}
-		vs.refuses = vs.refuses || v == nil
 		if c.prefix.IsValid() {
 			byPrefix[c.prefix] = v
 		} else {
@@ -175,12 +162,6 @@ func (vs *views) route() {
 			}
 		} else if needed || r.view != around {
 			vs.routes = append(vs.routes, r)
-		}
-	}
-	for _, v := range vs.list {
-		if v.sample == nil {
-			vs.c.im.Note(v.at, "no unsigned query reaches view %s; geodns has one version of each zone, also for transfers and updates",
-				v.name)
 		}
 	}
 }
@@ -367,8 +348,8 @@ func (vs *views) policy(groups []*view, names []*name) *migrate.Policy {
 	if len(vs.policies) == 0 {
 		vs.database()
 		vs.c.im.Note(vs.list[0].at,
-			"the views became maps, which keep nothing secret: anyone can get another view's addresses by sending a client subnet, "+
-				"and secondaries get all of them; secondaries that are not geodns also hand all of them out")
+			"the geoip views became maps: anyone can get another country's addresses by sending a client subnet, "+
+				"and secondaries that are not geodns hand out the addresses of all countries")
 	}
 	vs.policies[key] = p
 	for _, r := range append([]route{{view: vs.fallback}}, vs.routes...) {

@@ -17,15 +17,16 @@ import (
 // zone is a primary or secondary zone in one view.
 type zone struct {
 	*statement
-	apex      string // in lower-case wire form
-	scope     scope
-	view      *view
-	secondary bool
+	apex  string // in lower-case wire form
+	scope scope
+	// view serves it, and home defines it. They differ for in-view.
+	view, home *view
+	secondary  bool
 	// steered is set if its views became a map.
 	steered bool
 	// queryACL is nil unless the zone gets query-allow.
 	queryACL *queryACL
-	// others holds the zone in the other views, if this one is served.
+	// others holds the zone in the server's other views, if this one is served.
 	others []*zone
 }
 
@@ -34,7 +35,7 @@ func (z *zone) name() string { return migrate.ZoneName([]byte(z.apex)) }
 // source identifies a secondary zone's primaries and keys.
 func (z *zone) source() string {
 	text := z.get("primaries", "masters").text()
-	for _, server := range z.view.all("server") {
+	for _, server := range z.home.all("server") {
 		text += server.word(1) + server.text()
 	}
 	return text
@@ -56,113 +57,88 @@ type zoneReader struct {
 	nobody    acl
 }
 
-// readZones imports each zone from one view, and returns those that are served.
+// readZones imports each zone of a server from one view, and returns those that are served.
 func readZones(c *config, vs *views) (served []*zone) {
 	r := &zoneReader{config: c, views: vs, queryACLs: map[string]*queryACL{}}
-	public := func(apex string) bool {
-		if vs.fallback == nil || vs.fallback.zones[apex] == nil {
-			return false
-		}
-		s := vs.fallback.zones[apex].scope
-		return c.acls.allows(c.acls.compile(s.get("allow-query")), stranger()) && c.acls.public(c.acls.compile(s.get("allow-query-on")))
-	}
-	// A server without public zones is protected by its network, which the report says.
-	mixed := slices.ContainsFunc(vs.apexes, func(apex string) bool { return public(apex) && !vs.fallback.zones[apex].stock() })
-	widened := map[widening][]string{}
-	for _, apex := range vs.apexes {
-		base := r.base(apex)
-		z := base.zones[apex]
-		if !public(apex) && (!mixed || !z.stock()) {
-			z.queryACL = r.queryACLOf(apex)
-		}
-		withheld := mixed && !public(apex) && z.queryACL == nil
-		switch {
-		case withheld && z.stock():
-			c.im.Note(z.at, "zone %s is not public, and was not imported", z.name())
-		case withheld:
-			c.im.Differs(z.at,
-				"zone %s is not public, but geodns answers alike on all its addresses, so it is not served, and a parent zone here "+
-					"denies its names; a primary zone's file is in withheld/: set its query-allow, and move it to zones/", z.name())
-		}
-		kept := !withheld
-		if z.secondary && kept {
-			r.compare(base, z, nil)
-		} else if !z.secondary && (kept || !z.stock()) {
-			kept = r.primary(base, z, withheld) && kept
-		}
-		if kept && z.queryACL != nil {
+	widened := map[*statement][]string{}
+	seen := map[string]bool{}
+	for _, v := range vs.list {
+		for _, apex := range v.apexes {
+			if seen[apex] {
+				continue
+			}
+			seen[apex] = true
+			z := r.base(apex)
+			if !r.read(z) {
+				continue
+			}
 			served = append(served, z)
-			r.restrict(z)
-		} else if kept {
-			served = append(served, z)
-			for _, s := range r.restrictions(apex, public(apex)) {
-				if w := (widening{s, public(apex)}); !z.stock() {
-					widened[w] = append(widened[w], z.name())
+			if z.queryACL == nil && !z.stock() {
+				for _, s := range r.restrictions(apex) {
+					widened[s] = append(widened[s], z.name())
 				}
 			}
 		}
-		vs.noteUnserved(z, kept)
 	}
-	for w, names := range widened {
-		remedy := "restrict it with query-allow, listen or a firewall"
-		if w.public {
-			remedy = "it is public, so do nothing, or block only those clients in a firewall"
-		}
-		c.im.Differs(w.at, "some clients cannot query %s here, but geodns answers everybody; %s", humanize.List(names, 5), remedy)
+	r.restrict(served)
+	for s, names := range widened {
+		c.im.Differs(s.at, "some clients cannot query %s here, but geodns answers everybody; "+
+			"it is public, so do nothing, or block only those clients in a firewall", humanize.List(names, 5))
 	}
 	return served
 }
 
-// noteUnserved lists the versions of a zone that are not served in z.others.
-func (vs *views) noteUnserved(z *zone, kept bool) {
-	for _, v := range vs.list {
-		// Only what peers lose is worth reporting.
+// read imports a zone, and reports whether it is served.
+func (r *zoneReader) read(z *zone) (kept bool) {
+	if z.view != r.views.fallback || !r.answers(z, stranger()) {
+		z.queryACL = r.queryACLOf(z)
+	}
+	if z.secondary {
+		r.compare(z, nil)
+	}
+	kept = z.secondary || r.primary(z)
+	for _, v := range r.views.list {
 		if other := v.zones[z.apex]; other != nil && (other != z || !kept) {
-			other.block = slices.DeleteFunc(other.block, func(s *statement) bool {
-				return !slices.Contains([]string{"allow-update", "update-policy", "allow-transfer", "also-notify"}, s.word(0))
-			})
+			other.ignoreSettings("allow-update", "update-policy", "allow-transfer", "also-notify") // only what peers lose is worth reporting
 			z.others = append(z.others, other)
 		}
 	}
+	return kept
 }
 
-// widening is a restriction that the import drops, for public zones or for others.
-type widening struct {
-	*statement
-	public bool
+// ignoreSettings keeps a zone's settings out of the report, apart from the named ones.
+func (z *zone) ignoreSettings(apartFrom ...string) {
+	for _, s := range z.block {
+		s.used = s.used || !slices.Contains(apartFrom, s.word(0))
+	}
 }
 
-// base returns the view from which a zone is imported: that of the public, or else the last one that
-// has the zone and clients.
-func (r *zoneReader) base(apex string) (base *view) {
+// base returns the version of a zone that is imported: that of a stranger, or else that of the last view.
+func (r *zoneReader) base(apex string) (z *zone) {
 	for _, v := range r.views.list {
-		if v.zones[apex] == nil {
-			continue
-		}
-		baseHasClients := base != nil && base.sample != nil
-		if !baseHasClients || (v.sample != nil && base != r.views.fallback) {
-			base = v
+		if v.zones[apex] != nil && (z == nil || z.view != r.views.fallback) {
+			z = v.zones[apex]
 		}
 	}
-	return base
+	return z
 }
 
-// restrictions returns the statements that keep some clients from querying a zone.
-func (r *zoneReader) restrictions(apex string, public bool) (list []*statement) {
-	vs := r.views
-	if vs.refuses {
-		list = append(list, vs.list[len(vs.list)-1].statement)
+// restrictions returns the statements that keep some clients from querying a public zone.
+func (r *zoneReader) restrictions(apex string) (list []*statement) {
+	all := r.config.views
+	if r.refuses {
+		list = append(list, all[len(all)-1].statement)
 	}
-	for _, v := range vs.list {
+	for _, v := range all {
 		if z := v.zones[apex]; v.sample != nil && z == nil {
 			// A view that resolves reaches a public zone like any other.
-			if !public || (scope{v.statement, r.options}).get("recursion").value() == "no" {
+			if (scope{v.statement, r.options}).get("recursion").value() == "no" {
 				list = append(list, v.statement)
 			}
-		} else if v.sample != nil {
+		} else if v.public {
 			for _, name := range [...]string{"allow-query", "allow-query-on"} {
 				s := z.scope.get(name)
-				if l := r.acls.compile(s); !r.acls.open(l) && (v == vs.fallback || !r.acls.allows(l, v.sample)) {
+				if l := r.acls.compile(s); !r.acls.open(l) && (v == r.views.fallback || !r.acls.allows(l, v.sample)) {
 					list = append(list, s)
 				}
 			}
@@ -211,12 +187,20 @@ func (d *dialect) Record(r *migrate.Record) {
 	}
 }
 
-func (r *zoneReader) file(z *zone) string {
-	return r.locate(z.get("file").word(1), z.at)
+func (c *config) file(z *zone) string {
+	return c.locate(z.get("file").word(1), z.at)
+}
+
+// sameSource reports whether two versions of a zone come from the same file, or from the same primaries.
+func (c *config) sameSource(a, b *zone) bool {
+	if a.secondary || b.secondary {
+		return a.source() == b.source()
+	}
+	return c.file(a) == c.file(b)
 }
 
 // primary imports a primary zone, and reports whether it could be read.
-func (r *zoneReader) primary(base *view, z *zone, withheld bool) bool {
+func (r *zoneReader) primary(z *zone) bool {
 	if z.get("file") == nil {
 		r.im.Differs(z.at, "zone %s has no file, and was not imported", z.name())
 		return false
@@ -225,11 +209,8 @@ func (r *zoneReader) primary(base *view, z *zone, withheld bool) bool {
 	signedByBIND := (policy != "none" && policy != "insecure") ||
 		cmp.Or(z.scope.get("auto-dnssec").value(), "off") != "off" ||
 		(z.get("inline-signing").value() == "yes" && policy != "insecure")
-	d := &dialect{loader: r.loader, unsign: signedByBIND}
-	if !withheld {
-		d.nameServers = r.nameServers
-		r.compare(base, z, d)
-	}
+	d := &dialect{loader: r.loader, unsign: signedByBIND, nameServers: r.nameServers}
+	r.compare(z, d)
 	z.steered = len(d.steered) > 0
 	if d.unsign {
 		d.served = r.signedSerial(z)
@@ -245,13 +226,13 @@ func (r *zoneReader) primary(base *view, z *zone, withheld bool) bool {
 			out.Steer(*s)
 		}
 	}
-	out.Comment, out.Withheld = z.comment, withheld
-	if base.name != "" {
-		out.Comment = strings.TrimSpace("From the view " + base.name + ".\n" + z.comment)
+	out.Comment = z.comment
+	if z.view.name != "" {
+		out.Comment = strings.TrimSpace("From the view " + z.view.name + ".\n" + z.comment)
 	}
 	r.im.Add(out)
 	r.journal(z, d.serial)
-	if d.unsign && !withheld {
+	if d.unsign {
 		r.reportSerial(z, d)
 		r.sign(z)
 	} else if d.signed {
@@ -262,18 +243,19 @@ func (r *zoneReader) primary(base *view, z *zone, withheld bool) bool {
 	return true
 }
 
-// compare finds the names that need steering because the views differ. d is nil for a secondary zone.
-func (r *zoneReader) compare(base *view, z *zone, d *dialect) {
+// compare finds the names that need steering because the public views differ. d is nil for a secondary zone.
+func (r *zoneReader) compare(z *zone, d *dialect) {
+	base := z.view
 	files := map[*view]string{}
 	for _, v := range r.views.list {
 		switch other := v.zones[z.apex]; {
-		case other == nil || v.sample == nil:
+		case other == nil || r.sameSource(other, z):
+		case z.queryACL != nil || !r.answers(other, v.sample):
+			r.im.Differs(other.at, "zone %s of view %s was not imported: it differs from that of view %s, and one of the two is private",
+				z.name(), v.name, base.name)
 		case other.secondary || z.secondary:
-			if other.source() != z.source() {
-				r.im.Differs(other.at, "zone %s has another source in view %s; its clients get the zone of view %s",
-					z.name(), v.name, base.name)
-			}
-		case r.file(other) != r.file(z):
+			r.im.Differs(other.at, "zone %s has another source in view %s; its clients get the zone of view %s", z.name(), v.name, base.name)
+		default:
 			files[v] = r.file(other)
 		}
 	}
