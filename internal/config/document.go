@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 	"unicode/utf8"
 
@@ -12,6 +13,8 @@ import (
 	"github.com/goccy/go-yaml/lexer"
 	"github.com/goccy/go-yaml/parser"
 	"github.com/goccy/go-yaml/token"
+
+	"geodns/internal/base/bulkinput"
 )
 
 // These limits protect the YAML parser, which recurses on nesting and takes quadratic time in the
@@ -25,7 +28,7 @@ const (
 // document parses data and returns the root node. It returns nil for an empty file, or after
 // reporting invalid YAML.
 func (r *reader) document(data []byte) ast.Node {
-	data = bytes.TrimPrefix(data, []byte("\ufeff"))
+	data, _ = io.ReadAll(bulkinput.UTF8(bytes.NewReader(data))) // decoding never fails
 	if len(data) > maxSize {
 		r.errs = append(r.errs, Error{File: r.name, Message: fmt.Sprintf("configuration file exceeds the limit of %d bytes", maxSize)})
 		return nil

@@ -26,6 +26,14 @@ func TestNoBreakSpace(t *testing.T) {
 	}
 }
 
+// Windows PowerShell's > writes UTF-16.
+func TestConfigurationInUTF16(t *testing.T) {
+	saved := "\xff\xfe" + strings.Join(strings.Split("# ours\r\nworkers: 3\r\n", ""), "\x00") + "\x00"
+	if c, err := Parse("c", []byte(saved)); err != nil || c.Workers != 3 {
+		t.Errorf("Parse(%q) = %+v, %v; want 3 workers", saved, c, err)
+	}
+}
+
 func TestSecretSavedOnWindows(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "password")
 	for _, saved := range []string{"\ufeffpw\r\n", "\xff\xfep\x00w\x00\r\x00\n\x00"} {

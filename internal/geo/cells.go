@@ -72,8 +72,11 @@ func ParseCell(p *Place, c Column, text string) (err error) {
 	return err
 }
 
+// plainNumber replaces a spreadsheet's decimal comma and minus sign.
+var plainNumber = strings.NewReplacer(",", ".", "\u2212", "-")
+
 func parseDegrees(text string, limit float64, what string) (float64, error) {
-	d, err := strconv.ParseFloat(text, 64)
+	d, err := strconv.ParseFloat(plainNumber.Replace(text), 64)
 	if err != nil || !(math.Abs(d) <= limit) {
 		return 0, fmt.Errorf("%q is not a valid %s; expected degrees between -%g and %g, such as 51.51", clip(text), what, limit, limit)
 	}

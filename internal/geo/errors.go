@@ -6,6 +6,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
 )
 
@@ -41,17 +42,10 @@ const maxQuote = 64
 
 // clip shortens and sanitises a value for display.
 func clip(s string) string {
-	if len(s) > maxQuote {
-		n := maxQuote
-		for n > maxQuote-utf8.UTFMax && !utf8.RuneStart(s[n]) {
-			n--
-		}
-		s = s[:n] + "..."
-	}
 	return strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) {
 			return r
 		}
 		return utf8.RuneError
-	}, s)
+	}, humanize.Clip(s, maxQuote, "..."))
 }

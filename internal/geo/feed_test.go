@@ -95,6 +95,14 @@ func TestFeedSkipsLongLines(t *testing.T) {
 	}
 }
 
+// Excel for Mac's encoding looks like Windows-1252, but gives other letters.
+func TestFeedInUnknownEncoding(t *testing.T) {
+	info, err := Options{}.CheckFeed(Feed{}, []byte("5.0.0.0/24,DE,DE-BY,M\x9fnchen,\r5.0.1.0/24,SE,,,\r"))
+	if err != nil || info.Networks != 2 || !strings.Contains(info.Unread.Reason, "not UTF-8") {
+		t.Errorf("want two networks and a warning about the city, got %+v, %v", info, err)
+	}
+}
+
 func TestFeedLines(t *testing.T) {
 	const net, point = "5.0.0.0/24,", "prefix,country,lat,lon\n5.0.0.0/24,"
 	for _, tt := range [][3]string{ // lower layer, upper layer, expected place of 5.0.0.1

@@ -31,7 +31,7 @@ func NewLineReader(name, head string, strict bool) (*LineReader, error) {
 	if err != nil {
 		return nil, err
 	}
-	parser := networksReader{Options: Options{Centre: country.Centre}, dialect: &buildDialect, name: name, sheet: sheet, strict: strict}
+	parser := networksReader{Options: Options{Centre: country.Centre}, name: name, sheet: sheet, strict: strict}
 	return &LineReader{parser}, nil
 }
 

@@ -24,7 +24,6 @@ type networksFile struct {
 type networksReader struct {
 	Options
 	*place.Overlay
-	dialect *dialect
 	strict  bool // see Sheet.Split
 	name    string
 	source  Source
@@ -51,7 +50,6 @@ func readNetworks(name, text string, over *place.Overlay, o Options) (networksFi
 }
 
 func (r *networksReader) readAll(text string) (networksFile, error) {
-	r.dialect = &serverDialect
 	r.strict = r.feed != nil
 	r.seen = map[string]uint32{}
 	text = bulkinput.Decode(text)
@@ -156,11 +154,7 @@ func (r *networksReader) skip(from int) {
 // readHeader detects the format from the first line, and reports whether that line is a header.
 func (r *networksReader) readHeader() bool {
 	names := ColumnNames()
-	marksHeader := func(f Field) bool {
-		name, _ := ColumnName(f.Text)
-		return name == "prefix" || (r.dialect.anyColumnIsHeader && slices.Contains(names, name))
-	}
-	if !slices.ContainsFunc(r.fields, marksHeader) {
+	if !isHeader(r.fields) {
 		// RFC 8805 section 2.1.1: prefix, country, region, city, postal code.
 		r.columns = []Column{ColPrefix, ColCountry, ColSubdivision, ColCity, ColIgnored}
 		r.lenient = true
@@ -177,23 +171,19 @@ func (r *networksReader) readHeader() bool {
 		switch {
 		case ignored:
 			n = int(ColIgnored)
-			named := name != "" || (r.dialect.placeholderIsName && f.Text != "")
-			r.lenient = r.lenient || named
+			r.lenient = r.lenient || name != ""
 		case n < 0 && r.feed != nil:
 			r.doubt(f.At, fmt.Sprintf("the unknown column %q is ignored; valid columns are %s", clip(f.Text), strings.Join(names, ", ")))
 			n = int(ColIgnored)
 			r.lenient = true
 		case n < 0:
-			r.fail(f.At, r.dialect.unknownColumn, clip(f.Text))
+			r.fail(f.At, "unknown column %q; valid columns are %s", clip(f.Text), strings.Join(names, ", "))
 			n = int(ColIgnored)
 		case slices.Contains(r.columns[:i], Column(n)):
-			r.fail(f.At, r.dialect.duplicateColumn, names[n])
+			r.fail(f.At, "duplicate column %q; list each column only once", names[n])
 			n = int(ColIgnored)
 		}
 		r.columns = append(r.columns, Column(n))
-	}
-	if !slices.Contains(r.columns, ColPrefix) {
-		r.fail(0, "the prefix column is missing; add it to the header")
 	}
 	return true
 }
@@ -204,7 +194,8 @@ func (r *networksReader) checkWidth() bool {
 	if len(r.fields) <= width || r.lenient {
 		return true
 	}
-	r.fail(r.fields[width].At, r.dialect.extraFields, len(r.fields), width)
+	r.fail(r.fields[width].At, "the line has %d fields, but the header has %d columns; quote values that contain commas, including decimal ones",
+		len(r.fields), width)
 	return false
 }
 

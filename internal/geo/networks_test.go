@@ -106,8 +106,9 @@ func TestNetworksErrors(t *testing.T) {
 		{"prefix,land\n", `1:8: unknown column "land"; valid columns are prefix, country,`},
 		{"prefix,country,Prefix\n", `1:16: duplicate column "prefix"; list each column only once`},
 		{"prefix,city\n192.0.2.0/24,Paso, Robles\n", "2:20: the line has 3 fields, but the header has 2 columns; quote values that contain commas"},
-		{"prefix,city\n192.0.2.0/24,\"Paso\n", "2:14: unterminated quoted value; add a closing quote"},
-		{"prefix,city\n192.0.2.0/24,\"Paso\" Robles\n", "2:14: expected a comma after the closing quote"},
+		{"prefix,city\n192.0.2.0/24,\"Paso\n", "2:19: a quote is misplaced or not closed; put the whole value in quotes"},
+		{"prefix,city\n192.0.2.0/24,\"Paso\" Robles\n", "2:19: a quote is misplaced or not closed"},
+		{"prefix,city\n192.0.2.0/24,5\" rack\n", "2:15: a quote is misplaced or not closed"},
 		{"prefix,city\n192.0.2.0/24,a\x1bb\n", "2:14: \"a\ufffdb\" is not a valid city name"},
 		{"prefix,city,asn\n192.0.2.0/24,Århus,x\n", `2:20: "x" is not an AS number; expected a value such as 64500 or AS64500`},
 		{"prefix,asn\n192.0.2.0/24,0\n", `2:14: "0" is not an AS number`},
@@ -169,7 +170,7 @@ func TestClip(t *testing.T) {
 		"abc": "abc", "a\x00b\x1b[0m": "a\ufffdb\ufffd[0m", "a\xff": "a\ufffd",
 		strings.Repeat("a", 70):       strings.Repeat("a", 64) + "...",
 		"a" + strings.Repeat("ü", 70): "a" + strings.Repeat("ü", 31) + "...",
-		strings.Repeat("\x80", 70):    strings.Repeat("\ufffd", 60) + "...",
+		strings.Repeat("\x80", 70):    "...",
 	} {
 		if got := clip(in); got != want {
 			t.Errorf("%q becomes %q, want %q", in, got, want)
@@ -215,6 +216,7 @@ func FuzzNetworks(f *testing.F) {
 	f.Add("prefix,country,subdivision,city,lat,lon,asn,continent\n192.0.2.0/24,GB,ENG,London,51.51,-0.13,64500,EU\n")
 	f.Add("192.0.2.0/24,US,US-CA,\"Los, \"\"Angeles\"\"\",\r\n2001:db8::1/128,,,, # x\n")
 	f.Add("\ufeffcountry,prefix\n,::/0\n,0.0.0.0/0\n,::1\n,::1:0:0:0:0/80\n")
+	f.Add("sep=;\r\nOurs;;\r\ncity;prefix;lat;lon\r\nOffice #2;192.0.2.0/24;51,5;#N/A\r\n#1 Plaza;::1\r\n")
 	f.Add("prefix,lat\nx,\"\n,,,\n\"\"")
 	f.Fuzz(func(t *testing.T, text string) {
 		over := place.NewBuilder().Table().Overlay()

@@ -5,85 +5,10 @@ import (
 	"math"
 	"slices"
 	"strings"
-	"unicode/utf8"
-
-	"golang.org/x/text/encoding/charmap"
 
 	"geodns/internal/geo/country"
 	"geodns/internal/geo/towns"
 )
-
-// Field is a CSV value and its byte offset in the line.
-type Field struct {
-	Text string
-	At   int
-}
-
-// Cells splits a line of CSV without comments, reusing buf. It stops at a malformed quoted value.
-func Cells(line string, separator byte, buf []Field) []Field {
-	buf, _, _ = splitCSV(line, separator, false, buf[:0])
-	return buf
-}
-
-// splitCSV splits a line at the separator. Spaces around a value are ignored, and values may be
-// double-quoted. If comments is set, an unquoted # starts one anywhere in the line (RFC 8805 section
-// 2.1). quote is the offset of a malformed quoted value, or -1. after is the offset of unexpected text
-// following that value, or -1 if the quote is not closed.
-func splitCSV(line string, separator byte, comments bool, fields []Field) (_ []Field, quote, after int) {
-	ends := func(at int) bool { return at == len(line) || line[at] == separator || (comments && line[at] == '#') }
-	skipBlanks := func(at int) int {
-		for !ends(at) {
-			c, size := utf8.DecodeRuneInString(line[at:])
-			if plainSpace(c) != ' ' && c != '\t' {
-				break
-			}
-			at += size
-		}
-		return at
-	}
-	for at := 0; ; at++ { // skip the separator
-		at = skipBlanks(at)
-		text := ""
-		end := at
-		if at < len(line) && line[at] == '"' {
-			if text, end = quoted(line, at); end >= 0 {
-				end = skipBlanks(end)
-			}
-			if end < 0 || !ends(end) {
-				return fields, at, end
-			}
-		} else {
-			for !ends(end) {
-				end++
-			}
-			text = line[at:end]
-		}
-		fields = append(fields, Field{strings.TrimSpace(text), at})
-		at = end
-		if at == len(line) || line[at] != separator {
-			break
-		}
-	}
-	if len(fields) == 1 && fields[0].Text == "" {
-		return fields[:0], -1, -1
-	}
-	return fields, -1, -1
-}
-
-// quoted parses a quoted value and returns the offset after it, or -1 if it is not closed. Quotes
-// inside the value are doubled (RFC 4180 section 2).
-func quoted(line string, at int) (text string, end int) {
-	for end = at + 1; end < len(line); end++ {
-		if line[end] != '"' {
-			continue
-		}
-		if end+1 == len(line) || line[end+1] != '"' {
-			return strings.ReplaceAll(line[at+1:end], `""`, `"`), end + 1
-		}
-		end++
-	}
-	return "", -1
-}
 
 // maxSeen is the maximum number of cached places. Files with more distinct places have few repeats,
 // so a larger cache would not pay off.
@@ -145,11 +70,8 @@ type row struct {
 // salvage is like read, but for feeds, which the user cannot correct. It fixes common mistakes and
 // discards invalid values.
 func (r *row) salvage(c Column, f *Field) {
-	switch {
-	case c == ColCountry && strings.EqualFold(f.Text, "UK"):
+	if c == ColCountry && strings.EqualFold(f.Text, "UK") {
 		f.Text = "GB"
-	case c == ColCity && !utf8.ValidString(f.Text):
-		f.Text, _ = charmap.ISO8859_1.NewDecoder().String(f.Text) // every byte is valid
 	}
 	was := *r
 	errs := len(r.errs)
@@ -168,8 +90,8 @@ func (r *row) read(c Column, f Field) {
 	case ColSubdivision:
 		r.subdivision(f)
 	case ColCity:
-		if err := r.dialect.checkCity(f.Text); err != nil {
-			r.fail(f.At, "%v", err)
+		if !printable(f.Text) {
+			r.fail(f.At, "%q is not a valid city name: it must be UTF-8 without control characters, and at most %d bytes", clip(f.Text), maxCity)
 		}
 		p.City = f.Text
 	case ColLat:
@@ -195,7 +117,7 @@ func (r *row) country(f Field, text string) string {
 			if code == "UK" {
 				hint = " (the United Kingdom is GB)"
 			}
-			r.fail(f.At, r.dialect.unknownCountry, code, hint, text)
+			r.fail(f.At, "unknown country %s%s; use its ISO 3166-1 code", code, hint)
 		}
 	}
 	return code
@@ -221,7 +143,7 @@ func (r *row) subdivision(f Field) {
 	case full && own == "":
 		r.place.Country = r.country(f, of)
 	case full && own != of:
-		r.fail(f.At, r.dialect.otherCountry, clip(f.Text), clip(own))
+		r.fail(f.At, "%s is not in country %s; correct the subdivision or the country", clip(f.Text), clip(own))
 	case own == "":
 		r.fail(f.At, "subdivision %q has no country; add the country, as in US-CA", clip(f.Text))
 	}
@@ -234,9 +156,9 @@ func (r *row) position() {
 	case r.lat.Text != "" && r.lon.Text != "":
 		r.place.Located = true
 	case r.lat.Text != "":
-		r.fail(r.lat.At, "%s", r.dialect.missingLongitude)
+		r.fail(r.lat.At, "latitude without longitude; specify both or neither")
 	case r.lon.Text != "":
-		r.fail(r.lon.At, "%s", r.dialect.missingLatitude)
+		r.fail(r.lon.At, "longitude without latitude; specify both or neither")
 	}
 }
 

@@ -18,15 +18,21 @@ func TestSpreadsheetForms(t *testing.T) {
 		}
 	}
 	replaced := func(pairs ...string) func(string) string { return strings.NewReplacer(pairs...).Replace }
+	allQuoted := func(s string) string {
+		return `"` + strings.TrimSuffix(replaced(",", `","`, "\n", "\"\r\n\"")(s), `"`)
+	}
 	above := func(rows string) func(string) string { return func(s string) string { return rows + s } }
 	forms := map[string]func(string) string{
 		"semicolons": replaced(",", ";"), "tabs": replaced(",", "\t"), "CR": replaced("\n", "\r"), "CR CR LF": replaced("\n", "\r\r\n"),
 		"decimal commas": replaced(",", ";", "51.5", "51,5", "-0.1", "\u22120,1"), "quoted decimal commas": replaced("51.5", `"51,5"`),
-		"UTF-16": encoded(unicode.LittleEndian, unicode.UseBOM), "UTF-16BE": encoded(unicode.BigEndian, unicode.IgnoreBOM),
+		"UTF-16": encoded(unicode.LittleEndian, unicode.UseBOM), "UTF-16BE": encoded(unicode.BigEndian, unicode.UseBOM),
 		"empty rows": replaced("\n", "\n,,,\n\"\",\"\"\n"), "empty columns": replaced("\n", ",,,\n"), "no-break spaces": replaced("GB,", "GB\u00a0,"),
 		"a title": above("Our networks,,,\n,,,\n"), "a quoted comment": above("\"# ours, all of them\",,\n"),
+		"a title with commas":      above("\"Networks, by site\"\n"),
+		"PowerShell":               func(s string) string { return "#TYPE System.Management.Automation.PSCustomObject\r\n" + allQuoted(s) },
+		"indented":                 func(s string) string { return "\t" + s },
 		"a separator line":         func(s string) string { return "sep=;\n" + strings.ReplaceAll(s, ",", ";") },
-		"no-break spaces in cells": replaced("Office ", "Office\u00a0", "Århus", "\u00a0\"Århus\"\u202f"),
+		"no-break spaces in cells": replaced("Office ", "Office\u00a0", "Århus", "\u00a0Århus\u202f"),
 		"a row of no-break spaces": above("\u00a0,\u00a0\n"),
 		"joined with BOMs":         func(s string) string { return "\ufeff" + s + "\ufeff" + s },
 		"pasted twice":             func(s string) string { return s + s },
@@ -70,7 +76,10 @@ func TestDoubtfulCells(t *testing.T) {
 		{"prefix,country,city\n192.0.2.0/24,GB,Office #2\n", "GB", `2:17: the # in "Office #2" starts a comment`},
 		{"192.0.2.0/24,GB,,London,,51.5,-0.1\n", "GB", `1:26: "51.5" is ignored because its column has no name`},
 		{"192.0.2.0/24,GB,,London #lab, old\n", "GB", `the # in "London #lab" starts a comment`},
-		{"prefix,city,country\n192.0.2.0/24,Office # 2,GB\n", "", `the # in "Office # 2" starts a comment`},
+		{"prefix,city,country\n192.0.2.0/24,Office # 2,GB\n", "GB", ""},
+		{"prefix,country,city\n192.0.2.0/24,GB,Office # 2\n", "GB", `the # in "Office # 2" starts a comment`},
+		{"prefix,city,country\n192.0.2.0/24,London # moved from Paris, FR\n", "", `the # in "London # moved from Paris" starts a comment`},
+		{"prefix,city,country,asn\n192.0.2.0/24,#N/A,GB,#N/A\n", "GB", "2:14: #N/A is a spreadsheet error"},
 		{"city,prefix,country\n#1 Plaza,192.0.2.0/24,US\n", "", "2:1: the line begins with #"},
 		{"192.0.2.0/24,GB,,London # HQ, floor 2\n", "GB", ""},
 		{"prefix;country;city\r\n192.0.2.0/24;GB;M\xfcnchen\r\n", "GB", `read as "München"`},
@@ -91,6 +100,7 @@ func TestDoubtfulCells(t *testing.T) {
 	}
 	for text, want := range map[string]string{
 		"prefix,lat,lon\n192.0.2.0/24,#N/A,1\n": "#N/A is a spreadsheet error",
+		"p\x00r\x00e\x00":                       "UTF-16 without a byte order mark",
 		"PK\x03\x04\x14":                        "save the sheet as CSV", "Service unavailable\n": "not a valid prefix", "192.0.2/24;GB\n192.0.2.0/24;GB\n": `"192.0.2/24" is not a valid prefix`,
 	} {
 		if _, err := loadNetworks(t, text); err == nil || !strings.Contains(err.Error(), want) {
@@ -99,8 +109,8 @@ func TestDoubtfulCells(t *testing.T) {
 	}
 }
 
-func TestOddFirstRow(t *testing.T) {
-	if s, _ := NewSheet("192.0.2.0/25;DE;;\n192.0.2.128/25,DE,,\n198.51.100.0/24,FR,,\n"); s.separator != ',' {
-		t.Errorf("NewSheet chose the separator %c, want the comma that most rows have", s.separator)
+func TestSeparatorAfterSingleCell(t *testing.T) {
+	if s, _ := NewSheet("192.0.2.0/25\n192.0.2.128/25;DE;;Halle, Saale\n"); s.separator != ';' {
+		t.Errorf("NewSheet chose the separator %c, want the semicolon of the first row that has one", s.separator)
 	}
 }

@@ -39,10 +39,11 @@ func (p *pacer) lock() {
 	}
 }
 
-func percentInForce() int { return int(read("/gc/gogc:percent")) }
+func percentInForce() int { return int(Metric("/gc/gogc:percent")) }
 
-func read(metric string) uint64 {
-	samples := []metrics.Sample{{Name: metric}}
+// Metric returns the value of a runtime metric that counts something.
+func Metric(name string) uint64 {
+	samples := []metrics.Sample{{Name: name}}
 	metrics.Read(samples)
 	return samples[0].Value.Uint64()
 }

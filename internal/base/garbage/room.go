@@ -31,10 +31,10 @@ type heap struct {
 func readHeap() heap {
 	return heap{
 		at:          time.Now(),
-		collections: read("/gc/cycles/total:gc-cycles"),
-		live:        read("/gc/heap/live:bytes"),
-		scanned:     read("/gc/scan/total:bytes"),
-		allocated:   read("/gc/heap/allocs:bytes"),
+		collections: Metric("/gc/cycles/total:gc-cycles"),
+		live:        Metric("/gc/heap/live:bytes"),
+		scanned:     Metric("/gc/scan/total:bytes"),
+		allocated:   Metric("/gc/heap/allocs:bytes"),
 	}
 }
 

@@ -8,7 +8,6 @@ import (
 	"os"
 	"runtime"
 	"runtime/debug"
-	"runtime/metrics"
 	"syscall"
 	"time"
 	"unsafe"
@@ -103,18 +102,12 @@ func ReleaseMemorySoon(ctx context.Context, scanned <-chan struct{}) {
 // collection of a large heap delays queries, so a little garbage is left to the next regular one.
 func ReleaseMemoryAfter(work func()) {
 	const allocatedBytes, liveBytes = "/gc/heap/allocs:bytes", "/gc/heap/live:bytes"
-	before := runtimeMetric(allocatedBytes)
+	before := garbage.Metric(allocatedBytes)
 	work()
-	allocated := runtimeMetric(allocatedBytes) - before
-	if allocated > runtimeMetric(liveBytes)/4 {
+	allocated := garbage.Metric(allocatedBytes) - before
+	if allocated > garbage.Metric(liveBytes)/4 {
 		debug.FreeOSMemory()
 	}
-}
-
-func runtimeMetric(name string) uint64 {
-	samples := []metrics.Sample{{Name: name}}
-	metrics.Read(samples)
-	return samples[0].Value.Uint64()
 }
 
 // SetMaxProcs sets GOMAXPROCS to one P per CPU plus one per socket. Otherwise sysmon would

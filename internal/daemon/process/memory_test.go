@@ -3,6 +3,8 @@ package process
 import (
 	"runtime"
 	"testing"
+
+	"geodns/internal/base/garbage"
 )
 
 // A forced collection delays queries, so it must return enough memory to be worth that.
@@ -16,9 +18,9 @@ func TestReleaseMemoryAfter(t *testing.T) {
 	}{{1, 0}, {64, 1}} {
 		runtime.GC() // measures the live heap
 		const forced = "/gc/cycles/forced:gc-cycles"
-		before := runtimeMetric(forced)
+		before := garbage.Metric(forced)
 		ReleaseMemoryAfter(func() { runtime.KeepAlive(make([]byte, c.garbageMiB*mib)) })
-		if got := runtimeMetric(forced) - before; got != c.collections {
+		if got := garbage.Metric(forced) - before; got != c.collections {
 			t.Errorf("%d MiB of garbage beside 64 MiB in use forced %d collections, want %d", c.garbageMiB, got, c.collections)
 		}
 	}

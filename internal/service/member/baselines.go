@@ -1,13 +1,10 @@
 package member
 
 import (
-	"bytes"
-	"compress/gzip"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"maps"
 	"slices"
@@ -15,6 +12,7 @@ import (
 	"time"
 
 	"geodns/internal/base/due"
+	"geodns/internal/base/packedjson"
 	"geodns/internal/change/publish"
 	"geodns/internal/cluster/fleet"
 	"geodns/internal/cluster/role"
@@ -159,22 +157,19 @@ type baselineRecord struct {
 }
 
 func encodeBaseline(b *zone.Zone) []byte {
-	var data bytes.Buffer // cannot fail
-	w := gzip.NewWriter(&data)
-	e := json.NewEncoder(w)
-	_ = zonestore.RecordsOf(b)(func(rr *wire.RR) error { return e.Encode(baselineRecord{rr.Owner, rr.Type, rr.TTL, rr.Data}) })
-	_ = w.Close()
-	return data.Bytes()
+	return packedjson.Pack(func(e *json.Encoder) error {
+		return zonestore.RecordsOf(b)(func(rr *wire.RR) error { return e.Encode(baselineRecord{rr.Owner, rr.Type, rr.TTL, rr.Data}) })
+	})
 }
 
 // decodeBaseline returns an error unless data has exactly the records with the digest want.
 func decodeBaseline(data []byte, apex wire.Domain, want zone.Digest) (*zone.Zone, error) {
-	r, err := gzip.NewReader(bytes.NewReader(data))
+	d, err := packedjson.Unpack(data, maxVersionsSize)
 	if err != nil {
 		return nil, fmt.Errorf("the server sent no baseline: %w", err)
 	}
 	b := zone.NewBuilder()
-	for d := json.NewDecoder(io.LimitReader(r, maxVersionsSize)); d.More(); {
+	for d.More() {
 		var rr baselineRecord
 		if err := d.Decode(&rr); err != nil {
 			return nil, err

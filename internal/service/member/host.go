@@ -1,18 +1,16 @@
 package member
 
 import (
-	"bytes"
 	"cmp"
-	"compress/gzip"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strconv"
 	"sync"
 
+	"geodns/internal/base/packedjson"
 	"geodns/internal/change/publish"
 	"geodns/internal/cluster/role"
 	"geodns/internal/config"
@@ -86,11 +84,7 @@ func (h *host) History() role.History {
 
 // EncodedVersions implements transfer.Members.
 func (m *Member) EncodedVersions() []byte {
-	var b bytes.Buffer
-	w := gzip.NewWriter(&b)
-	_ = json.NewEncoder(w).Encode(m.zones.versions()) // a buffer cannot fail
-	_ = w.Close()
-	return b.Bytes()
+	return packedjson.Pack(func(e *json.Encoder) error { return e.Encode(m.zones.versions()) })
 }
 
 // contactOf returns how to reach a member.
@@ -112,11 +106,11 @@ func (h *host) VersionsOf(ctx context.Context, name string) (all role.Versions, 
 	if err != nil {
 		return nil, err
 	}
-	r, err := gzip.NewReader(bytes.NewReader(data))
+	d, err := packedjson.Unpack(data, maxVersionsSize)
 	if err != nil {
 		return nil, err
 	}
-	err = json.NewDecoder(io.LimitReader(r, maxVersionsSize)).Decode(&all)
+	err = d.Decode(&all)
 	return all, err
 }
 

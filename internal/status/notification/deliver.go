@@ -18,6 +18,7 @@ import (
 	"geodns/internal/base/child"
 	"geodns/internal/base/humanize"
 	"geodns/internal/base/lasting"
+	"geodns/internal/base/retryafter"
 	"geodns/internal/base/trust"
 	"geodns/internal/config"
 )
@@ -159,25 +160,10 @@ func (e *busyError) Error() string {
 	return fmt.Sprintf("%v, and asks for a pause of %s", e.error, humanize.Span(e.retryAfter))
 }
 
-// retryAfter returns the pause that a response asks for (RFC 9110 10.2.3), up to maxRetryAfter. It is not positive if there is none.
+// retryAfter returns the pause that a response asks for, up to maxRetryAfter. It is not positive if there is none.
 func retryAfter(h http.Header, now time.Time) time.Duration {
-	value := h.Get("Retry-After")
-	if seconds, err := strconv.ParseUint(value, 10, 32); err == nil || errors.Is(err, strconv.ErrRange) {
-		return min(time.Duration(seconds)*time.Second, maxRetryAfter)
-	}
-	until, err := http.ParseTime(value)
-	if err != nil {
-		return 0
-	}
-	return min(until.Sub(dateOf(h, now)), maxRetryAfter)
-}
-
-// dateOf returns the time of a response on the webhook's clock, or else now.
-func dateOf(h http.Header, now time.Time) time.Time {
-	if theirs, err := http.ParseTime(h.Get("Date")); err == nil {
-		return theirs
-	}
-	return now
+	pause, _ := retryafter.Pause(h, now)
+	return min(pause, maxRetryAfter)
 }
 
 // run keeps the server's environment from the command, and the command's output from its error's text,

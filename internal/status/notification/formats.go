@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"geodns/internal/base/humanize"
+	"geodns/internal/base/retryafter"
 	"geodns/internal/config"
 	"geodns/internal/control"
 )
@@ -129,7 +130,7 @@ func sendToAlertmanager(to config.Receiver, m *message, call caller) error {
 	if err != nil || !m.resolves() || m.previous < lowestOf(to) {
 		return err
 	}
-	_, err = call(postJSON(encodeJSON(makeAlert(m.previous, dateOf(header, time.Now())))))
+	_, err = call(postJSON(encodeJSON(makeAlert(m.previous, retryafter.ServerTime(header, time.Now())))))
 	return err
 }
 

@@ -7,6 +7,8 @@ import (
 	"time"
 	"unicode"
 	"unicode/utf8"
+
+	"geodns/internal/base/humanize"
 )
 
 const day = 24 * time.Hour
@@ -49,18 +51,6 @@ func latency(seconds float64) string {
 	return rate(seconds*1e3) + " ms"
 }
 
-func duration(d time.Duration) string {
-	switch d = max(0, d); {
-	case d >= 2*day:
-		return fmt.Sprintf("%d days", d/day)
-	case d >= time.Hour:
-		return strings.TrimSuffix(fmt.Sprintf("%d h %d min", d/time.Hour, d%time.Hour/time.Minute), " 0 min")
-	case d >= time.Minute:
-		return fmt.Sprintf("%d min", d/time.Minute)
-	}
-	return fmt.Sprintf("%d s", d/time.Second)
-}
-
 // sentence capitalises a phrase, unless it starts with a domain name, and adds a full stop.
 func sentence(s string) string {
 	if word, _, _ := strings.Cut(s, " "); word != "" && !strings.ContainsAny(word, ".=") {
@@ -71,12 +61,7 @@ func sentence(s string) string {
 }
 
 // shorten truncates a label, because SVG text does not wrap.
-func shorten(s string, limit int) string {
-	if r := []rune(s); len(r) > limit {
-		return string(r[:limit-1]) + "…"
-	}
-	return s
-}
+func shorten(s string, limit int) string { return humanize.Clip(s, limit, "…") }
 
 // folded splits a list into visible and collapsed items.
 type folded[T any] struct{ Shown, More []T }

@@ -54,7 +54,7 @@ func (v *view) Clock(t time.Time) string {
 	return t.UTC().Format("2 Jan 15:04")
 }
 
-func (v *view) Age(t time.Time) string { return duration(v.At.Sub(t)) }
+func (v *view) Age(t time.Time) string { return humanize.Span(v.At.Sub(t)) }
 
 // ChangeList shows the pinned changes besides the newest.
 func (v *view) ChangeList() (list folded[control.Event]) {
@@ -115,12 +115,9 @@ func (in incident) Countdown() *countdown {
 	if in.Since.IsZero() || left <= 0 {
 		return nil
 	}
-	c := &countdown{v.Clock(in.Since), v.Clock(in.Until), duration(left), max(1, int(share(float64(total-left), float64(total))))}
+	c := &countdown{v.Clock(in.Since), v.Clock(in.Until), humanize.Span(left), max(1, int(share(float64(total-left), float64(total))))}
 	if total < 2*time.Minute {
 		c.From, c.To = in.Since.UTC().Format(time.TimeOnly), in.Until.UTC().Format(time.TimeOnly)
-	}
-	if left > time.Minute && left < 10*time.Minute {
-		c.Left += " " + duration(left%time.Minute)
 	}
 	return c
 }

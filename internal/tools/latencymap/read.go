@@ -38,7 +38,7 @@ func (s *Samples) Read(site string, in io.Reader, name string) (f File, err erro
 	lines := bufio.NewScanner(bulkinput.Text(in))
 	lines.Buffer(make([]byte, maxLine), maxLine)
 	lines.Split(splitLines)
-	var format format
+	format := format{splitter: new(geo.Splitter)}
 	tiny, huge := 0, 0
 	list := s.of(site)
 	for number := 1; lines.Scan() && (f.Good > 0 || f.Bad < maxLeading); number++ {
@@ -100,18 +100,19 @@ func splitLines(data []byte, atEOF bool) (int, []byte, error) {
 	return end, data[:end], nil
 }
 
-// format is a file's layout. The zero value is nginx's.
+// format is a file's layout. Without a separator, it is nginx's.
 type format struct {
 	separator   byte
 	client, rtt int // columns
 	cells       []geo.Field
+	splitter    *geo.Splitter
 }
 
 // guess recognises CSV without a header by its first line. Later lines don't count, because they may
 // follow a header that names another unit.
 func (f *format) guess(line string) {
 	for _, separator := range []byte(",;") {
-		csv := format{separator: separator, rtt: 1}
+		csv := format{separator: separator, rtt: 1, splitter: f.splitter}
 		if _, _, err := csv.parse(line); err == nil && len(csv.cells) == 2 {
 			*f = csv
 		}
@@ -121,7 +122,7 @@ func (f *format) guess(line string) {
 // header reports whether a line is a CSV header, and adopts its columns.
 func (f *format) header(line string) bool {
 	for _, separator := range []byte(",;\t|") {
-		f.cells = geo.Cells(line, separator, f.cells)
+		f.cells, _ = f.splitter.Cells(line, separator, f.cells)
 		column := func(name string) int {
 			return slices.IndexFunc(f.cells, func(c geo.Field) bool { return strings.EqualFold(headerPunctuation.Replace(c.Text), name) })
 		}
@@ -153,7 +154,7 @@ func (f *format) parse(line string) (client netip.Addr, ms float64, err error) {
 		}
 		n, _ := strconv.ParseUint(rtt, 10, 32)
 		ms = float64(n) / 1000
-	} else if f.cells = geo.Cells(line, f.separator, f.cells); len(f.cells) > max(f.client, f.rtt) {
+	} else if f.cells, _ = f.splitter.Cells(line, f.separator, f.cells); len(f.cells) > max(f.client, f.rtt) {
 		address, rtt = f.cells[f.client].Text, f.cells[f.rtt].Text
 		number := strings.TrimSpace(strings.TrimSuffix(rtt, "ms"))
 		// In a comma-separated file, "1,234" may be a thousand.

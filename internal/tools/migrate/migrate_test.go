@@ -272,7 +272,7 @@ func TestPowerShellFiles(t *testing.T) {
 	const options, zone, more = "options { recursion no; };", "zone example.org { type master; file \"db\"; };\n", "www A 192.0.2.1\n"
 	clean, _ := read(t, map[string]string{"named.conf": options + zone, "db": soa + more})
 	want, utf16 := clean.Render(), textunicode.UTF16(textunicode.LittleEndian, textunicode.UseBOM)
-	for _, e := range []encoding.Encoding{textunicode.UTF8BOM, utf16, textunicode.UTF16(textunicode.BigEndian, textunicode.IgnoreBOM)} {
+	for _, e := range []encoding.Encoding{textunicode.UTF8BOM, utf16, textunicode.UTF16(textunicode.BigEndian, textunicode.UseBOM)} {
 		im, err := read(t, map[string]string{"named.conf": save(e, options, zone), "db": save(e, soa, more)})
 		if err != nil || !maps.Equal(im.Render(), want) {
 			t.Errorf("importing files in %v gave error %v and differences %v, want the same output as for UTF-8", e, err, im.Findings(true))

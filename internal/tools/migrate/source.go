@@ -86,26 +86,15 @@ func (s *Source) Read(path string) (string, error) {
 	return decode(at, data)
 }
 
-// laterMark matches the byte order marks of files that were concatenated.
-var laterMark = regexp.MustCompile(`(?m)(^|[]};])\x{feff}+`)
-
 func decode(at Pos, data []byte) (string, error) {
 	if bytes.HasPrefix(data, []byte(RawZone)) {
 		return string(data), nil
 	}
-	decoder := bulkinput.Text
-	if bytes.IndexByte(data, '\n') >= 0 {
-		decoder = bulkinput.UTF8 // a stray CR may be inside a comment or string
-	}
-	data, _ = io.ReadAll(decoder(bytes.NewReader(data)))
+	data = bulkinput.Decode(data)
 	if bytes.IndexByte(data, 0) >= 0 {
 		return "", at.Errorf("the file is binary, or mixes UTF-16 with other text, as PowerShell's >> can; save it as UTF-8")
 	}
-	text := strings.ReplaceAll(string(data), "\r\n", "\n")
-	if strings.Contains(text, "\ufeff") {
-		text = laterMark.ReplaceAllString(text, "$1")
-	}
-	return text, nil
+	return string(data), nil
 }
 
 // RawZone begins a zone file in BIND's binary format, which Read returns unchanged.

@@ -69,7 +69,7 @@ func isAbandoned(dir *os.File) bool {
 	if uid, _, _ := osfile.Owner(info); uid != os.Geteuid() {
 		return false
 	}
-	if inUse := syscall.Flock(int(dir.Fd()), syscall.LOCK_EX|syscall.LOCK_NB) != nil; inUse {
+	if inUse := osfile.TryLock(dir, false) != nil; inUse {
 		return false
 	}
 	names, _ := dir.Readdirnames(1)

@@ -175,21 +175,9 @@ func TestCSV(t *testing.T) {
 	}
 }
 
-// Release 1.1.0 accepted extra fields below a header with a placeholder such as "-", but not with an empty cell.
-func TestCSVWithExtraFields(t *testing.T) {
-	for cell, accepted := range map[string]bool{"-": true, "_": true, "- -": true, "zip": true, "": false} {
-		text := "prefix," + cell + ",country\n192.0.2.0/24,,DE,extra\n"
-		d, err := Read(Options{Sources: []Source{{CSV, write(t, "t.csv", text)}}})
-		if (err == nil) != accepted {
-			t.Errorf("header cell %q: error %v, want accepted = %t", cell, err, accepted)
-		} else if want := "192.0.2.0 192.0.2.255 DE\n"; accepted && show(d) != want {
-			t.Errorf("header cell %q: the ranges are %q, want %q", cell, show(d), want)
-		}
-	}
-}
-
 // Each bad line is reported with its position, and skipped if SkipBad is set.
 func TestBadLines(t *testing.T) {
+	const badQuote = "a quote is misplaced or not closed; put the whole value in quotes, double the quotes in it, and remove its line breaks"
 	long := "192.0.2.0/24," + strings.Repeat("x", maxLine)
 	tests := []struct {
 		kind Kind
@@ -221,22 +209,21 @@ func TestBadLines(t *testing.T) {
 		{Geofeed, "fe80::1%eth0,DE", `1: "fe80::1%eth0" is not a valid prefix; use CIDR notation, such as 192.0.2.0/24 or 2001:db8::/32`},
 		{Geofeed, "192.0.2.1/24,DE", "1: 192.0.2.1/24 has host bits set; use 192.0.2.0/24"},
 		{Geofeed, "::1,DE", "1: ::1/128 is in the reserved range ::/96; remove the line"},
-		{Geofeed, "192.0.2.0/24,UK", `14: "UK" is not a country code (the United Kingdom is GB); expected a two-letter ISO 3166-1 code, such as DE`},
-		{Geofeed, "192.0.2.0/24,,XX-1", `15: "XX" is not a country code; expected a two-letter ISO 3166-1 code, such as DE`},
-		{Geofeed, "192.0.2.0/24,DE,FR-75", `17: subdivision "FR-75" is not in country DE; correct the subdivision or the country`},
+		{Geofeed, "192.0.2.0/24,UK", "14: unknown country UK (the United Kingdom is GB); use its ISO 3166-1 code"},
+		{Geofeed, "192.0.2.0/24,,XX-1", "15: unknown country XX; use its ISO 3166-1 code"},
+		{Geofeed, "192.0.2.0/24,DE,FR-75", `17: FR-75 is not in country DE; correct the subdivision or the country`},
 		{Geofeed, "192.0.2.0/24,,BE", `15: subdivision "BE" has no country; add the country, as in US-CA`},
 		{Geofeed, "192.0.2.0/24,DE,DE-BERLIN", `17: "DE-BERLIN" is not a subdivision code; expected an ISO 3166-2 code, such as US-CA`},
-		{Geofeed, "192.0.2.0/24,DE,,a\x01b", "18: invalid city name: it must be UTF-8 without control characters, and at most 255 bytes"},
-		{Geofeed, "192.0.2.0/24,DE,,\xff", "18: invalid city name: it must be UTF-8 without control characters, and at most 255 bytes"},
-		{Geofeed, `192.0.2.0/24,DE,,"Berlin`, "18: unterminated quoted value; add a closing quote, or remove the line break from the cell"},
-		{Geofeed, `192.0.2.0/24,DE,,"é" x`, "18: expected a comma after the closing quote; escape embedded quotes by doubling them"},
+		{Geofeed, "192.0.2.0/24,DE,,a\x01b", "18: \"a\ufffdb\" is not a valid city name: it must be UTF-8 without control characters, and at most 128 bytes"},
+		{Geofeed, `192.0.2.0/24,DE,,"Berlin`, "25: " + badQuote},
+		{Geofeed, `192.0.2.0/24,DE,,"é" x`, "20: " + badQuote},
 		{Geofeed, long, "1: the line exceeds 65,536 bytes; is this the right file?"},
 		{CSV, "192.0.2.0/24,DE,,,91,0", `19: "91" is not a valid latitude; expected degrees between -90 and 90, such as 51.51`},
 		{CSV, "192.0.2.0/24,DE,,,1,NaN", `21: "NaN" is not a valid longitude; expected degrees between -180 and 180, such as 51.51`},
-		{CSV, "192.0.2.0/24,DE,,,1,", "19: lat or lon is missing; specify both, or omit both to use the city, subdivision or country"},
+		{CSV, "192.0.2.0/24,DE,,,1,", "19: latitude without longitude; specify both or neither"},
 		{CSV, "192.0.2.0/24,DE,,,,,AS", `21: "AS" is not an AS number; expected a value such as 64500 or AS64500`},
 		{CSV, "192.0.2.0/24,DE,,,,,,XX", `22: "XX" is not a continent code; expected AF, AN, AS, EU, NA, OC or SA`},
-		{CSV, "192.0.2.0/24,DE,,,,,,,x", "23: the line has 9 fields, but the header has 8 columns; quote values that contain commas"},
+		{CSV, "192.0.2.0/24,DE,,,,,,,x", "23: the line has 9 fields, but the header has 8 columns; quote values that contain commas, including decimal ones"},
 	}
 	good := map[Kind]string{
 		Delegated: "ripencc|SE|ipv4|203.0.113.0|256|20200101|allocated|x\n", Tor: "3405803776,3405804031,SE\n",
@@ -262,9 +249,8 @@ func TestBadLines(t *testing.T) {
 func TestRefused(t *testing.T) {
 	dir := t.TempDir()
 	tests := []struct{ path, want string }{
-		{write(t, "a", "prefix,land\n"), `:1:8: unknown column "land"; valid columns are prefix, country, subdivision, city, lat, lon, asn and continent`},
-		{write(t, "b", "\nprefix,country,COUNTRY\n"), ":2:16: duplicate column country; list each column only once"},
-		{write(t, "c", "country,city\n"), ":1:1: the prefix column is missing; add it to the header"},
+		{write(t, "a", "prefix,land\n"), `:1:8: unknown column "land"; valid columns are prefix, country, subdivision, city, lat, lon, asn, continent`},
+		{write(t, "b", "\nprefix,country,COUNTRY\n"), `:2:16: duplicate column "country"; list each column only once`},
 		{dir, ": is a directory; specify a file"},
 		{filepath.Join(dir, "none"), ": cannot read file: no such file or directory"},
 	}

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"geodns/internal/base/bulkinput"
 	"geodns/internal/base/osfile"
 	"geodns/internal/geo"
 )
@@ -66,7 +67,7 @@ func (f *File) read() error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	r := csv.NewReader(bytes.NewReader(data))
+	r := csv.NewReader(bytes.NewReader(bulkinput.Decode(data)))
 	r.Comment = '#'
 	if names, err := r.Read(); err != io.EOF && strings.Join(names, ",") != header {
 		return fmt.Errorf("%s was not written by \"geodns geo whois\" and will not be overwritten; specify another file", f.name)

@@ -10,10 +10,10 @@ import (
 	"net/netip"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
+	"geodns/internal/base/retryafter"
 	"geodns/internal/tools/geo/remote"
 )
 
@@ -105,7 +105,7 @@ func (c *Client) getJSON(ctx context.Context, first *url.URL, into any) (remote.
 			return err
 		}
 		if err = c.exchange(ctx, u.Host, send); errors.Is(err, errRateLimit) && reply != nil {
-			if wait := retryAfter(reply.Header); wait <= maxWait { // RFC 7480 section 5.5
+			if wait, ok := retryafter.Pause(reply.Header, time.Now()); ok && wait <= maxWait { // RFC 7480 section 5.5
 				c.pause(ctx, wait)
 				delete(c.servers, u.Host)
 				err = c.exchange(ctx, u.Host, send)
@@ -145,18 +145,6 @@ func (c *Client) send(ctx context.Context, u *url.URL, into any) (*http.Response
 		return nil, fmt.Errorf("%s: the reply is not valid JSON", u.Host)
 	}
 	return reply, nil
-}
-
-// retryAfter parses the Retry-After header. If the header is missing or invalid, the result exceeds
-// maxWait.
-func retryAfter(h http.Header) time.Duration {
-	if seconds, err := strconv.ParseUint(h.Get("Retry-After"), 10, 31); err == nil {
-		return time.Duration(seconds) * time.Second
-	}
-	if at, err := http.ParseTime(h.Get("Retry-After")); err == nil {
-		return time.Until(at)
-	}
-	return 2 * maxWait
 }
 
 func (n *network) geofeed() string {
