@@ -28,7 +28,7 @@ func begin(t *testing.T) {
 func TestSmallStartDoesNotCollect(t *testing.T) {
 	const cycles = "/gc/cycles/total:gc-cycles"
 	begin(t)
-	before := read(cycles)
+	before := Metric(cycles)
 	Adapt(70)
 	if got := SetPercent(25); got != 70 {
 		t.Errorf("SetPercent returned the previous value %d, want 70", got)
@@ -36,7 +36,7 @@ func TestSmallStartDoesNotCollect(t *testing.T) {
 	for range 5 << 10 {
 		sink = make([]byte, 1<<10)
 	}
-	if got := read(cycles) - before; got != 0 {
+	if got := Metric(cycles) - before; got != 0 {
 		t.Errorf("5 MiB of garbage caused %d collections, want none", got)
 	}
 	runtime.GC()

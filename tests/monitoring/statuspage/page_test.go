@@ -59,7 +59,7 @@ func followIncidents(t *testing.T, b *browser, thorough bool) {
 
 	c.geodns("drain", "tyo", "--for", "30m", "--reason", "new switch")
 	b.await("h1", "Tokyo is drained")
-	b.await(".countdown", "min left")
+	b.await(".countdown", "minutes left")
 	pose()
 	b.audit("drain", light)
 	auditAlso("drain-dark", dark)
