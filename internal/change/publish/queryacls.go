@@ -147,6 +147,8 @@ func (au *QueryACLs) noteVersion(d *draft) {
 	hasRecord := queryACLOf(d.zone).list != nil
 	transferred := d.version.Origin == zonestore.FromTransfer
 	narrowed := au.narrow(d.apex, decodeQueryACL([]byte(au.Memory(d.apex).List)).list, rules.Access)
+	last := serving(au.st.conditions, d.apex)
+	wasPublic := last != nil && au.of(last).list.IsPublic()
 	au.editMemory(d.apex, func(m *zonestore.Privacy) {
 		if outside := rules.Copy && !rules.FromMembers; outside || d.fresh || d.origin == fromFile {
 			m.Foreign = hasRecord && outside
@@ -164,6 +166,9 @@ func (au *QueryACLs) noteVersion(d *draft) {
 			// A list that this server has never served was stored by an older release, which got it by transfer.
 			m.Inherited = m.Inherited || (carried && !m.Closed && d.mode == alreadyStored)
 			own = narrowed
+		}
+		if wasPublic && carried { // the fleet has had it open until now, even if an outdated configuration kept it closed here
+			m.Switched = time.Now()
 		}
 		if carried {
 			own = nil

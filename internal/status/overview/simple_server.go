@@ -122,7 +122,7 @@ func adviseOnFile(s *survey, z *control.Zone) draftAdvice {
 	}
 	affected := "No."
 	if !z.Missing && slices.Contains(zonesOfProblems(s.problems.listed(problem.QueryAllowKept)), z.Name) {
-		affected, effect = "Possibly.", "The clients that only the new query-allow admits are still refused."
+		affected, effect = "Possibly.", "The new query-allow is not in force, so the zone has the same clients as before."
 	}
 	return draftAdvice{
 		Users: users(affected, effect),
