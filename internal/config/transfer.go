@@ -37,9 +37,14 @@ type Peer struct {
 	Prefix netip.Prefix
 	// Key names a TSIG key in Config.Keys.
 	Key string
-	// Strip removes steering records from transfers to this peer (strip: false).
+	// Strip omits the steering records even if the peer asks for them (strip: true).
 	Strip bool
+	// unasked is unexported to keep it out of the Fingerprint, in which release 1.8.0 reads "strip: false" like no key.
+	unasked bool
 }
+
+// GetsUnasked reports whether the peer gets the steering records even if it does not ask for them (strip: false).
+func (p Peer) GetsUnasked() bool { return p.unasked }
 
 // AllowsKey reports whether the named key may transfer zones with their steering records.
 func (t *Transfer) AllowsKey(name string) bool {
@@ -52,7 +57,7 @@ const keyPrefix = "key:"
 // peers returns the field for transfer.allow.
 func peers(name string, dst *[]Peer) field {
 	peer := matching(`[0-9A-Fa-f:.]+(/[0-9]+)?|key:.+`, `an address, a prefix or "key:NAME"`)
-	fields := peerFields(nil, nil, nil)
+	fields := peerFields(nil, nil, nil, nil)
 	fields[0].shape = peer
 	return listOf(name, dst, `[192.0.2.1, 192.0.2.0/24, "key:xfer."]`, (*reader).peer).as(aList(aMapping(fields, "peer").orText(peer)))
 }
@@ -103,8 +108,8 @@ func (r *reader) peer(key string, n ast.Node) (p Peer, ok bool) {
 
 // peerMapping parses the long form of a peer, such as {peer: 192.0.2.1, strip: true}.
 func (r *reader) peerMapping(key string, m *ast.MappingNode) (p Peer, ok bool) {
-	var strip bool
-	fields := peerFields(&p, &ok, &strip)
+	var strip, hasStrip bool
+	fields := peerFields(&p, &ok, &strip, &hasStrip)
 	if len(m.Values) == 1 && find(fields, m.Values[0].Key.String()) == nil {
 		r.fail(key, m, "must be a string; put IPv6 addresses, IPv6 prefixes and \"key:NAME\" in quotes")
 		return p, false
@@ -113,13 +118,20 @@ func (r *reader) peerMapping(key string, m *ast.MappingNode) (p Peer, ok bool) {
 		r.fail(key, m, "\"peer\" is missing; add it, as in {peer: 192.0.2.1, strip: true}")
 	}
 	p.Strip = strip
+	p.unasked = hasStrip && !strip
 	return p, ok
 }
 
-func peerFields(p *Peer, ok, strip *bool) []field {
+func peerFields(p *Peer, ok, strip, hasStrip *bool) []field {
+	stripField := boolean("strip", strip)
+	readStrip := stripField.read
+	stripField.read = func(r *reader, key string, n ast.Node) {
+		*hasStrip = true
+		readStrip(r, key, n)
+	}
 	return []field{
 		{name: "peer", read: func(r *reader, key string, n ast.Node) { *p, *ok = r.peer(key, n) }},
-		boolean("strip", strip),
+		stripField,
 	}
 }
 

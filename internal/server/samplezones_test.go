@@ -85,7 +85,7 @@ func serveSamplesWithPlaces(t testing.TB, limits config.RRL, places geo.Options,
 // vip.example.
 func newExchanger(k *conditions.SnapshotKeeper, p *publish.Publisher) *transfer.Exchanger {
 	return transfer.New(transfer.Options{
-		Conditions: k, Rules: trial{p}, Zones: trial{p}, Sender: send.New(nil, steer.Hidden), Log: slog.New(slog.DiscardHandler),
+		Conditions: k, Rules: trial{p}, Zones: trial{p}, Sender: send.New(nil), Log: slog.New(slog.DiscardHandler),
 		Replays: update.NewReplays(), MaxTransfers: 1, Notified: func(wire.Domain, netip.Addr, *uint32) bool { return true },
 	})
 }

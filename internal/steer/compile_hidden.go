@@ -1,6 +1,7 @@
 package steer
 
 import (
+	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -13,6 +14,9 @@ import (
 func HiddenRecord(rel []byte, t wire.Type, data []byte) bool {
 	return Hidden(rel) || steertxt.IsMapRecord(rel, t, data)
 }
+
+// HasHiddenRecords reports whether any record of z is a HiddenRecord.
+func HasHiddenRecords(z *zone.Zone) bool { return hasSubtree(z, dnssec.Label) || Declared(z) }
 
 // HoldsMap reports whether a name in z has a record of a map.
 func HoldsMap(z *zone.Zone, name []byte) bool {

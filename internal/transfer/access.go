@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"geodns/internal/change/update"
-	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/zone"
 	"geodns/internal/steer/snapshot"
 )
@@ -15,8 +14,8 @@ import (
 type Peer struct {
 	Prefix netip.Prefix
 	Key    string // in lower case with the trailing dot
-	// Strip omits the steering records from transfers.
-	Strip bool
+	// Strip omits the steering records even if the peer asks for them. Unasked sends them even if it does not.
+	Strip, Unasked bool
 }
 
 func (p *Peer) is(from netip.Addr, key string) bool {
@@ -67,7 +66,12 @@ func (z *Zone) Allows(from netip.Addr, key string) (ok, strip bool) {
 	return ok, ok && strip
 }
 
-// SendsAll reports whether a secondary's copy must have all records: neither steering records nor a
+// SendsUnasked reports whether a peer gets the steering records without asking for them.
+func (z *Zone) SendsUnasked(from netip.Addr, key string) bool {
+	return slices.ContainsFunc(z.Allow, func(p Peer) bool { return p.Unasked && p.is(from.Unmap(), key) })
+}
+
+// SendsAll reports whether a geodns secondary's copy must have all records: neither steering records nor a
 // catalog's members are left out. One that no entry knows by this address or key may be using any of them.
 func (z *Zone) SendsAll(from netip.Addr, key string) bool {
 	if z.Catalog && z.Own > 0 && !z.allowsEverywhere(from, key) {
@@ -94,13 +98,10 @@ func (z *Zone) allowsEverywhere(from netip.Addr, key string) bool {
 
 // editable returns the steering records that a key's transfers show, or nil if it is not the key of a tool
 // that sends updates. Such tools delete what a transfer shows and their files lack.
-func (z *Zone) editable(of *zone.Zone, from netip.Addr, key string) func(rel []byte) bool {
+func (z *Zone) editable(of *zone.Zone, key string) func(rel []byte) bool {
 	grants := z.Granted[key]
 	if len(grants) == 0 || slices.Contains(z.Deciders, key) || slices.Contains(z.NotifyKeys, key) {
 		return nil
-	}
-	if !dnssec.Managed(of) && z.allowsEverywhere(from, key) {
-		return nil // the "transfer" section grants everything, and backups rely on that
 	}
 	return func(rel []byte) bool { return grants.Steers(of, rel) }
 }

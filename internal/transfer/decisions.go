@@ -47,7 +47,7 @@ func (e *Exchanger) sendDecisions(x *server.Exchange, name wire.Domain) bool {
 		e.deny(x, name, wire.RcodeServFail, "cannot encode the failover decisions")
 	} else {
 		// This is not a real zone transfer, so it is not counted or logged. The peer logs failures.
-		_, _ = e.o.Sender.Serve(&send.Request{Message: x.Msg, Query: x.Query, Zone: z, Session: x.Session}, x.Send)
+		_, _ = e.o.Sender.Serve(&send.Request{Message: x.Msg, Query: x.Query, Zone: z, Session: x.Session, Unasked: true}, x.Send)
 	}
 	return true
 }

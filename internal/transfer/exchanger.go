@@ -205,7 +205,8 @@ func (e *Exchanger) transfer(x *server.Exchange, apex wire.Domain) {
 		return
 	}
 	req := &send.Request{Message: x.Msg, Query: x.Query, Zone: s.Zone, Session: x.Session, UDP: !x.TCP, Strip: strip}
-	req.Editable, req.Omit = rules.editable(s.Zone, x.From.Addr(), signer(x)), e.foreignMembers(x, s.Zone, rules)
+	req.Unasked = rules.SendsUnasked(x.From.Addr(), signer(x))
+	req.Editable, req.Omit = rules.editable(s.Zone, signer(x)), e.foreignMembers(x, s.Zone, rules)
 	if !x.TCP {
 		req.MaxSize = wire.UDPLimit(x.Query, maxUDP)
 	}

@@ -38,7 +38,7 @@ func (e *Exchanger) sendToMember(x *server.Exchange, name []byte) bool {
 	}
 	z := failoverreport.Zone(name, 0, failoverreport.TextRecords(name, text))
 	// The peer reports failures.
-	_, _ = e.o.Sender.Serve(&send.Request{Message: x.Msg, Query: x.Query, Zone: z, Session: x.Session}, x.Send)
+	_, _ = e.o.Sender.Serve(&send.Request{Message: x.Msg, Query: x.Query, Zone: z, Session: x.Session, Unasked: true}, x.Send)
 	return true
 }
 

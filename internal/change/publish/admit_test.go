@@ -19,7 +19,7 @@ func TestAdmit(t *testing.T) {
 		{"a switchover", situation{Standing: Standing{NoEdits: true, NoVersions: true}}, strings.Join(kinds, " ")},
 		{"a diverged zone", situation{diverged: errors.New("diverged")}, "update rollback revert file"},
 		{"a held file", situation{held: true}, "file export"},
-		{"a secondary with the next serial", situation{ceiling: Ceiling{Reached: true}}, "state signatures"},
+		{"a secondary with the next serial", situation{ceiling: Ceiling{Reached: true}}, "state signatures full-transfer"},
 		{"a member far ahead", situation{ceiling: Ceiling{MemberAhead: true}}, "state"},
 	} {
 		var refused []string

@@ -68,7 +68,7 @@ func (p *Publisher) restrictEdit(d *draft) error {
 	return d.applyUnsteered(setQueryACL(d.zone, a))
 }
 
-// typeFileSerial is the record that holds the serial of a strict zone's file, while a new query ACL keeps the served serial
+// typeFileSerial is the record that holds the serial of a strict zone's file, while a new query ACL or Renew keeps the served serial
 // ahead of it. The operator cannot know that, so the file's next serial must still be accepted.
 const typeFileSerial wire.Type = 65305
 

@@ -16,7 +16,7 @@ const (
 	// TypeTable is the private type (RFC 6895 3.1) of the records in that subtree.
 	TypeTable wire.Type = 65300
 	// ViewOption is the local EDNS option (RFC 6891 9) with which a transfer request asks for the hidden
-	// records of a Managed zone. Its one octet is 1 if the client's copy has them, and otherwise 0.
+	// records. Its one octet is 1 if the client's copy is Managed, and otherwise 0.
 	ViewOption = 65300
 
 	childrenName = "\x03_ds" + Label

@@ -7,7 +7,6 @@ import (
 	"hash"
 	"slices"
 
-	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 )
@@ -19,7 +18,7 @@ type digester struct {
 	buf     []byte // records not hashed yet
 	sets    []zone.RRset
 	records []record
-	public  bool   // leave out the hidden records
+	part    Part   // nil for all records
 	lowered []byte // RDATA copies with lower-case names
 }
 
@@ -34,7 +33,6 @@ const flushAt = 32 << 10
 // zone digests all records, including glue and occluded data (RFC 8976 3.3.1.1).
 func (d *digester) zone(z *zone.Zone) {
 	ns := sortedNames(z)
-	d.public = dnssec.Managed(z)
 	var rel [wire.MaxName + 1]byte
 	var owner [wire.MaxName + 1]byte
 	for _, e := range ns.entries {
@@ -55,8 +53,8 @@ func (d *digester) node(owner []byte, n zone.Node, apex bool) {
 		if apex && (it.Set.Type == Type || it.Set.Covered() == Type) {
 			continue
 		}
-		if d.public {
-			it.Set = dnssec.Public(n.Rel(), it.Set)
+		if d.part != nil {
+			it.Set = d.part(n.Rel(), it.Set)
 		}
 		d.sets = append(d.sets, it.Set)
 	}

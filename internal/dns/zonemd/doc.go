@@ -6,6 +6,6 @@
 // signatures. Without DNSSEC, a matching digest shows that the zone is intact but does not
 // authenticate it (RFC 8976 6.1).
 //
-// A digest covers the whole zone, including subtrees such as _state and _steer, so a stripped copy
-// does not match. In a zone that geodns signed, it covers only the public records.
+// A digest covers the whole zone, including subtrees such as _state and _steer, so a copy without them needs
+// RecordsForPart. In a zone that geodns signed, the digest covers only the public records.
 package zonemd

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash"
 
+	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 )
@@ -72,7 +73,14 @@ func newHash(algorithm uint8) hash.Hash {
 
 // digests computes the digests for several algorithms in one pass.
 func digests(z *zone.Zone, algorithms ...uint8) [][]byte {
-	var d digester
+	if dnssec.Managed(z) {
+		return digestsOfPart(z, dnssec.Public, algorithms...)
+	}
+	return digestsOfPart(z, nil, algorithms...)
+}
+
+func digestsOfPart(z *zone.Zone, part Part, algorithms ...uint8) [][]byte {
+	d := digester{part: part}
 	for _, a := range algorithms {
 		d.hashes = append(d.hashes, newHash(a))
 	}

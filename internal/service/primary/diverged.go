@@ -7,6 +7,7 @@ import (
 
 	"geodns/internal/base/problem"
 	"geodns/internal/control"
+	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/transfer/divergence"
@@ -75,7 +76,8 @@ func digCommand(peer netip.AddrPort, name string) string {
 			server += fmt.Sprintf(" -p %d", peer.Port())
 		}
 	}
-	return control.CLI{Program: "dig"}.Command("AXFR", name) + " @" + server
+	// Without the option, a geodns secondary would leave out the steering records.
+	return fmt.Sprintf("%s @%s +ednsopt=%d", control.CLI{Program: "dig"}.Command("AXFR", name), server, dnssec.ViewOption)
 }
 
 // DivergenceError returns an error if a secondary's newer version may hold the only copy of a

@@ -50,9 +50,11 @@ func (pr *Primary) BeforeTransfer(z *zone.Zone, to netip.Addr, key string, has *
 		return false // it gets only the SOA
 	}
 	shared := !member && (pr.Settings.Secondary(apex) || (pr.Members != nil && pr.Members.AllFollow()))
+	shared = shared && !pr.anyMemberSendsUnasked()
+	public := !pr.Settings.Access(apex).SendsUnasked(to, key)
 	pr.transferLogs.edit(apex, func(x *divergence.TransferLog) {
 		x.Relay(z.Serial())
-		ours = member || x.RecordTransfer(z, to, has, shared)
+		ours = member || x.RecordTransfer(z, to, has, shared, public)
 	})
 	if !member && pr.transferLogs.selectCopies(apex, func(c divergence.Copy) bool { return c.Origin == divergence.Foreign }) != nil {
 		pr.lookAgain(apex) // the operator may be repairing a secondary

@@ -75,6 +75,7 @@ type Primary struct {
 	notedSerials func() map[wire.Domain]uint32 // see persist.Store.Serials
 
 	reconfigured due.Signal
+	accessChanged due.Signal
 	loggedAhead  sync.Map // the secondaries that logAhead has logged
 
 	// For "ns" in transfer.notify. moves counts the changes of hosts and routes, and moved signals them.
@@ -109,6 +110,7 @@ const recheckDelay = 15 * time.Second
 // serials. write formats a zone file.
 func New(parts *service.Parts, store *persist.Store, write func(io.Writer, *zone.Zone) error) *Primary {
 	pr := &Primary{Parts: parts, store: store, reconfigured: due.NewSignal(), moved: due.NewSignal(), looksDue: due.NewSignal()}
+	pr.accessChanged = due.NewSignal()
 	pr.hosts = newHostTable(hostSources{
 		wanted: pr.followedHosts, local: pr.localAddresses, ask: aliases.Asker(pr.Settings), changed: pr.nameServersMoved,
 	})
@@ -170,14 +172,17 @@ func (pr *Primary) Start(ctx context.Context, work *sync.WaitGroup, reloading sy
 		pr.reviewDivergences()
 		pr.watcher.Run(ctx)
 	})
+	work.Go(func() { pr.renewCopies(ctx, first) })
+	if pr.Members != nil {
+		work.Go(func() { pr.watchMembers(ctx) })
+	}
 	work.Go(func() {
-		for strips := pr.applyStripChanges("", first); ; {
-			pr.confine()
+		for {
+			pr.confine(ctx)
 			select {
 			case <-ctx.Done():
 				return
-			case <-pr.reconfigured:
-				strips = pr.applyStripChanges(strips, pr.Settings.Zones())
+			case <-pr.accessChanged:
 			case <-pr.Catalog.outdated:
 				reloading.Lock() // a reload may be about to force the change
 				pr.Catalog.Produce(false)
@@ -268,9 +273,20 @@ func (pr *Primary) Poll(ctx context.Context, p converge.Peer, apex wire.Domain) 
 	return seen, err
 }
 
+// errArrivedWhole passes on a primary's renewal. A secondary with several sources may have hidden records from any of them.
+var errArrivedWhole = errors.New("this server got the whole zone from its primary")
+
+func (pr *Primary) hasHiddenRecords(apex wire.Domain) bool {
+	z := pr.Publisher.Serving(apex)
+	return z != nil && steer.HasHiddenRecords(z)
+}
+
 // Changes implements send.Journal.
 func (pr *Primary) Changes(apex wire.Domain, from uint32, f func(*send.Change) error) error {
 	return pr.store.DB.Journal(apex, from, func(c *zonestore.Change) error {
+		if c.Origin == zonestore.FromTransfer && c.By == fetch.KindAXFR && pr.hasHiddenRecords(apex) {
+			return errArrivedWhole
+		}
 		if c.NeedsFullTransfer() {
 			return errors.New(c.Note)
 		}

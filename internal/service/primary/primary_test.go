@@ -56,6 +56,7 @@ func TestStripsOf(t *testing.T) {
 	}{
 		{nil, []transfer.Peer{other, key}, true},
 		{nil, []transfer.Peer{strip}, false},
+		{[]transfer.Peer{key}, []transfer.Peer{{Key: "a.", Unasked: true}}, false},
 		{[]transfer.Peer{strip}, []transfer.Peer{other, strip}, true},
 		{[]transfer.Peer{strip}, []transfer.Peer{strip, within}, false},
 		{[]transfer.Peer{strip}, []transfer.Peer{strip, key}, false},

@@ -22,7 +22,7 @@ func (z *Zone) addPeers(t config.ZoneTransfer) {
 	z.Notify = slices.Clip(z.Notify)
 	z.NotifyKeys = slices.Clip(z.NotifyKeys)
 	for _, p := range t.Allow {
-		z.Allow = append(z.Allow, transfer.Peer{Prefix: p.Prefix, Key: p.Key, Strip: p.Strip})
+		z.Allow = append(z.Allow, transfer.Peer{Prefix: p.Prefix, Key: p.Key, Strip: p.Strip, Unasked: p.GetsUnasked()})
 	}
 	for _, to := range t.Notify {
 		if at := netip.AddrPortFrom(to.Addr.Addr().Unmap(), to.Addr.Port()); !z.Notifies(at) {

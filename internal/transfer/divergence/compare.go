@@ -86,6 +86,8 @@ func (s Summary) CompareWith(version *zone.Zone) Contents {
 	ours := Summarise(version, version)
 	if stripped := s.hidden == (sums{}); stripped {
 		ours.hidden = sums{}
+	} else if s.hidden.lasting == 0 {
+		ours.hidden.lasting = 0 // a source that sends all records has added a drain to a stripped copy
 	}
 	switch {
 	case s == ours:

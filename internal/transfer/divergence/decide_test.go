@@ -40,7 +40,7 @@ func TestDecide(t *testing.T) {
 func TestEmptySecondaryFollows(t *testing.T) {
 	x := TransferLog{Beginning: Beginning{Start: NewZone}}
 	x.SeeEmpty(peer())
-	x.RecordTransfer(parseZone(t, 1, ""), peer().Addr(), nil, false)
+	x.RecordTransfer(parseZone(t, 1, ""), peer().Addr(), nil, false, true)
 	f := x.Facts(x.See(Sighting{Peer: peer(), Serial: 3}, 1, true), 1, Setting{Dynamic: true, NewStore: true})
 	f.Contents = Unreadable
 	if got := Decide(f); got != PassByEdit {
@@ -60,7 +60,7 @@ func TestExcusedCopyStaysExcused(t *testing.T) {
 				t.Errorf("look %d at %+v: got the action %d, want %d", look, f, got, PassByEdit)
 			}
 			x.Settle(peer(), f, Summary{})
-			if x.RecordTransfer(parseZone(t, 5, ""), peer().Addr(), new(uint32(5)), false) {
+			if x.RecordTransfer(parseZone(t, 5, ""), peer().Addr(), new(uint32(5)), false, true) {
 				t.Errorf("after look %d: got an increment on top of the other records, want the whole zone", look)
 			}
 		}
@@ -75,5 +75,16 @@ func TestFactsAfterSteppingBack(t *testing.T) {
 	x.Follow(parseZone(t, 9, ""), Inherited)
 	if got := x.Facts(c, 5, Setting{}).Contents; got != Unread {
 		t.Errorf("got the contents %d, want %d (unread)", got, Unread)
+	}
+}
+
+// Changes to the public records would leave the hidden records of an earlier transfer in place.
+func TestOtherViewIsSentWhole(t *testing.T) {
+	for _, wasPublic := range []bool{false, true} {
+		var x TransferLog
+		x.RecordTransfer(parseZone(t, 1, ""), peer().Addr(), nil, true, wasPublic)
+		if got := x.RecordTransfer(parseZone(t, 2, ""), peer().Addr(), new(uint32(1)), true, true); got != wasPublic {
+			t.Errorf("after a transfer with public=%t, RecordTransfer = %t, want %[1]t", wasPublic, got)
+		}
 	}
 }

@@ -38,6 +38,8 @@ type Delivery struct {
 	Digest zone.Digest `json:"digest"`
 	// Shared is true if the secondary's other sources have this history too, so that its later serials are ours.
 	Shared bool `json:"shared"`
+	// Public is true if the address gets the hidden records only on request. Changes to one view must not go on top of the other.
+	Public bool `json:"public,omitempty"`
 	// Abandoned is true if this server has since replaced the last version by another primary's, which is not newer.
 	Abandoned bool `json:"abandoned,omitempty"`
 
@@ -52,13 +54,14 @@ const maxDeliveries = 256
 
 // RecordTransfer notes that z goes to an address, and reports whether changes may build on the serial that it has.
 // That also holds if the transfer fails, because the secondary then asks with its old serial again.
-func (x *TransferLog) RecordTransfer(z *zone.Zone, to netip.Addr, has *uint32, shared bool) (ours bool) {
-	next := Delivery{To: to, Term: lineage.Of(z).Term, Digest: z.Digest(), Shared: shared}
+func (x *TransferLog) RecordTransfer(z *zone.Zone, to netip.Addr, has *uint32, shared, public bool) (ours bool) {
+	next := Delivery{To: to, Term: lineage.Of(z).Term, Digest: z.Digest(), Shared: shared, Public: public}
 	if i := slices.IndexFunc(x.sent, func(d Delivery) bool { return d.To == to }); i >= 0 {
 		if last := x.sent[i]; last.Term == next.Term && !last.Abandoned {
 			next.previous = last.Last()
-			ours = has != nil && last.explains(*has) && !x.hasForeign(to, *has)
-			if ours || has == nil {
+			sameView := last.Public == next.Public
+			ours = has != nil && sameView && last.explains(*has) && !x.hasForeign(to, *has)
+			if ours || (has == nil && sameView) {
 				next.Serials = last.Serials
 			}
 		}

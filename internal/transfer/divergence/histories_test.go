@@ -263,7 +263,7 @@ func (w *world) sync() {
 	}
 	if ours := w.ours(); ours.serial > w.theirs.serial {
 		w.transferLog.Relay(ours.serial)
-		if increment := w.transferLog.RecordTransfer(w.build(ours), peer().Addr(), &w.theirs.serial, false); increment && w.forgotten {
+		if increment := w.transferLog.RecordTransfer(w.build(ours), peer().Addr(), &w.theirs.serial, false, true); increment && w.forgotten {
 			w.fail("got an increment on top of another history, want the whole zone")
 		}
 		w.theirs = ours
@@ -277,7 +277,7 @@ func (w *world) sync() {
 func (w *world) refetch() {
 	if !w.away && !w.forgotten && w.theirs == w.ours() {
 		w.transferLog.Relay(w.theirs.serial)
-		w.transferLog.RecordTransfer(w.build(w.theirs), peer().Addr(), nil, false)
+		w.transferLog.RecordTransfer(w.build(w.theirs), peer().Addr(), nil, false, true)
 	}
 }
 

@@ -82,7 +82,7 @@ func (s *Sender) collect(t *stream) (*zone.Changeset, error) {
 		if changesView(t.soa.Owner, c) {
 			return errOtherView
 		}
-		one := &zone.Changeset{Del: t.visible(c.Del), Add: t.visible(c.Add)}
+		one := &zone.Changeset{Del: c.Del, Add: c.Add}
 		if net != nil {
 			net.Add(one)
 			if net.MemoryUsed() <= s.maxHeld {
@@ -90,9 +90,12 @@ func (s *Sender) collect(t *stream) (*zone.Changeset, error) {
 			}
 			one, net = net.Changes(), nil
 		}
+		if t.replacesDigests(one) {
+			return errTooManyForDigest
+		}
 		// Check the size only after buffering has stopped, because buffered changes may still
 		// cancel out.
-		if octets += t.size(one); octets > most {
+		if octets += t.size(&zone.Changeset{Del: t.visible(one.Del), Add: t.visible(one.Add)}); octets > most {
 			return tooMuch
 		}
 		return nil
@@ -100,21 +103,11 @@ func (s *Sender) collect(t *stream) (*zone.Changeset, error) {
 	if err != nil || net == nil {
 		return nil, err
 	}
-	all := net.Changes()
-	if t.size(all) > most {
+	all, err := t.visibleChanges(net.Changes())
+	if err == nil && t.size(all) > most {
 		return nil, tooMuch
 	}
-	return all, nil
-}
-
-// visible returns the records in list that are not hidden.
-func (t *stream) visible(list []wire.RR) []wire.RR {
-	if t.hidden == nil {
-		return list
-	}
-	return slices.DeleteFunc(slices.Clone(list), func(rr wire.RR) bool {
-		return t.hides(rr.Owner, rr.Type) || t.hidesMap(rr.Owner, rr.Type, rr.Data)
-	})
+	return all, err
 }
 
 // size estimates the wire size of c in octets.

@@ -8,7 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/tsig"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -32,20 +31,19 @@ type Journal interface {
 // Sender answers transfer requests. It is safe for concurrent use.
 type Sender struct {
 	journal Journal
-	hidden  func(rel []byte) bool
 	now     func() time.Time
 	// maxHeld limits the octets buffered for condensing changes.
 	maxHeld int
 	streams sync.Pool
+	digests digestCache
 }
 
 // maxHeld is the default for Sender.maxHeld, enough for about 80,000 records.
 const maxHeld = 8 << 20
 
-// New returns a Sender. If journal is nil, IXFR falls back to full transfers. hidden reports
-// whether a name relative to the apex (see zone.Node.Rel) is omitted when Request.Strip is set.
-func New(journal Journal, hidden func(rel []byte) bool) *Sender {
-	s := &Sender{journal: journal, hidden: hidden, now: time.Now, maxHeld: maxHeld}
+// New returns a Sender. If journal is nil, IXFR falls back to full transfers.
+func New(journal Journal) *Sender {
+	s := &Sender{journal: journal, now: time.Now, maxHeld: maxHeld}
 	s.streams.New = func() any { return new(stream) }
 	return s
 }
@@ -70,10 +68,9 @@ type Request struct {
 	// MaxSize is the maximum message size in octets, including the signature. The default is 65535
 	// for TCP and 512 for UDP.
 	MaxSize int
-	// Strip omits the hidden subtrees and their changes.
-	Strip bool
-	// Editable, if not nil, limits the steering records to the relative names for which it returns
-	// true, even in a signed zone. It does not apply to a geodns secondary.
+	// Strip omits the hidden records even if the client asks for them. Unasked sends them even if it does not.
+	Strip, Unasked bool
+	// Editable, if not nil, selects the relative names whose steering records go to a client that does not ask.
 	Editable func(rel []byte) bool
 	// Omit, if not nil, selects further relative names to leave out. It knows only Zone, so IXFR gets a
 	// full transfer.
@@ -112,21 +109,8 @@ const maxMessage = 65535
 func (s *Sender) Serve(req *Request, write func(msg []byte) error) (Outcome, error) {
 	t := s.streams.Get().(*stream)
 	defer s.release(t)
-	if req.Strip {
-		t.hidden = s.hidden
-	}
-	wants, holds := clientView(req)
-	if t.signed = dnssec.Managed(req.Zone); t.signed && (req.Strip || !wants) {
-		t.hidden = dnssec.Hidden
-	}
-	if req.Editable != nil && !req.Strip && !wants && !dnssec.Presigned(req.Zone) {
-		t.hidden, t.editable = dnssec.Hidden, req.Editable
-	}
-	t.otherView = holds != (t.signed && t.hidden == nil)
-	if hidden := t.hidden; req.Omit != nil {
-		t.hidden = func(rel []byte) bool { return req.Omit(rel) || (hidden != nil && hidden(rel)) }
-	}
-	t.withDigest = wants && t.hidden == nil && req.Query.Type == wire.TypeIXFR && !req.UDP
+	t.view = chooseView(req)
+	t.digests = &s.digests
 	t.begin(req, write, s.now)
 	var err error
 	switch {
@@ -146,11 +130,10 @@ func (s *Sender) Serve(req *Request, write func(msg []byte) error) (Outcome, err
 func (s *Sender) release(t *stream) {
 	t.req = nil
 	t.write = nil
-	t.hidden = nil
 	t.now = nil
 	t.soa = wire.RR{}
 	t.m.names.apex = nil
-	t.editable = nil
+	t.view = view{}
 	s.streams.Put(t)
 }
 

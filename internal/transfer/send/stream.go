@@ -5,26 +5,19 @@ import (
 	"fmt"
 	"time"
 
-	"geodns/internal/dns/dnssec"
-	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 )
 
 // stream is a response in progress. Streams are pooled.
 type stream struct {
-	m      message
-	req    *Request
-	write  func(msg []byte) error
-	now    func() time.Time
-	hidden func(rel []byte) bool // nil if nothing is hidden
-	soa    wire.RR               // SOA of the version being sent
-	// editable, if not nil, selects the steering records that are sent despite hidden.
-	editable func(rel []byte) bool
-	// signed is true if geodns signed the zone. otherView is true if the client holds the other view.
-	signed, otherView bool
-	// withDigest is true for an IXFR to a geodns server that gets all records; see wire.OptionDigest.
-	withDigest bool
+	m     message
+	req   *Request
+	write func(msg []byte) error
+	now   func() time.Time
+	soa   wire.RR // SOA of the version being sent
+	view
+	digests *digestCache
 	// broken is set after a failed write; no more messages may follow.
 	broken bool
 	out    Outcome
@@ -164,48 +157,26 @@ func (t *stream) whole() error {
 func (t *stream) contents() error {
 	z := t.req.Zone
 	for it := z.ApexNode().All(); it.Next(); {
-		if it.Set.Type != wire.TypeSOA && !t.hides(z.Apex(), it.Set.Type) {
+		if it.Set.Type != wire.TypeSOA && it.Set.Type != wire.TypeZONEMD {
 			if err := t.set(z.Apex(), &it.Set); err != nil {
 				return err
 			}
 		}
 	}
-	for owner, s := range z.Each {
-		rel := z.Relative(owner)
-		if len(rel) == 0 || t.hides(owner, s.Type) {
-			continue
-		}
-		if t.hidden != nil && steertxt.InMaps(rel) && !t.edits(rel) {
-			s = new(dnssec.Public(rel, *s))
-		}
-		if err := t.set(owner, s); err != nil {
+	for _, rr := range t.digestsOf(z) {
+		if err := t.record(&rr); err != nil {
 			return err
 		}
 	}
+	for owner, s := range z.Each {
+		if rel := z.Relative(owner); len(rel) > 0 {
+			part := t.part(rel, *s)
+			if err := t.set(owner, &part); err != nil {
+				return err
+			}
+		}
+	}
 	return nil
-}
-
-// hides reports whether a record is omitted from the transfer. Hidden names are omitted, and so is
-// ZONEMD if its digest covers them.
-func (t *stream) hides(owner []byte, typ wire.Type) bool {
-	rel := t.req.Zone.Relative(owner)
-	if t.hidden == nil {
-		return false
-	}
-	if typ == wire.TypeZONEMD && !t.signed {
-		return true
-	}
-	return t.hidden(rel) && !t.edits(rel)
-}
-
-// edits reports whether the client may change the steering records at a relative name.
-func (t *stream) edits(rel []byte) bool { return t.editable != nil && t.editable(rel) }
-
-// hidesMap reports whether a record is omitted because it belongs to a map. Other records of the same
-// RRset are not.
-func (t *stream) hidesMap(owner []byte, typ wire.Type, data []byte) bool {
-	rel := t.req.Zone.Relative(owner)
-	return t.hidden != nil && steertxt.IsMapRecord(rel, typ, data) && !t.edits(rel)
 }
 
 // onlySOA answers with just the zone's SOA.

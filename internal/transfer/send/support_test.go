@@ -23,7 +23,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // now is the fixed clock for all tests.
 var now = time.Unix(1_800_000_000, 0)
 
-// hidden stands in for the production filter and hides two subtrees.
+// hidden selects the two hidden subtrees that these tests use.
 func hidden(rel []byte) bool {
 	text := string(rel)
 	return strings.HasSuffix(text, "\x05_site") || strings.HasSuffix(text, "\x06_state")
@@ -144,6 +144,7 @@ type asked struct {
 	serial uint32
 	udp    bool
 	strip  bool
+	plain  bool // the peer has no strip option, and does not ask for the hidden records
 	signed bool
 	edns   bool
 	size   int
@@ -188,7 +189,7 @@ func request(tb testing.TB, z *zone.Zone, a asked) (*Request, *tsig.Exchange) {
 	if err != nil {
 		tb.Fatal(err)
 	}
-	req := &Request{Zone: z, UDP: a.udp, Strip: a.strip, MaxSize: a.size, Query: new(wire.Query)}
+	req := &Request{Zone: z, UDP: a.udp, Strip: a.strip, Unasked: !a.strip && !a.plain, MaxSize: a.size, Query: new(wire.Query)}
 	var x *tsig.Exchange
 	if a.signed {
 		if msg, x, err = keys(tb).SignRequest(msg, "xfer.", now); err != nil {
@@ -212,7 +213,7 @@ func request(tb testing.TB, z *zone.Zone, a asked) (*Request, *tsig.Exchange) {
 
 // newSender returns a Sender that uses the fixed test clock.
 func newSender(j Journal) *Sender {
-	s := New(j, hidden)
+	s := New(j)
 	s.now = func() time.Time { return now }
 	return s
 }

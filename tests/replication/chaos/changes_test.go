@@ -91,7 +91,9 @@ func sameZone(zone string, version int, transfer []dns.RR) error {
 
 func (s *server) transfer(zone string) (all []dns.RR, err error) {
 	t := dns.Transfer{TsigSecret: map[string]string{key: secret}}
-	parts, err := t.In(new(dns.Msg).SetAxfr(zone).SetTsig(key, dns.HmacSHA256, 300, time.Now().Unix()), s.address())
+	m := new(dns.Msg).SetAxfr(zone).SetEdns0(1232, false)
+	m.IsEdns0().Option = []dns.EDNS0{&dns.EDNS0_LOCAL{Code: 65300}} // asks for the steering records
+	parts, err := t.In(m.SetTsig(key, dns.HmacSHA256, 300, time.Now().Unix()), s.address())
 	if err != nil {
 		return nil, err
 	}

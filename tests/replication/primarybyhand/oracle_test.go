@@ -217,8 +217,8 @@ func (s *server) transfer(zone string) (list []dns.RR, err error) {
 // authored returns the records that come from files and updates, without the SOA.
 func authored(records []dns.RR) (list []string) {
 	for _, rr := range records {
-		// history.checkAlias judges these. The transfers of a signed zone omit the policy.
-		isOfAlias := strings.HasPrefix(rr.Header().Name, "front.") || strings.HasPrefix(rr.Header().Name, "back._steer.")
+		// history.checkAlias judges these.
+		isOfAlias := strings.HasPrefix(rr.Header().Name, "front.")
 		if t := rr.Header().Rrtype; !isOfAlias && (t == dns.TypeA || t == dns.TypeTXT || t == dns.TypeNS) {
 			list = append(list, strings.Join(strings.Fields(rr.String()), " "))
 		}

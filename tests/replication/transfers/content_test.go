@@ -3,7 +3,9 @@ package transfers
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"net"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -33,16 +35,31 @@ func canonical(rr dns.RR) string {
 	return strings.Join(fields, " ")
 }
 
-// transfer returns the records of an AXFR, or of an IXFR if from is not nil.
-func transfer(at, zone string, from *uint32) (list []dns.RR, err error) {
-	m := new(dns.Msg)
-	if from == nil {
-		m.SetAxfr(zone)
-	} else {
-		m.SetIxfr(zone, *from, "ns1."+zone, "hostmaster."+zone)
-		// Like a geodns secondary, this client verifies the result. It then gets changes even after a crash.
-		m.SetEdns0(1232, false).IsEdns0().Option = []dns.EDNS0{&dns.EDNS0_LOCAL{Code: 65300}}
+// askForAll makes a request like that of a geodns secondary, which gets the hidden records, and changes even after a crash.
+func askForAll(m *dns.Msg) *dns.Msg {
+	m.SetEdns0(1232, false).IsEdns0().Option = []dns.EDNS0{&dns.EDNS0_LOCAL{Code: 65300}}
+	return m
+}
+
+// hiddenRecord matches the text of a record that only geodns may get.
+var hiddenRecord = regexp.MustCompile(`^(\S*\.)?_(site|node|check|steer|state|sigs)\.|"v=map\d`)
+
+// expectedAt returns the part of a zone's records that a server must have.
+func expectedAt(s *server, all map[string]bool) map[string]bool {
+	part := maps.Clone(all)
+	if s.kind != harness.Geodns && !s.hasFiles {
+		maps.DeleteFunc(part, func(text string, _ bool) bool { return hiddenRecord.MatchString(text) })
 	}
+	return part
+}
+
+// publicTransfer returns the records of an AXFR as other software requests it.
+func publicTransfer(at, zone string) ([]dns.RR, error) {
+	return transfer(at, new(dns.Msg).SetAxfr(zone))
+}
+
+// transfer returns the records in the response to an AXFR or IXFR request.
+func transfer(at string, m *dns.Msg) (list []dns.RR, err error) {
 	m.SetTsig(keyName, dns.HmacSHA256, 300, time.Now().Unix())
 	dialer := &net.Dialer{Timeout: 5 * time.Second, LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 9)}} // BIND is at 127.0.0.1
 	conn, err := dialer.Dial("tcp", at)
@@ -66,7 +83,7 @@ func transfer(at, zone string, from *uint32) (list []dns.RR, err error) {
 
 // axfr fetches a server's version of a zone.
 func axfr(at, zone string) (*content, error) {
-	list, err := transfer(at, zone, nil)
+	list, err := transfer(at, askForAll(new(dns.Msg).SetAxfr(zone)))
 	if err != nil {
 		return nil, err
 	}
@@ -97,7 +114,7 @@ func wholeOf(list []dns.RR) (*content, error) {
 // replay updates c by IXFR (RFC 1995 4). Deleted records must exist, and added ones must not.
 // incremental is false if the server sent the full zone.
 func (c *content) replay(at, zone string) (incremental bool, err error) {
-	list, err := transfer(at, zone, &c.serial)
+	list, err := transfer(at, askForAll(new(dns.Msg).SetIxfr(zone, c.serial, "ns1."+zone, "hostmaster."+zone)))
 	if err != nil {
 		return false, err
 	}
@@ -181,7 +198,7 @@ func has(t *testing.T, s *server, zone string, want map[string]bool) *content {
 		if c, err = axfr(s.at(), zone); err != nil {
 			return fmt.Errorf("AXFR of %s from %s (%s): %w", zone, s.kind, s.addr(), err)
 		}
-		if d := differences(want, c.records); d != "" {
+		if d := differences(expectedAt(s, want), c.records); d != "" {
 			return fmt.Errorf("%s at %s (%s), serial %d:\n%s", zone, s.kind, s.addr(), c.serial, d)
 		}
 		return nil

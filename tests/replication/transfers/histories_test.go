@@ -132,7 +132,7 @@ func (h *history) findFault(zone string) string {
 		}
 	}
 	for _, s := range h.secondaries {
-		if c, err := axfr(s.at(), zone); err != nil || c.serial != ours.serial || !maps.Equal(c.records, ours.records) {
+		if c, err := axfr(s.at(), zone); err != nil || c.serial != ours.serial || !maps.Equal(c.records, expectedAt(s, ours.records)) {
 			return fmt.Sprintf("%s has %v (%v), want %v", s.kind, c, err, ours)
 		}
 	}

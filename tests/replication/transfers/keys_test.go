@@ -110,7 +110,7 @@ func (c *chain) awaitZone(what string, ok func(records string) bool) {
 	c.t.Helper()
 	var records string
 	until(c.t, what, func() bool {
-		list, err := transfer(c.main.at(), signedZone, nil)
+		list, err := publicTransfer(c.main.at(), signedZone)
 		records = fmt.Sprint(list)
 		return err == nil && ok(records)
 	}, func() string { return records }, c.main.log)

@@ -15,6 +15,7 @@ type role struct {
 	primary int               // host to transfer from, on a secondary
 	tell    []int             // hosts to notify, on a primary
 	key     string            // transfer secret; defaults to keyName's
+	verify  bool              // Knot refuses a version without a matching ZONEMD
 }
 
 func (r *role) secret() string {
@@ -42,7 +43,11 @@ func (n *network) peer(kind harness.Kind, host int, r role) *server {
 	case harness.Knot:
 		conf = n.knot(host, &r)
 	}
-	return n.startPeer(kind, host, conf)
+	s := n.startPeer(kind, host, conf)
+	for _, text := range r.zones {
+		s.hasFiles = s.hasFiles || text != ""
+	}
+	return s
 }
 
 func (n *network) startPeer(kind harness.Kind, host int, conf thirdparty.Server) *server {
@@ -118,7 +123,7 @@ func (n *network) knot(host int, r *role) thirdparty.Knot {
 	for name, text := range r.zones {
 		fmt.Fprintf(&b, "  - domain: %s\n", name)
 		if text == "" {
-			fmt.Fprintf(&b, "    master: r%d\n", r.primary)
+			fmt.Fprintf(&b, "    master: r%d\n    zonemd-verify: %t\n", r.primary, r.verify)
 			continue
 		}
 		fmt.Fprintf(&b, "    file: %s.zone\n    zonefile-load: difference\n    notify: [", name)

@@ -92,6 +92,8 @@ type server struct {
 	host    int
 	command []string
 	base    int // number of open sockets after startup
+	// hasFiles is true for other software that is a primary.
+	hasFiles bool
 }
 
 // serve starts a program as a server.
@@ -164,6 +166,7 @@ type setup struct {
 	more      string            // extra configuration lines
 	key       string            // transfer secret; defaults to keyName's
 	within    []string          // command prefix
+	strip     string            // the option of keyName in transfer.allow, if any
 }
 
 // geodns starts a geodns server.
@@ -205,7 +208,11 @@ func (n *network) configure(host int, s setup) {
 	}
 	fmt.Fprintf(&b, "log: {format: json}\nkeys:\n  - {name: %s, algorithm: hmac-sha256, secret: %q}\n", keyName, key)
 	fmt.Fprintf(&b, "  - {name: %s, algorithm: hmac-sha256, secret: %q}\n", updName, updKey)
-	fmt.Fprintf(&b, "transfer:\n  allow: [\"key:%s\"]\n  notify: [", keyName)
+	peer := fmt.Sprintf("%q", "key:"+keyName)
+	if s.strip != "" {
+		peer = fmt.Sprintf("{peer: %s, strip: %s}", peer, s.strip)
+	}
+	fmt.Fprintf(&b, "transfer:\n  allow: [%s]\n  notify: [", peer)
 	for _, h := range s.notify {
 		fmt.Fprintf(&b, "{to: %q, key: %s}, ", n.at(h), keyName)
 	}

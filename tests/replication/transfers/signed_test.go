@@ -63,7 +63,7 @@ func edit(t *testing.T, lines ...string) *dns.Msg {
 // verifyCopy checks a server's AXFR with the verifiers of ldns and BIND.
 func verifyCopy(t *testing.T, s *server) {
 	t.Helper()
-	list, err := transfer(s.at(), signedZone, nil)
+	list, err := publicTransfer(s.at(), signedZone)
 	if err != nil {
 		t.Fatalf("the transfer from %s failed: %v", s.kind, err)
 	}
@@ -136,7 +136,7 @@ func TestSignedSecondaries(t *testing.T) {
 			verifyCopy(t, s)
 		}
 	}
-	converge() // all copies have the hidden names now
+	converge()
 	own.more = signedSetting(true)
 	n.configure(1, own)
 	main.control("reload")
@@ -175,9 +175,10 @@ func TestSignedSecondaries(t *testing.T) {
 	main.control("reload")
 	for _, s := range slices.Concat(steering, plain) {
 		until(t, fmt.Sprintf("%s at %s has the whole unsigned zone", s.kind, s.addr()), func() bool {
-			list, _ := transfer(s.at(), signedZone, nil)
+			list, _ := transfer(s.at(), askForAll(new(dns.Msg).SetAxfr(signedZone)))
 			text := fmt.Sprint(list)
-			return strings.Contains(text, "v=steer2") && !strings.Contains(text, "RRSIG") && !strings.Contains(text, "_sigs")
+			isWhole := strings.Contains(text, "later.") && strings.Contains(text, "v=steer2") == (s.kind == harness.Geodns)
+			return isWhole && !strings.Contains(text, "RRSIG") && !strings.Contains(text, "_sigs")
 		}, s.log, main.log)
 	}
 }

@@ -72,9 +72,6 @@ func TestKeyIsShownWhatItMayChange(t *testing.T) {
 			return strings.Contains(s.geodns("zone", "history", apex), "commands in force")
 		})
 		for k, want := range map[key]string{boss: "lon._site n1._node nyc._site world._map www._steer", certs: "", stranger: "n1._node"} {
-			if signing == "dnssec: off" {
-				want = "lon._site lon._state n1._node nyc._site world._map www._steer"
-			}
 			shown := map[string]bool{}
 			for line := range s.axfr(k, apex).records {
 				if owner, _, _ := strings.Cut(line, "."+apex); strings.Contains(owner, "_") && !strings.Contains(owner, " ") {

@@ -156,7 +156,7 @@ func peerZoneText(z *control.PeerZone, now time.Time) string {
 		text += fmt.Sprintf("differs: both have serial %d, but not the same records; %s", z.Ours, z.Repair())
 	case control.PeerAhead:
 		text += fmt.Sprintf("%s, ours is %d; ahead for %s. The secondary will not transfer the zone until our serial is higher. "+
-			"Unless it was promoted to primary, save its version with dig AXFR, copy what you need into the zone file, "+
+			"Unless it was promoted to primary, save its version with dig AXFR +ednsopt=65300, copy what you need into the zone file, "+
 			"then raise the serial here to %d or more, or force a full transfer on the secondary",
 			has, z.Ours, humanize.Age(now.Sub(z.Since)), *cmp.Or(z.Serial, &z.Ours)+1)
 	default:

@@ -51,7 +51,7 @@ and 2 more zones; --all lists them
 ! no answer from 192.0.2.2:53
 
 192.0.2.3:53:
-! a.example.: secondary has serial 9, ours is 5; ahead for 1m0s. The secondary will not transfer the zone until our serial is higher. Unless it was promoted to primary, save its version with dig AXFR, copy what you need into the zone file, then raise the serial here to 10 or more, or force a full transfer on the secondary
+! a.example.: secondary has serial 9, ours is 5; ahead for 1m0s. The secondary will not transfer the zone until our serial is higher. Unless it was promoted to primary, save its version with dig AXFR +ednsopt=65300, copy what you need into the zone file, then raise the serial here to 10 or more, or force a full transfer on the secondary
 
 192.0.2.5:53:
 ! a.example.: serial unknown
