@@ -274,7 +274,9 @@ transfer:
   # {peer: 192.0.2.9, strip: true}. In peer, give the secondary's address, prefix or TSIG key
   # ("key:NAME").
   #
-  # strip: If true, this secondary gets the zones without their steering records.
+  # strip: Without this option, a transfer includes the steering records only if the secondary asks
+  # for them, as geodns does. If true, this secondary never gets them. If false, it always gets them,
+  # and other software then shows them to anyone who may query it.
   allow: []
   # These secondaries get a NOTIFY when a zone changes. Write each secondary as "IP:port". To sign
   # the NOTIFY with a TSIG key, write a mapping instead, such as {to: "192.0.2.9:53", key: xfer.}.

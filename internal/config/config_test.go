@@ -22,7 +22,7 @@ import (
 )
 
 var compareAddrs = cmp.Options{
-	cmpopts.EquateComparable(netip.AddrPort{}, netip.Prefix{}),
+	cmpopts.EquateComparable(netip.AddrPort{}, netip.Prefix{}, Peer{}),
 	cmpopts.IgnoreUnexported(Signing{}),
 	cmp.Comparer(func(a, b *rsa.PublicKey) bool { return a == b || a != nil && b != nil && a.Equal(b) }),
 }

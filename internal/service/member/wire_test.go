@@ -27,7 +27,8 @@ func TestRoleOnTheWire(t *testing.T) {
 	send := func() { network{p.Sender}.Announce(report) }
 	p.ExpectBytes("role", send, map[string]string{
 		"role": `{"term":2,"primary":"ns1","run":3,"phase":"writing","boot":4,"hears-primary":true,"asks":5,"ready":true,"hands-to":6,` +
-			`"process":7,"fitness":3,"candidate":true,"last-resort":true,"in-sync":true,"flaw":"quorum","stopping":true,"invites":8}`,
+			`"process":7,"fitness":3,"candidate":true,"last-resort":true,"in-sync":true,"flaw":"quorum","stopping":true,"invites":8,` +
+			`"hides-steering":true}`,
 	})
 	fleettest.ExpectRead(t, send, network{p.Receiver}.Heard, map[string]role.Report{"ns1": report})
 }

@@ -40,7 +40,7 @@ func TestCompare(t *testing.T) {
 		{"_acme-challenge.www TXT token", "", Equivalent},
 		{"@ DNSKEY 257 3 13 AAAA\n@ NSEC www A\n@ TYPE65534 \\# 1 00", "", Equivalent},
 		{policy + "lon._state TXT drained", policy, Equivalent},
-		{host + "lon._state TXT drained", host + policy + "lon._state TXT drained", Equivalent},
+		{host + "lon._state TXT drained", host + policy + "lon._state TXT drained", Identical},
 		{host, aliased, Equivalent},
 		{host, "", Different},
 		{"", host, Different},

@@ -4,4 +4,6 @@
 // Invariant: a transfer delivers one consistent version, even if others are published during it. A
 // full transfer streams from a snapshot and buffers only one message. Changes come from the
 // journal, never from comparing versions, and are condensed in bounded memory.
+//
+// Hidden records go only to a client that asks for them: see view.go.
 package send

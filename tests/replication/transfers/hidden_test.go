@@ -260,7 +260,7 @@ func TestLeakedCopiesAreReplaced(t *testing.T) {
 			p.addHost("mixed-again")
 			p.upgrade(order[1])
 			expectCopies(t, "after the second upgrade", p.primary, p.plain...)
-			for _, alarm := range []string{"diverged", "secondary-differs", "copy-saved", "copy-replaced"} {
+			for _, alarm := range []string{"zone-diverged", "secondary-differs", "secondary-copy-saved", "secondary-version-replaced"} {
 				if log := p.primary.log(); strings.Contains(log, alarm) {
 					t.Errorf("the primary has logged %q, want no alarm:\n%s", alarm, log)
 				}
