@@ -323,7 +323,7 @@ func TestFileTakesOverMember(t *testing.T) {
 	s.write("zones/b.example.zone", steered(10)+"new A 192.0.2.9\n")
 	s.must("reload")
 	commanded := func() bool {
-		out, _ := exec.Command("dig", "@"+at.Addr().String(), "-p", fmt.Sprint(at.Port()), "b.example", "AXFR", "+noall", "+answer").CombinedOutput()
+		out, _ := exec.Command("dig", "@"+at.Addr().String(), "-p", fmt.Sprint(at.Port()), "b.example", "AXFR", "+ednsopt=65300", "+noall", "+answer").CombinedOutput()
 		return strings.Contains(string(out), "lon._state.b.example.")
 	}
 	await(t, "its secondaries get the drain", commanded)

@@ -30,7 +30,7 @@ type Primary struct {
 	// TLS is the TLS mode for transfers, RFC 9103 (tls: off). TLSName is the name expected in the
 	// certificate; it defaults to the address.
 	TLS     CheckTLS `json:"tls"`
-	TLSName string `json:"tls-name"`
+	TLSName string   `json:"tls-name"`
 }
 
 // Catalog holds the catalog zone settings (RFC 9432) in the "catalog" section.

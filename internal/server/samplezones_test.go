@@ -98,7 +98,8 @@ func (trial) IsMemberKey(string) bool { return false }
 func (trial) Withholds(string) bool   { return false }
 func (trial) AwaitRole()              {}
 
-func (trial) ConfinesCatalog(string) bool { return false }
+func (trial) AwaitCatalog(*zone.Zone, string) bool { return true }
+func (trial) ConfinesCatalog(string) bool          { return false }
 
 func (trial) Reaches([]byte, *snapshot.Access, netip.Addr, string) bool { return true }
 func (trial) Knows([]byte, *snapshot.Access, netip.Addr, string) bool   { return true }

@@ -44,6 +44,8 @@ type Rules interface {
 
 // Zones changes the served zones. primary.Primary implements it.
 type Zones interface {
+	// AwaitCatalog reports whether this server knows which of a catalog's zones are private. It may wait a few seconds.
+	AwaitCatalog(z *zone.Zone, key string) bool
 	// ConfinesCatalog reports whether a catalog may list zones that a key does not get, because they are private.
 	ConfinesCatalog(key string) bool
 	// BeforeTransfer blocks until the zone's published versions have been written to the store. It
@@ -202,6 +204,9 @@ func (e *Exchanger) transfer(x *server.Exchange, apex wire.Domain) {
 		return
 	case s.Zone == nil:
 		e.deny(x, apex, wire.RcodeServFail, "the zone is currently unavailable")
+		return
+	case rules.Catalog && !e.o.Zones.AwaitCatalog(s.Zone, signer(x)):
+		e.deny(x, apex, wire.RcodeServFail, "this member lacks a zone of the catalog, or its query-allow; see geodns status")
 		return
 	}
 	req := &send.Request{Message: x.Msg, Query: x.Query, Zone: s.Zone, Session: x.Session, UDP: !x.TCP, Strip: strip}

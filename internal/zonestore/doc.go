@@ -64,4 +64,5 @@
 //   - Before 1.18, a zone does not say which of its drains were set for all zones.
 //   - Before 1.19, there are no copies of geolocation files. No mark says which zones are kept from outside secondaries, or
 //     that the removal of a secondary zone is held. Privacy.Switched does not say when a public zone closed.
+//     The mark of the peers never says that their copies are free of hidden records, and the file of sent versions never says so either.
 package zonestore

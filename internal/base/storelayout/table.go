@@ -43,7 +43,7 @@ var (
 	Unconfigured = Mark{Subject: "directory", Name: "zones", Kind: "unconfigured"}
 	// FilesMissing says that removals are blocked, because too many files have disappeared.
 	FilesMissing = Mark{Subject: "directory", Name: "zones", Kind: "missing"}
-	// Strips identifies the peers that get stripped zones.
+	// Strips identifies which records the secondaries were sent.
 	Strips = Mark{Subject: "peers", Name: "transfer.allow", Kind: "strip"}
 	// Confined says which zones are kept from the secondaries outside the fleet.
 	Confined = Mark{Subject: "peers", Name: "query-allow", Kind: "confined"}
@@ -94,7 +94,7 @@ func ListItems() []Item {
 		{Mark: Role, Writer: "service/member", Backup: Copied, Encoding: "the term in decimal; Entry.By has the primary's name"},
 		{Mark: Unconfigured, Writer: "service/persist", Backup: Copied, Encoding: "no value"},
 		{Mark: FilesMissing, Writer: "service/files", Backup: Copied, Encoding: "no value"},
-		{Mark: Strips, Writer: "service/primary", Backup: Copied, Encoding: "a fingerprint; see viewsFingerprint"},
+		{Mark: Strips, Writer: "service/primary", Backup: Copied, Encoding: "a fingerprint, and then ' clean' or nothing; see views"},
 		{Mark: Confined, Writer: "service/primary", Backup: Copied, Encoding: "a fingerprint, after 'hidden ' on a hidden primary; see confinedFingerprint"},
 		{Mark: Unrecovered, Writer: "service/member", Backup: Copied, Encoding: "the time (RFC 3339), a space, and the member's name"},
 		{Mark: Diverged, Writer: "service/primary", Backup: Copied, Encoding: "its serial in decimal, after 'moved ' if changes may pass it"},

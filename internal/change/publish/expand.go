@@ -7,8 +7,8 @@ import (
 	"geodns/internal/dns/alias"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
-	"geodns/internal/steer/snapshot"
 	"geodns/internal/steer"
+	"geodns/internal/steer/snapshot"
 )
 
 // expansion is the outcome of expanding a version's aliases, and the source of what it read.

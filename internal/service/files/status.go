@@ -135,7 +135,9 @@ func (ld *Loader) cacheBroken(results []zonedir.Result) {
 }
 
 // Broken returns the broken files, and the copies with a held change. The caller must not modify the list.
-func (ld *Loader) Broken() []control.Zone { return append(slices.Clip(ld.broken.Load().list), ld.heldCopies()...) }
+func (ld *Loader) Broken() []control.Zone {
+	return append(slices.Clip(ld.broken.Load().list), ld.heldCopies()...)
+}
 
 // Watching returns how changes to files are detected.
 func (ld *Loader) Watching() string { return ld.watcher.How() }

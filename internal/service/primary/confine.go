@@ -1,20 +1,25 @@
 package primary
 
 import (
+	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/cespare/xxhash/v2"
 
+	"geodns/internal/base/due"
 	"geodns/internal/base/storelayout"
 	"geodns/internal/change/publish"
+	"geodns/internal/dns/catalog"
+	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/service/persist"
 	"geodns/internal/transfer/notify"
-	"geodns/internal/zonestore"
 )
 
 // settings.Current keeps private zones from the secondaries that would publish them. This file has what that needs to remember.
@@ -24,7 +29,7 @@ const hiddenPrefix = "hidden "
 
 // AccessChanged implements publish.Options.AccessChanged.
 func (pr *Primary) AccessChanged() {
-	pr.reconfigured.Wake()
+	pr.accessChanged.Wake()
 	pr.moved.Wake()
 }
 
@@ -107,25 +112,53 @@ func (pr *Primary) noteHidden() {
 
 // confine follows a change of the private zones or their peers. The catalog then gets a new serial, because some
 // secondaries get other entries of it. A server that is not the primary yet tries again once it has read its files.
-func (pr *Primary) confine() {
+func (pr *Primary) confine(ctx context.Context) {
 	pr.noteHidden()
 	now := pr.confinedFingerprint()
 	if now == pr.confinedMark().fingerprint || !pr.Settings.Role().Phase.Writes() {
 		return
 	}
-	catalog := zonefile.Apex(pr.Settings.Config().Catalog.Produce)
-	if pr.Publisher.Serving(catalog) == nil || pr.renewZone(catalog) == nil {
-		pr.storeConfined(now)
+	apex := zonefile.Apex(pr.Settings.Config().Catalog.Produce)
+	if pr.Publisher.Serving(apex) != nil {
+		if pr.Members != nil { // a secondary may get the catalog from a member, which must have the zones' versions by then
+			wait, cancel := context.WithTimeout(ctx, memberLag)
+			pr.watcher.AwaitPeers(wait)
+			cancel()
+		}
+		if ctx.Err() != nil || pr.Paused.Load() || pr.Publisher.Renew(apex) != nil {
+			return
+		}
 	}
+	pr.storeConfined(now)
 }
 
-// renewZone gives a zone a serial that makes its secondaries transfer all of it.
-func (pr *Primary) renewZone(apex wire.Domain) error {
-	return pr.Publisher.Edit(apex, publish.KindFullTransfer, func(cur *zone.Zone) []publish.Version {
-		next, changes, err := publish.Advance(cur, &zone.Changeset{})
-		if err != nil {
-			return nil // changing only the SOA can't fail
+// memberLag is how long a member may take to get the zones that belong to a version of the catalog.
+const memberLag = 3 * time.Second
+
+// AwaitCatalog implements transfer.Zones. A member must not guess which entries a secondary may get, because the
+// secondary keeps them for as long as the serial stays.
+func (pr *Primary) AwaitCatalog(z *zone.Zone, key string) (ready bool) {
+	apex := z.Domain()
+	if !pr.Settings.Secondary(apex) || !pr.Settings.FromMembers(apex) || pr.Settings.IsMemberKey(key) || pr.Settings.Hidden() {
+		return true
+	}
+	listed, _ := catalog.Members(z)
+	if listed == nil {
+		return true // no consumer follows it
+	}
+	isUnsure := func(m catalog.Member) bool {
+		s := pr.Snapshot.Load().Zones.Named(m.Name)
+		if s == nil || s.Zone == nil {
+			return true
 		}
-		return []publish.Version{{Zone: next, Changes: changes, Note: zonestore.NoteStripChanged}}
-	})
+		return s.Access.IsPublic() != publish.CarriedList(s.Zone).IsPublic() && !dnssec.Presigned(s.Zone)
+	}
+	wait, cancel := context.WithTimeout(context.Background(), memberLag)
+	defer cancel()
+	for slices.ContainsFunc(listed.Members, isUnsure) {
+		if !due.Sleep(wait, memberLag/30) {
+			return false
+		}
+	}
+	return true
 }

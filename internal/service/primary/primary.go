@@ -74,9 +74,9 @@ type Primary struct {
 	firstScan    sync.Once                     // see NoteFiles
 	notedSerials func() map[wire.Domain]uint32 // see persist.Store.Serials
 
-	reconfigured due.Signal
+	reconfigured  due.Signal
 	accessChanged due.Signal
-	loggedAhead  sync.Map // the secondaries that logAhead has logged
+	loggedAhead   sync.Map // the secondaries that logAhead has logged
 
 	// For "ns" in transfer.notify. moves counts the changes of hosts and routes, and moved signals them.
 	hosts  *hostTable

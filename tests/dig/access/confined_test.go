@@ -140,7 +140,9 @@ func TestZonesBelowPrivateZone(t *testing.T) {
 	shows(t, "a zone with its own list", s.ask(stranger, "open.corp.example.", dns.TypeNS), "NOERROR")
 	s.reloadHeld(strings.Replace(config, "  corp.", "  crop.", 1))
 	s.write("zones/new.corp.example.zone", head)
-	s.eventually("the new zone is served", func() bool { return strings.Contains(s.ask(office, "new.corp.example.", dns.TypeSOA), "hostmaster.new.") })
+	s.eventually("the new zone is served", func() bool {
+		return strings.Contains(s.ask(office, "new.corp.example.", dns.TypeSOA), "hostmaster.new.")
+	})
 	for _, name := range append(children, "new.corp.example.") {
 		shows(t, "a stranger", s.ask(stranger, name, dns.TypeSOA), "!hostmaster."+name)
 		shows(t, "the office", s.ask(office, name, dns.TypeSOA), "hostmaster."+name)

@@ -27,7 +27,9 @@ func (c *company) commit(mayHold ...string) {
 	c.must(json.Unmarshal([]byte(c.Clone.MustShell("geodns diff --no-secrets -o json HEAD . || [ $? = 1 ]")), &diff))
 	foretold := diff.Holds != nil
 	// The manual says that the servers, unlike geodns diff, know which zones were private before.
-	diff.Holds = slices.DeleteFunc(diff.Holds, func(h hold) bool { return c.wasLaunched(h.Zone) && !slices.Contains(mayHold, strings.TrimSuffix(h.Zone, ".")) })
+	diff.Holds = slices.DeleteFunc(diff.Holds, func(h hold) bool {
+		return c.wasLaunched(h.Zone) && !slices.Contains(mayHold, strings.TrimSuffix(h.Zone, "."))
+	})
 	c.Push()
 	for _, i := range c.random.Perm(c.members) {
 		if out, err := c.Members[i].RunWithConfig("pull"); err != nil || (!foretold && strings.Contains(out, "warning")) {

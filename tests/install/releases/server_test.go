@@ -159,6 +159,9 @@ func (s *server) transfer(zone string, from uint32) (list []string) {
 	if from != 0 {
 		m.SetIxfr(zone, from, ".", ".")
 	}
+	if zone != "signed.example." { // release 1.8.0 sent the hidden records of the other zones unasked
+		m.SetEdns0(1232, false).IsEdns0().Option = []dns.EDNS0{&dns.EDNS0_LOCAL{Code: 65300}}
+	}
 	tr := dns.Transfer{TsigSecret: secrets, ReadTimeout: harness.Patience}
 	envelopes, err := tr.In(m.SetTsig(keyName, dns.HmacSHA256, 300, time.Now().Unix()), s.at.String())
 	must(s.t, err)

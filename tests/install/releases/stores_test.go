@@ -151,7 +151,9 @@ func compare(t *testing.T, where string, want, got state) {
 			t.Errorf("%s: got the records %q, want %q", where, b, a)
 		}
 		contains(t, where+": history", w.Versions, g.Versions)
-		if len(w.IXFR) > 0 {
+		// No IXFR leads across the version that replaces the copies of release 1.8.0. The history has shown the same changes.
+		renewed := slices.ContainsFunc(g.Versions, func(v version) bool { return v.Note == zonestore.NoteStripChanged })
+		if len(w.IXFR) > 0 && !renewed {
 			contains(t, where+": IXFR", withoutGenerated(w.IXFR), g.IXFR)
 		}
 	}
