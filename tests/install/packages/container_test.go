@@ -87,7 +87,7 @@ func runsAlone(m *machine) {
 	m.run(documentedIn(m.t, "containers.md", "Run one container"))
 	m.await("ask -p 5353 www.example.org", "^192.0.2.10$")
 	m.expect("cat /proc/$(pgrep -x geodns)/status", `(?s)Uid:\t65532.*CapEff:\t0+$`)
-	m.expect("podman exec geodns geodns version", `\Ageodns 1\.0\.0$`)
+	m.expect("podman exec geodns geodns version", `\Ageodns 9\.0\.0$`)
 	m.await("podman exec geodns geodns zone history example.org", "file")
 	m.expect("stat -c %u /proc/$(pgrep -x geodns)/root/var/log/geodns", "^65532$")
 	m.expect("podman stop geodns; podman wait geodns; podman rm geodns", "^0$")

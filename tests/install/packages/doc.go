@@ -3,7 +3,7 @@
 //
 // "make test-packages" needs root and Linux 5.14 with cgroup2. It runs the commands of docs/install.md under systemd,
 // in a fresh Debian root without a route out. The first run builds that root from apt's mirror, and caches it in
-// ~/.cache/geodns-test. GEODNS_TEST_DIST=DIR reuses the built packages. "make bench-restart" uses the same setup, and
+// ~/.cache/geodns-test. GEODNS_TEST_DIST=DIR reuses the built packages. "make bench PART=restart" uses the same setup, and
 // needs a net.core.rmem_max of at least 4 MiB on the host.
 //
 // TestGuide types every block of docs/guide on four such machines, with nginx, Postfix, Dovecot, certbot and Pebble. It

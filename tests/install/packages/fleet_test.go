@@ -41,9 +41,9 @@ func TestFleet(t *testing.T) {
 	m.run("set +e\n" + blocks[2][1] + "true") // the status reports the missing third server
 	heard := func() { m.await("geodns status || true", "2 of 2 servers heard, 2 sites") }
 	heard()
-	m.upgrade("1.0.1")
+	m.upgrade("9.0.1")
 	heard()
 	m.run("systemctl restart geodns")
 	heard()
-	m.run("cd /usr/share/doc/geodns/docs; ls fleet.md alerts.yml grafana.json")
+	m.run("cd /usr/share/doc/geodns/docs; ls fleet.md alerts-short.yml grafana.json")
 }

@@ -32,7 +32,7 @@ func threeServers(t *testing.T) (all []*machine) {
 	return all
 }
 
-// These are the steps of the manual of release 1.2.0, which must keep working.
+// These steps set up the servers without geodns join.
 const (
 	byHandOnFirst = `cd /etc/geodns; umask 022
 		geodns init example.org 192.0.2.10 --dnssec \

@@ -73,7 +73,7 @@ func TestGuide(t *testing.T) {
 		}
 	}
 	for i, m := range r.servers {
-		m.runs("1.0.1")
+		m.runs("9.0.1")
 		r.office.expect("dig @"+publicAddresses[i]+" shop.example", "REFUSED")
 	}
 }
@@ -153,7 +153,7 @@ func (r *reader) act(act string, step *guideStep) (done bool) {
 			r.patiently(func() error { return m.match("geodns status || true", `^targets: \d+ up, 0 down, 0 unknown`) })
 		}
 	case "a new release":
-		r.office.run("cp /dist/1.0.1/*.deb ~me/geodns.deb")
+		r.office.run("cp /dist/9.0.1/*.deb ~me/geodns.deb")
 		return false
 	case "replace ns3":
 		r.rent(2)

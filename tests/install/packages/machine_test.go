@@ -15,14 +15,18 @@ import (
 	"testing"
 	"time"
 
+	"geodns/internal/base/release"
 	"geodns/tests/harness"
 	"geodns/tests/harness/project"
 )
 
-// dist has one directory of packages for each of the versions 1.0.0, 1.0.1 and 1.0.2, all built from
-// this tree, and one for the release 0.5.0, built from git's history.
+// dist has one directory of packages for each of the versions 9.0.0, 9.0.1 and 9.0.2, all built from
+// this tree, and one for release.Oldest, built from git's history.
 // GEODNS_TEST_DIST names a directory in which they are kept between runs.
 var dist = os.Getenv("GEODNS_TEST_DIST")
+
+// oldestCommit is that of release.Oldest.
+const oldestCommit = "6aabe981"
 
 func TestMain(m *testing.M) { os.Exit(buildAndRun(m)) }
 
@@ -37,11 +41,11 @@ func buildAndRun(m *testing.M) int {
 	out, err := exec.Command("bash", "-ec", `
 		[ $UID = 0 ] || { echo "these tests need root"; exit 1; }
 		./machine image
-		for v in 1.0.{0,1,2}; do [ -d "$0/$v" ] || make -C `+project.Root()+` package VERSION=v$v DIST="$0/$v"; done
-		[ ! -d "$0/0.5.0" ] || exit 0
+		for v in 9.0.{0,1,2}; do [ -d "$0/$v" ] || make -C `+project.Root()+` package VERSION=v$v DIST="$0/$v"; done
+		[ ! -d "$0/$1" ] || exit 0
 		old=$(mktemp -d); trap 'rm -rf "$old"' EXIT
-		git clone -q --shared --no-tags --no-checkout `+project.Root()+` "$old"; git -C "$old" checkout -q 8eb8e6c6
-		make -C "$old" package DIST="$0/0.5.0"`, dist).CombinedOutput()
+		git clone -q --shared --no-tags --no-checkout `+project.Root()+` "$old"; git -C "$old" checkout -q "$2"
+		make -C "$old" package VERSION="v$1" DIST="$0/$1"`, dist, release.Oldest, oldestCommit).CombinedOutput()
 	if err != nil {
 		fmt.Printf("%s%v\n", out, err)
 		return 1
@@ -49,7 +53,7 @@ func buildAndRun(m *testing.M) int {
 	return m.Run()
 }
 
-// machine is a booted Debian system with the packages in /dist, and version 1.0.0 also in /root.
+// machine is a booted Debian system with the packages in /dist, and version 9.0.0 also in /root.
 type machine struct {
 	t   testing.TB
 	dir string
@@ -73,7 +77,7 @@ func boot(t testing.TB, address string) *machine {
 	})
 	m.awaitBoot()
 	m.copy(dist, "/dist")
-	m.run("cp /dist/1.0.0/* .; ip address add " + address + " dev lo")
+	m.run("cp /dist/9.0.0/* .; ip address add " + address + " dev lo")
 	return m
 }
 

@@ -43,7 +43,7 @@ func TestInstallRemovePurge(t *testing.T) {
 
 	m.run("apt-get remove -y geodns; fails pgrep -x geodns")
 	m.expect(documented(t, "Install")+"systemctl is-enabled geodns; dig @192.0.2.53 +short www.example.org", "^192.0.2.10$")
-	m.run("systemctl disable --now geodns; dpkg -i /dist/1.0.1/*.deb; fails systemctl is-active geodns; fails systemctl is-enabled geodns")
+	m.run("systemctl disable --now geodns; dpkg -i /dist/9.0.1/*.deb; fails systemctl is-active geodns; fails systemctl is-enabled geodns")
 	m.expect(documented(t, "Remove"), "kept your data in /etc/geodns")
 	m.expect("find /etc /usr /var/lib -path '*geodns*' ! -type d | sort | xargs",
 		"^/etc/geodns/zones/example.org.zone /var/lib/geodns/geodns.db /var/lib/geodns/geodns.db.answers "+
@@ -68,9 +68,9 @@ func TestInstallWithBusyPort(t *testing.T) {
 // Images are built without a running systemd.
 func TestInstallOffline(t *testing.T) {
 	m := boot(t, "192.0.2.53")
-	m.run("unshare -m sh -ec 'mount -t tmpfs tmpfs /run; dpkg -i geodns_*.deb; dpkg -i /dist/1.0.1/*.deb'")
+	m.run("unshare -m sh -ec 'mount -t tmpfs tmpfs /run; dpkg -i geodns_*.deb; dpkg -i /dist/9.0.1/*.deb'")
 	m.run("fails pgrep -x geodns; systemctl daemon-reload; systemctl start multi-user.target")
-	m.await("geodns status", "1.0.1")
+	m.await("geodns status", "9.0.1")
 }
 
 // An upgrade asks nothing, and leaves the configuration as it is, edited or not.
@@ -79,18 +79,18 @@ func TestUpgradeKeepsConfiguration(t *testing.T) {
 	m.run(documented(t, "Install"))
 	m.run("dpkg-deb -x geodns_*.deb shipped; cp shipped/etc/geodns/geodns.yaml /etc/geodns/") // as release 1.2.0 left it
 	const upgrade = "cp /etc/geodns/geodns.yaml before; dpkg -i /dist/$version/*.deb </dev/null; cmp before /etc/geodns/geodns.yaml"
-	m.run("version=1.0.1; " + upgrade)
-	m.run("echo '# mine' >>/etc/geodns/geodns.yaml; version=1.0.2; " + upgrade)
+	m.run("version=9.0.1; " + upgrade)
+	m.run("echo '# mine' >>/etc/geodns/geodns.yaml; version=9.0.2; " + upgrade)
 }
 
 func TestFailedUpgrade(t *testing.T) {
 	m := serving(t)
-	m.expect("echo 'obsolete: 1' >>/etc/geodns/geodns.yaml; dpkg -i /dist/1.0.1/*.deb", "(?s)obsolete.*OLD VERSION IS STILL SERVING")
-	m.runs("1.0.0")
+	m.expect("echo 'obsolete: 1' >>/etc/geodns/geodns.yaml; dpkg -i /dist/9.0.1/*.deb", "(?s)obsolete.*OLD VERSION IS STILL SERVING")
+	m.runs("9.0.0")
 	m.expect("ask www.example.org", "^192.0.2.10$")
 	m.run("sed -i '$d' /etc/geodns/geodns.yaml; geodns upgrade")
-	m.runs("1.0.1")
-	m.upgrade("1.0.2")
+	m.runs("9.0.1")
+	m.upgrade("9.0.2")
 }
 
 // Debian's rpm database does not know the installed packages.
@@ -104,10 +104,10 @@ func TestRPM(t *testing.T) {
 	m.run(rpm + documented(t, "With rpm") + "rpm -V --noconfig geodns; cmp /usr/share/geodns/geodns.yaml /etc/geodns/geodns.yaml")
 	m.expect("fails systemctl is-enabled geodns-pull.timer", "^disabled$")
 	m.expect(documentedIn(t, "single-server.md", "Serve a zone"), "^192.0.2.10$")
-	m.expect(rpm+"rpm -U /dist/1.0.1/*.rpm; dig @192.0.2.53 +short www.example.org", "^192.0.2.10$")
-	m.runs("1.0.1")
-	m.run(rpm + "rpm -U --oldpackage /dist/1.0.0/*.rpm")
-	m.runs("1.0.0")
+	m.expect(rpm+"rpm -U /dist/9.0.1/*.rpm; dig @192.0.2.53 +short www.example.org", "^192.0.2.10$")
+	m.runs("9.0.1")
+	m.run(rpm + "rpm -U --oldpackage /dist/9.0.0/*.rpm")
+	m.runs("9.0.0")
 	m.run(rpm + "rpm -e geodns; fails pgrep -x geodns; ls /etc/geodns/{geodns.yaml.rpmsave,zones/example.org.zone}")
 }
 

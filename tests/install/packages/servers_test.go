@@ -20,8 +20,8 @@ func TestServers(t *testing.T) {
 		m.await("geodns status --server http://127.0.0.1:8443 --token-file token || true", `primary +ns1, this server \(term 1\)`)
 	}
 	serves()
-	m.run("cd /dist/1.0.1\n" + documented(t, "Upgrade") + "systemctl is-active geodns")
-	m.runs("1.0.1")
+	m.run("cd /dist/9.0.1\n" + documented(t, "Upgrade") + "systemctl is-active geodns")
+	m.runs("9.0.1")
 	serves()
 	m.run("systemctl restart geodns")
 	serves()

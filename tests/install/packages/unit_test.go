@@ -36,7 +36,7 @@ func TestFeaturesInTheSandbox(t *testing.T) {
 	m.allowUpdates()
 	m.run(newCertificate + featuresSetup)
 	m.features("1", "JP")
-	m.upgrade("1.0.1")
+	m.upgrade("9.0.1")
 	m.features("2", "BR")
 	m.run("systemctl restart geodns")
 	m.features("3", "ZA")
@@ -98,7 +98,7 @@ func TestWatchdog(t *testing.T) {
 		m.await("systemctl is-active geodns; ask www.example.org", "^192.0.2.10$")
 	}
 	hang("^0$", "^1$")
-	m.upgrade("1.0.1")
+	m.upgrade("9.0.1")
 	hang("^1$", "^2$")
 }
 
@@ -107,7 +107,7 @@ func TestRestartKeepsSockets(t *testing.T) {
 	const inodes = "ss -Hlntue src 192.0.2.53 | grep -o 'ino:[0-9]*' | sort | xargs"
 	same := "^" + m.run(inodes+" | grep ino") + "$"
 	m.expect("systemctl restart geodns; "+inodes, same)
-	m.upgrade("1.0.1")
+	m.upgrade("9.0.1")
 	m.losesNothing(200, func() { m.expect("systemctl restart geodns; "+inodes, same) })
 
 	// Stored sockets must not outlive their configuration, or block one that overlaps them.

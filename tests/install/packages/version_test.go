@@ -4,7 +4,6 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -12,10 +11,7 @@ import (
 	"geodns/tests/harness/project"
 )
 
-// unnumbered lists the versions that the packages of 0.2.0 to 0.5.0, and of a later commit, really had.
-var unnumbered = []string{"0.0.0+728.g89a576a", "0.0.0+827.g4fa2e45", "0.0.0+941.gd9c5730", "0.0.0+1083.g8eb8e6c6", "0.0.0+1201.gfb711cc2"}
-
-// versionsByAge returns those, the version of this tree as a tarball, and the versions of a later history.
+// versionsByAge returns the version of this tree as a tarball, and the versions of a later history.
 func versionsByAge(t *testing.T) []string {
 	needs.Programs(t, "git")
 	for _, file := range []string{"packaging/version", "cmd/geodns/version.go"} {
@@ -39,7 +35,7 @@ func versionsByAge(t *testing.T) []string {
 	if err != nil || len(versions) != 26 {
 		t.Fatalf("packaging/version on a sample history gave the error %v, want none and 26 versions:\n%s", err, out)
 	}
-	return slices.Concat(unnumbered, versions)
+	return versions
 }
 
 func TestVersionsSortByAge(t *testing.T) {

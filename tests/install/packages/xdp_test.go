@@ -22,7 +22,7 @@ func TestXDP(t *testing.T) {
 		systemctl daemon-reload; systemctl restart geodns`)
 	m.await("journalctl --sync; journalctl -u geodns", "xdp-started")
 	m.expect("grep -hE 'Cap(Prm|Eff)' /proc/$(pid)/task/*/status | cut -f2 | sort -u", `\A0+3400\z`) // also CAP_NET_ADMIN and CAP_NET_RAW
-	m.upgrade("1.0.1")
+	m.upgrade("9.0.1")
 	m.expect("ip link show inner", "xdp")
 	m.run("journalctl --sync; journalctl -u geodns | fails grep xdp-unavailable")
 }
