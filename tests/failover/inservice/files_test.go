@@ -75,7 +75,7 @@ func TestCheckFindsTheLimits(t *testing.T) {
 			records: `www._steer TXT "v=steer2; pick=weighted; weight=99@lon; weight=1@nyc; check=http"` + "\n",
 		},
 	} {
-		out, err := writeSample(t, c.config, c.records).Shell("geodns check --strict --ignore steer-upgrade --no-secrets --config geodns.yaml")
+		out, err := writeSample(t, c.config, c.records).Shell("geodns check --strict --no-secrets --config geodns.yaml")
 		got := strings.Join(strings.Fields(describeResult(out, err)), " ")
 		if (err != nil) != c.fails || !strings.Contains(got, c.want) || (c.unwanted != "" && strings.Contains(got, c.unwanted)) {
 			t.Errorf("%s: check --strict printed %q (error: %v); want failure %v, with %q and without %q", name, got, err != nil, c.fails, c.want, c.unwanted)

@@ -17,7 +17,7 @@ const (
 	updateSecret = "AwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwM="
 
 	// hook is the pre-commit hook of the guide, without the .expect files.
-	hook = "geodns check -q --strict --ignore steer-upgrade --no-secrets --config geodns.yaml"
+	hook = "geodns check -q --strict --no-secrets --config geodns.yaml"
 )
 
 // fleet is the guide's fleet, or its first two members without etcd, or a lone server.

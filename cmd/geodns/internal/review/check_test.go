@@ -89,7 +89,8 @@ func TestCheckCommand(t *testing.T) {
 		{"--strict --warnings=false DIR/good.zone", cli.ExitUsage, "", "--strict and --warnings=false cannot be combined"},
 		{"--origin a DIR/good.zone DIR/bad.zone", cli.ExitUsage, "", "one zone file"},
 		{"--origin a..b DIR/good.zone", cli.ExitUsage, "", "not a domain name"},
-		{"--ignore nothing DIR/good.zone", cli.ExitUsage, "", "not a known rule"},
+		{"-q --strict --ignore steer-upgrade DIR/good.zone", cli.ExitOK, "", `note: --ignore "steer-upgrade" has no effect`},
+		{"--ignore nothing,no-soa DIR/good.zone", cli.ExitUsage, "", "only warnings can be ignored"},
 		{"--ignore no-soa DIR/good.zone", cli.ExitUsage, "", "only warnings can be ignored"},
 	}
 	for _, tt := range tests {
