@@ -2,8 +2,7 @@
 # geodns itself decides which incidents are critical: see incidents.md. These rules
 # pass that on, and add what a server cannot report about itself.
 #
-# Load either this file or alerts.yml. The rules need geodns 1.5.0 or later, and a
-# scrape job named geodns. Runbook paths are relative to this file.
+# The rules need a scrape job named geodns. Runbook paths are relative to this file.
 groups:
   - name: geodns
     rules:
@@ -68,5 +67,5 @@ groups:
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: 'Prometheus gets no incidents from {{ or $labels.instance "any server" }}; check the job geodns and the release'
+          summary: 'Prometheus gets no incidents from {{ or $labels.instance "any server" }}; check the job geodns'
           runbook: metrics.md#alert-rules

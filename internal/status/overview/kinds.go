@@ -255,7 +255,7 @@ func declareKinds() map[string]kind {
 		kindRefresh: {
 			level: warning, runbook: general + "#a-secondary-cannot-refresh", explains: staleCodes(), servers: failingPrimaries,
 			causes:   networkOr(kindSilent, kindAddress, kindRelayed, kindPrimary, kindStopped),
-			patience: 30 * time.Minute, // as in GeodnsPrimariesFail
+			patience: 30 * time.Minute,
 		},
 		kindAddress: {level: warning, runbook: server, about: ofServers},
 		kindSilent: {

@@ -19,5 +19,5 @@ func Root() string {
 	return root
 }
 
-// Path returns the path of a file such as "docs/alerts.yml". It keeps a trailing slash.
+// Path returns the path of a file such as "docs/grafana.json". It keeps a trailing slash.
 func Path(name string) string { return Root() + "/" + name }

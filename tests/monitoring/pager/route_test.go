@@ -55,7 +55,7 @@ func TestManualsRouteKeepsPagesApart(t *testing.T) {
 		"all":     "GeodnsIncident severity=critical kind=name-down incident=name-down",
 		"shop":    "GeodnsIncident severity=critical kind=name-down incident=name-down:shop.example",
 		"warning": "GeodnsIncident severity=warning kind=name-down incident=name-down:shop.example",
-		"ticket":  "GeodnsIncident severity=ticket cause=name-down",
+		"ticket":  "GeodnsWarning severity=ticket cause=name-down",
 		"names":   "GeodnsCriticalIncident severity=page cause=name-down",
 		"primary": "GeodnsCriticalIncident severity=page cause=primary",
 		"ns1":     "GeodnsGone severity=page instance=ns1",

@@ -33,7 +33,7 @@ func TestPagingAlertsHaveSections(t *testing.T) {
 		}
 	}
 	if len(owners) == 0 {
-		t.Error("docs/alerts.yml has no alert with severity: page; has the format changed?")
+		t.Error("docs/alerts-short.yml has no alert with severity: page; has the format changed?")
 	}
 }
 
