@@ -23,7 +23,6 @@ const (
 	idleLimit = 20 * time.Minute
 )
 
-// Release 1.0.0 has none of these features.
 var (
 	withEtcd     = flag.Bool("etcd", false, "add fleet.etcd to BenchmarkIdleFleet")
 	withBuiltIn  = flag.Bool("built-in", false, "add the built-in etcd to BenchmarkIdleFleet")

@@ -14,7 +14,7 @@ import (
 	"geodns/internal/geo/towns"
 )
 
-// "make world" regenerates the file. Each line has a code, its parent's code and its names,
+// "make generate PART=world" regenerates the file. Each line has a code, its parent's code and its names,
 // separated by tabs.
 //
 //go:embed regions.txt

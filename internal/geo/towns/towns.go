@@ -14,7 +14,7 @@ import (
 	"geodns/internal/geo/place"
 )
 
-// "make world" regenerates the file; format.go describes it.
+// "make generate PART=world" regenerates the file; format.go describes it.
 //
 //go:embed towns.bin
 var embedded string

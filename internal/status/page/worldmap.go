@@ -16,7 +16,7 @@ const (
 )
 
 // Project converts latitude and longitude to map coordinates. The map is split at the Bering Strait
-// and omits Antarctica. Run "make land" after changing the projection.
+// and omits Antarctica. Run "make generate PART=land" after changing the projection.
 func Project(at [2]float64) image.Point {
 	lat, lon := max(-56, min(84, at[0])), math.Mod(at[1]+169+360, 360)-180
 	x := mapWidth/2 - 20 + 3.1*lon*(1-0.36*lat*lat/(90*90))

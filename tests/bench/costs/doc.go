@@ -27,7 +27,7 @@
 // The rows are small versions of the benchmarks (tests/bench/README.md). Waiting times are too noisy to compare, so a
 // row measures the work behind them.
 //
-//   - udp-*, tcp-*: plain, steered and signed answers, in bursts of 32 (stands for "make bench-peers")
+//   - udp-*, tcp-*: plain, steered and signed answers, in bursts of 32 (stands for "make bench PART=peers")
 //   - udp-single: steered answers, one by one at 2,000 a second, with the settings of geodns init
 //   - "flood": a response under overload, which decides how long good clients wait (stands for FloodUDP)
 //   - idle-primary, -member: a fleet of three with 300 signed zones (stands for IdleFleet)
@@ -48,7 +48,7 @@
 //   - first-scrape, "status": the metrics of 1,000 zones, and the status of 2,000 (stands for ScaleScrape, ScaleStatus)
 //   - "probes", "failover": an HTTP probe, and a failover beside 2,000 zones (stands for Probes, ScaleVerdict)
 //   - "upgrade", "restart": both processes of an upgrade with 1,000 zones; an exit and a start up to the first answer
-//     (stands for FailoverGap, "make bench-restart")
+//     (stands for FailoverGap, "make bench PART=restart")
 //
 // The servers have one CPU and, except in guide-*, only loopback and their files in memory. So the comparison does not
 // show longer timers, waits for the disk, or contention between cores. A median also hides work that occurs in fewer

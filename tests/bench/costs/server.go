@@ -22,7 +22,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// These settings use only what release 1.1.0 knows.
+// These settings use only what the previous release knows.
 const (
 	noStore   = "store: \"\"\n"
 	withStore = "store: geodns.db\n"

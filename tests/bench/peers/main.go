@@ -3,7 +3,7 @@
 // Command peers compares geodns with gdnsd, NSD and Knot. All servers of a workload run on one CPU,
 // and a load generator on another overloads them in short turns. A machine whose speed varies then
 // slows them alike, so each ratio is taken within a round. Every server has its own network namespace
-// and veth. For TCP and TLS, see streams.go. It needs root; run it with make bench-peers.
+// and veth. For TCP and TLS, see streams.go. It needs root; run it with make bench PART=peers.
 package main
 
 import (

@@ -6,11 +6,11 @@
 // The rule holds for each client in each phase. Steering must do better where the scenario says so. An exception has a
 // reason and a bound, and the manual states it at the recipe.
 //
-//	make lab LAB='WebFaults/eu'        # prints the table of steered against plain
-//	GEODNS_TEST_BINARY=/usr/bin/geodns GEODNS_TEST_TREE=$HOME/geodns-1.1.0 make lab    # another release, with its samples and manual
+//	make conformance PART=lab    # all scenarios; it installs a JDK and WordPress (.ci/lab-packages)
+//	GEODNS_TEST_LONG=lab go test -v -run WebFaults/eu ./tests/failover/lab    # prints the table of steered against plain
 //
-// "make lab" runs all scenarios, and installs a JDK and WordPress (.ci/lab-packages). "make test" runs only those
-// marked "quick". The laboratory has these parts:
+// To try another release with its samples and manual, set GEODNS_TEST_BINARY=FILE and GEODNS_TEST_TREE=DIR. "make test"
+// runs only the scenarios marked "quick". The laboratory has these parts:
 //
 //   - a run: a process with its own network, mount and PID namespaces, and no route out
 //   - zones: read from zones/, or from the block below a heading of the manual. For two families, each host also gets
@@ -39,7 +39,7 @@
 // chance less than once in a million runs. For other faults or clients, write a "scenario" with its own "play"
 // function, as in promises_test.go.
 //
-// "make bench-half" measures the recommended settings (docs/health.md#recommended-settings) in real time, against nodes
+// "make bench PART=half" measures the recommended settings (docs/health.md#recommended-settings) in real time, against nodes
 // that half fail. It takes five minutes. Each figure is the mean of ten caches, whose ages are spread evenly over the
 // TTL. For a release that lacks a tag, GEODNS_TEST_WITHOUT='flaky=out' removes it from the settings.
 //
@@ -52,12 +52,12 @@
 //   - BusyNodes takes 5 minutes. It runs README's policy through a peak of 105 %, with nginx before three applications
 //     of eight workers, and 45 copies of unbound. It requires at most 4 points behind plain DNS, and 98 % afterwards.
 //   - ProbeCost takes 2 minutes. It runs check=http against Debian's WordPress, with the guide's three name servers,
-//     both families and ALIAS. It requires at most a tenth of the CPU time that 1.3.0 cost the node, and a twentieth of
+//     both families and ALIAS. It requires at most a tenth of the CPU time that the baseline costs the node, and a twentieth of
 //     the bytes.
 //
 // The baseline of ProbeCost is a second fleet with its own WordPress. Its check has every=1s and refuses compression,
-// so it probes as 1.3.0 did. If that node cannot keep up, its cost is scaled to 12 pages a second.
-// GEODNS_TEST_PREVIOUS=/absolute/path runs that fleet with another binary, such as 1.3.0's.
+// so it probes at the full rate. If that node cannot keep up, its cost is scaled to 12 pages a second.
+// GEODNS_TEST_PREVIOUS=/absolute/path runs that fleet with another binary.
 //
 // The laboratory has no browser, and only ProbeCost has a fleet. The standard scenarios do not count requests between a
 // slowdown and its verdict.

@@ -25,7 +25,7 @@ const (
 	// costWarmUp lets the first probes pass, and lets PHP compile its files.
 	costWarmUp = 3 * probeRound
 
-	// fullRateCheck makes every release probe as check=http did in 1.3.0. With its long
+	// fullRateCheck makes every release probe each name and family every second. With its long
 	// timeout, a busy machine slows the probes down, but fails none.
 	fullRateCheck = `http._check TXT "v=check2; type=http; every=1s; timeout=20s; header=Accept-Encoding: identity"`
 	// fullRatePages is how many pages that check requests in the window, if the node keeps up.
@@ -125,7 +125,7 @@ func judgeProbeCosts(r *run, got, baseline usage) {
 	}
 }
 
-// check=http costs WordPress at most a tenth of the CPU time that it did in 1.3.0, and a twentieth of the bytes.
+// check=http costs WordPress at most a tenth of the CPU time of probes at the full rate, and a twentieth of the bytes.
 func TestProbeCost(t *testing.T) {
 	t.Parallel()
 	guideWebZone().text(t) // fails in make test too, if the guide has changed

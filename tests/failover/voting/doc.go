@@ -7,6 +7,6 @@
 // site. "make test" runs them all at once and only prints times. Where no answer may change, an attempt is repeated
 // only after a measured stall, which lets votes lapse.
 //
-// Under "make timings", they run one at a time, at full size, with limits. With a previous release, TestMixedReleases
+// In the part "timings" of make conformance, they run one at a time, at full size, with limits. With a previous release, TestMixedReleases
 // upgrades it, and one server runs it while MariaDB and PostgreSQL switch their writers.
 package voting

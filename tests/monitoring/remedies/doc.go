@@ -22,7 +22,7 @@
 // A case that edits a file fails unless its row in base/problem/codes.go says so. TestRemediesWithGit follows such remedies
 // on the guide's fleet, which must still pull afterwards.
 //
-// "make remedies REMEDY=store" runs the cases whose code matches. Three cases wait ten minutes for their problem. A
-// full disk is a limit on the size of files, a future release is a bare gossip member, and a quiet hour is an edit of
-// the times in etcd.
+// "make conformance PART=remedies" runs all cases, and "GEODNS_TEST_LONG=remedies go test -run TestRemedies/store" those
+// whose code matches. Three cases wait ten minutes for their problem. A full disk is a limit on the size of files, a
+// future release is a bare gossip member, and a quiet hour is an edit of the times in etcd.
 package remedies

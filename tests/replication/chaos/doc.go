@@ -7,9 +7,13 @@
 // The package runs a fleet of a primary and two secondaries, while updates, edits and drains keep arriving. In each
 // round, an outage (a signal, a lost or damaged store) happens during another fault (packet loss, a partition, a
 // failing node, a full disk, a clock step, a damaged zone file; in a long run also a blinded server, a key rotation or a
-// stuck log). Between rounds, the primary is rebuilt from a secondary's export. "make test" runs the first rounds; "make chaos
-// SEED=7 DURATION=10m" repeats a run's faults, but not their timing. A second test moves the primary. Half of its long
-// runs have the built-in etcd, and then no link fails.
+// stuck log). Between rounds, the primary is rebuilt from a secondary's export. A second test moves the primary.
+// Half of its long runs have the built-in etcd, and then no link fails.
+//
+// "make test" runs the first rounds, and "make conformance PART=servers" runs more. A seed repeats a run's faults, but
+// not their timing. For a run of any length:
+//
+//	GEODNS_TEST_LONG=random GEODNS_TEST_SEED=7 GEODNS_TEST_FOR=1h go test -v -timeout 0 -run TestChaos ./tests/replication/chaos
 //
 // The checker requires that:
 //
