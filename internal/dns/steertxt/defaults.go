@@ -4,8 +4,8 @@ import "time"
 
 // Version selects the defaults of a _steer, _check or _node record. All versions have the same tags.
 //
-// The parser turns a version into values, so other packages have no need to ask for it. A released
-// version never changes.
+// The parser turns a version into values, so other packages have no need to ask for it. Version 1 is frozen,
+// because stored zones have it. There will be no version 3: a bad default of version 2 is corrected in place.
 type Version uint8
 
 // Values of Version.

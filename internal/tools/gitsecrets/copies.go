@@ -64,7 +64,7 @@ func CheckIndex(dir string) (warnings []string, err error) {
 
 func describeCopy(file string) string {
 	return file + " holds the fleet's key, and git does not ignore it; take it out of git, " +
-		"and if it was pushed, follow docs/secrets.md#if-the-fleets-key-is-stolen"
+		"and if it was pushed, follow docs/secrets.md#a-colleague-has-left-or-a-disk-is-lost"
 }
 
 // findCopies returns the files that hold a key of the fleet in dir, relative to the top of the clone. where is a

@@ -53,22 +53,8 @@ func Slug(title string) string {
 	return strings.ReplaceAll(notInSlug.ReplaceAllString(strings.ToLower(title), ""), " ", "-")
 }
 
-// LinkProblems checks a link of today's tree, which must lead to its text directly.
+// LinkProblems checks a path from the root of the tree, with an optional anchor.
 func LinkProblems(tree fs.FS, target string) []string {
-	if file, _, _ := strings.Cut(target, "#"); IsPointer(tree, file) {
-		return []string{target + ": the page has moved; link to its new place"}
-	}
-	return TargetProblems(tree, target)
-}
-
-// IsPointer reports whether a page only says where its text has moved. Such a page stays because a release prints its name.
-func IsPointer(tree fs.FS, file string) bool {
-	text, _ := fs.ReadFile(tree, file) // a folder or a missing file is no pointer
-	return strings.Contains(string(text), "\nThis page has moved to [")
-}
-
-// TargetProblems checks a path from the root of the tree, with an optional anchor.
-func TargetProblems(tree fs.FS, target string) []string {
 	file, anchor, _ := strings.Cut(target, "#")
 	if _, err := fs.Stat(tree, file); err != nil {
 		return []string{target + ": no such file"}
@@ -77,9 +63,6 @@ func TargetProblems(tree fs.FS, target string) []string {
 		return nil
 	}
 	text, _ := fs.ReadFile(tree, file) // an unreadable file has no sections
-	if strings.Contains(string(text), `<a id="`+anchor+`">`) {
-		return nil
-	}
 	for _, m := range Heading.FindAllStringSubmatch(WithoutBlocks(string(text)), -1) {
 		if Slug(m[1]) == anchor {
 			return nil

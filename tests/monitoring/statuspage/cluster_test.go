@@ -3,7 +3,7 @@
 //
 // Invariant: tests wait for conditions. Timings are reported only by benchmarks.
 //
-// "go test -artifacts" saves screenshots. "make pictures" renews those in docs, with the font Inter if it is installed.
+// "go test -artifacts" saves screenshots. "make generate PART=pictures" renews those in docs, with the font Inter if it is installed.
 package statuspage
 
 import (

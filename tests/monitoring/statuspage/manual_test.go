@@ -110,16 +110,13 @@ func checkSiteLinks(t *testing.T, site map[string]string) {
 // checkSidebar also checks the search, which has the same pages.
 func checkSidebar(t *testing.T, manual, site map[string]string) {
 	sidebar, _, _ := strings.Cut(site["index.html"], "<article")
-	for page, text := range manual {
+	for page := range manual {
 		name, inDocs := strings.CutPrefix(page, "docs/")
 		if !inDocs || path.Ext(name) != ".md" || name == "README.md" {
 			continue
 		}
 		name = strings.NewReplacer("README.md", "index.html", ".md", ".html").Replace(name)
-		want := 1
-		if strings.Contains(text, "\nThis page has moved to [") {
-			want = 0
-		}
+		const want = 1
 		if got := strings.Count(sidebar, `<a href="`+name+`" class="md-nav__link`); got != want {
 			t.Errorf("%s is %d times in the sidebar, want %d; the first link of a list item or row in docs/topics.md puts it there",
 				page, got, want)
@@ -149,7 +146,6 @@ func TestSiteFromTheDisk(t *testing.T) {
 		t.Error("on a phone, the page with the widest tables scrolls sideways")
 	}
 
-	// The redirect interrupts the navigation, which open would report.
-	eval[string](b, `location.href = "anycast.html#no-server-is-routed"`)
+	eval[string](b, `location.href = "balancer.html#no-server-is-routed"`)
 	b.await(":target", "No server is routed")
 }
