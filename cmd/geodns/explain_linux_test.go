@@ -43,7 +43,7 @@ func runOnTerminal(t *testing.T, args ...string) string {
 	return string(text)
 }
 
-// A terminal gets the steps only with --long. A pipe gets them as it did in release 1.2.
+// A terminal gets the steps only with --long. A pipe always gets them.
 func TestExplainIsShortOnATerminal(t *testing.T) {
 	s := steeredSite(t)
 	args := []string{"www.s.example", "A", "--client", "10.2.0.1", "--socket", filepath.Join(s.dir, "run/control.sock")}

@@ -56,7 +56,7 @@ func TestRun(t *testing.T) {
 	}
 }
 
-// Scripts find the commands in the paragraph that earlier releases began with "Available Commands:".
+// Scripts find the commands in the paragraph that begins with "Available Commands:".
 func TestHelpListsAllCommandsInOneParagraph(t *testing.T) {
 	var help strings.Builder
 	run([]string{"--help"}, &help, &help)

@@ -47,7 +47,7 @@ func (c *Config) Fingerprints() map[string]Fingerprint {
 		"zone":       canonical(zones),
 		"zone-files": canonical(c.DetectZones),
 	}
-	if c.RiskyChanges == riskychange.Strict { // older members know only the other two levels
+	if c.RiskyChanges == riskychange.Strict { // members compare this text, so its form must not change
 		sections["risky-changes"] += "strict"
 	}
 	if f.Etcd.Enabled() {

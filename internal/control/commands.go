@@ -175,7 +175,7 @@ type ReloadRequest struct {
 	Stale bool
 }
 
-// reload takes Stale from the URL, because older releases refuse an unknown field of the body.
+// reload takes Stale from the URL, where release 1.8.0 sends and expects it.
 func (h *Handlers) reload(w http.ResponseWriter, r *http.Request) {
 	stale := r.URL.Query().Get("stale") == "true"
 	do := func(c Commands, o options) (Reload, error) {

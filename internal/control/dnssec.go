@@ -101,8 +101,7 @@ type SigningSummary struct {
 type KeyFile struct {
 	Name string `json:"name"`
 	Text string `json:"text"`
-	// BINDState comes with an exported .key file, and holds the key's .state file. It is not a KeyFile of its
-	// own, because commands up to 1.1.0 refuse any other name.
+	// BINDState comes with an exported .key file, and holds the key's .state file.
 	BINDState string `json:"bind-state,omitempty"`
 }
 

@@ -20,7 +20,7 @@ type DrillRequest struct {
 	// How is the simulated probe failure: "timeout" (the default) or "refused".
 	How   string `json:"how"`
 	Force bool   `json:"force"`
-	// Fleet runs the drill on all members. It is omitted if false, because older servers refuse unknown fields.
+	// Fleet runs the drill on all members.
 	Fleet bool `json:"fleet,omitempty"`
 	// Weight is as in DrillPlanRequest.
 	Weight string `json:"-"`
@@ -32,7 +32,7 @@ type DrillPlanRequest struct {
 	Zone  string   `json:"zone"`
 	Names []string `json:"names"`
 	// Weight is how clients count without a log: "addresses" (the default) or "users". It travels in the URL,
-	// because older servers refuse unknown fields in a body.
+	// where release 1.8.0 sends and expects it.
 	Weight string `json:"-"`
 	// Log is the optional query log, as parsed and encoded by geodns drill plan.
 	Log json.RawMessage `json:"log"`

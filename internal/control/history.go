@@ -100,7 +100,7 @@ const KindDropped = "updates-dropped"
 type RollbackRequest struct {
 	Serial uint32 `json:"serial"`
 	DryRun bool   `json:"dry-run"`
-	// Force accepts a risky change. Release 1.0 refuses the field.
+	// Force accepts a risky change.
 	Force bool `json:"force,omitempty"`
 }
 

@@ -52,7 +52,7 @@ type carriedState struct {
 	Writing bool `json:"writing"`
 	// InSync is nil without fleet.etcd.
 	InSync *role.Carried `json:"in_sync,omitempty"`
-	// CookieSecret is nil if the old release did not send it.
+	// CookieSecret keeps the clients' cookies valid.
 	CookieSecret *[16]byte `json:"cookie_secret"`
 }
 

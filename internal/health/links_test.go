@@ -3,9 +3,8 @@ package health
 import "testing"
 
 // TestBrokenLinkMovesNothing breaks the link between any two of three sites, with 3 to 5 servers. Probes fail
-// across it, and the node is healthy. With relayed reports, every server must find it up. Without them, as
-// when the third site runs an older release, a server that finds it down must see a tie, which moves no
-// shared failover.
+// across it, and the node is healthy. With relayed reports, every server must find it up. Without them,
+// a server that finds it down must see a tie, which moves no shared failover.
 func TestBrokenLinkMovesNothing(t *testing.T) {
 	ties := 0
 	check := func(sites []int, a, b int, relayed bool) {

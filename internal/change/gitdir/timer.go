@@ -43,7 +43,6 @@ func observe(root, path string, now time.Time, uptime time.Duration) State {
 	if now.Sub(last) < overdueAfter || !timerPulls(root, top) || timerIsEdited(root) {
 		return s
 	}
-	// Members with an earlier release show only this text.
 	s.Failure = "no pull has finished; check " + TimerCommand
 	s.Since = last
 	s.Overdue = true

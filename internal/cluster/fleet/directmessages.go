@@ -8,7 +8,7 @@ import (
 // topicDirectMessage marks a message for one server. Releases without direct messages take it for a shared value.
 const topicDirectMessage = "letter"
 
-// topicCommand marks a message about a relayed command. Release 1.2.0 ignores it, but takes any other message for keys.
+// topicCommand marks a message about a relayed command.
 const topicCommand = "command"
 
 // These limit the messages that wait to be read. Later ones are dropped.

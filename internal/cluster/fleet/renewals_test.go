@@ -85,8 +85,8 @@ func TestLostChangeIsSentAgain(t *testing.T) {
 	})
 }
 
-// Releases up to 1.3 never report that they accept renewals.
-func TestOldPeerGetsAllValues(t *testing.T) {
+// A peer stops accepting renewals when it finds that it lacks a value.
+func TestPeerWithoutCopiesGetsAllValues(t *testing.T) {
 	simulate(t, func(t *testing.T, n *network) {
 		ns := n.fleet("abc")
 		ns[3].locked(func() { ns[3].renewals.lackedAt = time.Now().Add(time.Hour) })

@@ -17,7 +17,7 @@ const (
 	StopLasts = 10 * time.Minute
 
 	// topicStopped marks a message with two values: a server's name, and the boot of its process followed by the
-	// milliseconds since its stop (8 octets each). Releases up to 1.2.0 take it for a shared value, which nothing reads.
+	// milliseconds since its stop (8 octets each).
 	topicStopped = "stopped"
 )
 

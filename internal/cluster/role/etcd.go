@@ -34,8 +34,7 @@ type Record struct {
 	Set []Process `json:"set"`
 	// Takeovers holds the Unix times of recent takeovers.
 	Takeovers []int64 `json:"takeovers,omitempty"`
-	// Kept lists earlier roles whose acknowledged updates have all reached this term, newest first. Release 1.2 drops
-	// the list when it writes, which only makes that unknown.
+	// Kept lists earlier roles whose acknowledged updates have all reached this term, newest first.
 	Kept []lineage.Role `json:"kept,omitempty"`
 }
 

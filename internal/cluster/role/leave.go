@@ -17,7 +17,7 @@ import (
 const (
 	// LeaveFor limits how long a stop waits for the other members.
 	LeaveFor = 5 * time.Second
-	// inviteFor is how long an invited member has to ask for the switchover. Release 1.2 never does.
+	// inviteFor is how long an invited member has to ask for the switchover.
 	inviteFor = 1500 * time.Millisecond
 	// leaveEvery is how often a stopping member reads etcd.
 	leaveEvery = 100 * time.Millisecond

@@ -37,7 +37,7 @@ func (f *fleet) stopAll(servers ...*server) (took, pause time.Duration) {
 
 func (s *server) shutDown() { s.stopAll(s) }
 
-// ignoreInvitations makes a member behave like release 1.2.
+// ignoreInvitations makes a member miss the invitation of a server that stops.
 func (s *server) ignoreInvitations(from *server) {
 	k := s.running()
 	k.acting <- struct{}{}

@@ -18,7 +18,7 @@ const (
 	ProofLasts = 6 * time.Second
 )
 
-// Flaw is the step of the rehearsal that fails on a member, or "" if none does. Release 1.1 reports none.
+// Flaw is the step of the rehearsal that fails on a member, or "" if none does.
 type Flaw string
 
 // Values of Flaw, in the order in which they are checked. Different releases exchange them.

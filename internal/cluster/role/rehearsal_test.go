@@ -46,7 +46,7 @@ func TestRehearsal(t *testing.T) {
 	}
 }
 
-// Regression: a primary on release 1.1 reported "protected" because of a signer that lacked keys.
+// Regression: a primary reported "protected" because of a signer that lacked keys.
 func TestSignerWithoutKeysIsNoCandidate(t *testing.T) {
 	withCast(t, "no server has the keys", 0, func(t *testing.T, f cast) {
 		f.each(func(s *server) { f.locked(func() { s.noKeys, s.signer = true, true }) })

@@ -76,15 +76,15 @@ type Report struct {
 	// These six are sent only with fleet.etcd. Process is the sender's Process.ID.
 	Process uint64  `json:"process,omitempty"`
 	Fitness Fitness `json:"fitness,omitempty"`
-	// Candidate is true if it could begin a term now, and has all keys or is the primary. Release 1.1 counts every
-	// such member as a successor, so any other member that could begin a term sets LastResort instead.
+	// Candidate is true if it could begin a term now, and has all keys or is the primary.
+	// Any other member that could begin a term sets LastResort instead.
 	Candidate  bool `json:"candidate,omitempty"`
 	LastResort bool `json:"last-resort,omitempty"`
 	// InSync is true if it is the primary and its standby confirms.
 	InSync bool `json:"in-sync,omitempty"`
 	Flaw   Flaw `json:"flaw,omitempty"`
 	// Stopping is true once the sender has begun to stop, and Invites is the Process.ID of the member that it wants
-	// as its successor. Both are sent only with fleet.etcd, and release 1.2 ignores them.
+	// as its successor. Both are sent only with fleet.etcd.
 	Stopping bool   `json:"stopping,omitempty"`
 	Invites  uint64 `json:"invites,omitempty"`
 	// LocalDrains is true if the sender has drains that would apply to all members if it became the primary.

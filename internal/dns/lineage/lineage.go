@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// Labels is the owner of the record, below the apex. Steering skips that subtree, in older releases too.
+	// Labels is the owner of the record, below the apex. Steering skips that subtree.
 	Labels = "\x05_term\x05_sigs"
 	// Type is from the range for private use (RFC 6895 3.1).
 	Type wire.Type = 65302
@@ -72,7 +72,7 @@ type Content uint8
 
 // Values of Content. They are stored.
 const (
-	ContentUnknown Content = iota // the version comes from a release before 1.2
+	ContentUnknown Content = iota // the version was stored before release 1.2
 	FilesOnly                     // only files and rollbacks have changed it
 	Updated                       // an update has changed it since a file last replaced it
 )
@@ -164,7 +164,7 @@ func Set(z *zone.Zone, s Stamp) *zone.Changeset {
 
 // The RDATA is the format, the term, the run and the file's digest, then the primary's name with its
 // length, then each branch. Unless Partial is 0, it follows with an octet for Rewound. Unless they are all 0, an octet of
-// flags comes last. Older releases skip what they don't know, because it is shorter than a branch. Numbers are big-endian.
+// flags comes last. A reader skips what it does not know, because it is shorter than a branch. Numbers are big-endian.
 const (
 	headerSize = 1 + 3*8 + 1
 	branchSize = 8 + 4

@@ -1,7 +1,7 @@
 package steertxt
 
 // A check of version 2 also compares the nodes of a name. The tags that turn this off, verify=no and tls=no, are
-// not in the canonical text: earlier releases omit them, and that text is a stored key and the ID of the fleet's vote.
+// not in the canonical text, because that text is a stored key and the ID of the fleet's vote.
 
 // ComparesSites reports whether the check compares what web servers show to their visitors.
 func (c *Check) ComparesSites() bool {

@@ -16,7 +16,7 @@ func (p *parser) name(key string, it item) (wire.Domain, bool) {
 	n, wrong := readName(it.text, p.origin.Apex)
 	if wrong != "" {
 		remedy := "use a relative name (www) or an absolute name with a trailing dot (www.example.)"
-		// The text reaches secondaries as it is written, and those with an older release could not convert it.
+		// The text of a TXT record is served as it is written, so geodns does not convert it.
 		if ascii := idn.ToASCII(it.text); ascii != it.text {
 			remedy = "write it as " + quote(ascii)
 		}

@@ -16,7 +16,7 @@ import (
 // Report explains one answer. JSON keys may be added but never changed; see docs/explain.md.
 type Report struct {
 	Question Question `json:"question"`
-	// Conclusion says in one sentence what the client gets. Servers before release 1.2 do not send it.
+	// Conclusion says in one sentence what the client gets.
 	Conclusion string `json:"verdict"`
 	// Source is "server" for the running server or "files" for offline mode.
 	Source string `json:"source"`

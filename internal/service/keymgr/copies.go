@@ -40,7 +40,7 @@ type Copy struct {
 	// Tags identifies the set of keys.
 	Tags  string            `json:"tags"`
 	Files []control.KeyFile `json:"files"`
-	// State is nil if the sender has none. Release 1.5 neither sends nor reads it.
+	// State is nil if the sender has none.
 	State *state `json:"state,omitempty"`
 }
 

@@ -26,7 +26,7 @@ type directory string
 
 const (
 	stateSuffix = "+state.json"
-	// spareSuffix names a state that is not in force: see succession.go. Release 1.5 ignores such a file.
+	// spareSuffix names a state that is not in force: see succession.go.
 	spareSuffix = "+spare.json"
 	// stateFormat 2 added doubts, the keys of another signer, and algorithm roll-overs.
 	stateFormat = 2

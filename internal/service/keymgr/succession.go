@@ -18,7 +18,7 @@ import (
 // which has no effect until they take over. A server may have missed some steps, so a state from elsewhere is only
 // put in force if it fits the served zone. Otherwise the gate rebuilds the state from that zone and the key files.
 
-// Edition orders the states of one zone across servers. It is zero outside fleet.servers, and in the files of release 1.5.
+// Edition orders the states of one zone across servers. It is zero outside fleet.servers, and in files stored before release 1.6.
 type Edition struct {
 	// Term is that of the last step. Mere progress keeps it, or else a new primary's outdated state would soon be the newest.
 	Term uint64 `json:"term"`

@@ -19,7 +19,7 @@ import (
 // A server cannot tell whether a jump has corrected its clock or spoiled it. So it asks, and each member that trusts
 // its own clock answers. It asks at once, because those members may be gone when it has to sign.
 
-// topicClock is sent only while a member asks. Releases up to 1.3 do not answer.
+// topicClock is sent only while a member asks.
 var topicClock = fleet.Topic[clockReport]{Name: "clock", Key: "clock", Lasts: role.HeardFor}
 
 // clockReport is a question, or an answer with the time in Unix seconds.

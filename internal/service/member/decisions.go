@@ -22,7 +22,7 @@ import (
 // decision to the fleet instead, or the secondaries would stay with a dead site. Unlike a transfer, that also works with
 // a wrong clock. The answers for every step are signed already.
 
-// topicDecisions has numbered keys. Releases up to 1.3 ignore it.
+// topicDecisions has numbered keys.
 var topicDecisions = fleet.Topic[announcement]{Name: "decisions", Lasts: role.HeardFor}
 
 // maxAnnounced leaves most of a server's shared keys to other topics.

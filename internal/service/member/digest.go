@@ -19,7 +19,7 @@ import (
 	"geodns/internal/steer/snapshot"
 )
 
-// topicDigest carries the result of digestOf. Older releases send none, so all of their zones are polled.
+// topicDigest carries the result of digestOf. If a member has sent none, all of its zones are polled.
 var topicDigest = fleet.Topic[uint64]{Name: "digest", Key: "digest", Lasts: role.HeardFor}
 
 // agreement lists the members that had the same zones as this server at one time.

@@ -40,7 +40,7 @@ type notices struct {
 	last map[string][]changeguard.Notice
 }
 
-// sharedNotice adds the file of an export, which the JSON of a problem omits. Release 1.1 ignores it.
+// sharedNotice adds the file of an export, which the JSON of a problem omits.
 type sharedNotice struct {
 	changeguard.Notice
 	Export string `json:"export,omitempty"`

@@ -156,8 +156,8 @@ func (rt *Routing) shareRoute() {
 
 func (rt *Routing) sendRoute(out bool) { topicRoute.Set(rt.Fleet, out) }
 
-// noOtherRoutable reports whether this server is in a fleet, and hears no other that takes clients. Older releases
-// share nothing, and count as taking them.
+// noOtherRoutable reports whether this server is in a fleet, and hears no other that takes clients. A server that
+// has shared nothing counts as taking them.
 func (rt *Routing) noOtherRoutable() bool {
 	out := topicRoute.ByServer(rt.Fleet)
 	return rt.Fleet != nil &&

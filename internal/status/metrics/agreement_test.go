@@ -89,7 +89,7 @@ func checkMetrics(t *rapid.T, s *situation) {
 	}
 	isDead := want == "nothing-live"
 	if !s.someNode((*testNode).hasGoodVerdict) {
-		want = "nothing-live" // the alert rules of 1.4.0 have no other sign that all nodes are busy
+		want = "nothing-live" // users' own alert rules may have no other sign that all nodes are busy
 	}
 	if got := new(totals).countNames(s.snapshot, nil); got[want] != 1 {
 		t.Errorf("the names are counted as %v, want %s", got, want)

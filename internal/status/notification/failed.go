@@ -96,7 +96,7 @@ func sketchOf(names []string) sketch {
 	return sketch(base64.StdEncoding.EncodeToString(data))
 }
 
-// valid is false for the records of release 1.1, which have no sketch.
+// valid is false for the records that release 1.1 stored, which have no sketch.
 func (s sketch) valid() bool { return len(s) == buckets*bucketDigits }
 
 // agrees reports whether two sketches have the same parts in the bucket of a name.

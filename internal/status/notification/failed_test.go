@@ -49,7 +49,7 @@ func TestRecordWithoutSketchIsNotRepeated(t *testing.T) {
 	tr.entry("name-down", now).adopt(record{At: now.UnixMilli(), By: "ns2", Open: true, Extent: extent{Critical: 2, Subjects: 2}})
 	got := slices.Concat(hold(tr, &now, deadNames("old")), hold(tr, &now, deadNames("old", "www")))
 	if want := []string{"name-down +[www] -[]"}; !slices.Equal(got, want) {
-		t.Errorf("after a message of release 1.1, the messages are %q, want %q", got, want)
+		t.Errorf("after a stored record without a sketch, the messages are %q, want %q", got, want)
 	}
 }
 

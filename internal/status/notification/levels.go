@@ -101,7 +101,7 @@ func (e *entry) hasRisen(v view) bool {
 	if v.alerts && severityOf(e.Level) > severityOf(e.Last.Level) {
 		return true
 	}
-	// Up to release 1.3, a record kept its extent when the level fell.
+	// A record that was stored before release 1.4 has kept its extent when the level fell.
 	criticalAgain := e.Level == control.LevelCritical && e.Last.Level == control.LevelWarning
 	return e.extent.Critical > e.Last.Extent.Critical || criticalAgain || (v.admits(e.Level) && !v.admits(e.Last.Level))
 }

@@ -50,7 +50,7 @@ func (r record) toIncident(id string) control.Incident {
 // grows in the records of an open incident, until its level falls. That bounds their number.
 type extent struct {
 	Critical int `json:"critical"` // subjects of the critical incidents, among the cause and its consequences
-	Subjects int `json:"subjects"` // of the cause; only release 1.1 acts on it
+	Subjects int `json:"subjects"` // of the cause; it is read only for a stored record without a sketch
 }
 
 func extentOf(id string, all []control.Incident) (n extent) {
@@ -81,7 +81,7 @@ type claim struct {
 	Sending bool `json:"sending"`
 	// Failing is the checksum of the parts that it sees. Recoveries are reported once the servers agree on them.
 	Failing uint32 `json:"failing,omitempty"`
-	// Level is that of the whole outage. It is empty if the incident is hidden there, and up to release 1.3.
+	// Level is that of the whole outage. It is empty if the incident is hidden there.
 	Level control.Level `json:"level,omitempty"`
 }
 
@@ -288,7 +288,7 @@ func (e *entry) adopt(r record) {
 	}
 }
 
-// compare orders records by age. It ignores their contents, because release 1.1 passes them on without the sketch.
+// compare orders records by age. It ignores their contents, because updateParts adds a missing sketch.
 func (r record) compare(o record) int {
 	return cmp.Or(cmp.Compare(r.At, o.At), cmp.Compare(r.By, o.By))
 }
@@ -331,7 +331,7 @@ func (e *entry) updateParts(id string, f failures, v view) {
 	isRoot := !e.root.IsZero()
 	c := e.parts.compare(id, f, isRoot)
 	if e.Last.Open && isRoot && !e.Last.Failed.valid() {
-		// Release 1.1 sent it. It is taken to have named everything, unless the incident has grown since.
+		// Release 1.1 stored it. It is taken to have named everything, unless the incident has grown since.
 		e.Last.Failed = sketchOf(nil)
 		if e.extent.union(e.Last.Extent) == e.Last.Extent {
 			e.Last.Failed = sketchOf(c.failed)

@@ -430,12 +430,12 @@ func TestOpenIncidentsAfterADay(t *testing.T) {
 	}
 }
 
-// Release 1.3 does not share the level that it sees.
-func TestOlderWitnessKeepsLevel(t *testing.T) {
+// A server on which the incident is hidden shares no level.
+func TestWitnessWithoutLevelKeepsLevel(t *testing.T) {
 	e := entry{claim: claim{Level: control.LevelWarning, Last: record{Open: true, Level: control.LevelCritical}}}
 	for _, sees := range []bool{true, false} {
-		if got := e.hasFallen(map[string]claim{"old": {Sees: sees}}); got == sees {
-			t.Errorf("if an older server sees it (%t), hasFallen = %t, want %t", sees, got, !sees)
+		if got := e.hasFallen(map[string]claim{"ns2": {Sees: sees}}); got == sees {
+			t.Errorf("if a server without a level sees it (%t), hasFallen = %t, want %t", sees, got, !sees)
 		}
 	}
 }

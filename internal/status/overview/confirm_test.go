@@ -64,7 +64,7 @@ func TestServersReadReportsAlike(t *testing.T) {
 		{"cached", DrainReport{CachedMillis: 20_000}, 0, control.LevelWarning, "Some, until 03:14:20 UTC."},
 		{"needed", DrainReport{Needed: true, NextMillis: 2000}, time.Second, control.LevelCritical, "Yes, some. The name server ns3 still"},
 		{"not renewed", DrainReport{Needed: true, NextMillis: 2000}, 9 * time.Second, control.LevelWarning, "Unknown. The name server ns3 sent"},
-		{"from release 1.2", DrainReport{Needed: true}, 9 * time.Second, control.LevelCritical, "Yes, some."},
+		{"without a time of renewal", DrainReport{Needed: true}, 9 * time.Second, control.LevelCritical, "Yes, some."},
 		{"lagging", DrainReport{CachedMillis: 20_000, Lagging: true}, 0, control.LevelWarning, "Some, until 03:14:20 UTC or later."},
 	} {
 		for _, self := range []string{"ns1", "ns2"} {

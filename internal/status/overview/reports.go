@@ -33,7 +33,7 @@ type DrainReport struct {
 	Local string `json:"local,omitempty"`
 	// Lagging is set if CachedMillis keeps growing, because a secondary responds but lacks the latest changes.
 	Lagging bool `json:"lagging,omitempty"`
-	// NodesDown counts all nodes that are down there. Only reports of outages have it, and none up to release 1.6.
+	// NodesDown counts all nodes that are down there. Only reports of outages have it.
 	NodesDown int `json:"nodes-down,omitempty"`
 	// NextMillis is the time within which the report is renewed if it still applies, or 0 if that is unknown.
 	NextMillis int64 `json:"next-ms,omitempty"`

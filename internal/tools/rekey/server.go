@@ -25,7 +25,7 @@ const (
 	recoverWithin = 2 * time.Minute
 )
 
-// server is a member, reached with ssh. It needs only commands that release 1.3.0 has.
+// server is a member, reached with ssh.
 type server struct {
 	name, login string
 	address     netip.Addr

@@ -2,7 +2,7 @@ package commands
 
 import "testing"
 
-// A zones directory is judged with the built-in data, as in earlier releases. Only a limit fails on that.
+// A zones directory is judged with the built-in data. Only a limit fails on that.
 func TestDirectoryBesideItsConfiguration(t *testing.T) {
 	term := reviewRepository(t)
 	term.Expect(`geodns diff zones zones 2>&1 | grep -c 'built-in data'; geodns diff zones zones >/dev/null 2>&1; echo $?`, "2\n0")

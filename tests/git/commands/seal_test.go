@@ -36,7 +36,7 @@ func TestSealedSecretTravelsWithGit(t *testing.T) {
 		echo "notifications: {receivers: [{name: chat, url-file: url.age}]}" >> geodns.yaml'`, "url.age is sealed for another fleet")
 	term.accepts(`push 'git checkout -q HEAD~2 geodns.yaml; rm url.age'`)
 
-	// A rotation by hand, as release 1.3.0 described it, without the plain file.
+	// A rotation by hand, without the plain file.
 	term.Expect(`old=$(cat fleet.key) fresh=$(geodns fleet keygen)
 		step() { printf '%s\n' "$@" > ~/author/fleet.key; cp ~/author/fleet.key .; push 'geodns fleet public >> ~/deploy'; }`, "")
 	term.Expect(`step $old $fresh && pull`, "sealed a.secret.age again; commit it\n"+
@@ -95,7 +95,7 @@ func TestUnseal(t *testing.T) {
 	term.Expect("geodns unseal a.age --key-file ~/other/fleet.key | cmp - ~/other/a", "")
 }
 
-// The clone has none of the patterns for copies, like one of release 1.3.0.
+// The clone has none of the patterns for copies.
 func TestCopiesOfTheKeyStayOutOfGit(t *testing.T) {
 	term := newSealTerminal(t)
 	term.Expect(`push true; new > a.secret; cp a.secret a.secret~; cp fleet.key 'zones/key [1]'; echo "KEY=$(cat fleet.key)" > env`, "")

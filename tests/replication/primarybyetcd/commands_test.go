@@ -235,7 +235,7 @@ func TestPreviousReleaseConfirmsCommands(t *testing.T) {
 		for _, s := range c.servers[1:] {
 			s.InstallBinary(cmp.Or(previous, target.Binary))
 		}
-		c.loseAfterCommands(1, "failback=manual") // release 1.5 lacks failover=manual
+		c.loseAfterCommands(1, "failback=manual")
 	})
 }
 

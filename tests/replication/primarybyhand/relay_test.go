@@ -129,12 +129,12 @@ func TestRelayNeedsAWillingPrimary(t *testing.T) {
 	ns1.MustRun("reload")
 	ns3.says("drain fra --dry-run", "passed to the primary, ns1")
 
-	// The primary's letters are lost. A release without the relay is just as silent.
+	// The primary's letters are lost.
 	replies := func(verb string) {
 		harness.MustRun(t, "ip", "rule", verb, "from", ns1.Addr, "to", ns3.Addr, "ipproto", "tcp", "dport", "7946", "blackhole")
 	}
 	replies("add")
-	ns3.refuses("drain fra", "does not respond", "release after 1.2.0", "Nothing was changed", "--local")
+	ns3.refuses("drain fra", "does not respond", "TCP must reach", "Nothing was changed", "--local")
 	replies("del")
 	ns3.refuses("undrain fra", "passed to the primary, ns1")
 	c.awaitAnswer("www", bothSites)

@@ -102,7 +102,7 @@ func TestOutdatedSuccessorKeepsLeaving(t *testing.T) {
 }
 
 // Regression: the same happened if the successor had the zone's last version, but not the state of its keys.
-// The primary may crash before it sends that state, and release 1.5 never sends it.
+// The primary may crash before it sends that state.
 func TestSuccessorWithoutStateKeepsLeaving(t *testing.T) {
 	t.Parallel()
 	c := startCompany(t, promotedPair, suite.Previous(t))

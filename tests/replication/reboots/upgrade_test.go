@@ -49,7 +49,6 @@ func (c *company) upgradeInTurn(previous string, restarts bool) {
 	before := c.readSigning()
 	install := func(m *harness.Machine, binary string) {
 		c.awaitSafe()
-		handsOver := restarts && c.layout == guideFleet && m == c.AwaitPrimary()
 		m.InstallBinary(binary)
 		if restarts {
 			m.Restart()
@@ -57,10 +56,6 @@ func (c *company) upgradeInTurn(previous string, restarts bool) {
 			c.upgrade(m)
 		}
 		c.awaitSafe()
-		if handsOver {
-			// Release 1.5 hands over the keys without their state, so its successor repeats a wait.
-			c.passTimeUntil(before.State)
-		}
 		c.expectSigning(before.String())
 		c.judge()
 		c.awaitPrivateZone()
@@ -99,7 +94,7 @@ func (c *company) moveMailboxes() {
 	c.ServeWeb(first)
 }
 
-// addPrivateZone admits the members' sites, and keeps the order that release 1.5 needs.
+// addPrivateZone admits the members' sites.
 func (c *company) addPrivateZone() {
 	c.Clone.Set(fmt.Sprintf(`zone: {"*": {dnssec: on}, corp.example: {dnssec: off, query-allow: [10.%d.0.0/22]}}`, c.Network))
 	c.apply()
