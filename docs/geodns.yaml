@@ -70,7 +70,8 @@ risky-changes: warn
 # signed with that key.
 #
 # updates.names: The TSIG key may update these names, which are relative to the zone. "@" is the
-# apex, and "*.web" is everything below web. The default is all names.
+# apex, and "*.web" is everything below web. The default is all names, and an empty list
+# allows none.
 #
 # updates.types: The TSIG key may update these record types, such as [A, AAAA]. If you omit this
 # list, the key may update all types, with these restrictions:
@@ -96,8 +97,9 @@ risky-changes: warn
 # transfer.notify: These secondaries get a NOTIFY for this zone, in addition to the secondaries in
 # the top-level transfer.notify. Both lists have the same format.
 #
-# query-allow: This list makes the zone private: only clients in these networks get answers. See
-# access.md.
+# query-allow: This list makes the zone and the zones below it private: only clients in these networks
+# get answers. Peers of the top-level transfer, or of a wider entry, get the zone only if they may query
+# it. See access.md.
 #
 # watch-delegation: geodns compares the parent's records with the zone, and reports faults. With
 # "false", geodns does not, and forgets that the zone was delegated. See delegation.md.
@@ -263,7 +265,8 @@ geo:
 keys: []
 
 transfer:
-  # These addresses, prefixes and TSIG keys ("key:xfer.") may transfer zones.
+  # These addresses, prefixes and TSIG keys ("key:xfer.") may transfer zones. They get a private zone
+  # only if they may query it, or on a hidden primary. See access.md.
   #
   # A TSIG key in this list can also sign ordinary queries, as in "dig -k xfer.key". geodns answers
   # a signed query with all records of the name and type, regardless of health checks and client

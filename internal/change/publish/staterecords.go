@@ -47,7 +47,7 @@ func selectPublished(z *zone.Zone, program *steer.Program, list health.Drains) (
 			continue
 		}
 		if covered(list, i) {
-			continue // secondaries on older releases apply only one drain per name
+			continue // the wider drain says it all
 		}
 		published = append(published, *d)
 	}
@@ -59,7 +59,7 @@ func encodeDrain(z *zone.Zone, labels []byte, d *health.Drain) wire.RR {
 		Drain: true, Immediate: d.Immediate, From: d.From, Until: d.Until, Reason: strings.TrimSpace(d.Reason), Token: d.Token,
 	}
 	if d.Owner != "" {
-		// Without must=, an older release would skip the tag and drain every name.
+		// Without must=, a reader that skips the tag would drain every name.
 		owner, _ := zonefile.ParseName(d.Owner, []byte{0})
 		s.Owner, s.Must = wire.Domain(owner), []string{"name"}
 	}

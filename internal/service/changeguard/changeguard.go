@@ -175,7 +175,7 @@ func fileOf(p *publish.Proposal) string {
 	return ""
 }
 
-// spareIndirect marks the flaws outside the direct scope as refused only from Strict, because release 1.1.0 accepted them.
+// spareIndirect marks the flaws outside the direct scope as refused only from Strict.
 func (j *Judge) spareIndirect(p *publish.Proposal, direct Scope, flaws []riskychange.Flaw) {
 	isDirect := map[string]bool{}
 	for _, f := range j.inspector.Flaws(p.After, fileOf(p), direct) {

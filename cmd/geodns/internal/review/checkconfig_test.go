@@ -85,3 +85,17 @@ func TestCheckAliasIntoPrivateZone(t *testing.T) {
 		t.Errorf("both zones have the same clients:\n%s", out)
 	}
 }
+
+func TestCheckSecondaryWithoutZones(t *testing.T) {
+	const warning = "the secondary 192.0.2.9:53 gets no zone"
+	dir := privateDir(t, "10.0.0.0/8")
+	for entry, warns := range map[string]bool{
+		`"*.example": {query-allow: [10.0.0.0/8]}`: true, `"*": {query-allow: [10.0.0.0/8]}`: false,
+		`"*.example": {query-allow: [192.0.2.0/24]}`: false, `"*.example": {}`: false,
+	} {
+		clitest.WriteTree(t, dir, "geodns.yaml", "zones: zones\ntransfer: {allow: [192.0.2.9], notify: [192.0.2.9]}\nzone: {"+entry+"}\n")
+		if out := geodns.Expect(t, "check --config "+dir+"/geodns.yaml", cli.ExitOK); strings.Contains(out, warning) != warns {
+			t.Errorf("with %s, check prints\n%s\nwant the warning: %t", entry, out, warns)
+		}
+	}
+}
