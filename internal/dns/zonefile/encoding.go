@@ -2,7 +2,9 @@ package zonefile
 
 import (
 	"bytes"
+	"io"
 
+	"geodns/internal/base/bulkinput"
 	"geodns/internal/base/humanize"
 )
 
@@ -20,12 +22,12 @@ func (p *parser) checkEncoding() {
 		l.pos = 3
 	case bytes.HasPrefix(head, []byte("\xff\xfe")), bytes.HasPrefix(head, []byte("\xfe\xff")):
 		p.addFinding(Finding{
-			Pos: Pos{p.file, 1, 1}, Rule: "byte-order-mark",
-			Message: "the file is in UTF-16, which is not supported", Remedy: "save the file as UTF-8 or ASCII",
+			Pos: Pos{p.file, 1, 1}, Severity: Warning, Rule: "byte-order-mark",
+			Message: "the file is in UTF-16, which other DNS tools and git diff cannot read", Remedy: "save the file as UTF-8 or ASCII",
 		})
-		// Skip the whole file.
-		l.pos, l.end = 0, 0
-		l.eof = true
+		l.r = bulkinput.UTF8(io.MultiReader(bytes.NewReader(bytes.Clone(head)), l.r))
+		l.end, l.read, l.eof = 0, 0, l.err != nil
+		l.fill()
 	}
 	// Outside a comment, the lexer reports a CR.
 	line, _, _ := bytes.Cut(l.buf[l.pos:l.end], []byte("\n"))

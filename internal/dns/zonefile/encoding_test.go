@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"golang.org/x/text/encoding/unicode"
 )
 
 func TestCommentEndedByCR(t *testing.T) {
@@ -24,5 +26,15 @@ func TestNoBreakSpace(t *testing.T) {
 		if len(got) != 1 || !strings.Contains(got[0], want) {
 			t.Errorf("%q gave %q, want %s", text, got, want)
 		}
+	}
+}
+
+// Windows PowerShell's > writes UTF-16.
+func TestLargeFileInUTF16(t *testing.T) {
+	text := "$TTL 60\r\n" + strings.Repeat("h TXT \"Köln\"\r\n", 4000) + "@ MX 1 mail\r\n"
+	saved, _ := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(text)
+	last, findings, stats := parseFiles(map[string]string{"z": saved}, Options{})
+	if last != "mail.file." || stats.Records != 4001 || len(findings) != 1 {
+		t.Errorf("the file has %d records, the mail host %q and the findings %q; want 4001, mail.file. and one warning", stats.Records, last, findings)
 	}
 }

@@ -33,7 +33,7 @@ func ReadOutline(r io.Reader) (o Outline) {
 		l.pos = 3
 	}
 	if head := l.buf[:l.end]; bytes.HasPrefix(head, []byte("\xff\xfe")) || bytes.HasPrefix(head, []byte("\xfe\xff")) {
-		l.reset(bytes.ReplaceAll(head[2:], []byte{0}, nil)) // Parse explains that UTF-16 is not supported
+		l.reset(bytes.ReplaceAll(head[2:], []byte{0}, nil)) // an outline needs only the ASCII of UTF-16
 		l.eof = true
 	}
 	if bytes.IndexByte(l.buf[l.pos:l.end], 0) >= 0 {

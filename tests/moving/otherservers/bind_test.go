@@ -83,9 +83,12 @@ func TestBINDInternalView(t *testing.T) {
 		from, key        string
 		public, internal bool
 	}{
-		{from: "198.51.100.7"}, {from: "10.0.0.7"},
-		{from: "127.0.54.2", public: true}, {from: "198.51.100.7", key: "outside.", public: true},
-		{from: "10.0.0.53", internal: true}, {from: "198.51.100.7", key: "inside.", internal: true},
+		{from: "198.51.100.7"},
+		{from: "10.0.0.7"},
+		{from: "127.0.54.2", public: true},
+		{from: "198.51.100.7", key: "outside.", public: true},
+		{from: "10.0.0.53", internal: true},
+		{from: "198.51.100.7", key: "inside.", internal: true},
 	} {
 		m := new(dns.Msg).SetAxfr("example.org.")
 		if outer, inner := accepts(t, public, m, c.from, c.key), accepts(t, internal, m, c.from, c.key); outer != c.public || inner != c.internal {

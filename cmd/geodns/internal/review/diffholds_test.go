@@ -3,6 +3,7 @@ package review
 import (
 	"fmt"
 	"maps"
+	"strings"
 	"testing"
 
 	"geodns/cmd/geodns/internal/cli"
