@@ -129,7 +129,7 @@ func (m *twinMap) outages(t *testing.T, names int, port uint16) (records string,
 	}
 	for n := range names {
 		records += fmt.Sprintf("n%d 60 DYNA geoip!n%[1]d\n", n)
-		fmt.Fprintf(&m.zone, "n%d._steer TXT \"v=steer1; policy=nearest; map=world; check=tcp\"\n", n)
+		fmt.Fprintf(&m.zone, "n%d._steer TXT \"v=steer2; policy=nearest; map=world; check=tcp\"\n", n)
 		fmt.Fprintf(&m.gdnsd, "n%d => { map => world, service_types => tcp, dcmap => {\n", n)
 		for i, s := range m.Perm(twinSites) {
 			addr := fmt.Sprintf("127.77.%d.%d", s, n+1)
@@ -156,7 +156,7 @@ func TestMapBesideGdnsd(t *testing.T) {
 	clients := suite.Count(t, 2000, 10_000)
 	m, port := &twinMap{Rand: suite.Rand(t, 0)}, harness.FreePort(t).Port()
 	m.database, _ = mmdbwriter.New(mmdbwriter.Options{DatabaseType: "GeoIP2-City", Languages: []string{"en"}, Description: map[string]string{"en": "generated"}})
-	fmt.Fprintf(&m.zone, "tcp._check TXT \"v=check1; type=tcp; port=%d; every=1m; timeout=20s\"\n", port)
+	fmt.Fprintf(&m.zone, "tcp._check TXT \"v=check2; type=tcp; port=%d; every=1m; timeout=20s\"\n", port)
 	fmt.Fprintf(&m.gdnsd, "service_types => { tcp => { plugin => tcp_connect, port => %d, interval => 60, timeout => 20 }}\n", port)
 	m.gdnsd.WriteString("plugins => { geoip => { maps => { world => {\ngeoip2_db => db.mmdb, datacenters => [s0,s1,s2,s3,s4,s5,s6], map => {\n")
 	m.places(t)

@@ -83,7 +83,7 @@ nyc._site TXT "v=site1; net=198.51.100.0/24; at=40.71,-74.01"
 *._site TXT "v=site1; net=203.0.113.0/24"
 box._site A 192.0.2.99
 one._node TXT "v=node2; addr=192.0.2.1"
-web._check TXT "v=check1; type=tcp; port=80"
+web._check TXT "v=check2; type=tcp; port=80"
 lon._state TXT "v=state1; drain; until=2001-01-01T00:00:00Z"
 mail._steer TXT "v=steer2; check=none; type=MX; answers=1"
 `
@@ -248,7 +248,7 @@ func TestKeySeesSubtrees(t *testing.T) {
 	}
 	good := keyName + ":" + secret
 	for name, want := range map[string]string{
-		"lon._site": "v=site1; net=192.0.2.0/24", "one._node": "v=node2; addr=192.0.2.1", "web._check": "v=check1; type=tcp",
+		"lon._site": "v=site1; net=192.0.2.0/24", "one._node": "v=node2; addr=192.0.2.1", "web._check": "v=check2; type=tcp",
 		"www._steer": "v=steer2; check=none; ", "any._site": "v=site1; net=203.0.113.0/24",
 	} {
 		out := dig(good, name+"."+z.name, "TXT")
