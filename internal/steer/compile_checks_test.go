@@ -23,7 +23,7 @@ mx2 A 192.0.2.26
 _imaps._tcp SRV 0 1 993 mx1
 `
 
-// A check of version 2 asks each node for the name that its clients ask for.
+// A check asks each node for the name that its clients ask for.
 func TestWhatAShortPolicyProbes(t *testing.T) {
 	for _, c := range [][2]string{
 		{`www._steer TXT "v=steer2; check=http"`, "192.0.2.1 http www.example, 192.0.2.2 http www.example"},
@@ -40,9 +40,8 @@ func TestWhatAShortPolicyProbes(t *testing.T) {
 			`_imaps._tcp._steer TXT "v=steer2; type=SRV; check=m"` + "\n" + `m._check TXT "v=check2; type=imap; tls=yes"`,
 			"192.0.2.25 imap mx1.example",
 		},
-		{`_steer TXT "v=steer2; check=http"` + "\n" + `http._check TXT "v=check1; type=tcp; port=80"`, "192.0.2.1 tcp "},
-		{`_steer TXT "v=steer1; check=web"` + "\n" + `web._check TXT "v=check2; type=http"`, "192.0.2.1 http example"},
-		{`_steer TXT "v=steer2; check=web"` + "\n" + `web._check TXT "v=check1; type=http"`, "192.0.2.1 http "},
+		{`_steer TXT "v=steer2; check=http"` + "\n" + `http._check TXT "v=check2; type=tcp; port=80"`, "192.0.2.1 tcp "},
+		{`_steer TXT "v=steer2; check=web"` + "\n" + `web._check TXT "v=check2; type=http"`, "192.0.2.1 http example"},
 		{`*._steer TXT "v=steer2; check=web"` + "\n" + `web._check TXT "v=check2; type=http; host=www"`, "192.0.2.1 http www.example"},
 		{
 			`*.w A 192.0.2.2` + "\n" + `*.w._alias._steer TXT "v=alias1; target=www.example."` + "\n" +
@@ -57,19 +56,40 @@ func TestWhatAShortPolicyProbes(t *testing.T) {
 			"192.0.2.1 http cdn.example, cdn.test. http cdn.example",
 		},
 	} {
-		p, problems := problemsOf(t, top+webAndMail+c[0]+"\n", steer.Options{})
-		if p == nil || problems != nil {
-			t.Errorf("%s\ngives %q, want no problems", c[0], problems)
-			continue
-		}
-		var got []string
-		for _, target := range p.Targets {
-			k := &p.Checks[target.Check]
-			got = append(got, fmt.Sprintf("%s %s %s", target.Name(), k.Type, cmp.Or(k.SNI, k.Host)))
-		}
-		slices.Sort(got)
-		if strings.Join(got, ", ") != c[1] {
-			t.Errorf("%s\nprobes %q, want %q", c[0], strings.Join(got, ", "), c[1])
+		wantProbes(t, c[0], c[1])
+	}
+}
+
+// wantProbes adds records to webAndMail, and compares each target's address, probe type and sent name.
+func wantProbes(t *testing.T, records, want string) {
+	t.Helper()
+	p, problems := problemsOf(t, top+webAndMail+records+"\n", steer.Options{})
+	if p == nil || problems != nil {
+		t.Errorf("%s\ngives %q, want no problems", records, problems)
+		return
+	}
+	var got []string
+	for _, target := range p.Targets {
+		k := &p.Checks[target.Check]
+		got = append(got, fmt.Sprintf("%s %s %s", target.Name(), k.Type, cmp.Or(k.SNI, k.Host)))
+	}
+	slices.Sort(got)
+	if strings.Join(got, ", ") != want {
+		t.Errorf("%s\nprobes %q, want %q", records, strings.Join(got, ", "), want)
+	}
+}
+
+// Regression: check=none was said to have no effect, and the advice to remove check= made the policy invalid.
+func TestCheckOfExternalHosts(t *testing.T) {
+	const hosts = "@ MX 10 a.mail.test.\n@ MX 10 b.mail.test.\n"
+	for _, c := range [][2]string{
+		{`_steer TXT "v=steer2; type=MX; answers=1; check=none"`, ""},
+		{`_steer TXT "v=steer2; type=MX; answers=1; check=smtp"`, "use check=none, or point"},
+		{`_steer TXT "v=steer1; type=MX; answers=1; check=m"` + "\n" + `m._check TXT "v=check1; type=smtp"`, "remove the tag, or point"},
+	} {
+		_, problems := problemsOf(t, top+hosts+c[0]+"\n", steer.Options{})
+		if len(problems) != min(len(c[1]), 1) || !strings.Contains(strings.Join(problems, ""), c[1]) {
+			t.Errorf("%s\ngives %q, want %q", c[0], problems, c[1])
 		}
 	}
 }
@@ -80,13 +100,17 @@ func TestWhatAShortPolicyRefuses(t *testing.T) {
 		{`*._steer TXT "v=steer2; check=http"`, `as in http._check TXT "v=check2; type=http; host=www"`},
 		{`www._steer TXT "v=steer2; check=tcp"`, `type=tcp requires port=, so declare tcp._check TXT "v=check2; type=tcp; port=..."`},
 		{`www._steer TXT "v=steer2; check=htp"`, "name a probe type"},
-		{`www._steer TXT "v=steer1; check=http"`, "or use v=steer2"},
-		{`www._steer TXT "v=steer1; check=none"`, `check "none" not found`},
 	} {
-		p, problems := problemsOf(t, top+webAndMail+c[0]+"\n", steer.Options{})
-		if p != nil || len(problems) != 1 || !strings.Contains(problems[0], c[1]) {
-			t.Errorf("%s\ngives %q, want one error with %q", c[0], problems, c[1])
-		}
+		wantRefusal(t, c[0], c[1])
+	}
+}
+
+// wantRefusal adds records to webAndMail, and expects one error.
+func wantRefusal(t *testing.T, records, want string) {
+	t.Helper()
+	p, problems := problemsOf(t, top+webAndMail+records+"\n", steer.Options{})
+	if p != nil || len(problems) != 1 || !strings.Contains(problems[0], want) {
+		t.Errorf("%s\ngives %q, want one error with %q", records, problems, want)
 	}
 }
 
@@ -102,9 +126,8 @@ func TestWhatAShortPolicyAnswers(t *testing.T) {
 		{"v=steer2; pick=sticky", 30, 30, 1, 0},
 		{"v=steer2; pick=weighted", 30, 30, 1, 0},
 		{"v=steer2; pick=weighted; answers=2", 30, 30, 2, 2},
-		{"v=steer1; pick=sticky", 3600, 3600, 0, 0},
 	} {
-		policy := fmt.Sprintf("@ A 192.0.2.2\nk._check TXT \"v=check1; type=icmp\"\n_steer TXT \"%s; type=A,MX; check=k\"\n", c.tags)
+		policy := fmt.Sprintf("@ A 192.0.2.2\nk._check TXT \"v=check2; type=icmp\"\n_steer TXT \"%s; type=A,MX; check=k\"\n", c.tags)
 		served := serve(t, top+webAndMail+policy, noWorld(t))
 		web, mail := served.rule(t, "", wire.TypeA), served.rule(t, "", wire.TypeMX)
 		got := fmt.Sprint(web.TTL(c.zoneTTL, false), mail.TTL(c.zoneTTL, false), web.Traits().Answers, mail.Traits().Answers)

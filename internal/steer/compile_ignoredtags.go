@@ -48,6 +48,20 @@ func (p *Program) IgnoredTag() *Problem {
 	return first.ignored
 }
 
+// warnExternalHosts warns about the tags that need a target with an address in this zone.
+func (b *ruleBuilder) warnExternalHosts() {
+	const why = "here: no target has an address in this zone, so all count as live"
+	const otherwise = ", or point the records to hosts in this zone"
+	if len(b.spec.Check) > 0 {
+		remedy := "remove the tag"
+		if b.spec.BuiltinChecks { // such a policy requires check=
+			remedy = "use check=none"
+		}
+		b.noEffect("check", why, remedy+otherwise)
+	}
+	b.noEffect("empty", why, "remove the tag"+otherwise)
+}
+
 // noEffect warns about a tag, if the policy has it.
 func (b *ruleBuilder) noEffect(tag, why, remedy string) {
 	if b.spec.Tags.Find(tag, "") > 0 {
@@ -64,10 +78,7 @@ func (b *ruleBuilder) noteIgnored(rules []*Rule, from int) {
 	}
 	probed := hasAddresses && len(b.spec.Check) > 0
 	if !hasAddresses { // all MX or SRV targets are in other zones
-		for _, tag := range [...]string{"check", "empty"} {
-			b.noEffect(tag, "here: no target has an address in this zone, so all count as live",
-				"remove the tag, or point the records to hosts in this zone")
-		}
+		b.warnExternalHosts()
 	} else if !probed && rules[0].steps == nil && b.spec.Empty == steertxt.EmptyHold {
 		b.noEffect("empty", "as hold without check=", "add check=, or remove the tag")
 	}
