@@ -14,8 +14,7 @@ func TestVerifyNo(t *testing.T) {
 		}
 	}
 	for _, text := range []string{
-		"v=check1; type=http; verify=no", "v=check1; type=smtp; verify=no", "v=check2; type=imap; verify=no",
-		"v=check2; type=http; verify=yes", "v=check2; type=smtp; verify=yes",
+		"v=check2; type=imap; verify=no", "v=check2; type=http; verify=yes", "v=check2; type=smtp; verify=yes",
 	} {
 		if _, problems := ParseCheck([]byte(text), Origin{Apex: apex}); !Failed(problems) {
 			t.Errorf("%s: got %v, want an error", text, problems)

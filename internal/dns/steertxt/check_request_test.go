@@ -9,7 +9,7 @@ import (
 func TestOverriddenHost(t *testing.T) {
 	site, node := &Overrides{Hosts: []Override{{Value: "site."}}}, &Overrides{Hosts: []Override{{Value: "node."}}}
 	for tags, sni := range map[string]string{"type=smtp; tls=yes": "node", "type=https; host=a": "node", "type=https; sni=a": "a.example", "type=http": ""} {
-		c, _ := ParseCheck([]byte("v=check1; "+tags), Origin{Apex: []byte("\x07example\x00")})
+		c, _ := ParseCheck([]byte("v=check2; "+tags), Origin{Apex: []byte("\x07example\x00")})
 		if got := c.Overridden("web", "", site, node).SNI; got != sni {
 			t.Errorf("%s: the overridden SNI is %q, want %q", tags, got, sni)
 		}
@@ -33,11 +33,11 @@ func TestRequestProblems(t *testing.T) {
 		"type=smtp; send=DATA":                           "does not apply",
 		"type=tcp; port=1; use=ca":                       "requires TLS",
 	} {
-		if _, problems := ParseCheck([]byte("v=check1; "+tags), Origin{Apex: apex}); !strings.Contains(show(problems), want) {
+		if _, problems := ParseCheck([]byte("v=check2; "+tags), Origin{Apex: apex}); !strings.Contains(show(problems), want) {
 			t.Errorf("%q: %s, want %q", tags, show(problems), want)
 		}
 	}
-	const text = "v=check1; type=http; header=Accept: a/b, c/d%3Bq=1; header=X-A: 1; use=web"
+	const text = "v=check2; type=http; header=Accept: a/b, c/d%3Bq=1; header=X-A: 1; use=web"
 	if c, problems := ParseCheck([]byte(strings.Replace(text, "A: 1", "A :1", 1)), Origin{Apex: apex}); len(problems) > 0 || c.String() != text {
 		t.Errorf("ParseCheck = %s with problems %s, want %s without any", c, show(problems), text)
 	}

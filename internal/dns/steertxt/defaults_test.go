@@ -70,9 +70,6 @@ func TestVersion2Errors(t *testing.T) {
 		{steer, "v=steer2; check=none,web", "check=none cannot be combined"},
 		{steer, "v=steer2; type=MX; check=smtp; empty=none", "empty=none would remove the records"},
 		{steer, "v=steer2 check=http", `missing ";" after v=steer2`},
-		{steer, "check=web; v=steer1", "begin the record with v=steer1"},
-		{check, "v=check1; type=https; cert-days=0", "cert-days"},
-		{check, "v=check1; type=http; every=1s; timeout=2s", "exceeds every="},
 		{site, "v=site2", `version "2" of _site records is not supported`},
 	} {
 		if got := problemsOf(c[0], c[1], Origin{Apex: apex}); !Failed(got) || !strings.Contains(show(got), c[2]) {

@@ -11,11 +11,11 @@ import (
 
 // checkRows gives each tag of a check a value other than its default, after the tags that it needs.
 var checkRows = []string{
-	"port=8443", "every=5s", "timeout=3s", "fall=5", "rise=5", "hold=yes", "path=/up", "host=www", "method=HEAD", "status=404",
+	"port=8443", "every=7s", "timeout=3s", "fall=5", "rise=7", "hold=yes", "path=/up", "host=www", "method=HEAD", "status=404",
 	"body=ok", "http2=yes", "tls=yes", "tls=starttls", "sni=www", "tls=yes; sni=www", "verify=yes", "sni=www; verify=yes",
 	"tls=yes; sni=www; verify=yes", "cert-days=7", "tls=yes; cert-days=7", "expect=ok", "helo=www", "name=www", "qtype=A",
 	"rcode=REFUSED", "qtype=A; answer=192.0.2.1", "transport=tcp", "use=other", "role=replica", "lag=5s", "service=api", "must=hold",
-	"header=X-A:1", "send=PING", "vote=no", "flaky=out", "flaky=10/10/20", "tls=yes; use=other", "mail=yes",
+	"header=X-A:1", "send=PING", "vote=no", "flaky=report", "flaky=10/10/20", "tls=yes; use=other", "mail=yes",
 }
 
 // With every check type, a tag is reported, or it changes what the probe is told to do. Each tag
@@ -34,8 +34,8 @@ func TestEveryCheckTagWorksOrIsReported(t *testing.T) {
 		for _, p := range protocols {
 			works := false
 			for _, row := range rows {
-				before, _ := checkWith(p.name, row[:strings.LastIndex(row, " ")+1])
-				after, problems := checkWith(p.name, row)
+				before, _ := checkOf("check2", p.name, row[:strings.LastIndex(row, " ")+1])
+				after, problems := checkOf("check2", p.name, row)
 				if works = works || len(problems) == 0; len(problems) == 0 && gocmp.Equal(before, after, cmpopts.IgnoreFields(Check{}, "Tags", "Must")) {
 					t.Errorf("type=%s: %s is accepted and ignored", p.name, row)
 				}
@@ -47,9 +47,7 @@ func TestEveryCheckTagWorksOrIsReported(t *testing.T) {
 	}
 }
 
-// checkWith parses a check, adding the tags that its type requires.
-func checkWith(ct CheckType, tags string) (Check, []Problem) { return checkOf("check1", ct, tags) }
-
+// checkOf parses a check, adding the tags that its type requires.
 func checkOf(version string, ct CheckType, tags string) (Check, []Problem) {
 	for key, value := range map[string]string{"port": "1", "use": "entry"} {
 		if ct.Knows(key) && (key != "use" || ct.NeedsEntry()) && !strings.HasPrefix(tags, key+"=") {

@@ -55,7 +55,7 @@ func TestWarnDot(t *testing.T) {
 		{"\x07example\x00", "a.example", false},
 		{"\x00", "a.example", false},
 	} {
-		_, problems := ParseSteer([]byte("v=steer1; cname=lon:"+c.name), Origin{Apex: []byte(c.apex)})
+		_, problems := ParseSteer([]byte("v=steer2; cname=lon:"+c.name+"; check=none"), Origin{Apex: []byte(c.apex)})
 		if len(problems) > 0 != c.warns || Failed(problems) {
 			t.Errorf("name %s in zone %q gives %s, want no error, and a warning: %t", c.name, c.apex, show(problems), c.warns)
 		}
@@ -90,7 +90,7 @@ func TestNearest(t *testing.T) {
 
 func TestUmlautGetsItsSpelling(t *testing.T) {
 	const want = `write it as "www.xn--bcher-kva.example."`
-	_, got := ParseCheck([]byte("v=check1; type=http; host=www.bücher.example."), Origin{})
+	_, got := ParseCheck([]byte("v=check2; type=http; host=www.bücher.example."), Origin{})
 	if len(got) != 1 || got[0].Remedy != want {
 		t.Errorf("got the problems %+v, want one with the remedy %s", got, want)
 	}

@@ -26,75 +26,97 @@ var parsed = []struct {
 		Continents: []string{"EU"}, ASNs: []uint32{64500}, Drain: true, Capacity: 900, Must: []string{"net", "country"},
 	}},
 	{"v=site1; at=-0,0", Site{Placed: true}},
-	{"v=node1; addr=192.0.2.1", Node{Addrs: addrs("192.0.2.1"), Weight: 1}},
-	{"v=node1; addr=192.0.2.1; addr=2001:DB8::1; probe=10.0.0.1; probe=10.0.0.2; weight=3; site=Lon; capacity=900; drain=no", Node{
-		Addrs: addrs("192.0.2.1", "2001:db8::1"), Probes: addrs("10.0.0.1", "10.0.0.2"), Need: 1, Weight: 3, Site: "lon", Capacity: 900,
+	{"v=node2; addr=192.0.2.1", Node{Version: Version2, Addrs: addrs("192.0.2.1"), Weight: 1}},
+	{"v=node2; addr=192.0.2.1; addr=2001:DB8::1; probe=10.0.0.1; probe=10.0.0.2; weight=3; site=Lon; capacity=900; drain=no", Node{
+		Version: Version2, Addrs: addrs("192.0.2.1", "2001:db8::1"), Probes: addrs("10.0.0.1", "10.0.0.2"), ProbeAddr: true, Need: 1, Weight: 3, Site: "lon", Capacity: 900,
 	}},
-	{"v=node1; need=2; weight=0; addr=192.0.2.1; probe=10.0.0.1; probe=10.0.0.2", Node{
-		Addrs: addrs("192.0.2.1"), Probes: addrs("10.0.0.1", "10.0.0.2"), Need: 2,
+	{"v=node2; need=2; weight=0; addr=192.0.2.1; probe=10.0.0.1; probe=10.0.0.2", Node{
+		Version: Version2, Addrs: addrs("192.0.2.1"), Probes: addrs("10.0.0.1", "10.0.0.2"), ProbeAddr: true, Need: 2,
 	}},
-	{"v=check1; type=http; port=80; path=/healthz; every=5s; timeout=2s; fall=3; rise=2", Check{
-		Type: CheckHTTP, Port: 80, Path: "/healthz", Method: "GET", Status: []StatusRange{{200, 299}},
+	{"v=check2; type=http; port=80; path=/healthz; every=5s; timeout=2s; fall=3; rise=2", Check{
+		Version: Version2, Type: CheckHTTP, Port: 80, Path: "/healthz", Method: "GET", Status: []StatusRange{{200, 299}},
 		Every: 5 * time.Second, Timeout: 2 * time.Second, Fall: 3, Rise: 2,
+		Flaky: Flaky{Out: true}, Comeback: 3, FeelsLoad: true, SendsName: true, Follows: true, DemotesExpired: true,
 	}},
-	{"v=check1; path=/a%3Bb%20c%2520; type=HTTPS; host=www; http2=yes; status=200-299,404; body= ok %3b; cert-days=7; verify=yes; hold=yes", Check{
-		Type: CheckHTTPS, Port: 443, Path: "/a;b%20c%20", Host: "www.cluster.example", SNI: "www.cluster.example", Method: "GET",
+	{"v=check2; path=/a%3Bb%20c%2520; type=HTTPS; host=www; http2=yes; status=200-299,404; body= ok %3b; cert-days=7; verify=yes; hold=yes", Check{
+		Version: Version2, Type: CheckHTTPS, Port: 443, Path: "/a;b%20c%20", Host: "www.cluster.example", SNI: "www.cluster.example", Method: "GET",
 		Status: []StatusRange{{200, 299}, {404, 404}}, Body: "ok ;", HTTP2: true, TLS: TLSYes, CertDays: 7, Verify: true, Hold: true,
-		Every: 10 * time.Second, Timeout: 2 * time.Second, Fall: 3, Rise: 2,
+		Every: time.Second, Timeout: 2 * time.Second, Fall: 3, Rise: 30,
+		Flaky: Flaky{Out: true}, Comeback: 3, FeelsLoad: true, SendsName: true, Follows: true, DemotesExpired: true,
 	}},
-	{"v=check1; type=smtp; every=1500ms; tls=starttls; sni=mx.example.org.; helo=ns1; expect=ESMTP; fall=4", Check{
-		Type: CheckSMTP, Port: 25, TLS: TLSStart, SNI: "mx.example.org", Helo: "ns1.cluster.example", Expect: "ESMTP",
-		Every: 1500 * time.Millisecond, Timeout: 1500 * time.Millisecond, Fall: 4, Rise: 2,
+	{"v=check2; type=smtp; every=1500ms; tls=starttls; sni=mx.example.org.; helo=ns1; expect=ESMTP; fall=4", Check{
+		Version: Version2, Type: CheckSMTP, Port: 25, TLS: TLSStart, SNI: "mx.example.org", Helo: "ns1.cluster.example", Expect: "ESMTP",
+		Every: 1500 * time.Millisecond, Timeout: 1500 * time.Millisecond, Fall: 4, Rise: 5,
+		Flaky: Flaky{Out: true}, Comeback: 3, FeelsLoad: true, SendsName: true,
 	}},
-	{"v=check1; type=imap; tls=yes", Check{Type: CheckIMAP, Port: 993, TLS: TLSYes, Every: 10 * time.Second, Timeout: 2 * time.Second, Fall: 3, Rise: 2}},
-	{"v=check1; type=dns", Check{
-		Type: CheckDNS, Port: 53, Name: wire.Domain(apex), QType: wire.TypeSOA,
-		Every: 10 * time.Second, Timeout: 2 * time.Second, Fall: 3, Rise: 2,
+	{"v=check2; type=imap; tls=yes", Check{
+		Version: Version2, Type: CheckIMAP, Port: 993, TLS: TLSYes, Every: 6 * time.Second, Timeout: 6 * time.Second, Fall: 3, Rise: 5,
+		Flaky: Flaky{Out: true}, Comeback: 3, FeelsLoad: true, SendsName: true, DemotesExpired: true,
 	}},
-	{"v=check1; type=dns; name=Www; qtype=a; answer=192.0.2.1; answer=192.0.2.2; transport=tcp", Check{
-		Type: CheckDNS, Port: 53, Name: "\x03www" + wire.Domain(apex), QType: wire.TypeA, Answers: []string{"192.0.2.1", "192.0.2.2"}, TCP: true,
-		Every: 10 * time.Second, Timeout: 2 * time.Second, Fall: 3, Rise: 2,
+	{"v=check2; type=dns", Check{
+		Version: Version2, Type: CheckDNS, Port: 53, Name: wire.Domain(apex), QType: wire.TypeSOA,
+		Every: time.Second, Timeout: time.Second, Fall: 4, Rise: 30, Flaky: Flaky{Out: true}, Comeback: 3, FeelsLoad: true,
 	}},
-	{"v=check1; type=dns; qtype=type257; rcode=nxdomain", Check{
-		Type: CheckDNS, Port: 53, Name: wire.Domain(apex), QType: 257, Rcode: wire.RcodeNXDomain,
-		Every: 10 * time.Second, Timeout: 2 * time.Second, Fall: 3, Rise: 2,
+	{"v=check2; type=dns; name=Www; qtype=a; answer=192.0.2.1; answer=192.0.2.2; transport=tcp", Check{
+		Version: Version2, Type: CheckDNS, Port: 53, Name: "\x03www" + wire.Domain(apex), QType: wire.TypeA,
+		Answers: []string{"192.0.2.1", "192.0.2.2"}, TCP: true,
+		Every: time.Second, Timeout: time.Second, Fall: 4, Rise: 30, Flaky: Flaky{Out: true}, Comeback: 3, FeelsLoad: true,
 	}},
-	{"v=check1; type=mysql; use=app; role=writable", Check{
-		Type: CheckMySQL, Port: 3306, Use: "app", Role: RoleWritable, Every: 10 * time.Second, Timeout: 2 * time.Second, Fall: 3, Rise: 2,
+	{"v=check2; type=dns; qtype=type257; rcode=nxdomain", Check{
+		Version: Version2, Type: CheckDNS, Port: 53, Name: wire.Domain(apex), QType: 257, Rcode: wire.RcodeNXDomain,
+		Every: time.Second, Timeout: time.Second, Fall: 4, Rise: 30, Flaky: Flaky{Out: true}, Comeback: 3, FeelsLoad: true,
 	}},
-	{"v=check1; type=postgres; use=app; role=replica; lag=10s", Check{
-		Type: CheckPostgres, Port: 5432, Use: "app", Role: RoleReplica, Lag: 10 * time.Second, Every: 10 * time.Second, Timeout: 2 * time.Second, Fall: 3, Rise: 2,
+	{"v=check2; type=mysql; use=app; role=writable", Check{
+		Version: Version2, Type: CheckMySQL, Port: 3306, Use: "app", Role: RoleWritable,
+		Every: 2 * time.Second, Timeout: 2 * time.Second, Fall: 3, Rise: 2, Comeback: 3,
 	}},
-	{"v=check1; type=grpc; port=50051; service=app.Api; tls=yes; host=api", Check{
-		Type: CheckGRPC, Port: 50051, Service: "app.Api", TLS: TLSYes, Host: "api.cluster.example", SNI: "api.cluster.example",
-		Every: 10 * time.Second, Timeout: 2 * time.Second, Fall: 3, Rise: 2,
+	{"v=check2; type=postgres; use=app; role=replica; lag=10s", Check{
+		Version: Version2, Type: CheckPostgres, Port: 5432, Use: "app", Role: RoleReplica, Lag: 10 * time.Second,
+		Every: 2 * time.Second, Timeout: 2 * time.Second, Fall: 3, Rise: 2, Flaky: Flaky{Out: true}, Comeback: 3,
 	}},
-	{"v=steer1", Steer{}},
-	{"v=steer1; policy=nearest; check=web; answers=2; floor=50%", Steer{Policy: PolicyNearest, Check: []string{"web"}, Answers: 2, Floor: Floor{Percent: 50}}},
-	{"v=steer1; type=MX; check=mail", Steer{Types: []wire.Type{wire.TypeMX}, Check: []string{"mail"}}},
-	{"v=steer1; policy=failover; order=lon, db2,192.0.2.1,2001:DB8::1; failback=manual; lead=self", Steer{
+	{"v=check2; type=grpc; port=50051; service=app.Api; tls=yes; host=api", Check{
+		Version: Version2, Type: CheckGRPC, Port: 50051, Service: "app.Api", TLS: TLSYes, Host: "api.cluster.example", SNI: "api.cluster.example",
+		Every: time.Second, Timeout: 2 * time.Second, Fall: 3, Rise: 30,
+		Flaky: Flaky{Out: true}, Comeback: 3, FeelsLoad: true, SendsName: true, DemotesExpired: true,
+	}},
+	{"v=steer2; check=none", withDefaults(Steer{})},
+	{"v=steer2; policy=nearest; check=web; answers=2; floor=50%", withDefaults(Steer{Policy: PolicyNearest, Check: []string{"web"}, Answers: 2, Floor: Floor{Percent: 50}})},
+	{"v=steer2; type=MX; check=mail", withDefaults(Steer{Types: []wire.Type{wire.TypeMX}, Check: []string{"mail"}, Backup: BackupForwards})},
+	{"v=steer2; policy=failover; order=lon, db2,192.0.2.1,2001:DB8::1; failback=manual; lead=self; check=none", withDefaults(Steer{
 		Policy: PolicyFailover, Order: []string{"lon", "db2", "192.0.2.1", "2001:db8::1"}, Failback: Failback{Mode: FailbackManual}, LeadSelf: true, Empty: EmptyHold,
-	}},
-	{"v=steer1; empty=all; policy=failover; order=lon; failback=10m", Steer{
+	})},
+	{"v=steer2; empty=all; policy=failover; order=lon; failback=10m; check=none", withDefaults(Steer{
 		Policy: PolicyFailover, Order: []string{"lon"}, Failback: Failback{FailbackAfter, 10 * time.Minute},
-	}},
-	{"v=steer1; pick=weighted; weight=3@lon; weight=0@2001:db8::1; check=web,mail; floor=2; ttl=30-300; ramp=5m; with=infra.example", Steer{
+	})},
+	{"v=steer2; pick=weighted; weight=3@lon; weight=0@2001:db8::1; check=web,mail; floor=2; ttl=30-300; ramp=5m; with=infra.example", withDefaults(Steer{
 		Pick: PickWeighted, Weights: []Weight{{"lon", 3}, {"2001:db8::1", 0}}, Check: []string{"web", "mail"}, Floor: Floor{Count: 2},
 		TTLLow: 30, TTLHigh: 300, Ramp: 5 * time.Minute, With: "\x05infra\x07example\x00",
-	}},
-	{"v=steer1; policy=nearest; default=nyc; country=cn:TarPit; cname=lon:a.cdn.example.; cname=nyc:b; ttl=60", Steer{
+	})},
+	{"v=steer2; policy=nearest; default=nyc; country=cn:TarPit; cname=lon:a.cdn.example.; cname=nyc:b; ttl=60; check=none", withDefaults(Steer{
 		Policy: PolicyNearest, Default: "nyc", CountryOverrides: []CountryOverride{{"CN", "tarpit"}},
 		CNAMEs: []CNAME{{"lon", "\x01a\x03cdn\x07example\x00"}, {"nyc", "\x01b" + wire.Domain(apex)}}, TTLLow: 60, TTLHigh: 60,
-	}},
-	{"v=steer1; empty=sorry", Steer{Empty: EmptyHost, EmptyHost: "\x05sorry" + wire.Domain(apex)}},
-	{"v=steer1; empty=192.0.2.9, 2001:db8::9; pick=sticky; type=a,AAAA", Steer{
+	})},
+	{"v=steer2; empty=sorry; check=none", withDefaults(Steer{Empty: EmptyHost, EmptyHost: "\x05sorry" + wire.Domain(apex)})},
+	{"v=steer2; empty=192.0.2.9, 2001:db8::9; pick=sticky; type=a,AAAA; check=none", withDefaults(Steer{
 		Empty: EmptyAddress, EmptyAddrs: addrs("192.0.2.9", "2001:db8::9"), Pick: PickSticky, Types: []wire.Type{wire.TypeA, wire.TypeAAAA},
-	}},
-	{"v=steer1; empty=none.", Steer{Empty: EmptyHost, EmptyHost: "\x04none\x00"}},
+	})},
+	{"v=steer2; empty=none.; check=none", withDefaults(Steer{Empty: EmptyHost, EmptyHost: "\x04none\x00"})},
 	{"v=state1; drain; until=2026-11-20T15:00:00+01:00; reason=new switch%3B rack 3", State{
 		Drain: true, Until: time.Date(2026, 11, 20, 14, 0, 0, 0, time.UTC), Reason: "new switch; rack 3",
 	}},
 	{"v=state1; active=LON", State{Active: "lon"}},
+}
+
+// withDefaults adds the values that a policy of version 2 has without any tag for them.
+func withDefaults(s Steer) Steer {
+	s.Version, s.BuiltinChecks, s.Widens, s.MailNeedsType = Version2, true, true, s.Types == nil
+	if s.TTLHigh == 0 {
+		s.MaxTTL = 30
+	}
+	if s.Pick != PickRotate {
+		s.PickedAnswers = 1
+	}
+	return s
 }
 
 func addrs(texts ...string) (out []netip.Addr) {
@@ -167,13 +189,13 @@ func TestVersion(t *testing.T) {
 		{steer, "v=", `2 v: "" is not a valid version for a _steer record; begin the record with v=steer2`},
 		{steer, "v=steer", `2 v: "steer" is not a valid version for a _steer record; begin the record with v=steer2`},
 		{site, "v=site2", `2 v: version "2" of _site records is not supported; use v=site1, which also goes with v=steer2`},
-		{steer, "v=steer1; policy=Round-Robin", `17 policy: policy="Round-Robin" is not a valid value; for round robin, use policy=all`},
-		{steer, "v=steer1; pick=rr", `15 pick: pick="rr" is not a valid value; for round robin, use pick=rotate`},
+		{steer, "v=steer2; policy=Round-Robin; check=none", `17 policy: policy="Round-Robin" is not a valid value; for round robin, use policy=all`},
+		{steer, "v=steer2; pick=rr; check=none", `15 pick: pick="rr" is not a valid value; for round robin, use pick=rotate`},
 		{steer, "v=steer2; check=http:8080", `16 check: "http:8080" is not a valid check name; ` +
 			`add the record http8080._check TXT "v=check2; type=http; port=8080", and use check=http8080`},
 		{steer, "v=steer3; policy=x", `2 v: version "3" of _steer records is not supported; use v=steer2, or upgrade geodns`},
 		{check, "v=site1; net=192.0.2.0/24", "2 v: this is a _site record in the _check subtree; move the record to the _site subtree, or change its first tag to v=check2"},
-		{node, "v=node1 addr=192.0.2.1", `2 v: missing ";" after v=node1; separate tags with ";"`},
+		{node, "v=node2 addr=192.0.2.1", `2 v: missing ";" after v=node2; separate tags with ";"`},
 		{state, "v=state1; v=state1; drain", "10 v: v= appears twice; remove the duplicate"},
 		{state, "drain", "0 v: the record does not begin with v=state1; add v=state1 as the first tag, or move the record out of the _state subtree"},
 	}
@@ -204,7 +226,7 @@ func TestBounded(t *testing.T) {
 }
 
 func TestFind(t *testing.T) {
-	text := "v=steer1; policy=nearest; check=web, Mail; default=nyc; country=CN:tarpit; cname=lon:a%3B.; empty=192.0.2.1,2001:DB8::1"
+	text := "v=steer2; policy=nearest; check=web, Mail; default=nyc; country=CN:tarpit; cname=lon:a%3B.; empty=192.0.2.1,2001:DB8::1"
 	s, _ := ParseSteer([]byte(text), Origin{Apex: apex})
 	for _, c := range []struct{ key, item, at string }{
 		{"check", "mail", "Mail"},

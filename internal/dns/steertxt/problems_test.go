@@ -47,7 +47,7 @@ func testProblems(t *testing.T, o Origin, cases []problemCase) {
 	t.Helper()
 	for _, c := range cases {
 		record := strings.TrimLeft(c.text, " ")
-		record = record[2:strings.IndexAny(record, "1;")]
+		record = record[2:strings.IndexAny(record, "12;")]
 		if got := show(problemsOf(record, c.text, o)); got != c.want {
 			t.Errorf("%s\n got %s\nwant %s", c.text, got, c.want)
 		}
@@ -257,71 +257,71 @@ func TestLenientProblems(t *testing.T) {
 func TestNodeProblems(t *testing.T) {
 	testProblems(t, Origin{Apex: apex}, []problemCase{
 		{
-			`v=node1`,
+			`v=node2`,
 			`0 addr: the _node record has no addr=; add addr=192.0.2.10 (values: ADDRESS), or target= for a host`,
 		},
 		{
-			`v=node1; addr=192.0.2`,
+			`v=node2; addr=192.0.2`,
 			`14 addr: "192.0.2" is not a valid IP address; use an IPv4 or IPv6 address, as in 192.0.2.1 or 2001:db8::1`,
 		},
 		{
-			`v=node1; addr=0.0.0.0`,
+			`v=node2; addr=0.0.0.0`,
 			`14 addr: 0.0.0.0 is not a host address; use a unicast address`,
 		},
 		{
-			`v=node1; addr=255.255.255.255`,
+			`v=node2; addr=255.255.255.255`,
 			`14 addr: 255.255.255.255 is not a host address; use a unicast address`,
 		},
 		{
-			`v=node1; addr=224.0.0.1`,
+			`v=node2; addr=224.0.0.1`,
 			`14 addr: 224.0.0.1 is not a host address; use a unicast address`,
 		},
 		{
-			`v=node1; addr=fe80::1%eth0`,
+			`v=node2; addr=fe80::1%eth0`,
 			`14 addr: the address "fe80::1%eth0" has an IPv6 zone ID; remove the % suffix`,
 		},
 		{
-			`v=node1; addr=::ffff:192.0.2.1`,
+			`v=node2; addr=::ffff:192.0.2.1`,
 			`14 addr: "::ffff:192.0.2.1" is an IPv4 address in IPv6 form; use 192.0.2.1`,
 		},
 		{
-			`v=node1; addr=192.0.2.1; addr=192.0.2.1`,
+			`v=node2; addr=192.0.2.1; addr=192.0.2.1`,
 			`30 addr: addr=192.0.2.1 appears twice; remove the duplicate`,
 		},
 		{
-			`v=node1; addr=192.0.2.1; probe=10.0.0.1; probe=10.0.0.1`,
+			`v=node2; addr=192.0.2.1; probe=10.0.0.1; probe=10.0.0.1`,
 			`47 probe: probe=10.0.0.1 appears twice; remove the duplicate`,
 		},
 		{
-			`v=node1; addr=192.0.2.1; need=1`,
+			`v=node2; addr=192.0.2.1; need=1`,
 			`30 need: need= requires probe=; add probe= addresses, or remove need=`,
 		},
 		{
-			`v=node1; need=2; addr=192.0.2.1; probe=10.0.0.1`,
+			`v=node2; need=2; addr=192.0.2.1; probe=10.0.0.1`,
 			`14 need: need=2 exceeds the number of probe= addresses (1); lower need=, or add probe= addresses`,
 		},
 		{
-			`v=node1; addr=192.0.2.1; probe=10.0.0.1; need=0`,
+			`v=node2; addr=192.0.2.1; probe=10.0.0.1; need=0`,
 			`46 need: need="0" is not a number from 1 to 65535; use a whole number, without a sign or unit`,
 		},
 		{
-			`v=node1; addr=192.0.2.1; weight=65536`,
+			`v=node2; addr=192.0.2.1; weight=65536`,
 			`32 weight: weight="65536" is not a number from 0 to 65535; use a whole number, without a sign or unit`,
 		},
 		{
-			`v=node1; addr=192.0.2.1; weight=-1`,
+			`v=node2; addr=192.0.2.1; weight=-1`,
 			`32 weight: weight="-1" is not a number from 0 to 65535; use a whole number, without a sign or unit`,
 		},
 		{
-			`v=node1; addr=192.0.2.1,192.0.2.2`,
+			`v=node2; addr=192.0.2.1,192.0.2.2`,
 			`14 addr: addr="192.0.2.1,192.0.2.2" has several values; use one addr= for each, separated by ";"`,
 		},
 		{
-			`v=node1; addr=192.0.2.1; site=lon._site`,
+			`v=node2; addr=192.0.2.1; site=lon._site`,
 			`30 site: "lon._site" is not a valid site, node or check name; use the single label before _site, _node or _check (letters, digits, hyphens and underscores only)`,
 		},
 		{
-			`v=node1; addr=192.0.2.1; net=192.0.2.0/24`,
+			`v=node2; addr=192.0.2.1; net=192.0.2.0/24`,
 			`25 net: unknown tag net= in _node records; net= belongs in a _site record`,
 		},
 	})

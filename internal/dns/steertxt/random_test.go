@@ -93,9 +93,16 @@ func drawSite(t *rapid.T) Site {
 	return s
 }
 
+func drawVersion(t *rapid.T) Version {
+	return rapid.SampledFrom([]Version{Version2, Version2, Version1}).Draw(t, "version")
+}
+
+var drawCheckName = drawLabel.Filter(func(label string) bool { return label != noCheck })
+
 func drawNode(t *rapid.T) Node {
 	n := Node{
-		Addrs: drawAddrs(t, 4), Probes: drawAddrs(t, 4), Weight: rapid.IntRange(0, maxWeight).Draw(t, "weight"),
+		Version: drawVersion(t),
+		Addrs:   drawAddrs(t, 4), Probes: drawAddrs(t, 4), Weight: rapid.IntRange(0, maxWeight).Draw(t, "weight"),
 		Drain: rapid.Bool().Draw(t, "drain"), Capacity: rapid.Uint64Range(0, maxCapacity).Draw(t, "capacity"),
 		FleetCapacity: rapid.Uint64Range(0, maxCapacity).Draw(t, "fleet-capacity"),
 	}
@@ -114,8 +121,9 @@ func drawNode(t *rapid.T) Node {
 
 func drawCheck(t *rapid.T) Check {
 	c := Check{
-		Type:  CheckType(rapid.SampledFrom(typeNames()).Draw(t, "type")),
-		Every: drawDuration(t, 10*time.Second, day), Fall: rapid.IntRange(3, maxTurns).Draw(t, "fall"), Rise: rapid.IntRange(1, maxTurns).Draw(t, "rise"),
+		Version: drawVersion(t),
+		Type:    CheckType(rapid.SampledFrom(typeNames()).Draw(t, "type")),
+		Every:   drawDuration(t, 10*time.Second, day), Fall: rapid.IntRange(3, maxTurns).Draw(t, "fall"), Rise: rapid.IntRange(1, maxTurns).Draw(t, "rise"),
 	}
 	c.Timeout = drawDuration(t, 1100*time.Millisecond, c.Every)
 	if c.Type.Knows("port") {
@@ -147,6 +155,7 @@ func drawCheck(t *rapid.T) Check {
 	drawWeb(t, &c)
 	drawTLS(t, &c)
 	drawDNS(t, &c)
+	c.setBehaviour()
 	return c
 }
 
@@ -207,8 +216,9 @@ func drawDNS(t *rapid.T, c *Check) {
 
 func drawSteer(t *rapid.T) Steer {
 	s := Steer{
-		Policy: Policy(rapid.IntRange(0, 2).Draw(t, "policy")), Pick: Pick(rapid.IntRange(0, 2).Draw(t, "pick")),
-		Empty: Empty(rapid.IntRange(0, 4).Draw(t, "empty")), Check: drawLabels(t, drawLabel, 0), Answers: rapid.IntRange(0, 65535).Draw(t, "answers"),
+		Version: drawVersion(t),
+		Policy:  Policy(rapid.IntRange(0, 2).Draw(t, "policy")), Pick: Pick(rapid.IntRange(0, 2).Draw(t, "pick")),
+		Empty: Empty(rapid.IntRange(0, 4).Draw(t, "empty")), Check: drawLabels(t, drawCheckName, 0), Answers: rapid.IntRange(0, 65535).Draw(t, "answers"),
 	}
 	switch s.Policy {
 	case PolicyFailover:
@@ -247,6 +257,7 @@ func drawSteer(t *rapid.T) Steer {
 		s.TTLLow = rapid.Uint32Range(0, s.TTLHigh).Draw(t, "low")
 	}
 	drawWith(t, &s)
+	s.setDefaults()
 	return s
 }
 
@@ -325,8 +336,8 @@ func TestRoundTrip(t *testing.T) {
 func seeds(f *testing.F, record string) {
 	for _, text := range []string{
 		"v=map1; order=a+b, c; only=yes; net=2001:db8::/48; asn=1; subdivision=US-CA; country=DE; group=eea; continent=EU",
-		"v=node1; target=a.cdn.test.; check-port=web:8443; check-port=80; check-host=web:www; check-path=/a:b,c",
-		"v=steer1; policy=failover; order=a+192.0.2.1,b; pool=a,b", "v=steer1; policy=nearest; map=world",
+		"v=node2; target=a.cdn.test.; check-port=web:8443; check-port=80; check-host=web:www; check-path=/a:b,c",
+		"v=steer2; policy=failover; order=a+192.0.2.1,b; pool=a,b; check=none", "v=steer2; policy=nearest; map=world; check=none",
 		"v=steer2; type=A,MX; check=none; pick=sticky", "v=check2; type=https; cert-days=0; flaky=report; timeout=5s",
 		"v=node2; addr=192.0.2.1; probe=10.0.0.1; probe-addr=no",
 	} {
@@ -394,7 +405,7 @@ func BenchmarkParseLongest(b *testing.B) {
 }
 
 func BenchmarkParseSteer(b *testing.B) {
-	text := []byte("v=steer1; policy=nearest; check=web; answers=2; floor=50%; ttl=30-300")
+	text := []byte("v=steer2; policy=nearest; check=web; answers=2; floor=50%; ttl=30-300")
 	b.ReportAllocs()
 	for b.Loop() {
 		if _, problems := ParseSteer(text, Origin{Apex: apex}); len(problems) > 0 {
