@@ -280,8 +280,8 @@ func TestSignedSteeringRecords(t *testing.T) {
 	p := newPath(t, parsed(t, "example.", `@ DNSKEY 257 3 13 AAAA
 @ RRSIG SOA 13 1 300 20300101000000 20200101000000 1 example. AAAA
 @ NSEC c NS SOA
-n._node TXT "v=node1"
-*._steer TXT "v=steer1"
+n._node TXT "v=node2"
+*._steer TXT "v=steer2; check=none"
 c CNAME n._node
 `))
 	for _, tt := range []struct {

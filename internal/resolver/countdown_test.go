@@ -21,9 +21,9 @@ www HTTPS 1 . ipv4hint=192.0.2.1
 cdn CNAME host
 host A 192.0.2.9
 l._site TXT "v=site1; net=192.0.2.0/24; at=51.51,-0.13"
-www._steer TXT "v=steer1; ttl=30-90"
-_steer TXT "v=steer1; type=MX"
-cdn._steer TXT "v=steer1; policy=nearest; default=l; cname=l:other.example.net."
+www._steer TXT "v=steer2; ttl=30-90; check=none"
+_steer TXT "v=steer2; type=MX; ttl=90; check=none"
+cdn._steer TXT "v=steer2; policy=nearest; default=l; cname=l:other.example.net.; ttl=90; check=none"
 `)
 	p := newSteeredPath(t, z, steeredSnapshot(t, steeredPlaces))
 	const clock = int64(1_800_000_000_000)

@@ -31,7 +31,7 @@ func TestProofOfDeepName(t *testing.T) {
 func TestManyHints(t *testing.T) {
 	for hints, complete := range map[int]bool{2: true, 300: false} {
 		var b strings.Builder
-		b.WriteString("off._node TXT \"v=node1; addr=10.0.0.1; drain=yes\"\nwww A 10.0.0.1\nwww A 10.0.0.2\nwww._steer TXT \"v=steer1\"\n")
+		b.WriteString("off._node TXT \"v=node2; addr=10.0.0.1; drain=yes\"\nwww A 10.0.0.1\nwww A 10.0.0.2\nwww._steer TXT \"v=steer2; check=none\"\n")
 		for i := range hints {
 			fmt.Fprintf(&b, "svc HTTPS %d www ipv4hint=10.0.0.1\n", i+1)
 		}
@@ -47,7 +47,7 @@ func TestManyHints(t *testing.T) {
 // Hints for a large pool neither run out of room for their picks nor outgrow a message.
 func TestLargeHints(t *testing.T) {
 	var b strings.Builder
-	b.WriteString("off._node TXT \"v=node1; addr=10.0.0.1; drain=yes\"\nwww._steer TXT \"v=steer1\"\n")
+	b.WriteString("off._node TXT \"v=node2; addr=10.0.0.1; drain=yes\"\nwww._steer TXT \"v=steer2; check=none\"\n")
 	for i := range 1000 {
 		fmt.Fprintf(&b, "www A 10.0.%d.%d\n", i/250, i%250+1)
 	}

@@ -50,8 +50,8 @@ func chainedHosts(t fataler, random *rand.Rand, hosts int) *plainZone {
 	var b strings.Builder
 	b.WriteString(`a._site TXT "v=site1; net=10.0.0.0/16; at=50,0"
 b._site TXT "v=site1; net=10.1.0.0/16; at=-30,140"
-c._check TXT "v=check1; type=tcp; port=80"
-off._node TXT "v=node1; addr=10.9.9.9; drain=yes"
+c._check TXT "v=check2; type=tcp; port=80"
+off._node TXT "v=node2; addr=10.9.9.9; drain=yes"
 moved DNAME z
 `)
 	for i := range hosts {
@@ -67,16 +67,16 @@ moved DNAME z
 			fmt.Fprintf(&b, "%s %d CNAME %s\n", owner, ttl, later())
 			policy = "-"
 		case kind == 1:
-			fmt.Fprintf(&b, "%s %d CNAME %s\n%[1]s._steer TXT \"v=steer1; policy=nearest; cname=a:%[4]s; cname=b:%[5]s\"\n", owner, ttl, later(), later(), later())
+			fmt.Fprintf(&b, "%s %d CNAME %s\n%[1]s._steer TXT \"v=steer2; policy=nearest; cname=a:%[4]s; cname=b:%[5]s; check=none\"\n", owner, ttl, later(), later(), later())
 			policy = "-"
 		default:
 			policy += "; empty=" + later()
 		}
 		if policy != "-" {
 			fmt.Fprintf(&b, "%s %d A 10.0.%d.1\n%[1]s %[2]d A 10.0.%[3]d.2\n%[1]s %[2]d A 10.1.%[3]d.1\n", owner, ttl, i)
-			fmt.Fprintf(&b, "%s._steer TXT \"v=steer1; check=c; %s\"\n", owner, strings.TrimPrefix(policy, "; "))
+			fmt.Fprintf(&b, "%s._steer TXT \"v=steer2; check=c; %s\"\n", owner, strings.TrimPrefix(policy, "; "))
 		}
-		fmt.Fprintf(&b, "last%d 500 A 10.9.9.9\nlast%[1]d._steer TXT \"v=steer1; empty=x.h%[1]d.z\"\n", i)
+		fmt.Fprintf(&b, "last%d 500 A 10.9.9.9\nlast%[1]d._steer TXT \"v=steer2; empty=x.h%[1]d.z; check=none\"\n", i)
 		fmt.Fprintf(&b, "svc%d 500 HTTPS 1 x.h%[1]d.z ipv4hint=10.9.9.9\napex%[1]d HTTPS 0 svc%[1]d\n", i)
 	}
 	return parsed(t, "example.", b.String())

@@ -18,22 +18,22 @@ func TestReasons(t *testing.T) {
 b._site TXT "v=site1; net=10.1.0.0/16; at=0,10"
 c._site TXT "v=site1; net=10.2.0.0/16; at=0,20"
 d._site TXT "v=site1; net=10.3.0.0/16; at=0,30; drain=yes"
-k._check TXT "v=check1; type=tcp; port=80"
+k._check TXT "v=check2; type=tcp; port=80"
 m._map TXT "v=map1; order=d,b,a,c; net=11.0.0.0/24"
 m._map TXT "v=map1; order=a+b,c; net=11.0.1.0/24"
-near._steer TXT "v=steer1; policy=nearest; map=m; check=k"
-far._steer TXT "v=steer1; policy=nearest; check=k; default=c"
-floor._steer TXT "v=steer1; policy=nearest; map=m; check=k; floor=2"
-first._steer TXT "v=steer1; policy=failover; order=10.0.0.1,b,c; check=k"
-all._steer TXT "v=steer1; check=k; empty=203.0.113.1"
+near._steer TXT "v=steer2; policy=nearest; map=m; check=k"
+far._steer TXT "v=steer2; policy=nearest; check=k; default=c"
+floor._steer TXT "v=steer2; policy=nearest; map=m; check=k; floor=2"
+first._steer TXT "v=steer2; policy=failover; order=10.0.0.1,b,c; check=k"
+all._steer TXT "v=steer2; check=k; empty=203.0.113.1"
 one A 10.0.0.1
-one._steer TXT "v=steer1; pick=sticky"
+one._steer TXT "v=steer2; pick=sticky; check=none"
 cdn CNAME elsewhere.test.
-cdn._steer TXT "v=steer1; policy=nearest; map=m; cname=a:a.test.; cname=b:b.test."
+cdn._steer TXT "v=steer2; policy=nearest; map=m; cname=a:a.test.; cname=b:b.test.; check=none"
 https HTTPS 1 near ipv4hint=10.0.0.1
 alias CNAME first
 mail MX 10 all
-mail._steer TXT "v=steer1; type=MX; check=k"
+mail._steer TXT "v=steer2; type=MX; check=k"
 plain A 192.0.2.1
 `
 	for _, name := range []string{"near", "far", "floor", "first", "all"} {

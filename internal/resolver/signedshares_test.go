@@ -39,13 +39,13 @@ func TestSignedShares(t *testing.T) {
 	t.Parallel()
 	for tags, kept := range map[string]bool{
 		"weight=100@10.0.0.1; weight=100@10.0.0.2; answers=2": true,
-		"answers=3":                            true,
-		"weight=100@10.0.0.1; answers=2":       false,
-		"weight=100@10.0.0.1; answers=7":       false,
-		"weight=9@10.0.0.1; weight=0@10.0.0.2": false,
+		"answers=3":                                       true,
+		"weight=100@10.0.0.1; answers=2":                  false,
+		"weight=100@10.0.0.1; answers=7":                  false,
+		"weight=9@10.0.0.1; weight=0@10.0.0.2; answers=9": false,
 	} {
 		s := newSigning(t, parsed(t, "example.",
-			"$GENERATE 1-9 www A 10.0.0.$\n"+`www._steer TXT "v=steer1; pick=weighted; `+tags+"\"\n"), steeredSnapshot(t, 1))
+			"$GENERATE 1-9 www A 10.0.0.$\n"+`www._steer TXT "v=steer2; pick=weighted; check=none; `+tags+"\"\n"), steeredSnapshot(t, 1))
 		before, after := clientShares(t, s.plain), clientShares(t, s.signed)
 		note := sigtables.Notes(s.plain, dnssec.MaxGroup)[0].Text
 		printed := regexp.MustCompile(`([\d.]+) gets (\d+)% instead of (\d+)%`).FindAllStringSubmatch(note, -1)
@@ -70,7 +70,7 @@ func TestSignedShares(t *testing.T) {
 // RFC 6781 4.1.4: while the algorithm changes, both sign everything, steered answers too.
 func TestTwoAlgorithms(t *testing.T) {
 	t.Parallel()
-	text := "$GENERATE 1-9 www A 10.0.0.$\nwww._steer TXT \"v=steer1; answers=2\"\nplain A 10.0.1.1\n"
+	text := "$GENERATE 1-9 www A 10.0.0.$\nwww._steer TXT \"v=steer2; answers=2; check=none\"\nplain A 10.0.1.1\n"
 	s := newSigning(t, parsed(t, "example.", text), steeredSnapshot(t, 1))
 	private := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
 	old, fresh := s.keys.Data, dnssec.Key{DNSKEY: append([]byte{1, 1, 3, dns.ED25519}, private[ed25519.SeedSize:]...), Signer: private}

@@ -134,10 +134,10 @@ var sketchOwners = [...]string{"@", "a", "b", "c", "*.w", "d._map", "mail", "_si
 const sketchHead = `s0._site TXT "v=site1; net=10.0.0.0/16; net=2001:db8::/48; at=50,8"
 s1._site TXT "v=site1; net=10.1.0.0/16; net=2001:db8:1::/48; at=40,-74"
 s2._site TXT "v=site1; net=10.2.0.0/16; net=2001:db8:2::/48; at=-30,150"
-n0._node TXT "v=node1; target=a; site=s0"
-n1._node TXT "v=node1; target=cdn.test.; site=s1"
-n2._node TXT "v=node1; target=x.w; site=s2"
-c._check TXT "v=check1; type=tcp; port=80"
+n0._node TXT "v=node2; target=a; site=s0"
+n1._node TXT "v=node2; target=cdn.test.; site=s1"
+n2._node TXT "v=node2; target=x.w; site=s2"
+c._check TXT "v=check2; type=tcp; port=80"
 m._map TXT "v=map1; order=s0+s1; net=11.0.0.0/22"
 m._map TXT "v=map1; order=s2; only=yes; net=11.0.4.0/23"
 m._map TXT "public"
@@ -146,9 +146,9 @@ s2._state TXT "v=state1; drain"
 keep A 10.0.9.1
 keep A 10.1.9.1
 keep A 10.2.9.1
-keep._steer TXT "v=steer1; policy=nearest; map=m; check=c"
+keep._steer TXT "v=steer2; policy=nearest; map=m; check=c"
 kept CNAME keep
-kept._steer TXT "v=steer1; policy=failover; order=n0,n1,n2; pool=n0,n1,n2"
+kept._steer TXT "v=steer2; policy=failover; order=n0,n1,n2; pool=n0,n1,n2; check=none"
 *.to CNAME c
 moved DNAME @
 `
@@ -168,7 +168,7 @@ func (x *steeredSketch) section(owner string) string {
 		for i := range []int{1, 3, 9}[x.IntN(3)] {
 			line("MX %d %s", i, host())
 		}
-		policy = "type=MX" + x.oneOf("", "; empty=none")
+		policy = "type=MX" + x.oneOf("", "; backup=delivers", "; backup=delivers; empty=none")
 	case "_sip._tcp":
 		for i := range []int{2, 4, 9}[x.IntN(3)] {
 			line("SRV %d %d 5060 %s", i/2, i, host())
@@ -193,11 +193,11 @@ func (x *steeredSketch) section(owner string) string {
 		if !strings.Contains(policy, "empty") {
 			policy += x.oneOf("", "; empty=192.0.2.1,192.0.2.2")
 		}
-		if policy += x.oneOf("", "", "; answers=1", "; answers=2"); x.IntN(6) == 0 {
+		if policy += x.oneOf("", "", "; answers=1", "; answers=2", "; answers=11"); x.IntN(6) == 0 {
 			return b.String()
 		}
 	}
-	return b.String() + fmt.Sprintf("%s TXT \"v=steer1; check=c; %s%s\"\n", strings.TrimPrefix(owner+"._steer", "@."), policy, x.oneOf("", "; ttl=30-600"))
+	return b.String() + fmt.Sprintf("%s TXT \"v=steer2; check=c; %s%s\"\n", strings.TrimPrefix(owner+"._steer", "@."), policy, x.oneOf("", "; ttl=30-600"))
 }
 
 func (x *steeredSketch) text() string { return sketchHead + strings.Join(x.sections[:], "") }
@@ -341,7 +341,7 @@ func TestGroupsAreStable(t *testing.T) {
 		for i := range n {
 			fmt.Fprintf(&b, "www A 10.0.0.%d\n", i+1)
 		}
-		return parsed(t, "example.", strings.Replace(b.String(), "10.0.0.5\n", changed+"\n", 1)+`www._steer TXT "v=steer1"`+"\n")
+		return parsed(t, "example.", strings.Replace(b.String(), "10.0.0.5\n", changed+"\n", 1)+`www._steer TXT "v=steer2; check=none"`+"\n")
 	}
 	s := newSigning(t, text(64, "10.0.0.5"), steeredSnapshot(t, 1))
 	_, signatures := s.edit(text(64, "10.9.9.9"))
@@ -366,12 +366,12 @@ func TestGroupsAreStable(t *testing.T) {
 func TestWithoutTables(t *testing.T) {
 	text := sketchHead + `all A 10.0.0.1
 all A 10.1.0.1
-all._steer TXT "v=steer1; answers=1; check=c; empty=none"
+all._steer TXT "v=steer2; answers=1; check=c; empty=none"
 db A 10.0.0.1
 db A 10.1.0.1
-db._steer TXT "v=steer1; policy=failover; order=s0,s1"
+db._steer TXT "v=steer2; policy=failover; order=s0,s1; check=none"
 p CNAME plain.test.
-p._steer TXT "v=steer1; pool=n1"
+p._steer TXT "v=steer2; pool=n1; check=none"
 `
 	s := newSigning(t, parsed(t, "example.", text), steeredSnapshot(t, 10))
 	z := s.signed.Zone()

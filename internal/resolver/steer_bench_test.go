@@ -133,15 +133,15 @@ func benchZone(b *testing.B, sites int) *plainZone {
 	}
 	t.WriteString(`plain A 10.0.0.1
 plain A 10.0.0.2
-near._steer TXT "v=steer1; policy=nearest; default=s0"
-all._steer TXT "v=steer1; answers=2"
-weighted._steer TXT "v=steer1; pick=weighted; weight=3@s1; answers=2"
-sticky._steer TXT "v=steer1; policy=nearest; pick=sticky; default=s0"
-mapped._steer TXT "v=steer1; policy=nearest; map=m"
+near._steer TXT "v=steer2; policy=nearest; default=s0; check=none"
+all._steer TXT "v=steer2; answers=2; check=none"
+weighted._steer TXT "v=steer2; pick=weighted; weight=3@s1; answers=2; check=none"
+sticky._steer TXT "v=steer2; policy=nearest; pick=sticky; default=s0; check=none"
+mapped._steer TXT "v=steer2; policy=nearest; map=m; check=none"
 m._map TXT "v=map1; order=s0"
 m._map TXT "v=map1; order=s1,s0; only=yes; group=EU"
 m._map TXT "v=map1; order=s1; continent=AS; country=BR; subdivision=US-CA"
-first._steer TXT "v=steer1; policy=failover; order=s1,s0"
+first._steer TXT "v=steer2; policy=failover; order=s1,s0; check=none"
 `)
 	for i := range 800 {
 		fmt.Fprintf(&t, "m._map TXT \"v=map1; order=s%d; net=%d.%d.0.0/16\"\n", i%sites, 11+i%200, i/200)

@@ -104,17 +104,17 @@ func steeredHosts(t fataler, sites int) *plainZone {
 		}
 		fmt.Fprintf(&b, "mx%d A 10.%d.0.2\nmail MX %d mx%d\n*.w A 10.%d.0.3\n", i, i, 10*(i/2), i, i)
 	}
-	b.WriteString(`c._check TXT "v=check1; type=tcp; port=80"
-all._steer TXT "v=steer1; check=c; answers=1"
-near._steer TXT "v=steer1; policy=nearest; check=c; ttl=30-300"
-sticky._steer TXT "v=steer1; policy=nearest; pick=sticky; check=c"
-weighted._steer TXT "v=steer1; pick=weighted; weight=3@s1; check=c; answers=1"
-first._steer TXT "v=steer1; policy=failover; order=s0,s1; check=c"
-first2._steer TXT "v=steer1; policy=failover; order=s1,s0; check=c"
-last._steer TXT "v=steer1; check=c; empty=203.0.113.1"
-mail._steer TXT "v=steer1; type=MX; check=c; answers=1"
-*.w._steer TXT "v=steer1; policy=nearest; check=c"
-svc._steer TXT "v=steer1; policy=nearest; check=c"
+	b.WriteString(`c._check TXT "v=check2; type=tcp; port=80"
+all._steer TXT "v=steer2; check=c; answers=1"
+near._steer TXT "v=steer2; policy=nearest; check=c; ttl=30-300"
+sticky._steer TXT "v=steer2; policy=nearest; pick=sticky; check=c"
+weighted._steer TXT "v=steer2; pick=weighted; weight=3@s1; check=c; answers=1"
+first._steer TXT "v=steer2; policy=failover; order=s0,s1; check=c"
+first2._steer TXT "v=steer2; policy=failover; order=s1,s0; check=c"
+last._steer TXT "v=steer2; check=c; empty=203.0.113.1"
+mail._steer TXT "v=steer2; type=MX; check=c; answers=1"
+*.w._steer TXT "v=steer2; policy=nearest; check=c"
+svc._steer TXT "v=steer2; policy=nearest; check=c"
 svc HTTPS 1 . alpn=h2 ipv4hint=10.0.0.1 ipv6hint=2001:db8::1
 svc HTTPS 2 near alpn=h3 ipv4hint=10.0.0.1
 alias CNAME near
@@ -124,18 +124,18 @@ shared HTTPS 1 all.moved ipv4hint=10.0.0.1
 shared HTTPS 2 last mandatory=ipv6hint ipv6hint=2001:db8::1
 moved DNAME @
 host A 10.0.0.1
-host._steer TXT "v=steer1; check=c; empty=alias"
+host._steer TXT "v=steer2; check=c; empty=alias"
 cdn CNAME elsewhere.test.
-cdn._steer TXT "v=steer1; policy=nearest; cname=s0:a.test.; cname=s1:b.test."
+cdn._steer TXT "v=steer2; policy=nearest; cname=s0:a.test.; cname=s1:b.test.; check=none"
 m._map TXT "v=map1; order=s1+s2,s0; net=11.0.0.0/22; net=2a00::/38"
 m._map TXT "v=map1; order=s1; only=yes; net=11.0.4.0/22"
 m._map TXT "public"
-mapped._steer TXT "v=steer1; policy=nearest; map=m; check=c; pick=weighted"
-both._steer TXT "v=steer1; policy=failover; order=s1+10.0.0.1,s2; check=c"
-in._node TXT "v=node1; target=mx1; site=s1"
-out._node TXT "v=node1; target=cdn.test.; site=s0"
+mapped._steer TXT "v=steer2; policy=nearest; map=m; check=c; pick=weighted"
+both._steer TXT "v=steer2; policy=failover; order=s1+10.0.0.1,s2; check=c"
+in._node TXT "v=node2; target=mx1; site=s1"
+out._node TXT "v=node2; target=cdn.test.; site=s0"
 pool CNAME cdn.test.
-pool._steer TXT "v=steer1; policy=nearest; map=m; pool=in,out; check=c"
+pool._steer TXT "v=steer2; policy=nearest; map=m; pool=in,out; check=c"
 plain A 192.0.2.1
 * A 192.0.2.80
 `)
@@ -318,17 +318,17 @@ func TestSteeredCNAME(t *testing.T) {
 func TestAdditionalOfSteered(t *testing.T) {
 	z := parsed(t, "example.", `lon._site TXT "v=site1; net=10.0.0.0/16; at=51.51,-0.13"
 nyc._site TXT "v=site1; net=10.1.0.0/16; at=40.71,-74.01"
-c._check TXT "v=check1; type=tcp; port=80"
+c._check TXT "v=check2; type=tcp; port=80"
 mx A 10.0.0.1
 mx A 10.1.0.1
 mx A 10.1.0.2
-mx._steer TXT "v=steer1; check=c"
+mx._steer TXT "v=steer2; check=c"
 near A 10.0.0.3
 near A 10.1.0.3
-near._steer TXT "v=steer1; policy=nearest"
+near._steer TXT "v=steer2; policy=nearest; check=none"
 cart A 10.0.0.4
 cart A 10.0.0.5
-cart._steer TXT "v=steer1; pick=sticky; answers=1"
+cart._steer TXT "v=steer2; pick=sticky; answers=1; check=none"
 @ MX 10 mx
 @ MX 10 near
 @ MX 10 cart

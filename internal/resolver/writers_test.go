@@ -13,12 +13,12 @@ import (
 // If no node has ever been writable, the response is SERVFAIL, even through an alias. The name's
 // addresses are also omitted from additional data.
 func TestNoWriter(t *testing.T) {
-	z := parsed(t, "example.", `w._check TXT "v=check1; type=mysql; use=db; role=writable"
+	z := parsed(t, "example.", `w._check TXT "v=check2; type=mysql; use=db; role=writable"
 db A 10.0.0.1
 db A 10.0.0.2
 alias CNAME db
 _x._tcp SRV 1 1 3306 db
-db._steer TXT "v=steer1; policy=failover; order=10.0.0.1,10.0.0.2; check=w"
+db._steer TXT "v=steer2; policy=failover; order=10.0.0.1,10.0.0.2; check=w"
 `)
 	p := newSteeredPath(t, z, steeredSnapshot(t, 10))
 	says := func(one, two health.State) {

@@ -28,11 +28,8 @@ func TestCertificateGrades(t *testing.T) {
 		server := script(c.conf, []turn{{"", "TLS"}, {"GET", "HTTP/1.1 204 No Content\r\n\r\n"}}, nil)
 		to := target(t, serve(t, loopback4, server), "type=https; host="+c.host)
 		to.Roots = c.roots
-		for version, want := range []Grade{Ungraded, c.want} {
-			to.Check.Version = steertxt.Version(version)
-			if got := ask(t, to, plenty); !got.OK || got.Grade != want {
-				t.Errorf("%s, version %d: got %+v, want a success with grade %d", c.name, version+1, got, want)
-			}
+		if got := ask(t, to, plenty); !got.OK || got.Grade != c.want {
+			t.Errorf("%s: got %+v, want a success with grade %d", c.name, got, c.want)
 		}
 	}
 }
@@ -65,8 +62,5 @@ func TestHeloIsAFullName(t *testing.T) {
 		if got := fitsHelo(name, &steertxt.Check{Version: steertxt.Version2}); got != want {
 			t.Errorf("%q is sent: got %t, want %t", name, got, want)
 		}
-	}
-	if !fitsHelo("ns1", &steertxt.Check{}) {
-		t.Error("version 1 sends an address literal, want ns1")
 	}
 }

@@ -25,7 +25,7 @@ func TestGuarded(t *testing.T) {
 	}
 	requireTypes(t, "this test", checks, "vote")
 	for _, text := range checks {
-		full := "v=check1; " + text
+		full := "v=check2; " + text
 		if !strings.Contains(text, "icmp") && !strings.Contains(text, "exec") {
 			full += fmt.Sprintf("; port=%d", at.Port())
 		}

@@ -107,7 +107,12 @@ const closedPort = 1
 // target builds a Target from the text of a _check record, adding the port if the type uses one.
 func target(t testing.TB, ap netip.AddrPort, check string) Target {
 	t.Helper()
-	text := "v=check1; " + check
+	return targetOfVersion(t, "v=check2", ap, check)
+}
+
+func targetOfVersion(t testing.TB, version string, ap netip.AddrPort, check string) Target {
+	t.Helper()
+	text := version + "; " + check
 	portless := slices.ContainsFunc([]string{"exec", "file", "icmp"}, func(ct string) bool { return strings.HasPrefix(check, "type="+ct) })
 	if !portless && ap.Port() != 0 {
 		text += fmt.Sprintf("; port=%d", ap.Port())

@@ -83,7 +83,7 @@ func TestHTTP(t *testing.T) {
 		{"; method=HEAD", true, "200 OK"},
 		{"; body=ready", true, "200 OK"},
 		{"; body=steady", false, `200 OK, but the body does not contain the text in body=`},
-		{"; path=/moved", false, "redirects are not followed"},
+		{"; path=/moved", true, "leads away from the node, and was not followed"},
 		{"; path=/moved; status=200,300-302", true, "302"},
 		{"; path=/broken", false, "status 503 Service Unavailable"},
 		{"; path=/broken; status=503", true, "503"},
@@ -185,7 +185,8 @@ func TestCertificates(t *testing.T) {
 		{long, "; cert-days=11", a, false, "sooner than cert-days=11", 10},
 		{short, "", a, true, "200", 0},
 		{short, "; cert-days=1", a, false, "sooner than cert-days=1", 0},
-		{expired, "", a, true, "200", 0},
+		{expired, "", a, false, "the certificate expired on", 0},
+		{expired, "; cert-days=0", a, true, "200", 0},
 		{expired, "; cert-days=1", a, false, "the certificate expired on", 0},
 		{expired, "; host=www; verify=yes", a, false, "expired", -1},
 	}

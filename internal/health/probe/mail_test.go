@@ -128,15 +128,18 @@ func TestHeloName(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := r.heloName(c); got != name {
-			t.Errorf("%s, want the machine's name, %s", got, name)
-		}
 		want := "[127.0.0.1]"
 		if at.Is6() {
 			want = "[IPv6:::1]"
 		}
 		if got := literal(c); got != want {
 			t.Errorf("%s, want %s", got, want)
+		}
+		if fitsHelo(name, to.Check) {
+			want = name
+		}
+		if got := r.heloName(c); got != want {
+			t.Errorf("a machine named %s sends %s, want %s", name, got, want)
 		}
 		r.close()
 	}

@@ -15,7 +15,7 @@ func TestLateReplyFollowsTheTimeout(t *testing.T) {
 	reported := make(chan struct{})
 	slow := http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-reported })
 	at := serveHTTP(t, netip.MustParseAddr("127.0.0.1"), slow, newAuthority(t).config(t, time.Hour))
-	to := secondVersion(t, at, "type=https; host=www")
+	to := sharedTarget(t, at, "type=https; host=www")
 	late := make(chan struct{}, 1)
 	s := NewSchedule(8)
 	task := &Task{Every: time.Hour, Timeout: 100 * time.Millisecond, Late: func() { late <- struct{}{} }}
@@ -69,7 +69,7 @@ func TestOvertimeIsBounded(t *testing.T) {
 // Regression: a name server that was short of CPU blamed its nodes for probes that it had never sent.
 func TestUnsentProbeIsALocalFailure(t *testing.T) {
 	at := serveHTTP(t, netip.MustParseAddr("127.0.0.1"), http.NotFoundHandler(), nil)
-	to := secondVersion(t, at, "type=http; host=www")
+	to := sharedTarget(t, at, "type=http; host=www")
 	results := make(chan Result, 1)
 	s := NewSchedule(8)
 	s.Add(&Task{

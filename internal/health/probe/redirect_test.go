@@ -9,8 +9,6 @@ import (
 	"sync"
 	"testing"
 	"time"
-
-	"geodns/internal/dns/steertxt"
 )
 
 // redirecting is a node with an HTTP and an HTTPS port. /to?URL redirects, and /moved/PATH redirects to HTTPS.
@@ -65,16 +63,12 @@ func (n *redirecting) last() string {
 	return n.requests[len(n.requests)-1]
 }
 
-// secondVersion returns a target with a check2 record. The served zones give its address to shop.example and büro.example.
-func secondVersion(t *testing.T, at netip.AddrPort, tags string) Target {
+// sharedTarget returns a target whose address the served zones also give to shop.example and büro.example.
+func sharedTarget(t *testing.T, at netip.AddrPort, tags string) Target {
 	t.Helper()
-	text := fmt.Sprintf("v=check2; port=%d; %s", at.Port(), tags)
-	c, problems := steertxt.ParseCheck([]byte(text), steertxt.Origin{Apex: []byte("\x07example\x00")})
-	if steertxt.Failed(problems) {
-		t.Fatalf("parsing %s: %v", text, problems)
-	}
-	serves := func(host string) bool { return host == "shop.example" || host == "xn--bro-hoa.example" }
-	return Target{Addr: at.Addr(), Check: &c, Serves: serves}
+	to := target(t, at, tags)
+	to.Serves = func(host string) bool { return host == "shop.example" || host == "xn--bro-hoa.example" }
+	return to
 }
 
 func TestRedirects(t *testing.T) {
@@ -101,13 +95,13 @@ func TestRedirects(t *testing.T) {
 		{"path=/to?https://login.test/; body=ready", false, true, "body= cannot be found", "http www.example /to"},
 		{"path=/to?https://login.test/; status=200", false, true, "not in status=", "http www.example /to"},
 	} {
-		res := ask(t, secondVersion(t, n.plain, "type=http; host=www; "+c.tags), plenty)
+		res := ask(t, sharedTarget(t, n.plain, "type=http; host=www; "+c.tags), plenty)
 		if res.OK != c.ok || res.Unfollowed != c.unfollowed || !strings.Contains(res.Reason, c.says) || n.last() != c.last {
 			t.Errorf("%s: OK %t, unfollowed %t, %q, last request %q; want %t, %t, %q, %q",
 				c.tags, res.OK, res.Unfollowed, res.Reason, n.last(), c.ok, c.unfollowed, c.says, c.last)
 		}
 	}
-	res := ask(t, secondVersion(t, n.secure, "type=https; host=www; http2=yes; path=/to?broken"), plenty)
+	res := ask(t, sharedTarget(t, n.secure, "type=https; host=www; http2=yes; path=/to?broken"), plenty)
 	wantFail(t, res, "502")
 }
 
@@ -122,7 +116,7 @@ func TestRedirectsKeepSecrets(t *testing.T) {
 		{n.plain, "type=http; path=/moved/private", "secret headers do not follow", "https www.example /private www.example"},
 		{n.secure, "type=https; path=/to?//shop.example:PORT/private", "403", "https shop.example /private shop.example"},
 	} {
-		to := secondVersion(t, c.at, c.tags+"; host=www; use=app")
+		to := sharedTarget(t, c.at, c.tags+"; host=www; use=app")
 		to.Entry = &Entry{Headers: []string{"Secret: token"}, Networks: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}}
 		if res := ask(t, to, plenty); !strings.Contains(res.Reason, c.says) || n.last() != c.last {
 			t.Errorf("%s: %q, last request %q; want %q, %q", c.tags, res.Reason, n.last(), c.says, c.last)
@@ -135,7 +129,7 @@ func TestRedirectRestartsTheTimeout(t *testing.T) {
 	n := serveRedirects(t, time.Hour)
 	limited, expire := context.WithCancel(t.Context())
 	defer expire()
-	to := secondVersion(t, n.plain, "type=http; host=www; timeout=1m; path=/to?https://shop.example:PORT/")
+	to := sharedTarget(t, n.plain, "type=http; host=www; timeout=1m; path=/to?https://shop.example:PORT/")
 	to.Serves = func(string) bool {
 		expire()
 		return true
@@ -149,19 +143,18 @@ func TestExpiredCertificate(t *testing.T) {
 		to          Target
 		ok, expired bool
 	}{
-		{secondVersion(t, n.plain, "type=http; host=www; path=/moved/"), false, true},
-		{secondVersion(t, n.secure, "type=tcp; tls=yes"), false, true},
-		{secondVersion(t, n.secure, "type=https; path=/broken"), false, false},
-		{secondVersion(t, n.secure, "type=https; cert-days=1"), false, false},
-		{secondVersion(t, n.secure, "type=https; cert-days=0"), true, false},
-		{target(t, n.secure, "type=https"), true, false},
+		{sharedTarget(t, n.plain, "type=http; host=www; path=/moved/"), false, true},
+		{sharedTarget(t, n.secure, "type=tcp; tls=yes"), false, true},
+		{sharedTarget(t, n.secure, "type=https; path=/broken"), false, false},
+		{sharedTarget(t, n.secure, "type=https; cert-days=1"), false, false},
+		{sharedTarget(t, n.secure, "type=https; cert-days=0"), true, false},
 	} {
 		if res := ask(t, c.to, plenty); res.OK != c.ok || res.Expired != c.expired {
 			t.Errorf("%s: OK %t, expired %t (%s); want %t, %t", c.to.Check, res.OK, res.Expired, res.Reason, c.ok, c.expired)
 		}
 	}
 	// Senders deliver mail to a server whose certificate has expired.
-	if c := secondVersion(t, n.secure, "type=smtp; tls=starttls").Check; c.DemotesExpired {
+	if c := sharedTarget(t, n.secure, "type=smtp; tls=starttls").Check; c.DemotesExpired {
 		t.Errorf("%s demotes a node with an expired certificate, want it to pass", c)
 	}
 }
@@ -170,7 +163,7 @@ func TestExpiredCertificate(t *testing.T) {
 func TestExpiredCertificateBeforeARedirect(t *testing.T) {
 	old, renewed := serveRedirects(t, -time.Hour), serveRedirects(t, time.Hour)
 	tags := fmt.Sprintf("type=https; host=www; path=/to?https://shop.example:%d/", renewed.secure.Port())
-	if res := ask(t, secondVersion(t, old.secure, tags), plenty); !res.Expired || !res.Certificate.Due(time.Now()) {
+	if res := ask(t, sharedTarget(t, old.secure, tags), plenty); !res.Expired || !res.Certificate.Due(time.Now()) {
 		t.Errorf("expired %t, valid until %s (%s); want the expired certificate", res.Expired, res.Certificate.NotAfter, res.Reason)
 	}
 }

@@ -23,7 +23,7 @@ type limitedSite struct {
 
 func serveLimited(t *testing.T, path string) *limitedSite {
 	s := &limitedSite{t: t}
-	s.target = secondVersion(t, serveHTTP(t, netip.MustParseAddr("127.0.0.1"), s, nil), "type=http; host=www; timeout=1m; path="+path)
+	s.target = sharedTarget(t, serveHTTP(t, netip.MustParseAddr("127.0.0.1"), s, nil), "type=http; host=www; timeout=1m; path="+path)
 	return s
 }
 

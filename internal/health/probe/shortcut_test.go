@@ -17,7 +17,7 @@ func TestProbesSkipKnownRedirects(t *testing.T) {
 		"/to?https://shop.example:PORT/": "[2 2 2]", // the name's own request is never skipped
 	} {
 		n := serveRedirects(t, time.Hour)
-		to := secondVersion(t, n.plain, "type=http; host=www; timeout=1m; path="+path)
+		to := sharedTarget(t, n.plain, "type=http; host=www; timeout=1m; path="+path)
 		task := &Task{}
 		task.SkipsRedirects.Store(true)
 		ctx := context.WithValue(t.Context(), flightKey{}, &flight{task: task, untimed: t.Context()})
@@ -51,5 +51,5 @@ func TestProbeKeepsCookiesAndAcceptsCompression(t *testing.T) {
 		}
 	})
 	at := serveHTTP(t, netip.MustParseAddr("127.0.0.1"), shop, nil)
-	wantOK(t, ask(t, secondVersion(t, at, "type=http; host=www; header=Cookie: own=1; body=compressed"), plenty), "after a redirect")
+	wantOK(t, ask(t, sharedTarget(t, at, "type=http; host=www; header=Cookie: own=1; body=compressed"), plenty), "after a redirect")
 }

@@ -69,22 +69,22 @@ mail    MX    20 mx2
 mx1     A     192.0.2.1
 mx2     A     192.0.2.2
 _s._tcp SRV   1 1 25 mx1
-web._check     TXT "v=check1; type=http"
-sql._check     TXT "v=check1; type=mysql; use=db; role=writable"
+web._check     TXT "v=check2; type=http"
+sql._check     TXT "v=check2; type=mysql; use=db; role=writable"
 lon._site      TXT "v=site1; net=198.51.100.0/24; at=51.51,-0.13"
-none._steer    TXT "v=steer1; check=web; empty=none"
-db._steer      TXT "v=steer1; policy=failover; order=192.0.2.1; check=sql"
-live._steer    TXT "v=steer1; check=web"
-todb._steer    TXT "v=steer1; check=web; empty=db"
-tonone._steer  TXT "v=steer1; check=web; empty=none.v.example."
-sorry._steer   TXT "v=steer1; check=web; empty=192.0.2.99"
-cdb._steer     TXT "v=steer1; policy=nearest; cname=lon:db.v.example."
-cnone._steer   TXT "v=steer1; policy=nearest; cname=lon:none.v.example."
-csorry._steer  TXT "v=steer1; policy=nearest; cname=lon:sorry.v.example."
-cgone._steer   TXT "v=steer1; policy=nearest; cname=lon:gone.v.example."
-cloop._steer   TXT "v=steer1; policy=nearest; cname=lon:cloop.v.example."
-mail._steer    TXT "v=steer1; type=MX; check=web; backup=forwards"
-_s._tcp._steer TXT "v=steer1; type=SRV; check=web; empty=none"
+none._steer    TXT "v=steer2; check=web; empty=none"
+db._steer      TXT "v=steer2; policy=failover; order=192.0.2.1; check=sql"
+live._steer    TXT "v=steer2; check=web"
+todb._steer    TXT "v=steer2; check=web; empty=db"
+tonone._steer  TXT "v=steer2; check=web; empty=none.v.example."
+sorry._steer   TXT "v=steer2; check=web; empty=192.0.2.99"
+cdb._steer     TXT "v=steer2; policy=nearest; cname=lon:db.v.example.; check=none"
+cnone._steer   TXT "v=steer2; policy=nearest; cname=lon:none.v.example.; check=none"
+csorry._steer  TXT "v=steer2; policy=nearest; cname=lon:sorry.v.example.; check=none"
+cgone._steer   TXT "v=steer2; policy=nearest; cname=lon:gone.v.example.; check=none"
+cloop._steer   TXT "v=steer2; policy=nearest; cname=lon:cloop.v.example.; check=none"
+mail._steer    TXT "v=steer2; type=MX; check=web; backup=forwards"
+_s._tcp._steer TXT "v=steer2; type=SRV; check=web; empty=none"
 `
 
 func TestVerdictAgreesWithTheResponse(t *testing.T) {
@@ -155,7 +155,7 @@ func signWithoutTables(t *testing.T, snap *snapshot.Snapshot, name string) {
 }
 
 func TestVerdictWithoutSignatureTables(t *testing.T) {
-	text := verdictZone + "many._steer TXT \"v=steer1; type=MX; check=web; answers=1\"\n"
+	text := verdictZone + "many._steer TXT \"v=steer2; type=MX; check=web; answers=1\"\n"
 	for i := range dnssec.MaxGroup + 1 {
 		text += fmt.Sprintf("many MX 10 m%d\nm%d A 192.0.2.%d\n", i, i, 100+i)
 	}

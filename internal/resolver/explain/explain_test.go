@@ -250,14 +250,14 @@ cdn CNAME a.cdn.example.
 lon._site  TXT "v=site1; net=10.0.1.0/24; at=51.51,-0.13"
 nyc._site  TXT "v=site1; net=10.0.2.0/24; at=40.71,-74.01"
 tyo._site  TXT "v=site1; net=10.0.3.0/24; at=35.68,139.69"
-a._node    TXT "v=node1; target=a.cdn.example."
-b._node    TXT "v=node1; target=b.cdn.example.; weight=3"
-c._node    TXT "v=node1; target=c.cdn.example."
+a._node    TXT "v=node2; target=a.cdn.example."
+b._node    TXT "v=node2; target=b.cdn.example.; weight=3"
+c._node    TXT "v=node2; target=c.cdn.example."
 us._map    TXT "v=map1; order=lon+nyc; only=yes; country=US"
-web._check TXT "v=check1; type=http"
-www._steer TXT "v=steer1; policy=nearest; map=us; check=web; empty=none"
-db._steer  TXT "v=steer1; policy=failover; order=lon+nyc,tyo; check=web"
-cdn._steer TXT "v=steer1; pick=weighted; pool=a,b,c; check=web"
+web._check TXT "v=check2; type=http"
+www._steer TXT "v=steer2; policy=nearest; map=us; check=web; empty=none"
+db._steer  TXT "v=steer2; policy=failover; order=lon+nyc,tyo; check=web"
+cdn._steer TXT "v=steer2; pick=weighted; pool=a,b,c; check=web"
 `
 
 func TestMapsAndPools(t *testing.T) {
@@ -294,7 +294,7 @@ func TestRankingIsGoneBy(t *testing.T) {
 	const sites = 12
 	table := networks(t)
 	var text strings.Builder
-	text.WriteString("$ORIGIN r.example.\n$TTL 60\n@ SOA ns hostmaster 1 1 1 1 1\n@ NS ns\nns A 192.0.2.53\nwww._steer TXT \"v=steer1; policy=nearest\"\n")
+	text.WriteString("$ORIGIN r.example.\n$TTL 60\n@ SOA ns hostmaster 1 1 1 1 1\n@ NS ns\nns A 192.0.2.53\nwww._steer TXT \"v=steer2; policy=nearest; check=none\"\n")
 	for i := range sites {
 		fmt.Fprintf(&text, "www A 198.18.%d.1\ns%d._site TXT \"v=site1; net=198.18.%d.0/24; at=%d,%d\"\n", i, i, i, 11*i-60, (i*101)%360-180)
 	}

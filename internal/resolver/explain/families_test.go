@@ -23,7 +23,7 @@ x2   A    10.0.2.25
 a._site  TXT "v=site1; net=10.0.1.0/24; net=fd00:1::/32"
 b._site  TXT "v=site1; net=10.0.2.0/24; net=fd00:2::/32"
 c._site  TXT "v=site1; net=10.0.3.0/24"
-c._check TXT "v=check1; type=tcp; port=80"
+c._check TXT "v=check2; type=tcp; port=80"
 `
 
 func TestLostFamilies(t *testing.T) {
@@ -50,7 +50,7 @@ func TestLostFamilies(t *testing.T) {
 		{"family-kept-host", "type=MX", "MX", "10.0.1.25", 0, "x1.f.example is kept, because some clients can reach no better host."},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			text := dualStack + `www._steer TXT "v=steer1; check=c; ` + tt.policy + "\"\n"
+			text := dualStack + `www._steer TXT "v=steer2; check=c; ` + tt.policy + "\"\n"
 			snap := serve(t, text, table, situation{probed: true, down: strings.Fields(tt.down), active: tt.active})
 			var out strings.Builder
 			if err := ask(t, snap, table, "www.f.example "+tt.typ+" 192.0.2.1").Text(&out, false); err != nil {
@@ -66,7 +66,7 @@ func TestLostFamilies(t *testing.T) {
 
 // Regression: the IPv4 half of a step was listed for AAAA, and its lack of an AAAA record was given as the reason.
 func TestStepsOfAddressPairs(t *testing.T) {
-	const policy = `www._steer TXT "v=steer1; check=c; policy=failover; order=10.0.1.10+fd00:1::10,10.0.2.10+fd00:2::10"` + "\n"
+	const policy = `www._steer TXT "v=steer2; check=c; policy=failover; order=10.0.1.10+fd00:1::10,10.0.2.10+fd00:2::10"` + "\n"
 	table := networks(t)
 	for _, tt := range []struct {
 		typ, down string

@@ -15,11 +15,11 @@ $TTL 60
 db A 192.0.2.1
 db A 192.0.2.2
 www A 192.0.2.1
-www._steer TXT "v=steer1; empty=db"
-one._node TXT "v=node1; addr=192.0.2.1; drain=yes"
-sql._check TXT "v=check1; type=mysql; use=db; role=writable"
-bad._check TXT "v=check1; type=nothing"
-db._steer TXT "v=steer1; policy=failover; order=192.0.2.2; `
+www._steer TXT "v=steer2; empty=db; check=none"
+one._node TXT "v=node2; addr=192.0.2.1; drain=yes"
+sql._check TXT "v=check2; type=mysql; use=db; role=writable"
+bad._check TXT "v=check2; type=nothing"
+db._steer TXT "v=steer2; policy=failover; order=192.0.2.2; `
 	table := networks(t)
 	for _, tt := range []struct {
 		tags, without, outcome, why, extended string

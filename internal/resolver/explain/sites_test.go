@@ -14,8 +14,8 @@ www A   192.0.2.1
 www A   198.51.100.1
 fra._site  TXT "v=site1; net=192.0.2.0/24; at=50.11,8.68"
 dub._site  TXT "v=site1; net=198.51.100.0/24; at=53.35,-6.26"
-web._check TXT "v=check1; type=http; flaky=out"
-www._steer TXT "v=steer1; check=web; `
+web._check TXT "v=check2; type=http; flaky=out"
+www._steer TXT "v=steer2; check=web; `
 
 func TestWhyASiteIsLeftOut(t *testing.T) {
 	const (

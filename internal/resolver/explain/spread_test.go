@@ -20,8 +20,8 @@ ns1 A 192.0.2.53
 www A 192.0.2.1
 www A 198.51.100.1
 one._site TXT "v=site1; net=192.0.2.0/24; capacity=100"
-two._node TXT "v=node1; addr=198.51.100.1; capacity=100"
-www._steer TXT "v=steer1"
+two._node TXT "v=node2; addr=198.51.100.1; capacity=100"
+www._steer TXT "v=steer2; check=none"
 `
 	table := networks(t)
 	snap := serve(t, text, table, situation{})
