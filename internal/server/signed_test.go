@@ -44,7 +44,7 @@ func signedSnapshot(tb testing.TB, more ...string) *snapshot.Current {
 		"example. 300 SOA ns.example. hostmaster.example. 1 3600 600 604800 60",
 		"example. 300 NS ns.example.", "ns.example. 300 A 192.0.2.53", "www.example. 300 A 192.0.2.1",
 		"two.example. 300 A 192.0.2.1", "two.example. 300 A 192.0.2.2",
-		`two._steer.example. 300 TXT "v=steer1; answers=1"`,
+		`two._steer.example. 300 TXT "v=steer2; answers=1; check=none"`,
 	}
 	for i := range manyTexts {
 		texts = append(texts, fmt.Sprintf("many.example. 300 TXT %0100d", i))

@@ -35,7 +35,7 @@ func serveNearest(t testing.TB, places geo.Options) *samples {
 		}
 	}
 	for name := range nearestNames {
-		fmt.Fprintf(&zone, "www%d._steer TXT \"v=steer1; policy=nearest\"\nhost%[1]d A 198.18.9.1\n", name)
+		fmt.Fprintf(&zone, "www%d._steer TXT \"v=steer2; policy=nearest; check=none\"\nhost%[1]d A 198.18.9.1\n", name)
 	}
 	file := filepath.Join(t.TempDir(), "near.example.zone")
 	if err := os.WriteFile(file, []byte(zone.String()), 0o644); err != nil {

@@ -13,7 +13,7 @@ func TestTimesAllowForMemberWithoutFamily(t *testing.T) {
 imap A 198.51.100.25
 imap AAAA 2001:db8::25
 imap._steer TXT "v=steer2; policy=failover; order=lon,nyc; failback=manual; check=imap"
-six._node TXT "v=node1; addr=2001:db8::25; site=nyc"
+six._node TXT "v=node2; addr=2001:db8::25; site=nyc"
 `
 	four := config.Member{Address: netip.MustParseAddrPort("203.0.113.1:53")}
 	six := config.Member{Address: netip.MustParseAddrPort("[2001:db8:3::1]:53")}

@@ -60,23 +60,23 @@ cdn CNAME world.cdn.example.
 alias CNAME www
 lon._site TXT "v=site1; net=192.0.2.0/24; net=2001:db8:1::/48; at=51.51,-0.13; capacity=100"
 nyc._site TXT "v=site1; net=198.51.100.0/24; net=2001:db8:2::/48; at=40.71,-74.01; capacity=10"
-vip._node TXT "v=node1; addr=198.51.100.50; probe=10.0.0.1; probe=10.0.0.2; probe=192.0.2.99; need=2; site=nyc"
-vip2._node TXT "v=node1; addr=192.0.2.50; probe=10.0.0.9; site=lon"
-web._check TXT "v=check1; type=http; port=80; every=5s; timeout=2s; fall=3; rise=2"
-slow._check TXT "v=check1; type=tcp; port=81; every=20s; timeout=5s; fall=3; rise=2"
-www._steer TXT "v=steer1; policy=nearest; check=web; ttl=5-120"
-_steer TXT "v=steer1; type=MX; check=slow"
-pool._steer TXT "v=steer1; check=web"
-solo._steer TXT "v=steer1; check=web"
-none._steer TXT "v=steer1; check=web; empty=none"
-last._steer TXT "v=steer1; check=web; empty=203.0.113.99"
-db._steer TXT "v=steer1; policy=failover; order=lon,nyc; check=web"
-manual._steer TXT "v=steer1; policy=failover; order=lon,nyc; failback=manual; check=web"
-vip._steer TXT "v=steer1; policy=failover; order=lon,nyc; check=web"
-blind._steer TXT "v=steer1; policy=nearest"
-two._steer TXT "v=steer1; check=web,slow"
-far._steer TXT "v=steer1; check=web"
-cdn._steer TXT "v=steer1; policy=nearest; cname=lon:eu.cdn.example.; cname=nyc:us.cdn.example."
+vip._node TXT "v=node2; addr=198.51.100.50; probe=10.0.0.1; probe=10.0.0.2; probe=192.0.2.99; need=2; site=nyc"
+vip2._node TXT "v=node2; addr=192.0.2.50; probe=10.0.0.9; site=lon"
+web._check TXT "v=check2; type=http; port=80; every=5s; timeout=2s; fall=3; rise=2"
+slow._check TXT "v=check2; type=tcp; port=81; every=20s; timeout=5s; fall=3; rise=2"
+www._steer TXT "v=steer2; policy=nearest; check=web; ttl=5-120"
+_steer TXT "v=steer2; type=MX; check=slow; ttl=300"
+pool._steer TXT "v=steer2; check=web"
+solo._steer TXT "v=steer2; check=web"
+none._steer TXT "v=steer2; check=web; empty=none"
+last._steer TXT "v=steer2; check=web; empty=203.0.113.99"
+db._steer TXT "v=steer2; policy=failover; order=lon,nyc; check=web"
+manual._steer TXT "v=steer2; policy=failover; order=lon,nyc; failback=manual; check=web"
+vip._steer TXT "v=steer2; policy=failover; order=lon,nyc; check=web"
+blind._steer TXT "v=steer2; policy=nearest; check=none"
+two._steer TXT "v=steer2; check=web,slow"
+far._steer TXT "v=steer2; check=web"
+cdn._steer TXT "v=steer2; policy=nearest; cname=lon:eu.cdn.example.; cname=nyc:us.cdn.example.; check=none"
 `
 
 // networks defines the locations of the test clients.
@@ -201,17 +201,17 @@ func TestPlan(t *testing.T) {
 		got = append(got, line(&p.Names[i]))
 	}
 	want := []string{
-		"last A 1/1>0/1 LOST empty= 17.1s+300 [[US GB ] lon>the last resort]",
-		"none A 1/1>0/1 LOST empty=none 17.1s+300 [[US GB ] lon>no data]",
-		"solo A 1/1>0/1 LOST empty=all 17.1s+300 [[US GB ] lon>lon (answered although down)]",
+		"last A 1/1>0/1 LOST empty= 17.1s+30 [[US GB ] lon>the last resort]",
+		"none A 1/1>0/1 LOST empty=none 17.1s+30 [[US GB ] lon>no data]",
+		"solo A 1/1>0/1 LOST empty=all 17.1s+30 [[US GB ] lon>lon (answered although down)]",
 		"blind A 2/2>2/2 unnoticed 1 of 1",
 		"cdn CNAME 2/2>2/2 unnoticed 1 of 1",
 		"c.example. MX 2/2>1/2 65.1s+300",
-		"db A 2/2>1/2 17.1s+300 [[US GB ] lon>nyc]",
-		"manual A 2/2>1/2 17.1s+300 [[US GB ] lon>nyc]",
-		"pool A 3/3>2/3 17.1s+300 [[US GB ] 3 sites>2]",
-		"two A 2/2>1/2 17.1s+300 [[US GB ] 2 sites>1]",
-		"vip A 2/2>1/2 17.1s+300 [[US GB ] lon>nyc]",
+		"db A 2/2>1/2 17.1s+30 [[US GB ] lon>nyc]",
+		"manual A 2/2>1/2 17.1s+30 [[US GB ] lon>nyc]",
+		"pool A 3/3>2/3 17.1s+30 [[US GB ] 3 sites>2]",
+		"two A 2/2>1/2 17.1s+30 [[US GB ] 2 sites>1]",
+		"vip A 2/2>1/2 17.1s+30 [[US GB ] lon>nyc]",
 		"www A 3/3>1/3 17.1s+120 [[GB] lon>nyc] [[] 2 sites>1]",
 		"www AAAA 2/2>1/2 17.1s+120 [[GB] lon>nyc] [[] 2 sites>1]",
 	}
@@ -249,7 +249,7 @@ func TestPlanSituations(t *testing.T) {
 	table := geography(t)
 	const head = "$ORIGIN c.example.\n$TTL 60\n@ SOA ns1 hostmaster 1 60 60 60 60\n@ NS ns1\nns1 A 192.0.2.53\n" +
 		"lon._site TXT \"v=site1; net=192.0.2.0/24; at=51.51,-0.13\"\nnyc._site TXT \"v=site1; net=198.51.100.0/24; at=40.71,-74.01\"\n" +
-		"web._check TXT \"v=check1; type=http; port=80; every=1s; timeout=1s; fall=2\"\nwww A 192.0.2.10\nwww A 198.51.100.10\n"
+		"web._check TXT \"v=check2; type=http; port=80; every=1s; timeout=1s; fall=2\"\nwww A 192.0.2.10\nwww A 198.51.100.10\n"
 	tests := []struct {
 		name, policy string
 		down         []string
@@ -258,33 +258,33 @@ func TestPlanSituations(t *testing.T) {
 		files        bool
 		want         string
 	}{
-		{"all is well", "policy=nearest; check=web", nil, 0, false, false, "www A 2/2>1/2 3.1s+60 [[GB] lon>nyc] [[] 2 sites>1]"},
+		{"all is well", "policy=nearest; check=web", nil, 0, false, false, "www A 2/2>1/2 3.1s+30 [[GB] lon>nyc] [[] 2 sites>1]"},
 		{
 			"the other one is down", "policy=nearest; check=web",
 			[]string{"198.51.100.10"},
 			0, false, false,
-			"www A 1/2>0/2 LOST empty=all 3.1s+60 [[US] lon>nyc (answered although down)] [[GB] lon>lon (answered although down)] [[] 1 sites>2]",
+			"www A 1/2>0/2 LOST empty=all 3.1s+30 [[US] lon>nyc (answered although down)] [[GB] lon>lon (answered although down)] [[] 1 sites>2]",
 		},
-		{"it is down already", "policy=failover; order=lon,nyc; check=web", []string{"192.0.2.10"}, 2, false, false, "www A 1/2>1/2 3.1s+60"},
-		{"fallback stays", "policy=failover; order=lon,nyc; failback=manual; check=web", nil, 2, false, false, "www A 2/2>1/2 3.1s+60"},
+		{"it is down already", "policy=failover; order=lon,nyc; check=web", []string{"192.0.2.10"}, 2, false, false, "www A 1/2>1/2 3.1s+30"},
+		{"fallback stays", "policy=failover; order=lon,nyc; failback=manual; check=web", nil, 2, false, false, "www A 2/2>1/2 3.1s+30"},
 		{
 			"holds", "policy=failover; order=lon,nyc; check=web",
 			[]string{"198.51.100.10"},
 			0, false, false,
-			"www A 1/2>0/2 LOST empty=hold 3.1s+60 [[US GB ] lon>lon (answered although down)]",
+			"www A 1/2>0/2 LOST empty=hold 3.1s+30 [[US GB ] lon>lon (answered although down)]",
 		},
-		{"drained already", "policy=nearest; check=web", nil, 0, true, false, "www A 1/2>1/2 3.1s+60"},
+		{"drained already", "policy=nearest; check=web", nil, 0, true, false, "www A 1/2>1/2 3.1s+30"},
 		{
 			"of files, all count as live", "policy=failover; order=lon,nyc; check=web",
 			[]string{"192.0.2.10"},
 			0, false, true,
-			"www A 2/2>1/2 3.1s+60 [[US GB ] lon>nyc]",
+			"www A 2/2>1/2 3.1s+30 [[US GB ] lon>nyc]",
 		},
 		{"an address that may not be probed", "policy=nearest; check=web", nil, 0, false, false, ""},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			text := head + "www._steer TXT \"v=steer1; " + tt.policy + "\"\n"
+			text := head + "www._steer TXT \"v=steer2; " + tt.policy + "\"\n"
 			want := tt.want
 			if want == "" {
 				text = strings.ReplaceAll(text, "192.0.2.10", "192.0.2.254")
@@ -417,9 +417,9 @@ func TestPlanMany(t *testing.T) {
 	var zone, log strings.Builder
 	zone.WriteString("$ORIGIN c.example.\n$TTL 60\n@ SOA ns1 hostmaster 1 60 60 60 60\n@ NS ns1\nns1 A 192.0.2.53\n" +
 		"lon._site TXT \"v=site1; net=192.0.2.0/24; at=51.51,-0.13\"\nnyc._site TXT \"v=site1; net=198.51.100.0/24; at=40.71,-74.01\"\n" +
-		"web._check TXT \"v=check1; type=http; port=80\"\n")
+		"web._check TXT \"v=check2; type=http; port=80\"\n")
 	for i := range MaxNames + 100 {
-		fmt.Fprintf(&zone, "n%d A 192.0.2.10\nn%d A 198.51.100.10\nn%d._steer TXT \"v=steer1; policy=nearest; check=web\"\n", i, i, i)
+		fmt.Fprintf(&zone, "n%d A 192.0.2.10\nn%d A 198.51.100.10\nn%d._steer TXT \"v=steer2; policy=nearest; check=web\"\n", i, i, i)
 		fmt.Fprintf(&log, "203.0.113.7 n%d.c.example A\n", i)
 	}
 	o := options(t, serve(t, table, []string{zone.String()}), table)
@@ -444,7 +444,7 @@ func TestPlanOfManyNames(t *testing.T) {
 	var b strings.Builder
 	b.WriteString("$ORIGIN many.example.\n$TTL 300\n@ SOA ns1 hostmaster 1 60 60 60 60\n@ NS ns1\nns1 A 192.0.2.53\nlon._site TXT \"v=site1; net=192.0.2.0/24\"\n")
 	for i := range MaxNames {
-		fmt.Fprintf(&b, "n%d A 192.0.2.1\nn%d A 198.51.100.1\nn%d MX 10 n%d\nn%d._steer TXT \"v=steer1; type=A,MX\"\n", i, i, i, i, i)
+		fmt.Fprintf(&b, "n%d A 192.0.2.1\nn%d A 198.51.100.1\nn%d MX 10 n%d\nn%d._steer TXT \"v=steer2; type=A,MX; check=none\"\n", i, i, i, i, i)
 	}
 	p, err := Make(options(t, serve(t, table, []string{b.String()}), table))
 	if err != nil {

@@ -22,13 +22,13 @@ const (
 	followedZone = stageZone + `spare A 192.0.2.10
 spare A 198.51.100.10
 spare A 198.51.100.11
-spare._steer TXT "v=steer1; check=web; pick=weighted; weight=0@198.51.100.10; weight=0@198.51.100.11"
+spare._steer TXT "v=steer2; check=web; pick=weighted; weight=0@198.51.100.10; weight=0@198.51.100.11"
 held A 192.0.2.10
 held A 198.51.100.10
 held._steer TXT "v=steer2; policy=failover; order=lon,nyc; failover=manual; check=web"
 backup A 192.0.2.10
 backup A 198.51.100.10
-backup._steer TXT "v=steer1; policy=failover; order=nyc,lon; check=web"
+backup._steer TXT "v=steer2; policy=failover; order=nyc,lon; check=web"
 blog CNAME shop
 `
 	inLondon  = "192.0.2.10"
@@ -113,13 +113,13 @@ func TestPlanOfFollowers(t *testing.T) {
 		steered                  bool
 	}{
 		{"www", "outside", drops, Freeze{Where: AtOutside, Until: UntilPromote}, 0, true},
-		{"www", "", drops, Freeze{}, 0.65, true},
-		{"www", "outside elsewhere", drops, Freeze{}, 2.65, true},
+		{"www", "", drops, Freeze{}, 0.95, true},
+		{"www", "outside elsewhere", drops, Freeze{}, 2.95, true},
 		{"www", "outside takeover", drops, Freeze{}, 27, true},
-		{"www", "outside unknown", drops, Freeze{Where: AtOutside, Until: UntilPromote, Uncertain: true}, 2.65, true},
+		{"www", "outside unknown", drops, Freeze{Where: AtOutside, Until: UntilPromote, Uncertain: true}, 2.95, true},
 		{"www", "outside lone", drops, Freeze{Where: AtOutside, Until: UntilReturn}, 0, true},
 		{"order", "", moves, Freeze{Where: Everywhere, Until: UntilPromote}, 0, false},
-		{"order", "elsewhere", moves, Freeze{}, 2.8, false},
+		{"order", "elsewhere", moves, Freeze{}, 3.1, false},
 		{"spare", "", "[192.0.2.10] [198.51.100.10 198.51.100.11]", Freeze{Where: Everywhere, Until: UntilPromote}, 0, false},
 		{"held", "", "[192.0.2.10] [192.0.2.10]", Freeze{Where: Everywhere, Until: UntilPromote}, 0, false},
 		{"backup", "outside", "[198.51.100.10] [198.51.100.10]", Freeze{}, 0, false},

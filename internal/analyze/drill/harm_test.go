@@ -16,7 +16,7 @@ import (
 const harmZone = `wide A 192.0.2.10
 wide A 198.51.100.21
 wide A 198.51.100.22
-wide._steer TXT "v=steer1; check=web"
+wide._steer TXT "v=steer2; check=web"
 `
 
 // withFaults returns a Snapshot in which London and some other addresses are down, or busy.
@@ -62,11 +62,11 @@ func TestOnlyUnplannedHarmEndsADrill(t *testing.T) {
 func TestNamesOutsideThePlanEndADrill(t *testing.T) {
 	const (
 		withoutSites = "$ORIGIN d.example.\n$TTL 300\n@ SOA ns1.c.example. hostmaster 1 60 60 60 60\n@ NS ns1.c.example.\n" +
-			"web._check TXT \"v=check1; type=http; port=80\"\n"
-		alone     = "shop A 192.0.2.10\nshop._steer TXT \"v=steer1; check=web\"\n"
-		orNothing = "shop A 192.0.2.10\nshop._steer TXT \"v=steer1; check=web; empty=none\"\n"
+			"web._check TXT \"v=check2; type=http; port=80\"\n"
+		alone     = "shop A 192.0.2.10\nshop._steer TXT \"v=steer2; check=web\"\n"
+		orNothing = "shop A 192.0.2.10\nshop._steer TXT \"v=steer2; check=web; empty=none\"\n"
 		pair      = alone + "shop A 198.51.100.21\n"
-		deadPair  = "shop A 192.0.2.21\nshop A 198.51.100.21\nshop._steer TXT \"v=steer1; check=web\"\n"
+		deadPair  = "shop A 192.0.2.21\nshop A 198.51.100.21\nshop._steer TXT \"v=steer2; check=web\"\n"
 	)
 	for _, tt := range []struct {
 		what, other, added, downBefore, down, want string

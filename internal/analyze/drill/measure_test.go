@@ -83,7 +83,7 @@ weighted._steer TXT "v=steer2; type=SRV; check=web"
 func TestNameThatNeverUsedTheSiteHolds(t *testing.T) {
 	const standby = `standby A 192.0.2.10
 standby A 198.51.100.10
-standby._steer TXT "v=steer1; policy=failover; order=nyc,lon; check=web"
+standby._steer TXT "v=steer2; policy=failover; order=nyc,lon; check=web"
 `
 	synctest.Test(t, func(t *testing.T) {
 		events, err := open(t, stageZone+standby).play(t.Context(), Order{For: 2 * time.Second})

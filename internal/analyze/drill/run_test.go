@@ -99,14 +99,14 @@ blind A 192.0.2.60
 far A 198.51.100.80
 lon._site TXT "v=site1; net=192.0.2.0/24; at=51.51,-0.13"
 nyc._site TXT "v=site1; net=198.51.100.0/24; at=40.71,-74.01"
-web._check TXT "v=check1; type=http; port=80; every=200ms; timeout=150ms; fall=2; rise=1"
-www._steer TXT "v=steer1; policy=nearest; check=web"
-order._steer TXT "v=steer1; policy=failover; order=lon,nyc; check=web"
-blind._steer TXT "v=steer1"
-far._steer TXT "v=steer1; check=web"
+web._check TXT "v=check2; type=http; port=80; every=200ms; timeout=150ms; fall=2; rise=1"
+www._steer TXT "v=steer2; policy=nearest; check=web"
+order._steer TXT "v=steer2; policy=failover; order=lon,nyc; check=web"
+blind._steer TXT "v=steer2; check=none"
+far._steer TXT "v=steer2; check=web"
 `
 
-const soloZone = "solo A 192.0.2.30\nsolo._steer TXT \"v=steer1; check=web\"\n"
+const soloZone = "solo A 192.0.2.30\nsolo._steer TXT \"v=steer2; check=web\"\n"
 
 func open(t *testing.T, text string) *theatre {
 	t.Helper()
@@ -198,8 +198,8 @@ func TestRun(t *testing.T) {
 			t.Errorf("the progress during the drill is %+v, want 2 of 2 names gone, some answers and 42 queries a second", tick)
 		}
 		r := reportOf(t, events)
-		if !r.OK() || r.End != "the drill ended on schedule" || len(r.Names) != 3 || r.NamesAll != 3 || r.Targets != 1 {
-			t.Errorf("the report is %+v, want a successful drill of 3 names and 1 target that ended on schedule", r)
+		if !r.OK() || r.End != "the drill ended on schedule" || len(r.Names) != 3 || r.NamesAll != 3 || r.Targets != 2 {
+			t.Errorf("the report is %+v, want a successful drill of 3 names and 2 targets that ended on schedule", r)
 		}
 		for _, name := range []string{"www", "order"} {
 			m := of(t, r, name)
@@ -371,7 +371,7 @@ func TestRunRefused(t *testing.T) {
 				t.Errorf("%+v: %v, want %s", tt.o, err, tt.want)
 			}
 		}
-		th = open(t, strings.ReplaceAll(stageZone, "; check=web", ""))
+		th = open(t, strings.ReplaceAll(stageZone, "; check=web", "; check=none"))
 		if _, err := th.play(t.Context(), Order{For: time.Minute}); err == nil || !strings.Contains(err.Error(), "no nodes are probed at lon") {
 			t.Errorf("a drill without checks gave %v, want: no nodes are probed", err)
 		}

@@ -25,18 +25,18 @@ $TTL 60
 @ NS ns.other.
 lon._site TXT "v=site1; net=192.0.2.0/24; at=51.51,-0.13"
 nyc._site TXT "v=site1; net=198.51.100.0/24; at=40.71,-74.01"
-web._check TXT "v=check1; type=tcp; port=80"
+web._check TXT "v=check2; type=tcp; port=80"
 home._map TXT "v=map1; country=GB; order=lon; only=yes"
-www._steer TXT "v=steer1; policy=nearest; check=web"
-unchecked._steer TXT "v=steer1; policy=nearest"
-confined._steer TXT "v=steer1; policy=nearest; map=home; check=web"
-db._steer TXT "v=steer1; policy=failover; order=nyc,lon; check=web; empty=203.0.113.9"
-split._steer TXT "v=steer1; pick=weighted; weight=3@192.0.2.1; weight=1@198.51.100.1; answers=1"
-closed._steer TXT "v=steer1; policy=nearest; map=home; check=web; empty=none"
+www._steer TXT "v=steer2; policy=nearest; check=web"
+unchecked._steer TXT "v=steer2; policy=nearest; check=none"
+confined._steer TXT "v=steer2; policy=nearest; map=home; check=web"
+db._steer TXT "v=steer2; policy=failover; order=nyc,lon; check=web; empty=203.0.113.9"
+split._steer TXT "v=steer2; pick=weighted; weight=3@192.0.2.1; weight=1@198.51.100.1; answers=1; check=none"
+closed._steer TXT "v=steer2; policy=nearest; map=home; check=web; empty=none"
 shop CNAME www
 outlet CNAME closed
 front CNAME closed
-front._steer TXT "v=steer1; policy=nearest; cname=lon:closed.example.; cname=nyc:closed.example."
+front._steer TXT "v=steer2; policy=nearest; cname=lon:closed.example.; cname=nyc:closed.example.; check=none"
 cdn CNAME cdn.other.
 child NS ns.other.
 note TXT "no address"

@@ -42,7 +42,7 @@ func TestCheckPlainSecondary(t *testing.T) {
 	const (
 		keys = "keys: [{name: a., algorithm: hmac-sha256, secret: MDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDE=}, {name: b., algorithm: hmac-sha256, secret: MDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDI=}]\n"
 		top  = "$TTL 60\n@ SOA ns1 hostmaster 1 3600 600 604800 60\n@ NS ns1\n@ NS ns2\nns1 A 192.0.2.53\nns2 A 198.51.100.53\nwww A 192.0.2.1\n"
-		www  = "www._steer TXT \"v=steer1\"\n"
+		www  = "www._steer TXT \"v=steer2; check=none\"\n"
 	)
 	for _, tt := range []struct{ name, transfer, zone, want string }{
 		{"by address", `allow: [{peer: 198.51.100.53, strip: true}]`, www, "ns2.example. gets"},

@@ -17,7 +17,7 @@ func TestMissingInServiceGetsANote(t *testing.T) {
 		soa     = "$TTL 30\n@ SOA ns1.example. hostmaster 1 3600 600 604800 30\n"
 		parent  = soa + "@ NS ns1\n@ NS ns2\nns1 A 192.0.2.53\nlb NS geo.lb\ngeo.lb A 192.0.2.53\n@ ALIAS www.lb\n"
 		subzone = soa + "@ NS geo\ngeo A 192.0.2.53\nwww A 192.0.2.1\nwww A 192.0.2.2\n"
-		steered = "www._steer TXT \"v=steer1\"\n"
+		steered = "www._steer TXT \"v=steer2; check=none\"\n"
 		other   = "ns2 A 198.51.100.53\n"
 		outside = "transfer: {allow: [198.51.100.53]}\n"
 		offer   = `if ns2.example. does not run geodns, set "alias: in-service" for the zone example.`

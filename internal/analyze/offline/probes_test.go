@@ -13,9 +13,9 @@ import (
 func TestCheckReportsWhatIsNotProbed(t *testing.T) {
 	const (
 		top    = "$TTL 60\n@ SOA ns1 hostmaster 1 3600 600 604800 60\n@ NS ns1\n@ NS ns2\nns1 A 192.0.2.53\nns2 A 198.51.100.53\n"
-		policy = "www._steer TXT \"v=steer1; check=web\"\n"
-		plain  = "web._check TXT \"v=check1; type=http; fall=3\"\n"
-		vip    = "www A 45.10.1.10\nvip._node TXT \"v=node1; addr=45.10.1.10; probe=45.10.1.11; probe-addr=yes\"\n"
+		policy = "www._steer TXT \"v=steer2; check=web\"\n"
+		plain  = "web._check TXT \"v=check2; type=http; fall=3\"\n"
+		vip    = "www A 45.10.1.10\nvip._node TXT \"v=node2; addr=45.10.1.10; probe=45.10.1.11; probe-addr=yes\"\n"
 		key    = "keys: [{name: a., algorithm: hmac-sha256, secret: MDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDE=}]\n"
 	)
 	grant := func(rest string) string { return key + "zone: {example: {updates: [{key: a." + rest + "}]}}\n" }
@@ -29,7 +29,7 @@ func TestCheckReportsWhatIsNotProbed(t *testing.T) {
 		{"an example", "", plain + "www A 192.0.2.1\n", "count as live: 192.0.2.1; to probe them, add them to probe-allow"},
 		{
 			"a line that may not be sent", "probe-allow: [10.0.0.1]\n",
-			"www A 10.0.0.1\nweb._check TXT \"v=check1; type=tcp; port=6379; send=PING; expect=+PONG; fall=3\"\n", `add "PING" to probe-send`,
+			"www A 10.0.0.1\nweb._check TXT \"v=check2; type=tcp; port=6379; send=PING; expect=+PONG; fall=3\"\n", `add "PING" to probe-send`,
 		},
 		{"machines that register", grant(", names: [www]"), plain + "www A 45.10.1.10\n", "any server passes its checks"},
 		{"a key for another name", grant(", names: [api]"), plain + "www A 45.10.1.10\n", ""},

@@ -38,7 +38,7 @@ func TestPointersFromParent(t *testing.T) {
 	for _, tt := range []struct{ records, expect, deleted string }{
 		{records: "shop MX 10 host.example.", deleted: host},
 		{records: "www CNAME host.example.", expect: "world www. A gets 192.0.2.25", deleted: host},
-		{records: "api A 203.0.113.1\n" + `api._steer TXT "v=steer1; policy=failover; order=lent; with=example."`, deleted: site},
+		{records: "api A 203.0.113.1\n" + `api._steer TXT "v=steer2; policy=failover; order=lent; with=example.; check=none"`, deleted: site},
 	} {
 		others := tree{"root.zone": parent + tt.records + "\n"}
 		if tt.expect != "" {
@@ -57,7 +57,7 @@ func TestBorrowerBesideManyPolicies(t *testing.T) {
 	const (
 		site   = `used._site TXT "v=site1; net=192.0.2.0/24"`
 		rare   = `rare._site TXT "v=site1; net=203.0.113.0/24"`
-		policy = `._steer TXT "v=steer1; policy=failover; with=example.; order=`
+		policy = `._steer TXT "v=steer2; check=none; policy=failover; with=example.; order=`
 	)
 	many := brandHead
 	for i := range 500 {

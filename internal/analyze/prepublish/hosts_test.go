@@ -9,13 +9,13 @@ func TestUpdateBreaksAnotherName(t *testing.T) {
 	const (
 		web    = "web A 192.0.2.1"
 		spare  = "\nspare A 192.0.2.2"
-		policy = `web._steer TXT "v=steer1; answers=1"`
-		nodes  = `n1._node TXT "v=node1; target=web.example."` + "\n" + `n2._node TXT "v=node1; target=ns1.example."` + "\n"
-		pool   = nodes + "www CNAME ns1.example.\n" + `www._steer TXT "v=steer1; pool=n1,n2"` + "\n"
+		policy = `web._steer TXT "v=steer2; answers=1; check=none"`
+		nodes  = `n1._node TXT "v=node2; target=web.example."` + "\n" + `n2._node TXT "v=node2; target=ns1.example."` + "\n"
+		pool   = nodes + "www CNAME ns1.example.\n" + `www._steer TXT "v=steer2; pool=n1,n2; check=none"` + "\n"
 		alias  = `_alias._steer TXT "v=alias1; target=web.example."`
 	)
 	checked := func(check string) string {
-		return strings.Replace(pool, "n1,n2", "n1,n2; check=c", 1) + `c._check TXT "v=check1; ` + check + "\"\n"
+		return strings.Replace(pool, "check=none", "check=c", 1) + `c._check TXT "v=check2; ` + check + "\"\n"
 	}
 	probed := checked("type=tcp; port=80")
 	for _, tt := range []struct {
@@ -32,7 +32,7 @@ func TestUpdateBreaksAnotherName(t *testing.T) {
 		{name: "the host of another zone's checked pool", brand: probed, want: accepted},
 		{name: "a checked pool's only host", kept: strings.Replace(probed, "n1,n2", "n1", 1), want: refused},
 		{name: "a checked pool's last host", kept: strings.Replace(probed, "target=ns1", "target=gone", 1), want: refused},
-		{name: "a host that is probed elsewhere", kept: strings.Replace(probed, "target=web", "probe=192.0.2.7; target=web", 1), want: refused},
+		{name: "a host that is probed elsewhere", kept: strings.Replace(probed, "target=web", "probe=192.0.2.7; probe-addr=no; target=web", 1), want: refused},
 		{name: "a host that only has an agent", kept: checked("type=agent; port=81"), want: refused},
 		{name: "a farm's last machine", kept: policy, want: accepted},
 		{name: "a farm behind a CNAME", kept: policy + "\nwww CNAME web", brand: "www CNAME web.example.", want: accepted},

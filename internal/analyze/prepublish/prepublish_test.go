@@ -151,7 +151,7 @@ func TestUpdates(t *testing.T) {
 	r.update("", "web A 192.0.2.2", "example.expect:1")
 	r.update("", "sub NS ns.sub", "no glue")
 	r.update("", "sub NS ns.sub\nns.sub A 192.0.2.54", "")
-	r.update("", `db._check TXT "v=check1; type=mysql; use=typo"`+"\n"+`mail._steer TXT "v=steer1; policy=all; check=db"`, "use=typo")
+	r.update("", `db._check TXT "v=check2; type=mysql; use=typo"`+"\n"+`mail._steer TXT "v=steer2; policy=all; check=db"`, "use=typo")
 
 	r = serveZone(t, challenges, "", true)
 	r.update(challenges, "", "")
@@ -163,7 +163,7 @@ func TestNewMapIsTested(t *testing.T) {
 	r := serveZone(t, `a._site TXT "v=site1; net=192.0.2.0/25; at=50,8"
 b._site TXT "v=site1; net=192.0.2.128/25; at=40,-74"
 m._map TXT "v=map1; order=a,b"
-www._steer TXT "v=steer1; policy=nearest; map=m"
+www._steer TXT "v=steer2; policy=nearest; map=m; check=none"
 www A 192.0.2.1
 www A 192.0.2.129`, "world www A gets a\n", true)
 	r.update("", "www A 192.0.2.2", "")

@@ -17,8 +17,8 @@ type part []string
 
 func exampleParts() []part {
 	const (
-		failover = `app._steer TXT "v=steer1; policy=failover; order=`
-		pool     = `cdn._steer TXT "v=steer1; policy=failover; pool=one,two; order=`
+		failover = `app._steer TXT "v=steer2; check=none; policy=failover; order=`
+		pool     = `cdn._steer TXT "v=steer2; check=none; policy=failover; pool=one,two; order=`
 	)
 	return []part{
 		{"ns2 A 198.51.100.53", "ns2 A 198.51.100.53", "ns2 A 198.51.100.35", ""},
@@ -33,7 +33,7 @@ func exampleParts() []part {
 		{"sub NS ns1", "sub NS ns.sub", "sub DNAME w", ""},
 		{"app A 192.0.2.1", "app A 192.0.2.1\napp A 192.0.2.2", "app A 192.0.2.3"},
 		{"app A 198.51.100.1", "app A 198.51.100.1\napp A 198.51.100.2", ""},
-		{failover + `fra,nyc"`, failover + `nyc,fra"`, `app._steer TXT "v=steer1; policy=nearest; default=fra"`, ""},
+		{failover + `fra,nyc"`, failover + `nyc,fra"`, `app._steer TXT "v=steer2; policy=nearest; default=fra; check=none"`, ""},
 		{pool + `one,two"`, pool + `two,one"`, ""},
 		{"origin A 192.0.2.82", "origin A 198.51.100.82", "origin CNAME lb", ""},
 		{"bare ALIAS lb", "bare ALIAS far.brand.", "bare ALIAS cdn.invalid.", "", "", ""},
@@ -44,8 +44,8 @@ func exampleParts() []part {
 
 const fixedRecords = exampleHead + `fra._site TXT "v=site1; net=192.0.2.0/24; at=50,8"
 nyc._site TXT "v=site1; net=198.51.100.0/24; at=40,-74"
-one._node TXT "v=node1; target=origin"
-two._node TXT "v=node1; target=lb"
+one._node TXT "v=node2; target=origin"
+two._node TXT "v=node2; target=lb"
 cdn CNAME ns1
 `
 
@@ -53,7 +53,7 @@ func brandParts() []part {
 	return []part{
 		{"@ MX 10 relay.example.", "@ MX 10 out.eu.w.example.", ""},
 		{"www CNAME lb.example.", "www CNAME www.example.", "www CNAME cdn.example.", "www ALIAS app.example."},
-		{"api._steer TXT \"v=steer1; policy=failover; order=lent; with=example.\"\napi A 203.0.113.1", "", ""},
+		{"api._steer TXT \"v=steer2; policy=failover; order=lent; with=example.; check=none\"\napi A 203.0.113.1", "", ""},
 		{"post A 192.0.2.28\nfar A 198.51.100.28"},
 	}
 }

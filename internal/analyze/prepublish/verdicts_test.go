@@ -41,11 +41,11 @@ shop MX 10 in.eu.w
 fra._site TXT "v=site1; net=192.0.2.0/24; at=50,8"
 nyc._site TXT "v=site1; net=198.51.100.0/24; at=40,-74"
 lent._site TXT "v=site1; net=203.0.113.0/24; at=35,139"
-app._steer TXT "v=steer1; policy=failover; order=fra,nyc"
+app._steer TXT "v=steer2; policy=failover; order=fra,nyc; check=none"
 app A 192.0.2.1
 app A 198.51.100.1
-one._node TXT "v=node1; target=origin"
-cdn._steer TXT "v=steer1; policy=failover; pool=one; order=one"
+one._node TXT "v=node2; target=origin"
+cdn._steer TXT "v=steer2; policy=failover; pool=one; order=one; check=none"
 cdn CNAME lb
 origin A 192.0.2.82
 spare A 192.0.2.99
@@ -53,7 +53,7 @@ spare A 192.0.2.99
 		"example.expect": "world app A gets fra\nworld cdn A gets 192.0.2.82\n",
 		"brand.zone": brandHead + `@ MX 10 relay.example.
 www CNAME lb.example.
-api._steer TXT "v=steer1; policy=failover; order=lent; with=example."
+api._steer TXT "v=steer2; policy=failover; order=lent; with=example.; check=none"
 api A 203.0.113.1
 `,
 		"brand.expect": "world www A gets 192.0.2.80\n",
@@ -72,7 +72,7 @@ func TestVerdicts(t *testing.T) {
 		{name: "most records are deleted", from: hosts(1, 40)},
 		{name: "the mail host is deleted", from: "mail A 192.0.2.25"},
 		{name: "a new name hides the mail host's wildcard", to: "note.eu.w TXT hello"},
-		{name: "a policy names an unknown site", to: `spare._steer TXT "v=steer1; policy=failover; order=typo"`},
+		{name: "a policy names an unknown site", to: `spare._steer TXT "v=steer2; policy=failover; order=typo; check=none"`},
 		{name: "a failover's order is reversed", from: "order=fra,nyc", to: "order=nyc,fra"},
 		{name: "a pool's host gets another address", from: "origin A 192.0.2.82", to: "origin A 192.0.2.83"},
 		{name: "another zone's mail host is deleted", from: "relay A 192.0.2.26"},

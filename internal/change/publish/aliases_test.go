@@ -98,15 +98,15 @@ www 60 ALIAS own
 www 60 ALIAS lb.cloud.example.
 fra._site TXT "v=site1; net=192.0.2.0/24"
 dub._site TXT "v=site1"
-cloud._node TXT "v=node1; target=lb.cloud.example.; site=dub"
-another._node TXT "v=node1; target=lb.cloud.example."
-web._check TXT "v=check1; type=tcp; port=80"
+cloud._node TXT "v=node2; target=lb.cloud.example.; site=dub"
+another._node TXT "v=node2; target=lb.cloud.example."
+web._check TXT "v=check2; type=tcp; port=80"
 `
 
 func TestAliasNodesHaveAllTheirAddresses(t *testing.T) {
 	for _, order := range []string{"fra,dub", "192.0.2.10,cloud", "192.0.2.10,cloud+192.0.2.99"} {
 		s := newServer(t)
-		s.load("a.test.", standby+`www._steer TXT "v=steer1; policy=failover; check=web; order=`+order+`"`)
+		s.load("a.test.", standby+`www._steer TXT "v=steer2; policy=failover; check=web; order=`+order+`"`)
 		s.expect("a.test.", "www", "192.0.2.10")
 		s.resolves("lb.cloud.example.", "198.51.100.1", "198.51.100.2", "198.51.100.3")
 		for key := range s.watch.probed {
@@ -129,7 +129,7 @@ func TestAliasNodesHaveAllTheirAddresses(t *testing.T) {
 // The first step must not lose its clients to the standby while its new addresses get their first probe.
 func TestAliasWithAllNewAddressesIsAnswered(t *testing.T) {
 	s := newServer(t)
-	s.load("a.test.", standby+`www._steer TXT "v=steer1; policy=failover; check=web; order=dub,fra"`)
+	s.load("a.test.", standby+`www._steer TXT "v=steer2; policy=failover; check=web; order=dub,fra"`)
 	s.resolves("lb.cloud.example.", "198.51.100.1")
 	s.resolves("lb.cloud.example.", "198.51.100.2")
 	s.resolves("lb.cloud.example.", "198.51.100.2", "198.51.100.3")
@@ -147,7 +147,7 @@ func TestAliasWithoutAddresses(t *testing.T) {
 		"none": `www.a.test. 60 IN TYPE65301 \# 1 00`, "192.0.2.99": "www.a.test. 60 IN A 192.0.2.99", "ns1": "www.a.test. 60 IN A 192.0.2.53",
 	} {
 		s := newServer(t)
-		s.load("a.test.", strings.Replace(standby, "www 60 ALIAS own", "", 1)+`www._steer TXT "v=steer1; policy=failover; order=cloud,fra; check=web; empty=`+empty+`"`)
+		s.load("a.test.", strings.Replace(standby, "www 60 ALIAS own", "", 1)+`www._steer TXT "v=steer2; policy=failover; order=cloud,fra; check=web; empty=`+empty+`"`)
 		s.resolves("lb.cloud.example.", "198.51.100.1")
 		s.expect("a.test.", "www", "198.51.100.1")
 		s.resolves("lb.cloud.example.")
@@ -159,7 +159,7 @@ func TestAliasWithoutAddresses(t *testing.T) {
 
 const resource = `app A 192.0.2.1
 app A 198.51.100.1
-app._steer TXT "v=steer1; policy=failover; order=%s"
+app._steer TXT "v=steer2; policy=failover; order=%s; check=none"
 `
 
 const resourceSites = `lon._site TXT "v=site1; net=192.0.2.0/24"
@@ -188,7 +188,7 @@ func TestAliasCopiesThePolicy(t *testing.T) {
 			s.drained()
 			s.load("infra.test.", fmt.Sprintf(template, "nyc,lon")+"app A 198.51.100.2\n")
 			all("198.51.100.1 198.51.100.2")
-			s.load("a.test.", "www ALIAS app.infra.test.\nvia CNAME www\nwww._steer TXT \"v=steer1; pick=sticky\"\n")
+			s.load("a.test.", "www ALIAS app.infra.test.\nvia CNAME www\nwww._steer TXT \"v=steer2; check=none\"\n")
 			all("192.0.2.1 198.51.100.1 198.51.100.2")
 		})
 	}
@@ -197,17 +197,17 @@ func TestAliasCopiesThePolicy(t *testing.T) {
 func TestAliasErrorsRefuseTheEdit(t *testing.T) {
 	const good = "www ALIAS ns1\n"
 	for text, want := range map[string]string{
-		"www ALIAS www":                                                 "loop",
-		"www ALIAS x.b.test.":                                           "loop",
-		"$GENERATE 1-20 n$ ALIAS n${1}":                                 "leads through more than 16 names",
-		"*.w ALIAS a.w\na.w CNAME a.w":                                  "loop",
-		"n ALIAS ns1\nn A 192.0.2.1":                                    "A or AAAA",
-		"n ALIAS ns1\nn CNAME ns1":                                      "CNAME",
-		good + "www NS ns1":                                             "delegated",
-		"$GENERATE 1-17 www ALIAS h$.x.":                                "limit 16",
-		"www ALIAS shop.cdn.com":                                        "end the name with a dot: shop.cdn.com.",
-		`www._alias._steer TXT "v=alias1"`:                              "no target=",
-		good + `www._steer TXT "v=steer1; policy=failover; order=typo"`: "not found",
+		"www ALIAS www":                    "loop",
+		"www ALIAS x.b.test.":              "loop",
+		"$GENERATE 1-20 n$ ALIAS n${1}":    "leads through more than 16 names",
+		"*.w ALIAS a.w\na.w CNAME a.w":     "loop",
+		"n ALIAS ns1\nn A 192.0.2.1":       "A or AAAA",
+		"n ALIAS ns1\nn CNAME ns1":         "CNAME",
+		good + "www NS ns1":                "delegated",
+		"$GENERATE 1-17 www ALIAS h$.x.":   "limit 16",
+		"www ALIAS shop.cdn.com":           "end the name with a dot: shop.cdn.com.",
+		`www._alias._steer TXT "v=alias1"`: "no target=",
+		good + `www._steer TXT "v=steer2; policy=failover; order=typo; check=none"`: "not found",
 	} {
 		s := newServer(t)
 		s.load("a.test.", good, "b.test.", "x ALIAS www.a.test.")
@@ -334,7 +334,7 @@ func TestAliasPublishesNothingOfAPrivateZone(t *testing.T) {
 func TestAliasesEqualAFreshServer(t *testing.T) {
 	origins := []string{"a.test.", "b.test."}
 	file := func(t *rapid.T, origin int) string {
-		text := resourceSites + "far._node TXT \"v=node1; target=lb.cloud.example.; site=nyc\"\n"
+		text := resourceSites + "far._node TXT \"v=node2; target=lb.cloud.example.; site=nyc\"\n"
 		for i := range 4 {
 			// Targets come earlier in this order, so there is no loop.
 			targets := []string{"lb.cloud.example.", "ns1"}
@@ -345,8 +345,8 @@ func TestAliasesEqualAFreshServer(t *testing.T) {
 			for _, target := range rapid.SliceOfNDistinct(rapid.SampledFrom(targets), 1, 1+kind/3, rapid.ID).Draw(t, "targets") {
 				text += fmt.Sprintf([]string{"n%d A 198.51.100.%[1]d ; %s\n", "n%d CNAME %s\n", "n%d ALIAS %s\n", "n%d ALIAS %s\n"}[kind], i, target)
 			}
-			if policy := rapid.SampledFrom([]string{"", "", "pick=sticky", "policy=failover; order=nyc,lon"}).Draw(t, "policy"); policy != "" && kind != 1 {
-				text += fmt.Sprintf("n%d._steer TXT \"v=steer1; %s\"\n", i, policy)
+			if policy := rapid.SampledFrom([]string{"", "", "pick=sticky; answers=9", "policy=failover; order=nyc,lon"}).Draw(t, "policy"); policy != "" && kind != 1 {
+				text += fmt.Sprintf("n%d._steer TXT \"v=steer2; %s; check=none\"\n", i, policy)
 			}
 		}
 		return text

@@ -11,7 +11,7 @@ import (
 )
 
 func cloudFirst(order, failback string) string {
-	return standby + `www._steer TXT "v=steer1; policy=failover; check=web; order=` + order + `; failback=` + failback + `"`
+	return standby + `www._steer TXT "v=steer2; policy=failover; check=web; order=` + order + `; failback=` + failback + `"`
 }
 
 func TestNewFailoverWaitsForItsFirstTarget(t *testing.T) {

@@ -48,7 +48,7 @@ func TestSideStoredLater(t *testing.T) {
 
 // Regression: the last live answer (empty=hold) was lost when a zone was briefly out of service.
 func TestHeldWhileAway(t *testing.T) {
-	text := "w A 192.0.2.1\nw A 192.0.2.2\nw A 192.0.2.3\none._node TXT \"v=node1; addr=192.0.2.1\"\nc._check TXT \"v=check1; type=tcp; port=80\"\nw._steer TXT \"v=steer1; check=c; empty=hold\"\n"
+	text := "w A 192.0.2.1\nw A 192.0.2.2\nw A 192.0.2.3\none._node TXT \"v=node2; addr=192.0.2.1\"\nc._check TXT \"v=check2; type=tcp; port=80\"\nw._steer TXT \"v=steer2; check=c; empty=hold\"\n"
 	for _, how := range []string{"expired", "removed"} {
 		t.Run(how, func(t *testing.T) {
 			s := newServer(t)
@@ -75,8 +75,8 @@ func TestHeldWhileAway(t *testing.T) {
 // writers.
 func TestFormerWhileAway(t *testing.T) {
 	const (
-		good = "db A 192.0.2.1\ndb A 192.0.2.2\ndb._steer TXT \"v=steer1; policy=failover; order=192.0.2.2,192.0.2.1\"\n"
-		bad  = "db A 192.0.2.1\ndb A 192.0.2.2\ndb._steer TXT \"v=steer1; policy=failoverr; order=192.0.2.2,192.0.2.1\"\n"
+		good = "db A 192.0.2.1\ndb A 192.0.2.2\ndb._steer TXT \"v=steer2; policy=failover; order=192.0.2.2,192.0.2.1; check=none\"\n"
+		bad  = "db A 192.0.2.1\ndb A 192.0.2.2\ndb._steer TXT \"v=steer2; policy=failoverr; order=192.0.2.2,192.0.2.1; check=none\"\n"
 	)
 	for _, how := range []string{"expired", "removed"} {
 		t.Run(how, func(t *testing.T) {
@@ -105,7 +105,7 @@ func TestFormerWhileAway(t *testing.T) {
 // Regression: a site that was ramping up got all its clients at once after its zone was briefly out
 // of service.
 func TestRampWhileAway(t *testing.T) {
-	text := fileSites + fileRecords + "c._check TXT \"v=check1; type=tcp; port=80\"\nget._steer TXT \"v=steer1; policy=nearest; ramp=1h; check=c\"\n"
+	text := fileSites + fileRecords + "c._check TXT \"v=check2; type=tcp; port=80\"\nget._steer TXT \"v=steer2; policy=nearest; ramp=1h; check=c\"\n"
 	for _, how := range []string{"expired", "removed"} {
 		t.Run(how, func(t *testing.T) {
 			s := newServer(t)
@@ -134,8 +134,8 @@ func TestRampWhileAway(t *testing.T) {
 // recovered.
 func TestNewRecordAcrossRestart(t *testing.T) {
 	const (
-		old   = fileRecords + "get._steer TXT \"v=steer1; ramp=1h\"\n"
-		added = old + "get A 192.0.2.9\nnine._node TXT \"v=node1; addr=192.0.2.9\"\n"
+		old   = fileRecords + "get._steer TXT \"v=steer2; ramp=1h; check=none\"\n"
+		added = old + "get A 192.0.2.9\nnine._node TXT \"v=node2; addr=192.0.2.9\"\n"
 	)
 	f := &stored{}
 	s := newServerOf(t, f)

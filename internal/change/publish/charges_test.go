@@ -18,7 +18,7 @@ func TestPrimaryBudget(t *testing.T) {
 	})
 	install := func(origin string, addresses, wantRules int) {
 		t.Helper()
-		text := "c._check TXT \"v=check1;type=tcp;port=1\"\nw._steer TXT \"v=steer1;check=c\"\n"
+		text := "c._check TXT \"v=check2;type=tcp;port=1\"\nw._steer TXT \"v=steer2;check=c\"\n"
 		for i := range addresses {
 			text += fmt.Sprintf("w A 192.0.2.%d\n", i)
 		}

@@ -26,7 +26,7 @@ func (s *server) copied() int {
 func TestDrainsOfTheSameTime(t *testing.T) {
 	s := newServer(t)
 	errs := s.commands()
-	text := fileSites + fileRecords + "get._steer TXT v=steer1\n"
+	text := fileSites + fileRecords + "get._steer TXT \"v=steer2; check=none\"\n"
 	s.put(zoneOf(t, "a.example.", text))
 	two := time.Now().Add(time.Hour)
 	for _, zone := range []string{"", "a.example."} {
@@ -50,7 +50,7 @@ func TestDrainsOfTheSameTime(t *testing.T) {
 func TestUnreadableCommands(t *testing.T) {
 	s := newServer(t)
 	errs := s.commands()
-	text := fileSites + fileRecords + "get._steer TXT v=steer1\n"
+	text := fileSites + fileRecords + "get._steer TXT \"v=steer2; check=none\"\n"
 	s.put(zoneOf(t, "a.example.", text+"lon._state TXT \"v=state1; drain; until=tomorrow\"\n"))
 	if _, err := s.Drain(conditions.DrainOrder{Name: "lon", Reason: " "}); err != nil {
 		t.Fatal(err)

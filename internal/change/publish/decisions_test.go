@@ -159,7 +159,7 @@ func TestDecisionOutlivesAnotherPolicy(t *testing.T) {
 			p := newPair(t, &stored{})
 			p.edit(dbManual)
 			p.command(conditions.FailbackOrder{To: "192.0.2.2"})
-			p.edit(dbRecords + "db._steer TXT \"v=steer1; " + tags + "\"\n")
+			p.edit(dbRecords + "db._steer TXT \"v=steer2; " + tags + "\"\n")
 			p.edit(dbManual)
 			p.primary.want("a.example.", "db", "192.0.2.2")
 		})
@@ -168,7 +168,7 @@ func TestDecisionOutlivesAnotherPolicy(t *testing.T) {
 
 func TestDecisionOfOneFamilyOutlivesItsPolicy(t *testing.T) {
 	const six = "db AAAA 2001:db8::1\ndb AAAA 2001:db8::2\n" +
-		"db._steer TXT \"v=steer1; type=AAAA; policy=failover; order=2001:db8::1,2001:db8::2; failback=manual; check=db\"\n"
+		"db._steer TXT \"v=steer2; type=AAAA; policy=failover; order=2001:db8::1,2001:db8::2; failback=manual; check=db\"\n"
 	const both = dbRecords + dbPolicy + "; type=A; failback=manual\"\n" + six
 	p := newPair(t, &stored{})
 	p.edit(both)

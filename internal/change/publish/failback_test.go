@@ -142,7 +142,7 @@ func TestActiveSidesAreFollowed(t *testing.T) {
 
 func TestFailback(t *testing.T) {
 	s := newServer(t)
-	s.put(zoneOf(t, "a.example.", dbRecords+dbPolicy+"; failback=manual\"\nwww A 192.0.2.7\nwww._steer TXT \"v=steer1\"\n"))
+	s.put(zoneOf(t, "a.example.", dbRecords+dbPolicy+"; failback=manual\"\nwww A 192.0.2.7\nwww._steer TXT \"v=steer2; check=none\"\n"))
 	s.turn("192.0.2.1")
 	s.turn()
 	tell := func(o conditions.FailbackOrder) string {
@@ -197,8 +197,8 @@ func TestFailbackOfAllOrNone(t *testing.T) {
 	s := newServer(t)
 	s.put(zoneOf(t, "a.example.", dbRecords+`db AAAA 2001:db8::1
 db AAAA 2001:db8::2
-db._steer TXT "v=steer1; type=A; policy=failover; order=192.0.2.1,192.0.2.2; failback=manual; check=db"
-db._steer TXT "v=steer1; type=AAAA; policy=failover; order=2001:db8::1,2001:db8::2; failback=manual; check=db"
+db._steer TXT "v=steer2; type=A; policy=failover; order=192.0.2.1,192.0.2.2; failback=manual; check=db"
+db._steer TXT "v=steer2; type=AAAA; policy=failover; order=2001:db8::1,2001:db8::2; failback=manual; check=db"
 `))
 	s.turn("192.0.2.1", "2001:db8::1")
 	s.turn()
@@ -222,9 +222,9 @@ db._steer TXT "v=steer1; type=AAAA; policy=failover; order=2001:db8::1,2001:db8:
 func TestManyActiveSides(t *testing.T) {
 	f := &stored{}
 	var b strings.Builder
-	b.WriteString("db._check TXT \"v=check1; type=tcp; port=3306\"\n")
+	b.WriteString("db._check TXT \"v=check2; type=tcp; port=3306\"\n")
 	for i := range 500 {
-		fmt.Fprintf(&b, "n%d A 192.0.2.1\nn%d A 192.0.2.2\nn%d._steer TXT \"v=steer1; policy=failover; order=192.0.2.1,192.0.2.2; failback=manual; check=db\"\n", i, i, i)
+		fmt.Fprintf(&b, "n%d A 192.0.2.1\nn%d A 192.0.2.2\nn%d._steer TXT \"v=steer2; policy=failover; order=192.0.2.1,192.0.2.2; failback=manual; check=db\"\n", i, i, i)
 		f.side(fmt.Sprintf("n%d", i), "192.0.2.2")
 	}
 	s := newServerOf(t, f)

@@ -16,9 +16,9 @@ const bothFamilies = `www A 192.0.2.1
 www A 198.51.100.1
 www AAAA 2001:db8:1::1
 www AAAA 2001:db8:2::1
-www._steer TXT "v=steer1; type=A; policy=failover; order=lon,nyc; failback=manual; check=web"
-www._steer TXT "v=steer1; type=AAAA; policy=failover; order=lon,nyc; failback=manual; check=web"
-web._check TXT "v=check1; type=tcp; port=80"
+www._steer TXT "v=steer2; type=A; policy=failover; order=lon,nyc; failback=manual; check=web"
+www._steer TXT "v=steer2; type=AAAA; policy=failover; order=lon,nyc; failback=manual; check=web"
+web._check TXT "v=check2; type=tcp; port=80"
 lon._site TXT "v=site1; net=192.0.2.0/24; net=2001:db8:1::/48"
 nyc._site TXT "v=site1; net=198.51.100.0/24; net=2001:db8:2::/48"
 `
@@ -63,9 +63,9 @@ func TestMistakeForOneFamily(t *testing.T) {
 www A 198.51.100.1
 www AAAA 2001:db8:1::1
 www AAAA 2001:db8:2::1
-www._steer TXT "v=steer1; type=A; policy=failover; order=lon,nyc; check=web"
-www._steer TXT "v=steer1; type=AAAA; policy=failover; order=nyc,lon; check=web"
-web._check TXT "v=check1; type=tcp; port=80"
+www._steer TXT "v=steer2; type=A; policy=failover; order=lon,nyc; check=web"
+www._steer TXT "v=steer2; type=AAAA; policy=failover; order=nyc,lon; check=web"
+web._check TXT "v=check2; type=tcp; port=80"
 lon._site TXT "v=site1; net=192.0.2.0/24; net=2001:db8:1::/48"
 nyc._site TXT "v=site1; net=198.51.100.0/24; net=2001:db8:2::/48"
 `

@@ -38,7 +38,7 @@ func newSharers(t *testing.T, tags string) (list []*sharer) {
 	for range 3 {
 		s := &sharer{server: newServer(t), now: time.Now()}
 		s.put(zoneOf(t, "a.example.", strings.ReplaceAll(fileSites, "capacity=900", tags)+fileRecords+
-			"get._steer TXT \"v=steer1; policy=nearest; default=lon\"\n"))
+			"get._steer TXT \"v=steer2; policy=nearest; default=lon; check=none\"\n"))
 		s.ShareLoads(s)
 		s.JudgeLoads(s.now)
 		list = append(list, s)

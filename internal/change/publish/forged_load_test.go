@@ -18,7 +18,7 @@ import (
 func TestOneHostFillsNoSite(t *testing.T) {
 	s := newServer(t)
 	s.put(zoneOf(t, "a.example.", strings.ReplaceAll(fileSites, "capacity=900", "capacity=100")+fileRecords+
-		"get._steer TXT \"v=steer1; policy=nearest; default=lon\"\n"))
+		"get._steer TXT \"v=steer2; policy=nearest; default=lon; check=none\"\n"))
 	var q wire.Query
 	r, v := wire.NewReply(), resolver.Resolver{Lane: 1}
 	now := time.Now()

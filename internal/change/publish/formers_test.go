@@ -15,15 +15,15 @@ func TestFormersOutliveRestarts(t *testing.T) {
 		records = "db A 192.0.2.1\ndb A 192.0.2.129\n"
 		infra   = "lon._site TXT \"v=site1; net=192.0.2.0/25\"\ntyo._site TXT \"v=site1; net=192.0.2.128/25\"\n"
 		renamed = "lon._site TXT \"v=site1; net=192.0.2.0/25\"\nosa._site TXT \"v=site1; net=192.0.2.128/25\"\n"
-		good    = "db._steer TXT \"v=steer1; policy=failover; order=tyo,lon; with=infra.\"\n"
+		good    = "db._steer TXT \"v=steer2; policy=failover; order=tyo,lon; with=infra.; check=none\"\n"
 	)
 	for name, tt := range map[string]struct {
 		infra, policy string
 		own           bool
 	}{
-		"mistyped policy":        {infra, "db._steer TXT \"v=steer1; policy=failoverr; order=tyo,lon; with=infra.\"\n", false},
-		"mistyped order":         {infra, "db._steer TXT \"v=steer1; policy=failover; order=tyo,,lon; with=infra.\"\n", false},
-		"mistyped, and lost":     {renamed, "db._steer TXT \"v=steer1; policy=failoverr\"\n", false},
+		"mistyped policy":        {infra, "db._steer TXT \"v=steer2; policy=failoverr; order=tyo,lon; with=infra.; check=none\"\n", false},
+		"mistyped order":         {infra, "db._steer TXT \"v=steer2; policy=failover; order=tyo,,lon; with=infra.; check=none\"\n", false},
+		"mistyped, and lost":     {renamed, "db._steer TXT \"v=steer2; policy=failoverr; check=none\"\n", false},
 		"lost by the other zone": {renamed, good, false},
 		"lost, and no copy":      {renamed, good, true},
 	} {

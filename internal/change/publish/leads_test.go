@@ -23,9 +23,9 @@ func (s *server) turn(down ...string) {
 }
 
 const (
-	dbRecords = "db A 192.0.2.1\ndb A 192.0.2.2\none._node TXT \"v=node1; addr=192.0.2.1\"\n" +
-		"db._check TXT \"v=check1; type=tcp; port=3306\"\n"
-	dbPolicy = "db._steer TXT \"v=steer1; policy=failover; order=192.0.2.1,192.0.2.2; check=db"
+	dbRecords = "db A 192.0.2.1\ndb A 192.0.2.2\none._node TXT \"v=node2; addr=192.0.2.1\"\n" +
+		"db._check TXT \"v=check2; type=tcp; port=3306\"\n"
+	dbPolicy = "db._steer TXT \"v=steer2; policy=failover; order=192.0.2.1,192.0.2.2; check=db"
 )
 
 // The active failover step survives changes to its own and other zones. It also survives removing
@@ -60,7 +60,7 @@ func TestLeadIsRenamed(t *testing.T) {
 	s.put(zoneOf(t, "a.example.", dbRecords+dbPolicy+"; failback=manual\"\n"))
 	s.turn("192.0.2.1")
 	s.turn()
-	two := dbRecords + "two._node TXT \"v=node1; addr=192.0.2.2\"\ndb._steer TXT \"v=steer1; policy=failover; order=one,two; check=db; failback=manual\"\n"
+	two := dbRecords + "two._node TXT \"v=node2; addr=192.0.2.2\"\ndb._steer TXT \"v=steer2; policy=failover; order=one,two; check=db; failback=manual\"\n"
 	named := zoneOf(t, "a.example.", two)
 	p, _ := s.Programs.Compile(named, nil)
 	if got := string(s.ToPublish(p)[0].Data); !strings.Contains(got, "active=two;") {
@@ -73,7 +73,7 @@ func TestLeadIsRenamed(t *testing.T) {
 	// The node is replaced by a site while the server is stopped.
 	s = newServerOf(t, f)
 	s.put(zoneOf(t, "a.example.", dbRecords+"ams._site TXT \"v=site1; net=192.0.2.2/32\"\n"+
-		"db._steer TXT \"v=steer1; policy=failover; order=one,ams; check=db; failback=manual\"\n"))
+		"db._steer TXT \"v=steer2; policy=failover; order=one,ams; check=db; failback=manual\"\n"))
 	s.want("a.example.", "db", "192.0.2.2")
 }
 
@@ -141,9 +141,9 @@ func TestLeadWaitsForItsZone(t *testing.T) {
 	s.o.Rules = rules(func([]byte) ZoneSettings { return ZoneSettings{Copy: true} })
 	for _, z := range []*zone.Zone{
 		zoneOf(t, "a.example.", dbRecords+
-			"db._steer TXT \"v=steer1; policy=failover; order=one,two; failback=manual; with=infra\"\n"+
-			"other A 192.0.2.1\nother A 192.0.2.2\nother._steer TXT \"v=steer1; policy=failover; order=192.0.2.1,192.0.2.2; failback=manual\"\n"),
-		zoneOf(t, "infra.", "two._node TXT \"v=node1; addr=192.0.2.2\"\n"),
+			"db._steer TXT \"v=steer2; policy=failover; order=one,two; failback=manual; with=infra; check=none\"\n"+
+			"other A 192.0.2.1\nother A 192.0.2.2\nother._steer TXT \"v=steer2; policy=failover; order=192.0.2.1,192.0.2.2; failback=manual; check=none\"\n"),
+		zoneOf(t, "infra.", "two._node TXT \"v=node2; addr=192.0.2.2\"\n"),
 	} {
 		s.Install(z, nil, zonestore.FromTransfer, "AXFR", nil)
 	}

@@ -248,8 +248,8 @@ func (s *server) want(origin, owner string, want ...string) {
 
 const twoSites = `www A 192.0.2.1
 www A 198.51.100.1
-www._steer TXT "v=steer1; policy=failover; order=lon,nyc; check=web"
-web._check TXT "v=check1; type=tcp; port=80"
+www._steer TXT "v=steer2; policy=failover; order=lon,nyc; check=web"
+web._check TXT "v=check2; type=tcp; port=80"
 lon._site TXT "v=site1; net=192.0.2.0/24; at=51.51,-0.13"
 nyc._site TXT "v=site1; net=198.51.100.0/24; at=40.71,-74.01"
 `
@@ -263,7 +263,7 @@ func TestRebind(t *testing.T) {
 	s.ApplyVerdicts()
 	s.want("example.", "www", "198.51.100.1")
 	// Reorder the records and insert others before them.
-	s.put(zoneOf(t, "example.", "a A 192.0.2.77\na._steer TXT \"v=steer1; check=web\"\nwww A 198.51.100.2\n"+twoSites))
+	s.put(zoneOf(t, "example.", "a A 192.0.2.77\na._steer TXT \"v=steer2; check=web\"\nwww A 198.51.100.2\n"+twoSites))
 	s.want("example.", "www", "198.51.100.1", "198.51.100.2")
 	s.want("example.", "a", "192.0.2.77")
 	if old := s.watch.registry.Len(); old > 6 {
@@ -283,9 +283,9 @@ func TestRebind(t *testing.T) {
 func TestDependents(t *testing.T) {
 	s := newServer(t)
 	infra := func(net string) *zone.Zone {
-		return zoneOf(t, "infra.", "lon._site TXT \"v=site1; net="+net+"; at=51.51,-0.13\"\nweb._check TXT \"v=check1; type=tcp; port=80\"\n")
+		return zoneOf(t, "infra.", "lon._site TXT \"v=site1; net="+net+"; at=51.51,-0.13\"\nweb._check TXT \"v=check2; type=tcp; port=80\"\n")
 	}
-	shop := zoneOf(t, "shop.", "www A 192.0.2.1\nwww A 192.0.2.129\nwww._steer TXT \"v=steer1; policy=failover; order=lon; check=web; with=infra\"\n")
+	shop := zoneOf(t, "shop.", "www A 192.0.2.1\nwww A 192.0.2.129\nwww._steer TXT \"v=steer2; policy=failover; order=lon; check=web; with=infra\"\n")
 	s.put(infra("192.0.2.0/25"), shop) // publish both together for the first time
 	s.want("shop.", "www", "192.0.2.1")
 	s.SetForeign("test.", health.Drains{{Name: "lon", Zone: "infra.", From: time.Now()}})
@@ -297,7 +297,7 @@ func TestDependents(t *testing.T) {
 	if s.served("shop.").Steering.Drained == nil {
 		t.Error("the drain was lost when the other zone changed")
 	}
-	s.put(zoneOf(t, "infra.", "nyc._site TXT \"v=site1; net=192.0.2.128/25; at=51.51,-0.13\"\nweb._check TXT \"v=check1; type=tcp; port=80\"\n"))
+	s.put(zoneOf(t, "infra.", "nyc._site TXT \"v=site1; net=192.0.2.128/25; at=51.51,-0.13\"\nweb._check TXT \"v=check2; type=tcp; port=80\"\n"))
 	s.want("shop.", "www", "192.0.2.129")
 	if !slices.Equal(s.reported, []string{"shop."}) {
 		t.Errorf("failures were reported for %v, want shop.", s.reported)
@@ -307,8 +307,8 @@ func TestDependents(t *testing.T) {
 // Secondary zones may arrive in any order or concurrently. A zone that uses with= is steered as
 // soon as both have arrived.
 func TestDependentCopies(t *testing.T) {
-	infra := zoneOf(t, "infra.", "lon._site TXT \"v=site1; net=192.0.2.0/25; at=51.51,-0.13\"\nweb._check TXT \"v=check1; type=tcp; port=80\"\n")
-	shop := zoneOf(t, "shop.", "www A 192.0.2.1\nwww A 192.0.2.129\nwww._steer TXT \"v=steer1; policy=failover; order=lon; check=web; with=infra\"\n")
+	infra := zoneOf(t, "infra.", "lon._site TXT \"v=site1; net=192.0.2.0/25; at=51.51,-0.13\"\nweb._check TXT \"v=check2; type=tcp; port=80\"\n")
+	shop := zoneOf(t, "shop.", "www A 192.0.2.1\nwww A 192.0.2.129\nwww._steer TXT \"v=steer2; policy=failover; order=lon; check=web; with=infra\"\n")
 	install := func(s *server, z *zone.Zone, meanwhile func()) {
 		t.Helper()
 		s.Install(z, nil, zonestore.FromTransfer, "AXFR", func([]steer.Problem) { meanwhile() })
@@ -397,7 +397,8 @@ func TestDrainsStay(t *testing.T) {
 func TestCountdown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newServer(t)
-		s.put(zoneOf(t, "example.", twoSites+"other A 203.0.113.1\nother._steer TXT v=steer1\n"))
+		text := twoSites + "other A 203.0.113.1\nother._steer TXT \"v=steer2; check=none\"\n"
+		s.put(zoneOf(t, "example.", strings.ReplaceAll(text, "v=steer2", "v=steer2; ttl=300")))
 		begin, end := time.Now().Add(100*time.Second), time.Now().Add(200*time.Second)
 		ttl := func(owner string) uint32 {
 			t.Helper()
@@ -449,11 +450,11 @@ mx1 A 192.0.2.25
 mx2 A 198.51.100.25
 solo A 192.0.2.7
 alias CNAME elsewhere.example.net.
-_steer TXT "v=steer1; type=MX"
-solo._steer TXT v=steer1
-alias._steer TXT "v=steer1; policy=failover; order=lon,nyc; cname=lon:l.example.net.; cname=nyc:n.example.net."
+_steer TXT "v=steer2; type=MX; check=none"
+solo._steer TXT "v=steer2; check=none"
+alias._steer TXT "v=steer2; policy=failover; order=lon,nyc; cname=lon:l.example.net.; cname=nyc:n.example.net.; check=none"
 `),
-			zoneOf(t, "b.", "www A 192.0.2.1\nwww._steer TXT v=steer1\nlon._site TXT \"v=site1; net=192.0.2.0/24\"\n"),
+			zoneOf(t, "b.", "www A 192.0.2.1\nwww._steer TXT \"v=steer2; check=none\"\nlon._site TXT \"v=site1; net=192.0.2.0/24\"\n"),
 		)
 		reported := func(zone, name string, in time.Duration) map[string]string {
 			t.Helper()
@@ -501,7 +502,7 @@ alias._steer TXT "v=steer1; policy=failover; order=lon,nyc; cname=lon:l.example.
 
 func TestPlaces(t *testing.T) {
 	s := newServer(t)
-	s.put(zoneOf(t, "example.", twoSites+"n1._node TXT \"v=node1; addr=192.0.2.1; drain=yes\"\n"), zoneOf(t, "plain.", ""))
+	s.put(zoneOf(t, "example.", twoSites+"n1._node TXT \"v=node2; addr=192.0.2.1; drain=yes\"\n"), zoneOf(t, "plain.", ""))
 	var got []string
 	for _, p := range s.Places() {
 		got = append(got, fmt.Sprintf("%s %s %t %t %d/%d/%d", p.Zone, p.Name, p.Node, p.Declared, p.Live, p.Drained, p.All))
@@ -534,10 +535,10 @@ func TestSlotsNeverMixed(t *testing.T) {
 				for _, a := range rapid.Permutation(addresses).Draw(t, "addresses")[:n] {
 					fmt.Fprintf(&b, "w%d A %s\n", i, a)
 				}
-				fmt.Fprintf(&b, "w%d._steer TXT \"v=steer1; check=%s\"\n", i, rapid.SampledFrom([]string{"p", "q", "p,q"}).Draw(t, "check"))
+				fmt.Fprintf(&b, "w%d._steer TXT \"v=steer2; check=%s\"\n", i, rapid.SampledFrom([]string{"p", "q", "p,q"}).Draw(t, "check"))
 			}
-			fmt.Fprintf(&b, "p._check TXT \"v=check1; type=tcp; port=%d\"\n", rapid.IntRange(80, 82).Draw(t, "port"))
-			b.WriteString("q._check TXT \"v=check1; type=tcp; port=81\"\n")
+			fmt.Fprintf(&b, "p._check TXT \"v=check2; type=tcp; port=%d\"\n", rapid.IntRange(80, 82).Draw(t, "port"))
+			b.WriteString("q._check TXT \"v=check2; type=tcp; port=81\"\n")
 			return zoneOf(t, origin, b.String())
 		}
 		t.Repeat(map[string]func(*rapid.T){
@@ -556,7 +557,7 @@ func TestSlotsNeverMixed(t *testing.T) {
 				}
 			},
 			"verdict": func(t *rapid.T) {
-				k := target{netip.MustParseAddr(rapid.SampledFrom(addresses).Draw(t, "address")), fmt.Sprintf("v=check1; type=tcp; port=%d", rapid.IntRange(80, 82).Draw(t, "port"))}
+				k := target{netip.MustParseAddr(rapid.SampledFrom(addresses).Draw(t, "address")), fmt.Sprintf("v=check2; type=tcp; port=%d", rapid.IntRange(80, 82).Draw(t, "port"))}
 				s.watch.down[k] = !s.watch.down[k]
 				if !s.watch.down[k] {
 					delete(s.watch.down, k)

@@ -25,11 +25,11 @@ import (
 
 const revisedDeclarations = `lon._site TXT "v=site1; net=10.1.0.0/16; at=51,0; capacity=100"
 nyc._site TXT "v=site1; net=10.2.0.0/16; at=40,-74"
-both._node TXT "v=node1; addr=10.1.0.1; addr=2001:db8::1"
-up._check TXT "v=check1; type=tcp; port=80"
+both._node TXT "v=node2; addr=10.1.0.1; addr=2001:db8::1"
+up._check TXT "v=check2; type=tcp; port=80"
 m._map TXT "v=map1; order=nyc+lon; net=10.9.0.0/16"
-in._node TXT "v=node1; target=i.h; site=lon"
-out._node TXT "v=node1; target=cdn.test.; site=nyc; check-port=81"
+in._node TXT "v=node2; target=i.h; site=lon"
+out._node TXT "v=node2; target=cdn.test.; site=nyc; check-port=81"
 pool CNAME cdn.test.
 `
 
@@ -88,17 +88,17 @@ func (x *twins) record() string {
 	case n < 5:
 		return owner + " A " + x.address()
 	case n < 6:
-		return x.oneOf("resort A 10.1.0.4", `m._map TXT "v=map1; order=lon; only=yes"`, `pool._steer TXT "v=steer1; check=up; pool=in,out"`)
+		return x.oneOf("resort A 10.1.0.4", `m._map TXT "v=map1; order=lon; only=yes"`, `pool._steer TXT "v=steer2; check=up; pool=in,out"`)
 	case n < 8:
 		return host + " A " + x.address()
 	case n < 14:
-		return policy + ` TXT "v=steer1; check=up; ` + x.oneOf("policy=nearest", "policy=nearest; map=m; empty=hold", "policy=nearest; ramp=20s", "empty=hold", "type=MX", "type=MX", "empty=resort",
+		return policy + ` TXT "v=steer2; check=up; ` + x.oneOf("policy=nearest", "policy=nearest; map=m; empty=hold", "policy=nearest; ramp=20s", "empty=hold", "type=MX", "type=MX", "empty=resort",
 			"policy=failover; order=lon,nyc; failback="+x.oneOf("auto", "10s", "manual"), "policy=failover; order=nyc,lon; failback=manual", "with=l.example.", "pick=weighted; weight=2@10.1.0.2") + `"`
 	case n < 18 && len(x.history) > 0:
 		return x.oneOf(x.history...)
 	}
 	return x.oneOf(owner+" MX 10 "+host, owner+" AAAA 2001:db8::1", policy+" CNAME b._steer", host+" NS ns1", host+" DNAME example.net.", host+" TXT x",
-		`two._node TXT "v=node1; addr=10.2.0.2; capacity=5"`)
+		`two._node TXT "v=node2; addr=10.2.0.2; capacity=5"`)
 }
 
 func (x *twins) edit(origin, text string, secondary bool) {
@@ -143,9 +143,9 @@ func (x *twins) act(secondary bool) {
 		if _, problems := x.servers[1].Programs.Compile(x.servers[1].served("z.example.").Zone, nil); fallsBack(problems) {
 			return // fallbacks depend on the previous program, so one extra compilation can change them
 		}
-		x.edit("l.example.", x.oneOf("www A 10.0.0.1", `lent._node TXT "v=node1; addr=10.1.0.3; drain=yes"`), secondary)
+		x.edit("l.example.", x.oneOf("www A 10.0.0.1", `lent._node TXT "v=node2; addr=10.1.0.3; drain=yes"`), secondary)
 	case n < 17:
-		k := target{netip.MustParseAddr(x.address()), "v=check1; type=tcp; port=80"}
+		k := target{netip.MustParseAddr(x.address()), "v=check2; type=tcp; port=80"}
 		for _, s := range x.servers {
 			if s.watch.down[k] = !s.watch.down[k]; !s.watch.down[k] {
 				delete(s.watch.down, k)
@@ -234,7 +234,7 @@ func TestRevisionsMatchCompile(t *testing.T) {
 				text += fmt.Sprintf("%s A 10.1.0.%d\n A 10.2.0.2\n MX 10 %s\n", owner, 1+x.IntN(3), x.oneOf("i.h", "j.i.h"))
 			}
 			if seed%8 < 6 { // a rule that keeps most declarations in use
-				text += "fixed._steer TXT \"v=steer1; check=up; ramp=20s\"\n"
+				text += "fixed._steer TXT \"v=steer2; check=up; ramp=20s\"\n"
 			}
 			if seed%16 < 2 { // enough targets to be charged for
 				text += "$GENERATE 1-32 fixed A 10.2.1.$\n"

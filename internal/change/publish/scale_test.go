@@ -23,7 +23,7 @@ import (
 func failovers(first, n int, tags string) string {
 	var b strings.Builder
 	for i := first; i < first+n; i++ {
-		fmt.Fprintf(&b, "n%d A 10.1.%d.%d\n A 10.2.%[2]d.%[3]d\nn%[1]d._steer TXT \"v=steer1; policy=failover; order=lon,nyc; check=up%[4]s\"\n", i, i>>8, i&255, tags)
+		fmt.Fprintf(&b, "n%d A 10.1.%d.%d\n A 10.2.%[2]d.%[3]d\nn%[1]d._steer TXT \"v=steer2; policy=failover; order=lon,nyc; check=up%[4]s\"\n", i, i>>8, i&255, tags)
 	}
 	return b.String()
 }
@@ -111,7 +111,7 @@ func TestVerdictVisitsOnlyItsZone(t *testing.T) {
 		s.State.Changed()
 		s.State.Changed() // checks the versions made by the first call
 		clear(visited)
-		s.watch.down[target{netip.MustParseAddr("10.1.0.3"), "v=check1; type=tcp; port=80"}] = true
+		s.watch.down[target{netip.MustParseAddr("10.1.0.3"), "v=check2; type=tcp; port=80"}] = true
 		s.ApplyVerdicts()
 		s.State.Changed()
 		if active := s.served("z3.example.").Steering.Commands[0].Active; len(visited) != 1 || !secondary && active != "nyc" {

@@ -35,10 +35,10 @@ func TestShares(t *testing.T) {
 	s := newServer(t)
 	full := strings.ReplaceAll(fileSites, "capacity=900", "capacity=100")
 	version := func(sites, more string) {
-		s.put(zoneOf(t, "a.example.", more+sites+fileRecords+"get._steer TXT \"v=steer1; policy=nearest\"\n"))
+		s.put(zoneOf(t, "a.example.", more+sites+fileRecords+"get._steer TXT \"v=steer2; policy=nearest; check=none\"\n"))
 	}
 	version(full, "")
-	s.put(zoneOf(t, "b.example.", fileRecords+"get._steer TXT \"v=steer1; policy=nearest; with=a.example.\"\n"), zoneOf(t, "c.example.", ""))
+	s.put(zoneOf(t, "b.example.", fileRecords+"get._steer TXT \"v=steer2; policy=nearest; with=a.example.; check=none\"\n"), zoneOf(t, "c.example.", ""))
 	c, now := steer.NewChooser(), time.Now()
 	// step makes both zones answer with lon for ten seconds, to a different network each time.
 	step := func(what string, answers int, want ...siteLoad) {
@@ -85,7 +85,7 @@ func TestShares(t *testing.T) {
 func TestRampIsKept(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newServer(t)
-		policy := "get._steer TXT \"v=steer1; policy=nearest; ramp=1h\"\n"
+		policy := "get._steer TXT \"v=steer2; policy=nearest; ramp=1h; ttl=86400; check=none\"\n"
 		s.put(zoneOf(t, "a.example.", fileSites+fileRecords+policy))
 		ramping := func(what string, want string) {
 			t.Helper()
@@ -120,7 +120,7 @@ func TestRampIsKept(t *testing.T) {
 		s.drained("lon")
 		ramping("drained again", "")
 		s.drained()
-		s.put(zoneOf(t, "a.example.", fileSites+fileRecords+"get._steer TXT \"v=steer1; policy=nearest\"\n"))
+		s.put(zoneOf(t, "a.example.", fileSites+fileRecords+"get._steer TXT \"v=steer2; policy=nearest; check=none\"\n"))
 		ramping("without ramp=", "")
 		time.Sleep(2 * time.Second)
 		before := s.live.Load()

@@ -420,9 +420,9 @@ func TestTablesFollowAnotherZone(t *testing.T) {
 			c.Steering, _ = s.Programs.Compile(c.Zone, nil)
 			s.Publish(append(with, c))
 		}
-		const node = "cdn._node TXT \"v=node1; target=%s.cdn.test.\"\n"
+		const node = "cdn._node TXT \"v=node2; target=%s.cdn.test.\"\n"
 		lend(fmt.Sprintf(node, "one"))
-		s.load("a CNAME other.test.\na._steer TXT \"v=steer1; pool=cdn; with=dict.\"\n")
+		s.load("a CNAME other.test.\na._steer TXT \"v=steer2; pool=cdn; with=dict.; check=none\"\n")
 		first := s.expect(true, "a")
 		lend(fmt.Sprintf(node, "one") + "b A 192.0.2.1\n")
 		if s.expect(true, "a") != first {

@@ -41,7 +41,7 @@ func TestSteeringSurvivesAnUnstoredSerial(t *testing.T) {
 		live := snapshot.NewCurrent()
 		p := New(conditions.New(live, conditions.Options{}), Options{Store: store})
 		defer p.Storage.Close()
-		z := zoneOf(t, "a.example.", "www A 192.0.2.1\nwww A 192.0.2.2\nwww._steer TXT \"v=steer1; policy=failover; order=192.0.2.1,192.0.2.2\"\n")
+		z := zoneOf(t, "a.example.", "www A 192.0.2.1\nwww A 192.0.2.2\nwww._steer TXT \"v=steer2; policy=failover; order=192.0.2.1,192.0.2.2; check=none\"\n")
 		program, problems := p.Programs.Compile(z, nil)
 		if err := Failure(problems); err != nil {
 			t.Fatal(err)

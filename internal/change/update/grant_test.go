@@ -87,7 +87,7 @@ func TestGrants(t *testing.T) {
 		t.Fatal(err)
 	}
 	z := zoneOf(t, "w.farm.example. 60 A 192.0.2.1", "w.farm.example. 60 TXT x", "both.farm.example. 60 A 192.0.2.1",
-		"both.farm.example. 60 MX 1 a.", "www._steer.example. 60 TXT \"v=steer1\"", "lon._state.example. 60 TXT \"v=state1; drain\"")
+		"both.farm.example. 60 MX 1 a.", "www._steer.example. 60 TXT \"v=steer2; check=none\"", "lon._state.example. 60 TXT \"v=state1; drain\"")
 	for _, test := range []struct {
 		name   string
 		grants Grants

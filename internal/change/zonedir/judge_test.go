@@ -13,9 +13,9 @@ import (
 // Regression: a file with a typo was read again at each new version of its with= zone.
 func TestNeedsOnlyWhatCanCure(t *testing.T) {
 	const head = "$TTL 60\n@ SOA a b 1 1 1 1 1\n@ NS a\nwww A 192.0.2.1\n"
-	for tags, want := range map[string]int{"with=infra.; check=web": 1, "with=none.": 1, "with=infra.; ttl=bogus": 0, "check=web": 0} {
+	for tags, want := range map[string]int{"with=infra.; check=web": 1, "with=none.; check=none": 1, "with=infra.; ttl=bogus; check=none": 0, "check=web": 0} {
 		dir := t.TempDir()
-		for name, text := range map[string]string{"a.zone": head + `www._steer TXT "v=steer1; ` + tags + "\"\n", "infra.zone": head} {
+		for name, text := range map[string]string{"a.zone": head + `www._steer TXT "v=steer2; ` + tags + "\"\n", "infra.zone": head} {
 			if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644); err != nil {
 				t.Fatal(err)
 			}

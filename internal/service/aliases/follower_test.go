@@ -276,7 +276,7 @@ func TestRestartContinuesFromTheZone(t *testing.T) {
 }
 
 func TestChurn(t *testing.T) {
-	const checked = "up._check TXT \"v=check1; type=tcp; port=80\"\n_steer TXT \"v=steer1; check=up\"\n"
+	const checked = "up._check TXT \"v=check2; type=tcp; port=80\"\n_steer TXT \"v=steer2; check=up\"\n"
 	following(t, checked, func(s *server) {
 		n := 0
 		s.replies(func(t uint16) (Reply, error) {

@@ -16,10 +16,10 @@ func TestTallyParsesPolicyOnce(t *testing.T) {
 	var text strings.Builder
 	text.WriteString("$TTL 60\n@ SOA ns h 1 3600 600 604800 60\n@ NS ns\n")
 	for i := range names {
-		fmt.Fprintf(&text, "h%d A 192.0.2.1\nh%[1]d._steer TXT \"v=steer1; policy=failover; order=lon,nyc\"\n", i)
+		fmt.Fprintf(&text, "h%d A 192.0.2.1\nh%[1]d._steer TXT \"v=steer2; policy=failover; order=lon,nyc; check=none\"\n", i)
 	}
 	for _, owner := range []string{"one", "other"} {
-		fmt.Fprintf(&text, "%s._steer TXT \"v=steer1; policy=all; with=sites.example.\"\n", owner)
+		fmt.Fprintf(&text, "%s._steer TXT \"v=steer2; policy=all; with=sites.example.; check=none\"\n", owner)
 	}
 	b := zone.NewBuilder()
 	_, err := zonefile.Parse(strings.NewReader(text.String()), zonefile.Options{Origin: []byte("\x07example\x00")},

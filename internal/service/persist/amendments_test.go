@@ -64,7 +64,7 @@ func changeState(t *testing.T, d *stateStore, r *rand.Rand, act int) {
 	name := fmt.Sprintf("z%d.", r.IntN(8))
 	switch apex := zonefile.Apex(name); act {
 	case 0:
-		serveText(t, d.Publisher, "sites.", fmt.Sprintf(`c%d._check TXT "v=check1; type=tcp; port=%d; fall=1; rise=1"`, r.IntN(3)/2, 80+r.IntN(3)))
+		serveText(t, d.Publisher, "sites.", fmt.Sprintf(`c%d._check TXT "v=check2; type=tcp; port=%d; fall=1; rise=1"`, r.IntN(3)/2, 80+r.IntN(3)))
 	case 1:
 		d.Publisher.Publish([]publish.Change{{Apex: apex, Vacant: r.IntN(2) == 0}})
 	case 2:
@@ -75,7 +75,7 @@ func changeState(t *testing.T, d *stateStore, r *rand.Rand, act int) {
 		_, _ = d.Conditions.Drain(conditions.DrainOrder{Name: fmt.Sprint("10.0.0.", r.IntN(16)), For: 20 * time.Second})
 	default:
 		serveText(t, d.Publisher, name, fmt.Sprintf("db A 10.0.0.%d\ndb A 10.0.0.%d\n"+
-			`db._steer TXT "v=steer1; policy=failover; order=10.0.0.%[1]d,10.0.0.%[2]d; failback=manual; with=sites.; check=c0"`, r.IntN(8), 8+r.IntN(8)))
+			`db._steer TXT "v=steer2; policy=failover; order=10.0.0.%[1]d,10.0.0.%[2]d; failback=manual; with=sites.; check=c0"`, r.IntN(8), 8+r.IntN(8)))
 	}
 }
 

@@ -28,7 +28,7 @@ office.world._map TXT "v=map1; order=b; net=10.7.0.0/16"
 // policySample returns a sample of an answer for a name with the given policy. No client has a location.
 func policySample(t *testing.T, policy string) steer.Sample {
 	t.Helper()
-	text := clientsZone + "www A 192.0.2.1\nwww A 192.0.2.129\nwww._steer TXT \"v=steer1; " + policy + "\"\n"
+	text := clientsZone + "www A 192.0.2.1\nwww A 192.0.2.129\nwww._steer TXT \"v=steer2; " + policy + "; check=none\"\n"
 	b := zone.NewBuilder()
 	_, err := zonefile.Parse(strings.NewReader(text), zonefile.Options{}, func(rr *wire.RR, _ zonefile.Pos) error {
 		b.Add(rr)

@@ -52,9 +52,9 @@ func TestDrainOfFollowerNamesTheSteeredName(t *testing.T) {
 	note := steertxt.Found{Path: []wire.Domain{target}, Addrs: []netip.Addr{lon, nyc}, Steered: target, InService: []netip.Addr{lon, nyc}}
 	k := conditions.New(snapshot.NewCurrent(), conditions.Options{})
 	p := publish.New(k, publish.Options{})
-	serveText(t, p, "lb.example.", "www A 192.0.2.1\nwww A 192.0.2.2\nwww._steer TXT \"v=steer1\"")
-	serveText(t, p, "example.", "@ ALIAS www.lb\n@ A 192.0.2.1\n@ A 192.0.2.2\n_steer TXT \"v=steer1\"\n_alias._state TXT \""+note.String()+"\"\n"+
-		"shop A 192.0.2.1\nshop A 192.0.2.2\nshop._steer TXT \"v=steer1\"")
+	serveText(t, p, "lb.example.", "www A 192.0.2.1\nwww A 192.0.2.2\nwww._steer TXT \"v=steer2; check=none\"")
+	serveText(t, p, "example.", "@ ALIAS www.lb\n@ A 192.0.2.1\n@ A 192.0.2.2\n_steer TXT \"v=steer2; check=none\"\n_alias._state TXT \""+note.String()+"\"\n"+
+		"shop A 192.0.2.1\nshop A 192.0.2.2\nshop._steer TXT \"v=steer2; check=none\"")
 	const warning = "keep 192.0.2.1 for example., because that ALIAS follows www.lb.example.; drain with --name www.lb.example instead"
 	for _, c := range []struct {
 		name, zone string

@@ -51,7 +51,7 @@ func TestNames(t *testing.T) {
 // A truncated list of names must be the start of the full one, in whatever order they are visited.
 func TestTruncatedNames(t *testing.T) {
 	k := conditions.New(snapshot.NewCurrent(), conditions.Options{})
-	serveText(t, publish.New(k, publish.Options{}), "a.example.", "$GENERATE 1-9 n$ A 192.0.2.1\n$GENERATE 1-9 n$._steer TXT v=steer1")
+	serveText(t, publish.New(k, publish.Options{}), "a.example.", "$GENERATE 1-9 n$ A 192.0.2.1\n$GENERATE 1-9 n$._steer TXT "+`"\"v=steer2; check=none\""`)
 	z := k.Snapshot().Zones.Named(zonefile.Apex("a.example."))
 	listed := func(limit int) (n control.Nodes) {
 		list := nameList{names{limit: limit}, names{limit: limit}}
@@ -76,7 +76,7 @@ func TestStatusOfManyZones(t *testing.T) {
 db A 192.0.2.2
 lon._site TXT "v=site1; net=192.0.2.1/32`+map[int]string{499: "; drain=yes"}[i]+`"
 nyc._site TXT "v=site1; net=192.0.2.2/32"
-db._steer TXT "v=steer1; policy=failover; order=lon,nyc"`)
+db._steer TXT "v=steer2; policy=failover; order=lon,nyc; check=none"`)
 	}
 	full, _ := k.UrgentSteps(zones)
 	if got, all := k.UrgentSteps(3); all != zones || got[0].Zone != "z499.example." || !slices.Equal(got, full[:3]) {

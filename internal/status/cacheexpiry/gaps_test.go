@@ -9,8 +9,8 @@ import (
 
 func TestLossLastsAsLongAsItsGap(t *testing.T) {
 	const (
-		policies = `www._steer TXT "v=steer1; answers=1"` + "\n" + `new._steer TXT "v=steer1; empty=10.0.3.1"` + "\n"
-		mail     = "mail A 10.0.1.2\n" + `mail._steer TXT "v=steer1; type=A,MX"` + "\n"
+		policies = `www._steer TXT "v=steer2; answers=1; check=none"` + "\n" + `new._steer TXT "v=steer2; empty=10.0.3.1; check=none"` + "\n"
+		mail     = "mail A 10.0.1.2\n" + `mail._steer TXT "v=steer2; type=A,MX; check=none"` + "\n"
 	)
 	www := Gap{"a.example.", "www.a.example.", wire.TypeA}
 	s := newStage(t)
@@ -33,7 +33,9 @@ func TestLossLastsAsLongAsItsGap(t *testing.T) {
 }
 
 func TestLastResortIsNoLoss(t *testing.T) {
-	policy := func(tags string) string { return "sorry A 10.0.3.9\n" + `new._steer TXT "v=steer1; ` + tags + "\"\n" }
+	policy := func(tags string) string {
+		return "sorry A 10.0.3.9\n" + `new._steer TXT "v=steer2; ` + tags + "; check=none\"\n"
+	}
 	gaps := map[Gap]bool{{"a.example.", "new.a.example.", wire.TypeA}: true}
 	s := newStage(t)
 	for _, tags := range []string{"empty=10.0.3.1; ttl=60", "empty=10.0.3.1; ttl=30", "empty=10.0.3.2", "empty=sorry.a.example.", "answers=1"} {

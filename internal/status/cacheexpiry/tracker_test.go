@@ -28,7 +28,7 @@ const head = `@ 60 SOA ns hostmaster 1 3600 600 604800 60
 @ 60 NS ns
 lon._site 60 TXT "v=site1; net=10.0.1.0/24; at=51.5,0"
 nyc._site 60 TXT "v=site1; net=10.0.2.0/24; at=40.7,-74"
-web._check 60 TXT "v=check1; type=tcp; port=80"
+web._check 60 TXT "v=check2; type=tcp; port=80"
 `
 
 // stage serves zones through a real SnapshotKeeper, and revises their programs as updates do.
@@ -122,15 +122,15 @@ func anyRecords(r *rand.Rand, owner string) string {
 		return "\n" + owner + " 900 A " + anyAddress(r) + "\n"
 	}
 	addresses := fmt.Sprintf("@@ %d A 10.0.1.%d\n@@ %[1]d A 10.0.2.%[3]d\n", pick(r, 5, 60, 300), 1+r.IntN(3), 1+r.IntN(3))
-	policy := func(tags ...string) string { return `@@._steer 60 TXT "v=steer1; ` + pick(r, tags...) + "\"\n" }
+	policy := func(tags ...string) string { return `@@._steer 60 TXT "v=steer2; ` + pick(r, tags...) + "\"\n" }
 	steered := addresses + policy("check=web", "policy=nearest; check=web", "check=web; empty=10.0.3.1", "check=web; empty=hold",
 		"policy=failover; order=lon,nyc; check=web", "policy=failover; order=nyc,lon; check=web; failback=manual",
 		"policy=failover; order=lon,nyc; check=web; failback=30s", "check=web; empty=host2")
 	return strings.ReplaceAll(pick(r, steered, steered, steered, steered, addresses, "",
 		"@@ 70 CNAME "+pick(r, "host1", "host.b.example.", "host.sub.a.example.")+"\n",
 		"@@ 70 MX 10 host1\n@@ 70 MX 20 host2\n@@ 70 MX 30 host.sub.a.example.\n"+policy("type=MX; check=web"),
-		"@@ 80 CNAME host1\n"+policy("policy=nearest; cname=lon:host1; cname=nyc:host.b.example."),
-		pick(r, steered, steered, steered, policy("empty=10.0.3.2")),
+		"@@ 80 CNAME host1\n"+policy("policy=nearest; cname=lon:host1; cname=nyc:host.b.example.; check=none"),
+		pick(r, steered, steered, steered, policy("empty=10.0.3.2; check=none")),
 	), "@@", owner)
 }
 
@@ -162,7 +162,7 @@ func TestChangesAgreeWithScans(t *testing.T) {
 				i := r.IntN(len(owners[origin]))
 				texts[origin][i] = anyRecords(r, owners[origin][i])
 				s.serve(origin, "keep 60 A 10.0.1.9\nkeep 60 A 10.0.2.9\n"+
-					"keep._steer 60 TXT \"v=steer1; policy=failover; order=lon,nyc; check=web\"\n"+strings.Join(texts[origin], ""))
+					"keep._steer 60 TXT \"v=steer2; policy=failover; order=lon,nyc; check=web\"\n"+strings.Join(texts[origin], ""))
 			}
 			type left struct {
 				Offer
@@ -250,7 +250,7 @@ func gone(snap *snapshot.Snapshot, key Key) bool {
 func failovers(n int) string {
 	var b strings.Builder
 	for i := range n {
-		fmt.Fprintf(&b, "n%d 60 A 10.0.1.%d\n 60 A 10.0.2.1\nn%[1]d._steer 60 TXT \"v=steer1; policy=failover; order=lon,nyc; check=web\"\n", i, 1+i%250)
+		fmt.Fprintf(&b, "n%d 60 A 10.0.1.%d\n 60 A 10.0.2.1\nn%[1]d._steer 60 TXT \"v=steer2; policy=failover; order=lon,nyc; check=web; ttl=60\"\n", i, 1+i%250)
 	}
 	return b.String()
 }

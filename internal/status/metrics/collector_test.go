@@ -84,7 +84,7 @@ func TestScrapeIgnoresZoneCount(t *testing.T) {
 		k := conditions.New(snapshot.NewCurrent(), conditions.Options{})
 		p := publish.New(k, publish.Options{})
 		for i := range zones {
-			serveText(t, p, fmt.Sprintf("z%d.test.", i), "db A 192.0.2.1\ndb A 192.0.2.2\ndb._steer TXT \"v=steer1; policy=failover; order=192.0.2.1,192.0.2.2\"")
+			serveText(t, p, fmt.Sprintf("z%d.test.", i), "db A 192.0.2.1\ndb A 192.0.2.2\ndb._steer TXT \"v=steer2; policy=failover; order=192.0.2.1,192.0.2.2; check=none\"")
 		}
 		var cached totals
 		scrape(t, func(s sink) { cached.collect(s, k.Snapshot(), nil) }, fmt.Sprint(`geodns_failovers{step="first"} `, zones), fmt.Sprint(`geodns_steered_names{state="whole"} `, zones))

@@ -90,8 +90,8 @@ func TestRefilledNameHasRecovered(t *testing.T) {
 func TestWayBackOfManyStandbysIsShort(t *testing.T) {
 	const pair = `db%[1]d A 10.0.1.%[1]d
 db%[1]d A 10.0.2.%[1]d
-a%[1]d._node TXT "v=node1; addr=10.0.1.%[1]d"
-b%[1]d._node TXT "v=node1; addr=10.0.2.%[1]d"
+a%[1]d._node TXT "v=node2; addr=10.0.1.%[1]d"
+b%[1]d._node TXT "v=node2; addr=10.0.2.%[1]d"
 db%[1]d._steer TXT "v=steer2; policy=failover; order=a%[1]d,b%[1]d; check=web; failback=manual; failover=manual"
 `
 	var records strings.Builder

@@ -13,7 +13,7 @@ import (
 
 // Regression: one broken application made all nodes count as down, so a node that then died was not reported.
 func TestBrokenNameLeavesItsNodesUp(t *testing.T) {
-	const shop = "shop A 10.0.1.1\nshop A 10.0.1.2\nshop A 10.0.2.1\nshop._steer TXT \"v=steer1; check=cart\"\n"
+	const shop = "shop A 10.0.1.1\nshop A 10.0.1.2\nshop A 10.0.2.1\nshop._steer TXT \"v=steer2; check=cart\"\n"
 	const broken = "critical name-down [shop.example A]; "
 	for _, tt := range []struct {
 		name, tags string
@@ -27,7 +27,7 @@ func TestBrokenNameLeavesItsNodesUp(t *testing.T) {
 		{"another service", "port=8080", "cart", broken + "1 up"},
 		{"only on one node", "host=shop", "10.0.1.1 cart", "notice nodes-down [web1 (10.0.1.1)]; 3 up"},
 	} {
-		records := shop + `cart._check TXT "v=check1; type=http; ` + tt.tags + "\"\n"
+		records := shop + `cart._check TXT "v=check2; type=http; ` + tt.tags + "\"\n"
 		o := scene{records: records, after: time.Hour, edit: func(in *Input) {
 			p := in.Snapshot.Zones.Get([]byte(simApex)).Steering
 			var states []health.State

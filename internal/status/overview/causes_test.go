@@ -33,7 +33,7 @@ func member(self, servers string, codes ...problem.Code) func(*Input) {
 }
 
 func TestCauses(t *testing.T) {
-	const lon, nyc, shop = "10.0.1.", "10.0.2.", "shop A 10.0.1.1\nshop._steer TXT \"v=steer1; check=web\"\n"
+	const lon, nyc, shop = "10.0.1.", "10.0.2.", "shop A 10.0.1.1\nshop._steer TXT \"v=steer2; check=web\"\n"
 	silent, unusable := problem.PrimarySilent, problem.EtcdUnusable
 	relayed := func(i int, edit func(*Input)) func(*Input) {
 		return func(in *Input) {

@@ -60,20 +60,24 @@ www %[2]d A 10.0.2.1
 lon._site TXT "v=site1; net=10.0.1.0/24; at=51.5,0"
 nyc._site TXT "v=site1; net=10.0.2.0/24; at=40.7,-74"
 tyo._site TXT "v=site1; net=10.0.3.0/24; at=35.7,139.7"
-web._check TXT "v=check1; type=http"
-www._steer TXT "v=steer1; policy=nearest; check=web"
+web._check TXT "v=check2; type=http"
+www._steer TXT "v=steer2; policy=nearest; check=web; ttl=%[2]d"
 `, v.serial, v.ttl)
 	if v.wide {
 		text += fmt.Sprintf("www %d A 10.0.3.1\n", v.ttl)
 	}
 	if v.mail {
-		text += "@ 70 MX 10 mx1\n@ 70 MX 20 mx2\nmx1 A 10.0.2.1\nmx2 A 10.0.1.1\n_steer TXT \"v=steer1; type=MX; check=web\"\n"
+		text += "@ 70 MX 10 mx1\n@ 70 MX 20 mx2\nmx1 A 10.0.2.1\nmx2 A 10.0.1.1\n_steer TXT \"v=steer2; type=MX; check=web; backup=delivers; ttl=70\"\n"
 	}
 	if v.api != "" {
 		text += "api 150 A 10.0.1.1\napi 150 A 10.0.2.1\n"
 	}
 	if v.api != "" && v.api != "plain" {
-		text += "api._steer TXT \"v=steer1; " + v.api + "\"\n"
+		tags := v.api
+		if !strings.Contains(tags, "ttl=") {
+			tags += "; ttl=150"
+		}
+		text += "api._steer TXT \"v=steer2; " + tags + "\"\n"
 	}
 	return text
 }
@@ -241,7 +245,7 @@ func (m *simulation) edit() string {
 	case 0, 1:
 		v.ttl = pick(m, 5, 60, 400)
 	case 2, 3:
-		v.api = pick(m, "", "", "", "plain", "policy=nearest", "check=web; ttl=5-20", "check=web; empty=10.0.3.1", "policy=failover; order=nyc,lon; check=web")
+		v.api = pick(m, "", "", "", "plain", "policy=nearest; check=none", "check=web; ttl=5-20", "check=web; empty=10.0.3.1", "policy=failover; order=nyc,lon; check=web")
 	case 4:
 		v.mail = !v.mail
 	default:

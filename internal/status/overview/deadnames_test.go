@@ -35,7 +35,7 @@ func activateSecondStep(in *Input) {
 func TestBestStepHasLostFamily(t *testing.T) {
 	const records = "a._site TXT \"v=site1; net=10.1.0.0/16; net=fd00:1::/32\"\nb._site TXT \"v=site1; net=10.2.0.0/16; net=fd00:2::/32\"\n" +
 		"db A 10.1.0.1\ndb AAAA fd00:1::1\ndb A 10.2.0.1\ndb AAAA fd00:2::1\n" +
-		"db._steer TXT \"v=steer1; policy=failover; order=a,b; failback=manual; check=web\"\n"
+		"db._steer TXT \"v=steer2; policy=failover; order=a,b; failback=manual; check=web\"\n"
 	repair := []string{"db.example points to a choice that has lost IPv6.", "Repair IPv6 at b."}
 	failBack := []string{"a choice that is down", "did not switch", "geodns failback"}
 	for _, tt := range []struct {
@@ -55,8 +55,8 @@ func TestBestStepHasLostFamily(t *testing.T) {
 
 // Regression: a name "still had live AAAA records", although its AAAA answers were empty because IPv6 was dead.
 func TestEmptyFamilyIsNotLive(t *testing.T) {
-	const records = "fe A 10.0.1.7\nfe AAAA fd00::7\nm._node TXT \"v=node1; addr=10.0.1.7; addr=fd00::7\"\n" +
-		"fe._steer TXT \"v=steer1; policy=failover; order=m; check=web; empty=none\"\n"
+	const records = "fe A 10.0.1.7\nfe AAAA fd00::7\nm._node TXT \"v=node2; addr=10.0.1.7; addr=fd00::7\"\n" +
+		"fe._steer TXT \"v=steer2; policy=failover; order=m; check=web; empty=none\"\n"
 	o := scene{records: records, down: "fd00:", after: time.Hour}.overview(t)
 	wantClaims(t, "IPv6 is dead", deadNameIncidents(o), []string{"fe.example"}, []string{"still has live"})
 }
@@ -64,7 +64,7 @@ func TestEmptyFamilyIsNotLive(t *testing.T) {
 // Regression: the advice gave the first name's fallback as that of all dead names.
 func TestFallbacksOfDeadNames(t *testing.T) {
 	dead := func(label, empty string) string {
-		return label + " A 10.0.1.7\n" + label + "._steer TXT \"v=steer1; check=web; empty=" + empty + "\"\n"
+		return label + " A 10.0.1.7\n" + label + "._steer TXT \"v=steer2; check=web; empty=" + empty + "\"\n"
 	}
 	for empty, want := range map[string]string{
 		"none":     "Stopped returning addresses.",
@@ -85,7 +85,7 @@ db A 10.1.0.1
 db A 10.2.0.1
 db AAAA fd00:1::1
 db AAAA fd00:2::1
-db._steer TXT "v=steer1; check=web; `
+db._steer TXT "v=steer2; check=web; `
 
 // Regression: a name "did not resolve" although only IPv6 was dead, and a failover had no incident at all.
 func TestNameThatLostOneFamily(t *testing.T) {
@@ -116,7 +116,7 @@ func TestNameThatLostOneFamily(t *testing.T) {
 
 // Regression: in the seconds before a failover switched by itself, the status said to switch it by hand.
 func TestAdviceOnAFailoverThatWillSwitch(t *testing.T) {
-	const db = "db A 10.0.1.1\ndb A 10.0.2.1\ndb._steer TXT \"v=steer1; policy=failover; order=lon,nyc; failback=manual; check=web\"\n"
+	const db = "db A 10.0.1.1\ndb A 10.0.2.1\ndb._steer TXT \"v=steer2; policy=failover; order=lon,nyc; failback=manual; check=web\"\n"
 	records := db + strings.ReplaceAll(db, "db", "ldap")
 	forced := steer.FailoverState{By: steer.ByForce, Follows: true, Link: failoversync.Connected}
 	waitsForProbes := steer.FailoverState{Unproven: true}

@@ -38,7 +38,7 @@ func TestNodesThatAreDownButRespond(t *testing.T) {
 		{all, [2]control.Target{inferior, refused}, "down, but still respond", "Most probes"},
 		{all, [2]control.Target{outvoted, outvoted}, "some name server reaches", "pass again"},
 		{all, [2]control.Target{replies(404), replies(421)}, "reply 404 and 421", "Bring back"},
-		{all, [2]control.Target{replies(404), replies(404)}, "sends the address as its Host", "CDN"},
+		{all, [2]control.Target{replies(404), replies(404)}, "as behind a CDN or a CNAME, set host=", "sends the address"},
 		{all, [2]control.Target{replies(404), replies(503)}, "Bring back", "host="},
 		{all, [2]control.Target{replies(403), replies(403)}, "exempt the name servers", "from it. If the probes"},
 		{all, [2]control.Target{replies(403), replies(503)}, "Bring back", "exempt"},

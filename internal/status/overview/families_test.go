@@ -17,9 +17,9 @@ import (
 const twoHosts = "h1 A 10.0.1.25\nh1 AAAA fd00:1::25\nh2 A 10.0.2.25\nh2 AAAA fd00:2::25\n"
 
 const (
-	hostsOfMX   = twoHosts + "@ MX 10 h1\n@ MX 10 h2\n_steer TXT \"v=steer1; type=MX; check=web\"\n"
-	hostsOfPool = twoHosts + "p1._node TXT \"v=node1; target=h1\"\np2._node TXT \"v=node1; target=h2\"\n" +
-		"cdn CNAME h1\ncdn._steer TXT \"v=steer1; pool=p1,p2; check=web\"\n"
+	hostsOfMX   = twoHosts + "@ MX 10 h1\n@ MX 10 h2\n_steer TXT \"v=steer2; type=MX; check=web\"\n"
+	hostsOfPool = twoHosts + "p1._node TXT \"v=node2; target=h1\"\np2._node TXT \"v=node2; target=h2\"\n" +
+		"cdn CNAME h1\ncdn._steer TXT \"v=steer2; pool=p1,p2; check=web; ttl=300\"\n"
 )
 
 // failing makes the addresses in a list down, and all others up.
@@ -82,7 +82,7 @@ func TestSwitchOffAddressOfPoolHost(t *testing.T) {
 		{"cached", "", "10.0.1.25", time.Minute, "Not before"},
 		{"an unsteered name has it", "old A 10.0.1.25\n", "10.0.1.25", time.Hour, "Only if unsteered names"},
 		{"the host stays", second, "10.0.1.25", time.Hour, "No. cdn.example still points to it."},
-		{"the host stays without it", second + "h1._steer TXT \"v=steer1; check=web\"\n", "10.0.1.25", time.Hour, "Only if the machine has no other"},
+		{"the host stays without it", second + "h1._steer TXT \"v=steer2; check=web\"\n", "10.0.1.25", time.Hour, "Only if the machine has no other"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			in := scene{records: hostsOfPool + tt.records, after: tt.after, edit: draining(tt.drain)}.input(t)

@@ -23,7 +23,7 @@ import (
 )
 
 const (
-	appFailover = "app A 10.0.1.1\napp A 10.0.2.1\napp._steer TXT \"v=steer1; policy=failover; order=lon,nyc; check=web\"\n"
+	appFailover = "app A 10.0.1.1\napp A 10.0.2.1\napp._steer TXT \"v=steer2; policy=failover; order=lon,nyc; check=web; ttl=300\"\n"
 	providerAt  = "10.9.0.53:53"
 )
 
@@ -196,7 +196,7 @@ func TestManyFollowersAreNamed(t *testing.T) {
 
 // Regression: while the primary was stopped, the remedy was to bring back a node, although another node worked.
 func TestDeadFollowerNeedsAPrimary(t *testing.T) {
-	const lastResort = "wiki A 10.0.1.1\nwiki A 10.0.1.2\nwiki._steer TXT \"v=steer1; check=web; empty=10.0.9.9\"\n"
+	const lastResort = "wiki A 10.0.1.1\nwiki A 10.0.1.2\nwiki._steer TXT \"v=steer2; check=web; empty=10.0.9.9\"\n"
 	passProbes := func(in *Input) {
 		in.Target = func(uint32) control.Target { return control.Target{Verdict: "down", Since: onset(), OK: true, Rise: 2} }
 	}
@@ -228,7 +228,7 @@ func TestDeadFollowerNeedsAPrimary(t *testing.T) {
 // The page must give both remedies, whichever name comes first.
 func TestDeadFollowerBesideOtherDeadName(t *testing.T) {
 	for _, other := range []string{"app", "wiki"} {
-		records := other + " A 10.0.1.1\n" + other + `._steer TXT "v=steer1; check=web"` + "\n"
+		records := other + " A 10.0.1.1\n" + other + `._steer TXT "v=steer2; check=web"` + "\n"
 		lose := func(down, published string) control.Overview {
 			edit := withoutPrimaryOfPair(following(t, "shop", "www", published), true)
 			return scene{records: records, down: down, after: time.Minute, edit: edit}.overview(t)
@@ -284,9 +284,9 @@ func TestDeadFollowerOfDrainedName(t *testing.T) {
 
 // Neither another name's drain nor a node that works only in part may hide the remedy.
 func TestRemedyFitsTheFirstName(t *testing.T) {
-	const wiki = "wiki A 10.0.2.1\nwiki._steer TXT \"v=steer1; check=web\"\n"
-	const app = "app A 10.0.1.1\napp._steer TXT \"v=steer1; check=web\"\n"
-	const partly = app + "app A 10.0.3.1\nbig._node TXT \"v=node1; addr=10.0.3.1; probe=10.0.3.2; probe=10.0.1.19; need=2\"\n"
+	const wiki = "wiki A 10.0.2.1\nwiki._steer TXT \"v=steer2; check=web\"\n"
+	const app = "app A 10.0.1.1\napp._steer TXT \"v=steer2; check=web\"\n"
+	const partly = app + "app A 10.0.3.1\nbig._node TXT \"v=node2; addr=10.0.3.1; probe=10.0.3.2; probe=10.0.1.19; need=2\"\n"
 	stopped := func(target string) func(*Input) {
 		return withoutPrimaryOfPair(following(t, "shop", target, "10.0.1.1"), true)
 	}
@@ -304,7 +304,7 @@ func TestRemedyFitsTheFirstName(t *testing.T) {
 
 // A live IPv6 node is no reason to promise that a primary would mend IPv4.
 func TestDeadFollowerNeedsItsOwnFamily(t *testing.T) {
-	const records = "wiki A 10.0.1.1\nwiki A 10.0.1.2\nwiki AAAA 2001:db8::1\nwiki._steer TXT \"v=steer1; check=web; empty=10.0.9.9\"\n"
+	const records = "wiki A 10.0.1.1\nwiki A 10.0.1.2\nwiki AAAA 2001:db8::1\nwiki._steer TXT \"v=steer2; check=web; empty=10.0.9.9\"\n"
 	sc := scene{records: records, down: "10.0.1.", after: time.Minute}
 	sc.edit = withoutPrimaryOfPair(following(t, "shop", "wiki", london+" 2001:db8::1"), true)
 	got := fmt.Sprint(sc.overview(t).Incidents)
@@ -315,7 +315,7 @@ func TestDeadFollowerNeedsItsOwnFamily(t *testing.T) {
 
 // A node may fail the check of a name that nobody follows.
 func TestFollowerIgnoresOtherNames(t *testing.T) {
-	const other = "db A 10.0.1.1\ndb A 10.0.2.1\ndb._check TXT \"v=check1; type=tcp; port=5432\"\ndb._steer TXT \"v=steer1; check=db\"\n"
+	const other = "db A 10.0.1.1\ndb A 10.0.2.1\ndb._check TXT \"v=check2; type=tcp; port=5432\"\ndb._steer TXT \"v=steer2; check=db\"\n"
 	onlyDatabaseFails := func(in *Input) {
 		b := in.Snapshot.Zones.Get([]byte(simApex)).Steering
 		up := slices.IndexFunc(b.Targets, func(x steer.Target) bool { return x.Name() == "10.0.2.1" })

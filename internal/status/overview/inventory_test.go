@@ -42,7 +42,7 @@ func TestSiteAnswersSurviveEdits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var m Meter
 		for i, at := range []string{"51,0", "52,0", "51,0"} {
-			in := scene{records: "x A 10.9.0.1\nx._steer TXT \"v=steer1; answers=1\"\nams._site TXT \"v=site1; net=10.9.0.0/16; at=" + at + "\"\n"}.input(t)
+			in := scene{records: "x A 10.9.0.1\nx._steer TXT \"v=steer2; answers=1; check=none\"\nams._site TXT \"v=site1; net=10.9.0.0/16; at=" + at + "\"\n"}.input(t)
 			in.Meter = &m
 			p := in.Snapshot.Zones.Get([]byte("\x07example\x00")).Steering.Program
 			rule := p.Rules()[slices.IndexFunc(p.Rules(), func(r *steer.Rule) bool { return string(r.Owner) == "\x01x" })]
@@ -61,7 +61,7 @@ func TestInventoryIsReused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var records strings.Builder
 		for i := range fewNames {
-			fmt.Fprintf(&records, "n%d A 10.0.1.1\nn%[1]d._steer TXT \"v=steer1; check=web\"\n", i)
+			fmt.Fprintf(&records, "n%d A 10.0.1.1\nn%[1]d._steer TXT \"v=steer2; check=web\"\n", i)
 		}
 		var a Alarms
 		up, down := scene{records: records.String()}.input(t), scene{records: records.String(), down: "10.0.1."}.input(t)
@@ -97,7 +97,7 @@ func TestReusedInventoryFollowsIncidents(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var records strings.Builder
 		for i := range fewNames + 1 {
-			fmt.Fprintf(&records, "n%d A 10.0.1.1\nn%[1]d._steer TXT \"v=steer1; answers=1\"\n", i)
+			fmt.Fprintf(&records, "n%d A 10.0.1.1\nn%[1]d._steer TXT \"v=steer2; answers=1; check=none\"\n", i)
 		}
 		var a Alarms
 		in := scene{records: records.String()}.input(t)

@@ -20,8 +20,8 @@ import (
 // In both zones, mx1 is in London, and some senders cannot do without it.
 const (
 	twoMX     = "@ MX 10 mx1\n@ MX 20 mx2\nmx1 A 10.0.1.25\n"
-	forwards  = twoMX + "mx2 A 10.0.2.25\n_steer TXT \"v=steer1; type=MX; check=web; backup=forwards\"\n"
-	onlyIPv4  = twoMX + "mx2 AAAA 2001:db8::25\n_steer TXT \"v=steer1; type=MX; check=web\"\n"
+	forwards  = twoMX + "mx2 A 10.0.2.25\n_steer TXT \"v=steer2; type=MX; check=web; backup=forwards\"\n"
+	onlyIPv4  = twoMX + "mx2 AAAA 2001:db8::25\n_steer TXT \"v=steer2; type=MX; check=web; backup=delivers\"\n"
 	mx1IsKept = "mx1.example stays in the answers for example, because some clients have no better host."
 )
 
@@ -71,7 +71,7 @@ func TestSwitchOffOfKeptHostHasCondition(t *testing.T) {
 
 // manyMX returns n MX records with mx1 in London, and the least that makes the zone count as signed by geodns.
 func manyMX(n int) string {
-	text := "@ MX 10 mx1\nmx1 A 10.0.1.25\n_steer TXT \"v=steer1; type=MX; check=web\"\n"
+	text := "@ MX 10 mx1\nmx1 A 10.0.1.25\n_steer TXT \"v=steer2; type=MX; check=web\"\n"
 	for i := 2; i <= n; i++ {
 		text += fmt.Sprintf("@ MX 10 mx%d\nmx%[1]d A 10.0.2.%d\n", i, 100+i)
 	}

@@ -14,7 +14,7 @@ import (
 
 const (
 	appRecords = "app A 10.0.1.7\napp A 10.0.1.8\napp A 10.0.2.7\napp AAAA 2001:db8::7\napp AAAA 2001:db8::8\n"
-	dualStack  = appRecords + "app._steer TXT \"v=steer1; check=web\"\n"
+	dualStack  = appRecords + "app._steer TXT \"v=steer2; check=web; ttl=300\"\n"
 )
 
 // draining returns an edit that drains addresses, nodes or sites.
@@ -32,11 +32,11 @@ func draining(names ...string) func(*Input) {
 
 func TestSwitchOffWithOtherFamily(t *testing.T) {
 	const both = "has 2001:db8::7 and 2001:db8::8."
-	const onlyA = appRecords + "app._steer TXT \"v=steer1; type=A; check=web\"\n"
-	const apart = onlyA + "app._steer TXT \"v=steer1; type=AAAA\"\n"
+	const onlyA = appRecords + "app._steer TXT \"v=steer2; type=A; check=web\"\n"
+	const apart = onlyA + "app._steer TXT \"v=steer2; type=AAAA; check=none\"\n"
 	const inTokyo = "tyo._site TXT \"v=site1; net=2001:db8::8/128\"\n"
 	node := func(label, addrs string) string {
-		return label + "._node TXT \"v=node1; addr=" + strings.ReplaceAll(addrs, ",", "; addr=") + "\"\n"
+		return label + "._node TXT \"v=node2; addr=" + strings.ReplaceAll(addrs, ",", "; addr=") + "\"\n"
 	}
 	for _, tt := range []struct {
 		name, records string
@@ -82,8 +82,8 @@ func TestSwitchOffWithOtherFamily(t *testing.T) {
 
 // Regression: a node was safe to switch off "if the machine has that address", although its _node record lists it.
 func TestUnsteeredAddressOfNode(t *testing.T) {
-	const records = appRecords + "app._steer TXT \"v=steer1; type=A; check=web\"\n" +
-		"a._node TXT \"v=node1; addr=10.0.1.7; addr=2001:db8::7\"\n"
+	const records = appRecords + "app._steer TXT \"v=steer2; type=A; check=web\"\n" +
+		"a._node TXT \"v=node2; addr=10.0.1.7; addr=2001:db8::7\"\n"
 	const want = "app.example is not steered and still points there."
 	for _, drain := range []string{"a", "10.0.1.7", "lon"} {
 		synctest.Test(t, func(t *testing.T) {

@@ -15,8 +15,8 @@ func TestDownForSomeNames(t *testing.T) {
 shop A 10.0.1.2
 shop A 10.0.2.1
 shop A 10.0.2.2
-cart._check TXT "v=check1; type=http; path=/cart"
-shop._steer TXT "v=steer1; check=cart"
+cart._check TXT "v=check2; type=http; path=/cart"
+shop._steer TXT "v=steer2; check=cart"
 `
 	for _, tt := range []struct {
 		failing map[string]bool // address and check

@@ -10,7 +10,7 @@ import (
 
 const (
 	// mx1 is in London, and mx2 in New York.
-	steeredMail = twoMX + "mx2 A 10.0.2.25\n_steer TXT \"v=steer1; type=MX; check=web\"\n"
+	steeredMail = twoMX + "mx2 A 10.0.2.25\n_steer TXT \"v=steer2; type=MX; check=web; backup=delivers\"\n"
 	shopAtMX1   = steeredMail + "shop MX 10 mx1\n"
 
 	shopIsStuck   = "shop.example MX is not steered and still points there."

@@ -30,7 +30,7 @@ func (h hosting) addZones(t *testing.T, in *Input) {
 	for _, zone := range []string{"example.", "c1.", "c2.", "c3.", "c4.", "c5."} {
 		text := strings.ReplaceAll(cluster, "example.", zone)
 		if zone == "c5." {
-			text += "own A 10.0.1.9\nown._steer TXT \"v=steer1; check=web\"\n"
+			text += "own A 10.0.1.9\nown._steer TXT \"v=steer2; check=web\"\n"
 		}
 		z := compile(t, text)
 		for _, target := range z.Steering.Targets {

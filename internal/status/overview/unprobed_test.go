@@ -14,7 +14,7 @@ import (
 
 // Regression: the incident named one node, although no node of another name was probed either.
 func TestUnprobedMentionsEveryNode(t *testing.T) {
-	const mail = "mail A 10.0.2.25\nmail A 10.0.2.26\nmail._steer TXT \"v=steer1; policy=nearest; check=web\"\n"
+	const mail = "mail A 10.0.2.25\nmail A 10.0.2.26\nmail._steer TXT \"v=steer2; policy=nearest; check=web\"\n"
 	synctest.Test(t, func(t *testing.T) {
 		in := scene{records: mail}.input(t)
 		var states []health.State
