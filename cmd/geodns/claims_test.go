@@ -14,8 +14,12 @@ import (
 
 // twoSites returns a zone whose name www has the given TTL.
 func twoSites(ttl int) string {
+	policy := "v=steer2; policy=failover; order=dub,nyc; check=none"
+	if ttl > 0 { // ttl= does not accept 0
+		policy += fmt.Sprintf("; ttl=%d", ttl)
+	}
 	return fmt.Sprintf("$TTL %d\n@ SOA ns1 hostmaster 1 3600 600 604800 60\n@ NS ns1\nns1 A 127.0.0.1\n", ttl) +
-		"www A 10.1.0.1\nwww A 198.51.100.1\nwww._steer TXT \"v=steer1; policy=failover; order=dub,nyc\"\n" +
+		"www A 10.1.0.1\nwww A 198.51.100.1\nwww._steer TXT \"" + policy + "\"\n" +
 		"dub._site TXT \"v=site1; name=Dublin; net=10.1.0.0/24\"\nnyc._site TXT \"v=site1; name=New York; net=198.51.100.0/24\"\n"
 }
 
@@ -70,7 +74,7 @@ func startPair(t *testing.T, zone, shared, own string, strip bool) (primary *sit
 // A secondary that does not steer keeps returning the CNAME in the zone, whatever is drained.
 func TestSwitchOffWithAlias(t *testing.T) {
 	zone := strings.ReplaceAll(twoSites(0), "www", ";") + "cdn CNAME Dub.test.\n" +
-		"cdn._steer TXT \"v=steer1; policy=failover; order=dub,nyc; cname=dub:dub.test.; cname=nyc:nyc.test.\"\n"
+		"cdn._steer TXT \"v=steer2; policy=failover; order=dub,nyc; cname=dub:dub.test.; cname=nyc:nyc.test.; check=none\"\n"
 	for strip, want := range map[bool]string{false: "Yes, since", true: "still points cdn.d.example there"} {
 		primary := startPair(t, zone, "", "", strip)
 		primary.geodns("drain", "dub")
@@ -97,8 +101,8 @@ www A 127.0.93.1
 www A 127.0.94.1
 dub._site TXT "v=site1; net=127.0.93.0/24; at=53.3,-6.3"
 nyc._site TXT "v=site1; net=127.0.94.0/24; at=40.7,-74"
-web._check TXT "v=check1; type=tcp; port=%d; every=1s; timeout=1s; fall=3"
-www._steer TXT "v=steer1; policy=nearest; check=web"
+web._check TXT "v=check2; type=tcp; port=%d; every=1s; timeout=1s; fall=3; rise=2"
+www._steer TXT "v=steer2; policy=nearest; check=web"
 `, node.Addr().(*net.TCPAddr).Port), fmt.Sprintf("geo: {networks: %q}\n", networks), "probe-allow: [127.0.0.0/8]\n", false)
 	await(t, "the primary reports the secondary", func() bool {
 		return strings.Contains(primary.must("status", "-o", "json"), "A secondary still sends users there")

@@ -15,7 +15,7 @@ import (
 func TestFailbackWhileCutOff(t *testing.T) {
 	needs.Programs(t, "dig")
 	const db = "$TTL 60\n@ SOA ns1.example.net. hostmaster 1 3600 600 604800 60\n@ NS ns1.example.net.\n" +
-		"db A 192.0.2.1\ndb A 198.51.100.1\ndb._steer TXT \"v=steer1; policy=failover; order=ams,fra; failback=manual\"\n" +
+		"db A 192.0.2.1\ndb A 198.51.100.1\ndb._steer TXT \"v=steer2; policy=failover; order=ams,fra; failback=manual; check=none\"\n" +
 		"ams._site TXT \"v=site1; net=192.0.2.0/24\"\nfra._site TXT \"v=site1; net=198.51.100.0/24\"\n"
 	at := harness.FreePort(t)
 	primary := startSiteWith(t, fmt.Sprintf("store: geodns.db\ncontrol: run/control.sock\nhttp: \"\"\ntransfer: {allow: [127.0.0.1], notify: [%q]}\n%s", at, unwatched),
@@ -55,7 +55,7 @@ func TestFailbackWhileCutOff(t *testing.T) {
 func TestDrainOfFailover(t *testing.T) {
 	s := startSiteWith(t, "control: run/control.sock\nhttp: \"\"\nstore: geodns.db\n"+unwatched, [2]string{"zones/d.example.zone", "$TTL 60\n" +
 		"@ SOA ns1.example.net. hostmaster 1 3600 600 604800 60\n@ NS ns1.example.net.\n" +
-		"db A 192.0.2.1\ndb A 198.51.100.1\ndb._steer TXT \"v=steer1; policy=failover; order=ams,fra; failback=manual\"\n" +
+		"db A 192.0.2.1\ndb A 198.51.100.1\ndb._steer TXT \"v=steer2; policy=failover; order=ams,fra; failback=manual; check=none\"\n" +
 		"ams._site TXT \"v=site1; net=192.0.2.0/24\"\nfra._site TXT \"v=site1; net=198.51.100.0/24\"\n"})
 	for _, step := range [][2]string{
 		{"drain fra", "ams (192.0.2.1) stays active"},
@@ -73,7 +73,7 @@ func TestDrainOfFailover(t *testing.T) {
 func TestSideOfRemovedZone(t *testing.T) {
 	needs.Programs(t, "dig")
 	const head = "$TTL 60\n@ SOA ns1 hostmaster 10 3600 600 604800 60\n NS ns1\nns1 A 127.0.0.1\n"
-	const db = head + "db A 192.0.2.1\ndb A 198.51.100.1\ndb._steer TXT \"v=steer1; policy=failover; order=lon,nyc; failback=manual\"\n" +
+	const db = head + "db A 192.0.2.1\ndb A 198.51.100.1\ndb._steer TXT \"v=steer2; policy=failover; order=lon,nyc; failback=manual; check=none\"\n" +
 		"lon._site TXT \"v=site1; net=192.0.2.0/24\"\nnyc._site TXT \"v=site1; net=198.51.100.0/24\"\n"
 	at := harness.FreePort(t)
 	s := newSite(t)

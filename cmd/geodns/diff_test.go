@@ -17,8 +17,8 @@ func TestExpectationsWithHeldFailover(t *testing.T) {
 db A 127.0.172.1
 a._site TXT "v=site1; net=127.0.171.0/24; drain=yes"
 b._site TXT "v=site1; net=127.0.172.0/24"
-db._steer TXT "v=steer1; policy=failover; order=a,b; check=web"
-` + fmt.Sprintf("web._check TXT \"v=check1; type=tcp; port=%d; every=800ms; timeout=800ms; fall=4\"\n", listenAt(t, 0, 1))
+db._steer TXT "v=steer2; policy=failover; order=a,b; check=web"
+` + fmt.Sprintf("web._check TXT \"v=check2; type=tcp; port=%d; every=800ms; timeout=800ms; fall=4; rise=2\"\n", listenAt(t, 0, 1))
 	s, at := newSite(t), harness.FreePort(t).String()
 	s.write("zones/a.example.zone", zone)
 	s.write("geodns.yaml", fmt.Sprintf("listen: [%q]\nstore: geodns.db\ncontrol: control.sock\nhttp: \"\"\nwatch: off\nprobe-allow: [127.0.0.0/8]\n", at))

@@ -11,7 +11,7 @@ import (
 func startWithDown(t *testing.T, records string, down ...string) *site {
 	t.Helper()
 	const head = "$TTL 60\n@ SOA ns1.example.net. hostmaster 1 3600 600 604800 60\n@ NS ns1.example.net.\n" +
-		"c._check TXT \"v=check1; type=file; use=states; every=1s; timeout=1s; fall=1; rise=1\"\n"
+		"c._check TXT \"v=check2; type=file; use=states; every=1s; timeout=1s; fall=1; rise=1\"\n"
 	const checks = "probe-allow: [127.0.0.0/8, \"fd00::/8\"]\nchecks: {states: {file: states}}\n" // only the file is read
 	s := startSiteWith(t, "control: run/control.sock\nhttp: \"\"\nstore: geodns.db\n"+checks+unwatched,
 		[2]string{"states", strings.Join(down, " => down\n") + " => down\n"}, [2]string{"zones/d.example.zone", head + records})
@@ -37,15 +37,15 @@ func (s *site) previews(args string, want ...string) string {
 func TestDrainWarnsOfLastHostOfFamily(t *testing.T) {
 	s := startWithDown(t, `x MX 10 x1
 x MX 10 x2
-x._steer TXT "v=steer1; type=MX; check=c"
+x._steer TXT "v=steer2; type=MX; check=c"
 x1 A 127.0.1.1
 x1 AAAA fd00::1
 x2 A 127.0.1.2
 x2 AAAA fd00::2
 p CNAME x1
-p._steer TXT "v=steer1; pool=p1,p2; check=c"
-p1._node TXT "v=node1; target=x1.d.example."
-p2._node TXT "v=node1; target=x2.d.example."
+p._steer TXT "v=steer2; pool=p1,p2; check=c"
+p1._node TXT "v=node2; target=x1.d.example."
+p2._node TXT "v=node2; target=x2.d.example."
 `, "fd00::2")
 	const loses = "lose their last working host"
 	s.previews("127.0.1.1", "warning: x.d.example. MX: senders without IPv4 "+loses)
@@ -58,8 +58,8 @@ p2._node TXT "v=node1; target=x2.d.example."
 }
 
 func TestDrainPreviewsMoveFromPartlyLiveNode(t *testing.T) {
-	s := startWithDown(t, `n1._node TXT "v=node1; addr=127.0.1.1; addr=fd00::1"
-n2._node TXT "v=node1; addr=127.0.1.2; addr=fd00::2"
+	s := startWithDown(t, `n1._node TXT "v=node2; addr=127.0.1.1; addr=fd00::1"
+n2._node TXT "v=node2; addr=127.0.1.2; addr=fd00::2"
 auto A 127.0.1.1
      A 127.0.1.2
      AAAA fd00::1
@@ -68,8 +68,8 @@ manual A 127.0.1.1
      A 127.0.1.2
      AAAA fd00::1
      AAAA fd00::2
-auto._steer TXT "v=steer1; policy=failover; order=n1,n2; check=c"
-manual._steer TXT "v=steer1; policy=failover; order=n1,n2; check=c; failback=manual"
+auto._steer TXT "v=steer2; policy=failover; order=n1,n2; check=c"
+manual._steer TXT "v=steer2; policy=failover; order=n1,n2; check=c; failback=manual"
 `, "fd00::1", "fd00::2")
 	s.must("failback", "manual.d.example", "--to", "n1") // the first verdicts come in any order
 	await(t, "n1 is active for both names", func() bool {
@@ -87,7 +87,7 @@ fe AAAA fd00:1::1
 fe AAAA fd00:2::1
 a._site TXT "v=site1; net=127.0.1.0/24; net=fd00:1::/32"
 b._site TXT "v=site1; net=127.0.2.0/24; net=fd00:2::/32"
-fe._steer TXT "v=steer1; policy=failover; order=a,b; check=c"
+fe._steer TXT "v=steer2; policy=failover; order=a,b; check=c"
 `, "127.0.1.1", "fd00:2::1")
 	await(t, "a is active", func() bool { return s.status().Nodes.Sides[0].Step == "a" })
 	s.has(`.*fe.d.example. A,AAAA: a is active, but A queries get b \(for .*`, "status")

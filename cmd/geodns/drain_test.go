@@ -25,8 +25,8 @@ www 60 A 198.51.100.1
 solo 60 A 192.0.2.2
 lon._site TXT "v=site1; net=192.0.2.0/24; at=51.51,-0.13"
 nyc._site TXT "v=site1; net=198.51.100.0/24; at=40.71,-74.01"
-www._steer TXT "v=steer1; policy=failover; order=lon,nyc"
-solo._steer TXT "v=steer1"
+www._steer TXT "v=steer2; policy=failover; order=lon,nyc; check=none"
+solo._steer TXT "v=steer2; check=none"
 `
 	return startSiteWith(t, "control: run/control.sock\nhttp: \"\"\n"+unwatched+more, [2]string{"zones/s.example.zone", zone})
 }
@@ -142,8 +142,8 @@ www A 127.0.0.1
 www A 127.0.0.99
 www A 127.9.9.9
 here._site TXT "v=site1; net=127.0.0.0/24"
-port._check TXT "v=check1; type=tcp; port=%s; every=30s; timeout=20s"
-www._steer TXT "v=steer1; check=port"
+port._check TXT "v=check2; type=tcp; port=%s; every=30s; timeout=20s"
+www._steer TXT "v=steer2; check=port"
 `, port)
 	s := startSiteWith(t, fmt.Sprintf("control: run/control.sock\nhttp: %q\nprobe-allow: [127.0.0.0/24]\nstart-wait: 20s\n", at), [2]string{"zones/s.example.zone", zone})
 	s.http = at

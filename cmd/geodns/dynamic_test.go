@@ -139,7 +139,7 @@ func TestReportsFollowServedVersion(t *testing.T) {
 // member.
 func TestAdviceOnSecondary(t *testing.T) {
 	primary, s := catalogued(t)
-	primary.edit("up._check TXT \"v=check1; type=http; every=500ms; fall=2\"\nx A 127.0.0.1\nx._steer TXT \"v=steer1; check=up\"\n")
+	primary.edit("up._check TXT \"v=check2; type=http; every=500ms; fall=2\"\nx A 127.0.0.1\nx._steer TXT \"v=steer2; check=up\"\n")
 	await(t, "the warning is logged", func() bool { return strings.Contains(s.log.String(), "has steering warnings") })
 	s.refused("on its primary", "zone", "restore", "gone.example")
 }

@@ -48,11 +48,11 @@ text     TXT "plain"
 lon._site TXT "v=site1; net=192.0.2.0/24; net=2001:db8:1::/48; at=51.51,-0.13"
 nyc._site TXT "v=site1; net=198.51.100.0/24; at=40.71,-74.01; country=US; country=CA"
 sin._site TXT "v=site1; net=203.0.113.0/24; at=1.35,103.82; continent=AS"
-www._steer TXT "v=steer1; policy=nearest; ttl=30-60"
-app._steer TXT "v=steer1; policy=nearest; default=lon; country=DE:nyc"
-sticky._steer TXT "v=steer1; pick=sticky; answers=1"
-db._steer TXT "v=steer1; policy=failover; order=nyc,lon"
-cdn._steer TXT "v=steer1; policy=nearest; cname=lon:a.cdn.example.; cname=nyc:b.cdn.example."
+www._steer TXT "v=steer2; policy=nearest; ttl=30-60; check=none"
+app._steer TXT "v=steer2; policy=nearest; default=lon; country=DE:nyc; check=none"
+sticky._steer TXT "v=steer2; pick=sticky; answers=1; check=none"
+db._steer TXT "v=steer2; policy=failover; order=nyc,lon; check=none"
+cdn._steer TXT "v=steer2; policy=nearest; cname=lon:a.cdn.example.; cname=nyc:b.cdn.example.; check=none"
 `
 
 // ownNetworks overrides the built-in geolocation data.

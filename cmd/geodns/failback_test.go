@@ -24,7 +24,7 @@ www 60 A 192.0.2.1
 www 60 A 198.51.100.1
 lon._site TXT "v=site1; net=192.0.2.0/24"
 nyc._site TXT "v=site1; net=198.51.100.0/24"
-www._steer TXT "v=steer1; policy=failover; order=lon,nyc; failback=%s"
+www._steer TXT "v=steer2; policy=failover; order=lon,nyc; failback=%s; check=none"
 `
 
 // A manual failover keeps its target until a failback command, even across a restart. Refusals
@@ -164,8 +164,8 @@ func TestWritersAlarm(t *testing.T) {
 ns1 A 192.0.2.53
 db A 127.0.0.1
 db A 127.0.0.99
-db._check TXT "v=check1; type=mysql; port=%s; use=db; role=writable; every=200ms; timeout=100ms; fall=1"
-db._steer TXT "v=steer1; policy=failover; order=127.0.0.1,127.0.0.99; failback=manual; check=db"
+db._check TXT "v=check2; type=mysql; port=%s; use=db; role=writable; every=200ms; timeout=100ms; fall=1"
+db._steer TXT "v=steer2; policy=failover; order=127.0.0.1,127.0.0.99; failback=manual; check=db"
 `, port)
 	s := startSiteWith(t, fmt.Sprintf("control: run/control.sock\nhttp: %q\nprobe-allow: [127.0.0.0/24]\nchecks: {db: {user: x, password: y, networks: [127.0.0.0/8]}}\n", at), [2]string{"zones/s.example.zone", zone})
 	s.http = at

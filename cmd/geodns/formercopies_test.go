@@ -76,7 +76,7 @@ func TestFormerCopyIsKept(t *testing.T) {
 // the newest version came from a drain.
 func TestLeftoverFile(t *testing.T) {
 	s := withOthers(t, "zone: {x.example: {file: db.x}}\n", [2]string{"zones/db.x", harness.ZoneText(10, 5) +
-		"www 60 A 192.0.2.1\nlon._site 60 TXT \"v=site1; net=192.0.2.0/24\"\nwww._steer 60 TXT \"v=steer1; policy=failover; order=lon\"\n"})
+		"www 60 A 192.0.2.1\nlon._site 60 TXT \"v=site1; net=192.0.2.0/24\"\nwww._steer 60 TXT \"v=steer2; policy=failover; order=lon; check=none\"\n"})
 	s.write("zones/x.example.zone", harness.ZoneText(9, 5)+"www 60 A 192.0.2.66\n")
 	s.geodns("reload")
 	s.geodns("drain", "lon", "--force")

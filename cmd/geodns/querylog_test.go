@@ -26,7 +26,7 @@ func TestLogAnswersAComplaint(t *testing.T) {
 www A 192.0.2.2
 fra._site TXT "v=site1; net=192.0.2.1/32; at=50.1,8.7"
 nyc._site TXT "v=site1; net=192.0.2.2/32; at=40.7,-74"
-www._steer TXT "v=steer1; policy=nearest"
+www._steer TXT "v=steer2; policy=nearest; check=none"
 `})
 	ask := func() {
 		m := new(dns.Msg).SetQuestion("www.b.example.", dns.TypeA).SetEdns0(1232, false)

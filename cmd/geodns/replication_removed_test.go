@@ -30,7 +30,7 @@ func withOthers(t *testing.T, more string, files ...[2]string) *site {
 func TestZoneOfWithRemoved(t *testing.T) {
 	s := withOthers(t, "",
 		[2]string{"zones/infra.example.zone", harness.ZoneText(1, 4) + "lon._site 60 TXT \"v=site1; net=192.0.2.0/24\"\n"},
-		[2]string{"zones/db.example.zone", harness.ZoneText(1, 4) + "db 60 A 192.0.2.1\ndb._steer 60 TXT \"v=steer1; policy=failover; order=lon; with=infra.example.\"\n"})
+		[2]string{"zones/db.example.zone", harness.ZoneText(1, 4) + "db 60 A 192.0.2.1\ndb._steer 60 TXT \"v=steer2; policy=failover; order=lon; with=infra.example.; check=none\"\n"})
 	s.remove("zones/infra.example.zone")
 	s.geodns("reload")
 	if z := s.zone("db.example"); z.Serial != 1 {
@@ -164,7 +164,7 @@ func TestFileBrokenWhileDown(t *testing.T) {
 func TestZoneOfWithBroken(t *testing.T) {
 	infra := harness.ZoneText(1, 4) + "lon._site 60 TXT \"v=site1; net=192.0.2.0/24\"\n"
 	s := withOthers(t, "", [2]string{"zones/infra.example.zone", infra},
-		[2]string{"zones/db.example.zone", harness.ZoneText(1, 4) + "db 60 A 192.0.2.1\ndb._steer 60 TXT \"v=steer1; policy=failover; order=lon; with=infra.example.\"\n"})
+		[2]string{"zones/db.example.zone", harness.ZoneText(1, 4) + "db 60 A 192.0.2.1\ndb._steer 60 TXT \"v=steer2; policy=failover; order=lon; with=infra.example.; check=none\"\n"})
 	s.write("zones/infra.example.zone", infra+"x 60 A 1.2.3\n")
 	s.geodns("reload")
 	s.restart()
@@ -219,7 +219,7 @@ func TestRestoreNamed(t *testing.T) {
 // was added.
 func TestZoneOfWithMended(t *testing.T) {
 	infra := harness.ZoneText(1, 4) + "lon._site 60 TXT \"v=site1; net=192.0.2.0/24\"\n"
-	db := harness.ZoneText(1, 4) + "db 60 A 192.0.2.1\ndb._steer 60 TXT \"v=steer1; policy=failover; order=lon; with=infra.example.\"\n"
+	db := harness.ZoneText(1, 4) + "db 60 A 192.0.2.1\ndb._steer 60 TXT \"v=steer2; policy=failover; order=lon; with=infra.example.; check=none\"\n"
 	s := withOthers(t, "", [2]string{"zones/infra.example.zone", infra}, [2]string{"zones/db.example.zone", db})
 	s.write("zones/infra.example.zone", strings.Replace(infra, "lon", "london", 1))
 	s.geodns("reload")
@@ -238,7 +238,7 @@ func TestZoneOfWithMended(t *testing.T) {
 func TestZoneOfWithChanged(t *testing.T) {
 	infra := harness.ZoneText(1, 4) + "lon._site 60 TXT \"v=site1; net=192.0.2.0/24\"\n"
 	s := withOthers(t, "", [2]string{"zones/infra.example.zone", infra},
-		[2]string{"zones/db.example.zone", harness.ZoneText(1, 4) + "db 60 A 192.0.2.1\ndb._steer 60 TXT \"v=steer1; policy=failover; order=lon; with=infra.example.\"\n"})
+		[2]string{"zones/db.example.zone", harness.ZoneText(1, 4) + "db 60 A 192.0.2.1\ndb._steer 60 TXT \"v=steer2; policy=failover; order=lon; with=infra.example.; check=none\"\n"})
 	s.write("zones/infra.example.zone", strings.Replace(infra, "lon", "london", 1))
 	t.Log(s.geodns("reload"))
 	if z := s.zone("db.example"); z.Serial != 1 {
@@ -250,7 +250,7 @@ func TestZoneOfWithChanged(t *testing.T) {
 	}
 }
 
-const takesFromInfra = "db 60 A 192.0.2.1\ndb._steer 60 TXT \"v=steer1; policy=failover; order=lon; with=infra.example.\"\n"
+const takesFromInfra = "db 60 A 192.0.2.1\ndb._steer 60 TXT \"v=steer2; policy=failover; order=lon; with=infra.example.; check=none\"\n"
 
 // Regression: a zone whose with= zone was broken at startup still returned SERVFAIL after the fix.
 func TestZoneOfWithComes(t *testing.T) {
@@ -282,7 +282,7 @@ func TestCopyOfWithComes(t *testing.T) {
 func TestCopyOfWithComesEarly(t *testing.T) {
 	primary := startSiteWith(t, withStore, [2]string{"zones/infra.example.zone", harness.ZoneText(1, 4) + "lon._site 60 TXT \"v=site1; net=192.0.2.0/24\"\n"})
 	// A name server accepts connections but never answers HTTP.
-	slow := fmt.Sprintf("a 60 A 127.0.0.1\na._steer 60 TXT \"v=steer1; check=web\"\nweb._check 60 TXT \"v=check1; type=http; port=%s; every=2s; timeout=2s\"\n", primary.addr()[strings.LastIndexByte(primary.addr(), ':')+1:])
+	slow := fmt.Sprintf("a 60 A 127.0.0.1\na._steer 60 TXT \"v=steer2; check=web\"\nweb._check 60 TXT \"v=check2; type=http; port=%s; every=2s; timeout=2s\"\n", primary.addr()[strings.LastIndexByte(primary.addr(), ':')+1:])
 	s := withOthers(t, fmt.Sprintf("probe-allow: [127.0.0.1]\nsecondary: [{zone: infra.example, primaries: [%q]}]\n", primary.addr()),
 		[2]string{"zones/slow.example.zone", harness.ZoneText(1, 4) + slow}, [2]string{"zones/db.example.zone", harness.ZoneText(1, 4) + takesFromInfra})
 	s.awaitSerial("infra.example", 1)
@@ -310,7 +310,7 @@ func TestFileTakesOverMember(t *testing.T) {
 	needs.Programs(t, "dig")
 	steered := func(serial int) string {
 		return fmt.Sprintf("$TTL 60\n@ SOA ns1.example.net. hostmaster %d 3600 600 604800 60\n@ NS ns1.example.net.\nwww A 192.0.2.1\nwww A 198.51.100.1\n"+
-			"www._steer TXT \"v=steer1\"\nlon._site TXT \"v=site1; net=192.0.2.0/24\"\nnyc._site TXT \"v=site1; net=198.51.100.0/24\"\n", serial)
+			"www._steer TXT \"v=steer2; check=none\"\nlon._site TXT \"v=site1; net=192.0.2.0/24\"\nnyc._site TXT \"v=site1; net=198.51.100.0/24\"\n", serial)
 	}
 	at := harness.FreePort(t)
 	primary := startSiteWith(t, fmt.Sprintf("store: geodns.db\ncontrol: run/control.sock\nhttp: \"\"\ntransfer: {allow: [127.0.0.1], notify: [%q]}\ncatalog: {produce: cat.example}\n%s", at, unwatched),

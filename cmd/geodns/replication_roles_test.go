@@ -235,7 +235,7 @@ func overtakenWith(t *testing.T, records string, serial int) (primary, secondary
 	return primary, secondary
 }
 
-const sited = "www A 198.51.100.1\nlon._site TXT \"v=site1; net=192.0.2.0/24\"\nwww._steer TXT v=steer1\n"
+const sited = "www A 198.51.100.1\nlon._site TXT \"v=site1; net=192.0.2.0/24\"\nwww._steer TXT \"v=steer2; check=none\"\n"
 
 // Regression: a reinstated primary reused a serial that a secondary had received from the interim
 // primary. The secondary kept the wrong content but was reported as in sync.
@@ -254,7 +254,7 @@ func TestSerialBeyondSecondary(t *testing.T) {
 // Regression: a failback that no secondary would follow gave no warning.
 func TestFailbackOnOldPrimary(t *testing.T) {
 	primary, _ := overtakenWith(t, sited+"db A 192.0.2.5\ndb A 198.51.100.5\n"+
-		"db._steer TXT \"v=steer1; policy=failover; order=lon,198.51.100.5; failback=manual\"\n", 12) // the first decision is a version too
+		"db._steer TXT \"v=steer2; policy=failover; order=lon,198.51.100.5; failback=manual; check=none\"\n", 12) // the first decision is a version too
 	primary.says("not replicated", "failback", "db.a.example", "--to", "198.51.100.5")
 }
 

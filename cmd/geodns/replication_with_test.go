@@ -14,13 +14,13 @@ import (
 // them in a failover (with=). It may now refer only to zones from the same primary and to shared
 // zones.
 func TestPrimaryGuessesForeignNodes(t *testing.T) {
-	const node = "secret._node TXT \"v=node1; addr=10.20.30.40\"\n"
+	const node = "secret._node TXT \"v=node2; addr=10.20.30.40\"\n"
 	primary := startSiteWith(t, "control: run/control.sock\nhttp: \"\"\ntransfer: {allow: [127.0.0.1]}\n",
 		[2]string{"zones/victim.example.zone", pairText(1, node)}, [2]string{"zones/infra.example.zone", pairText(1, node)},
 		[2]string{"zones/tenant.example.zone", pairText(10, `own A 10.20.30.40
-own._steer TXT "v=steer1; policy=failover; order=secret; with=infra.example"
+own._steer TXT "v=steer2; policy=failover; order=secret; with=infra.example; check=none"
 guess A 10.20.30.40
-guess._steer TXT "v=steer1; policy=failover; order=secret; with=victim.example"
+guess._steer TXT "v=steer2; policy=failover; order=secret; with=victim.example; check=none"
 `)})
 	s := newSite(t)
 	s.write("zones/victim.example.zone", pairText(1, node))

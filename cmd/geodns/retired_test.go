@@ -16,9 +16,9 @@ import (
 func TestRetireDrainedNode(t *testing.T) {
 	const (
 		head   = mailZoneHead + "ns1 A 127.0.0.1\nwww A 10.1.0.11\n"
-		policy = "www._steer TXT \"v=steer1\"\n"
+		policy = "www._steer TXT \"v=steer2; check=none\"\n"
 		record = "www A 10.1.0.10\n"
-		node   = "web1._node TXT \"v=node1; addr=10.1.0.10\"\n"
+		node   = "web1._node TXT \"v=node2; addr=10.1.0.10\"\n"
 	)
 	t.Run("a drain that ends by itself", func(t *testing.T) {
 		t.Parallel()
@@ -74,10 +74,10 @@ func TestRenamePrintsDrainToRepeat(t *testing.T) {
 	const zone = mailZoneHead + `ns1 A 127.0.0.1
 www A 10.1.0.10
 www A 10.2.0.10
-www._steer TXT "v=steer1"
+www._steer TXT "v=steer2; check=none"
 lon._site TXT "v=site1; net=10.1.0.0/16"
 nyc._site TXT "v=site1; net=10.0.0.0/8"
-web1._node TXT "v=node1; addr=10.1.0.10"
+web1._node TXT "v=node2; addr=10.1.0.10"
 `
 	for _, c := range []struct{ drain, from, to, want string }{
 		{"web1 --for forever --reason disk", "web1.", "web9.", "web9 --for forever --reason disk"},

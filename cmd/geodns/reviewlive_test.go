@@ -58,14 +58,14 @@ func randomParts(rng *rand.Rand) (parts []string) {
 		}
 		policy := pick("policy=nearest", "policy=nearest; default=b; country=JP:c", "policy=nearest; map=m", "policy=nearest; map=m", "policy=all")
 		policy = pick(policy, policy+"; empty=none", policy+"; floor=2", policy, "policy=failover; order="+pick("a,b,d", "c,b,d", "c,a,d", "b+c,d", "c,d,a"))
-		parts = append(parts, text, fmt.Sprintf("%s._steer TXT \"v=steer1; %s; check=web\"\n", name, policy))
+		parts = append(parts, text, fmt.Sprintf("%s._steer TXT \"v=steer2; %s; check=web\"\n", name, policy))
 	}
 	return parts
 }
 
 // liveZone returns a zone whose checks use a port. The name "all" keeps every node probed, and "map" the map in use.
 func liveZone(parts []string, port int) string {
-	text := harness.ZoneText(1, 5) + fmt.Sprintf("ftp CNAME www\nweb._check TXT \"v=check1; type=tcp; port=%d; every=800ms; timeout=800ms; fall=4\"\nall._steer TXT \"v=steer1; check=web\"\nmap._steer TXT \"v=steer1; policy=nearest; map=m\"\n", port)
+	text := harness.ZoneText(1, 5) + fmt.Sprintf("ftp CNAME www\nweb._check TXT \"v=check2; type=tcp; port=%d; every=800ms; timeout=800ms; fall=4; rise=2\"\nall._steer TXT \"v=steer2; check=web\"\nmap._steer TXT \"v=steer2; policy=nearest; map=m; check=none\"\n", port)
 	for i := range 2 * len(liveSites) {
 		text += fmt.Sprintf("all A 127.0.%d.%d\nmap A 127.0.%[1]d.%[2]d\n", 171+i/2, 1+i%2)
 	}

@@ -26,8 +26,8 @@ www A 127.0.91.1
     A 127.0.92.1
 lon._site TXT "v=site1; net=127.0.91.0/24"
 nyc._site TXT "v=site1; net=127.0.92.0/24"
-web._check TXT "v=check1; type=tcp; port=%d; every=1s; timeout=1s; fall=3"
-www._steer TXT "v=steer1; check=web"
+web._check TXT "v=check2; type=tcp; port=%d; every=1s; timeout=1s; fall=3; rise=2"
+www._steer TXT "v=steer2; check=web"
 `, node.Addr().(*net.TCPAddr).Port)})
 	s.http = http
 	await := func(lines ...string) {

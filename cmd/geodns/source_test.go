@@ -20,7 +20,7 @@ func TestSourceAddresses(t *testing.T) {
 	}
 	defer peer.Close()
 	port := peer.LocalAddr().(*net.UDPAddr).Port
-	steered := fmt.Sprintf("www A 127.0.0.1\nweb._check TXT \"v=check1; type=dns; port=%d; name=probe.example.\"\nwww._steer TXT \"v=steer1; check=web\"\n", port)
+	steered := fmt.Sprintf("www A 127.0.0.1\nweb._check TXT \"v=check2; type=dns; port=%d; name=probe.example.\"\nwww._steer TXT \"v=steer2; check=web\"\n", port)
 	const common = "control: run/control.sock\nhttp: \"\"\n" + unwatched
 	primary := startSiteWith(t, common+fmt.Sprintf("transfer: {allow: [127.0.0.22], notify: [\"127.0.0.1:%d\"], source: [127.0.0.11]}\n"+
 		"probe-allow: [127.0.0.1]\nprobe-source: [127.0.0.33]\nstart-wait: 0s\n", port), [2]string{"zones/b.example.zone", harness.ZoneText(7, 1) + steered})

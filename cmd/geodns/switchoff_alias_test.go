@@ -14,8 +14,8 @@ func TestSwitchOffWithAliasTargets(t *testing.T) {
 cloud A 198.51.100.1
 @ ALIAS own
 @ ALIAS cloud
-cloud._node TXT "v=node1; target=cloud.d.example."
-_steer TXT "v=steer1; policy=failover; order=fra,cloud"
+cloud._node TXT "v=node2; target=cloud.d.example."
+_steer TXT "v=steer2; policy=failover; order=fra,cloud; check=none"
 `
 	// As geodns import gdnsd writes it.
 	const imported = head + `www ALIAS www._resource
@@ -23,9 +23,9 @@ www._resource ALIAS fra.www._resource
 www._resource ALIAS nyc.www._resource
 fra.www._resource A 10.1.0.10
 nyc.www._resource A 198.51.100.1
-www-fra._node TXT "v=node1; target=fra.www._resource.d.example.; site=fra"
-www-nyc._node TXT "v=node1; target=nyc.www._resource.d.example."
-www._resource._steer TXT "v=steer1; policy=failover; order=www-fra,www-nyc"
+www-fra._node TXT "v=node2; target=fra.www._resource.d.example.; site=fra"
+www-nyc._node TXT "v=node2; target=nyc.www._resource.d.example."
+www._resource._steer TXT "v=steer2; policy=failover; order=www-fra,www-nyc; check=none"
 `
 	for name, c := range map[string][2]string{
 		"standby":         {standby, "Yes"},

@@ -18,7 +18,7 @@ www A 203.0.113.1
 www A 203.0.113.2
 www AAAA 2001:db8::1
 www AAAA 2001:db8::2
-www._steer TXT "v=steer1"
+www._steer TXT "v=steer2; check=none"
 `
 	const hint = "www.d.example also has 2001:db8::1 and 2001:db8::2"
 	s := startSiteWith(t, storeAndSocket+unwatched, [2]string{"zones/d.example.zone", zone})

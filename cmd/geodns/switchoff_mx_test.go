@@ -17,10 +17,10 @@ lon._site TXT "v=site1; net=10.1.0.0/24"
 @ MX 10 mx2
 mx1 A 10.1.0.25
 mx2 A 10.2.0.25
-_steer TXT "v=steer1; type=MX"
+_steer TXT "v=steer2; type=MX; check=none"
 `
 
-const mailNode = "mx1._node TXT \"v=node1; addr=10.1.0.25\"\n"
+const mailNode = "mx1._node TXT \"v=node2; addr=10.1.0.25\"\n"
 
 // Regression: drain --wait timed out because of a second domain's ordinary MX records.
 func TestDrainWaitWithUnsteeredMX(t *testing.T) {

@@ -15,21 +15,21 @@ const undrainZone = `$TTL 60
 lon._site TXT "v=site1; name=London; net=192.0.2.0/24; net=2001:db8:1::/48"
 nyc._site TXT "v=site1; net=198.51.100.0/24"
 fra._site TXT "v=site1; net=203.0.113.0/24; drain=yes"
-web1._node TXT "v=node1; addr=192.0.2.1; addr=2001:db8:1::1"
-web2._node TXT "v=node1; addr=192.0.2.2"
-web3._node TXT "v=node1; addr=203.0.113.1"
+web1._node TXT "v=node2; addr=192.0.2.1; addr=2001:db8:1::1"
+web2._node TXT "v=node2; addr=192.0.2.2"
+web3._node TXT "v=node2; addr=203.0.113.1"
 www A 192.0.2.1
     A 192.0.2.2
     A 198.51.100.1
     A 203.0.113.1
     AAAA 2001:db8:1::1
-www._steer TXT "v=steer1"
+www._steer TXT "v=steer2; check=none"
 api A 192.0.2.1
     A 198.51.100.1
-api._steer TXT "v=steer1"
+api._steer TXT "v=steer2; check=none"
 @ MX 10 mx1
 @ MX 10 mx2
-_steer TXT "v=steer1; type=MX"
+_steer TXT "v=steer2; type=MX; check=none"
 mx1 A 192.0.2.25
 mx1 AAAA 2001:db8:1::25
 mx2 A 198.51.100.25

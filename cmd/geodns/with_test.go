@@ -15,7 +15,7 @@ func TestWithoutTheZoneOfWith(t *testing.T) {
 	const head = "$TTL 60\n@ SOA ns1 hostmaster 10 3600 600 604800 60\n NS ns1\nns1 A 127.0.0.1\n"
 	primary := startSiteWith(t, "control: run/control.sock\nhttp: \"\"\ntransfer: {allow: [127.0.0.1]}\n",
 		[2]string{"zones/infra.example.zone", head + "lon._site TXT \"v=site1; net=192.0.2.0/24\"\n"},
-		[2]string{"zones/db.example.zone", head + "db A 192.0.2.1\ndb._steer TXT \"v=steer1; policy=failover; order=lon; with=infra.example.\"\n"})
+		[2]string{"zones/db.example.zone", head + "db A 192.0.2.1\ndb._steer TXT \"v=steer2; policy=failover; order=lon; with=infra.example.; check=none\"\n"})
 	ready := func(zones string) (body string) {
 		var list []string
 		for z := range strings.FieldsSeq(zones) {

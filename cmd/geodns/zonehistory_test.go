@@ -119,7 +119,7 @@ txt TXT "one; \"two\"" "three\\" ( "four"
   )
 lon._site TXT "v=site1; net=192.0.2.0/24"
 nyc._site TXT "v=site1; net=198.51.100.0/24"
-www._steer TXT "v=steer1"
+www._steer TXT "v=steer2; check=none"
 `, serial) + more
 }
 

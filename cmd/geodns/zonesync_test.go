@@ -137,7 +137,7 @@ func TestZoneRetransfer(t *testing.T) {
 // answering with the site.
 func TestDrainOnSecondary(t *testing.T) {
 	primary, secondary := pair(t)
-	primary.write("zones/a.example.zone", pairText(11, "www A 198.51.100.1\nlon._site TXT \"v=site1; net=192.0.2.0/24\"\nnyc._site TXT \"v=site1; net=198.51.100.0/24\"\nwww._steer TXT \"v=steer1\"\n"))
+	primary.write("zones/a.example.zone", pairText(11, "www A 198.51.100.1\nlon._site TXT \"v=site1; net=192.0.2.0/24\"\nnyc._site TXT \"v=site1; net=198.51.100.0/24\"\nwww._steer TXT \"v=steer2; check=none\"\n"))
 	primary.must("reload")
 	secondary.awaitSerial("a.example", 11)
 	secondary.has(`this drain is local because this server is a secondary of `+regexp.QuoteMeta(primary.addr())+`; other servers still answer with lon; to drain it everywhere, run geodns drain on the primary\n.*`, "drain", "lon")
@@ -154,7 +154,7 @@ func TestOtherKey(t *testing.T) {
 		"  - {name: xfer., algorithm: hmac-sha256, secret: \"eGZlciB4ZmVyIHhmZXIgeGZlciB4ZmVyIHhmZXIgMzI=\"}\n"
 	primary := startSiteWith(t, "store: geodns.db\ncontrol: run/control.sock\nhttp: \"\"\n"+unwatched+keys+
 		"transfer: {allow: [{peer: \"key:plain.\", strip: true}, \"key:xfer.\"]}\n",
-		[2]string{"zones/a.example.zone", pairText(10, "www._steer TXT \"v=steer1; policy=all\"\n")})
+		[2]string{"zones/a.example.zone", pairText(10, "www._steer TXT \"v=steer2; policy=all; check=none\"\n")})
 	secondary, at, from := newSite(t), harness.FreePort(t), primary.addr()
 	configure := func(key string) {
 		secondary.write("geodns.yaml", fmt.Sprintf("listen: [%q]\nstore: geodns.db\ncontrol: run/control.sock\nhttp: \"\"\n%ssecondary: [{zone: a.example, primaries: [%q], key: %s}]\n",

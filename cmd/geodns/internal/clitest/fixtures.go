@@ -23,10 +23,10 @@ solo 60 A 127.0.0.3
 blind 60 A 127.0.0.4
 lon._site TXT "v=site1; net=127.0.0.0/25; at=51.51,-0.13; capacity=1"
 nyc._site TXT "v=site1; net=127.0.0.128/25; at=40.71,-74.01"
-web._check TXT "v=check1; type=tcp; port=9; every=5s; timeout=2s; fall=3"
-www._steer TXT "v=steer1; policy=failover; order=lon,nyc; check=web; ttl=5-90"
-solo._steer TXT "v=steer1; check=web"
-blind._steer TXT "v=steer1"
+web._check TXT "v=check2; type=tcp; port=9; every=5s; timeout=2s; fall=3"
+www._steer TXT "v=steer2; policy=failover; order=lon,nyc; check=web; ttl=5-90"
+solo._steer TXT "v=steer2; check=web"
+blind._steer TXT "v=steer2; check=none"
 `
 
 // ConfigFor writes a configuration with one zone, f.example, and returns its path.
@@ -52,7 +52,7 @@ tyo._site TXT "v=site1; net=198.18.2.0/24; at=35,139; drain=yes"
 www A 198.18.0.1
 www A 198.18.1.1
 www A 198.18.2.1
-www._steer TXT "v=steer1; policy=nearest"
+www._steer TXT "v=steer2; policy=nearest; check=none"
 `
 
 // ReviewCountries lists the countries of the test database. The i-th has the network 11+i.0.0.0/8.
@@ -96,10 +96,10 @@ nyc._site TXT "v=site1; net=198.51.100.0/24; at=40.71,-74.01"
 tyo._site TXT "v=site1; net=203.0.113.0/24; at=35.68,139.69"
 m._map TXT "v=map1; order=fra,nyc; group=EU"
 m._map TXT "v=map1; order=tyo; net=100.128.0.0/24"
-web._check TXT "v=check1; type=tcp; port=80"
-www._steer TXT "v=steer1; policy=nearest; map=m; check=web"
-rare._steer TXT "v=steer1; pick=weighted; answers=1; weight=65535@fra; weight=1@nyc; check=web; empty=www"
-_steer TXT "v=steer1; type=MX; check=web"
+web._check TXT "v=check2; type=tcp; port=80"
+www._steer TXT "v=steer2; policy=nearest; map=m; check=web"
+rare._steer TXT "v=steer2; pick=weighted; answers=1; weight=65535@fra; weight=1@nyc; check=web; empty=www"
+_steer TXT "v=steer2; type=MX; check=web; backup=delivers"
 `
 
 // WriteTree writes files into a directory, given as pairs of name and content.

@@ -73,7 +73,7 @@ func TestDrillPlanFiles(t *testing.T) {
 	for _, want := range []string{
 		"if lon (s.example.) were lost: 2 probed targets would stop answering in 127.0.0.0/25\n",
 		"NAME              TYPE  LIVE        GONE AFTER  TTL  CLIENTS",
-		"solo.s.example.   A     1/1 -> 0/1  17.1s       60s  100.0%: ",
+		"solo.s.example.   A     1/1 -> 0/1  17.1s       30s  100.0%: ",
 		"  lon -> nyc\n",
 		"! blind.s.example. A: 1 record is not probed: clients would still be sent to it\n",
 		"! solo.s.example. A: no live nodes left; all records are served as if they were live (empty=all)\n",
@@ -171,13 +171,13 @@ func TestPlanNamesBrokenFile(t *testing.T) {
 
 func TestPlanFailsIfNoHostIsLeft(t *testing.T) {
 	const hosts = "a A 192.0.2.8\nb A 192.0.2.9\nboth A 192.0.2.10\nboth A 198.51.100.10\n" +
-		"p._node TXT \"v=node1; target=p.example.net.; site=fra\"\nq._node TXT \"v=node1; target=q.example.net.; site=nyc\"\n"
+		"p._node TXT \"v=node2; target=p.example.net.; site=fra\"\nq._node TXT \"v=node2; target=q.example.net.; site=nyc\"\n"
 	for records, want := range map[string]int{
-		"x MX 1 a\nx MX 2 b\nx._steer TXT \"v=steer1; type=MX\"":    cli.ExitFailure,
-		"x SRV 1 1 80 a\nx._steer TXT \"v=steer1; type=SRV\"":       cli.ExitFailure,
-		"x CNAME a\nx._steer TXT \"v=steer1; pool=p\"":              cli.ExitFailure,
-		"x MX 1 a\nx MX 2 both\nx._steer TXT \"v=steer1; type=MX\"": cli.ExitOK,
-		"x CNAME a\nx._steer TXT \"v=steer1; pool=p,q\"":            cli.ExitOK,
+		"x MX 1 a\nx MX 2 b\nx._steer TXT \"v=steer2; type=MX; check=none\"":    cli.ExitFailure,
+		"x SRV 1 1 80 a\nx._steer TXT \"v=steer2; type=SRV; check=none\"":       cli.ExitFailure,
+		"x CNAME a\nx._steer TXT \"v=steer2; pool=p; check=none\"":              cli.ExitFailure,
+		"x MX 1 a\nx MX 2 both\nx._steer TXT \"v=steer2; type=MX; check=none\"": cli.ExitOK,
+		"x CNAME a\nx._steer TXT \"v=steer2; pool=p,q; check=none\"":            cli.ExitOK,
 	} {
 		dir, text := clitest.ReviewDir(t, "zones/a.example.zone", clitest.ReviewZone+hosts+records+"\n"), "x.a.example"
 		if want == cli.ExitFailure {
@@ -193,8 +193,8 @@ func TestPlanFailsIfNoAddressIsLeft(t *testing.T) {
 		return "drill plan --lose fra --config " + clitest.ReviewDir(t, "zones/a.example.zone", zone) + "/geodns.yaml"
 	}
 	geodns.Expect(t, plan(clitest.ReviewZone), cli.ExitOK, "probe-allow")
-	for _, tags := range []string{"", "; check=web"} {
-		zone := clitest.ReviewZone + "solo A 192.0.2.9\nsolo._steer TXT \"v=steer1" + tags + "\"\n"
+	for _, tags := range []string{"; check=none", "; check=web"} {
+		zone := clitest.ReviewZone + "solo A 192.0.2.9\nsolo._steer TXT \"v=steer2" + tags + "\"\n"
 		geodns.Expect(t, plan(zone), cli.ExitFailure, "1 name would have no reachable address")
 	}
 }

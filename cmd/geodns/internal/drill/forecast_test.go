@@ -18,7 +18,7 @@ import (
 
 // randomSites returns a zone with a few sites at random places, and the same zone without the records of site s0.
 func randomSites(rng *rand.Rand) (whole, without string) {
-	const head = "$TTL 60\n@ SOA ns1 hostmaster 1 3600 600 604800 60\n@ NS ns1\nns1 A 203.0.113.53\nweb._check TXT \"v=check1; type=tcp; port=80\"\n"
+	const head = "$TTL 60\n@ SOA ns1 hostmaster 1 3600 600 604800 60\n@ NS ns1\nns1 A 203.0.113.53\nweb._check TXT \"v=check2; type=tcp; port=80\"\n"
 	var rest, lost strings.Builder
 	for site := range 3 + rng.IntN(5) {
 		tag := []string{"", "", "; country=" + []string{"DE", "US", "CN", "BR", "IN", "JP", "NG"}[site]}[rng.IntN(3)]
@@ -32,7 +32,7 @@ func randomSites(rng *rand.Rand) (whole, without string) {
 		}
 	}
 	pick := []string{"", "; pick=sticky; answers=1", "; answers=1"}[rng.IntN(3)]
-	fmt.Fprintf(&rest, "www._steer TXT \"v=steer1; policy=nearest; check=web%s\"\n", pick)
+	fmt.Fprintf(&rest, "www._steer TXT \"v=steer2; policy=nearest; check=web%s\"\n", pick)
 	return head + rest.String() + lost.String(), head + rest.String()
 }
 
@@ -92,7 +92,7 @@ func TestLosingIsDeleting(t *testing.T) {
 func TestPlanWeights(t *testing.T) {
 	t.Parallel()
 	zone, _ := randomSites(rand.New(rand.NewPCG(1, 1)))
-	config := clitest.ConfigFor(t, zone+"www2 A 198.18.0.1\nwww2 A 198.18.1.1\nwww2 A 198.18.2.1\nwww2._steer TXT \"v=steer1; check=web\"\n")
+	config := clitest.ConfigFor(t, zone+"www2 A 198.18.0.1\nwww2 A 198.18.1.1\nwww2 A 198.18.2.1\nwww2._steer TXT \"v=steer2; check=web\"\n")
 	clitest.WriteTree(t, filepath.Dir(config), "geodns.yaml", "zones: .\nprobe-allow: [198.18.0.0/15]\ngeo: {database: geo.mmdb}\n",
 		"geo.mmdb", clitest.ReviewDatabase(t, clitest.ReviewCountries))
 	plan := "drill plan --lose s0 --config " + config

@@ -20,7 +20,7 @@ func TestCheckConfiguration(t *testing.T) {
     60 A 198.51.100.10
 fra._site TXT "v=site1; net=192.0.2.0/24; at=50.11,8.68"
 ber._site TXT "v=site1; net=198.51.100.0/24; at=52.52,13.40"
-www._steer TXT "v=steer1; policy=nearest"
+www._steer TXT "v=steer2; policy=nearest; check=none"
 `
 	dir := zoneFiles(t, map[string]string{
 		"example.org.zone": twoSites,

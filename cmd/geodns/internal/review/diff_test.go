@@ -156,7 +156,7 @@ func TestDiff(t *testing.T) {
 		geodns.Expect(t, changed()+" --max-move="+limit, cli.ExitUsage, "expected a percentage")
 	}
 
-	moved := changed("order=fra,nyc", "order=nyc", "ftp CNAME www", "ftp TXT \"```\"\n*._x_ A 192.0.2.7\n*._x_._steer TXT \"v=steer1\"")
+	moved := changed("order=fra,nyc", "order=nyc", "ftp CNAME www", "ftp TXT \"```\"\n*._x_ A 192.0.2.7\n*._x_._steer TXT \"v=steer2; check=none\"")
 	geodns.Expect(t, moved+" -o markdown", cli.ExitFailure, `^\*\*2 records removed`, "```diff\n- ",
 		`\| - \| fra \| nyc \| \d+\.\d% \| DE `, `### \\\*.\\_x\\_.a`)
 	svg := geodns.Expect(t, changed("order=fra,nyc", "order=nyc")+" -o svg", cli.ExitFailure, "<title>Germany: fra → nyc .100 %.<",
@@ -181,7 +181,7 @@ func BenchmarkDiff(b *testing.B) {
 	places := strings.Fields("50.11,8.68 40.71,-74.01 35.68,139.69 51.51,-0.13 1.35,103.82 -23.55,-46.63 -33.87,151.21 37.77,-122.42")
 	zone := func(changed int) string {
 		var z strings.Builder
-		z.WriteString(harness.ZoneText(1, 3) + "web._check TXT \"v=check1; type=tcp; port=80\"\n")
+		z.WriteString(harness.ZoneText(1, 3) + "web._check TXT \"v=check2; type=tcp; port=80\"\n")
 		fmt.Fprintf(&z, "m._map TXT \"v=map1; order=s%d; group=EU\"\n", changed)
 		for s, at := range places {
 			fmt.Fprintf(&z, "s%d._site TXT \"v=site1; net=11.%[1]d.0.0/16; net=2a00:%[1]d::/32; at=%s\"\n", s, at)
@@ -199,7 +199,7 @@ func BenchmarkDiff(b *testing.B) {
 					}
 				}
 			}
-			fmt.Fprintf(&z, "n%d._steer TXT \"v=steer1; %s; check=web\"\n", n, policy)
+			fmt.Fprintf(&z, "n%d._steer TXT \"v=steer2; %s; check=web\"\n", n, policy)
 		}
 		return z.String()
 	}

@@ -38,7 +38,7 @@ www A 192.0.2.1
 www A 198.51.100.1
 a._site TXT "v=site1; net=192.0.2.0/24"
 b._site TXT "v=site1; net=198.51.100.0/24"
-www._steer TXT "v=steer1; policy=failover; order=a,b"
+www._steer TXT "v=steer2; policy=failover; order=a,b; check=none"
 `)
 	runLine := func(line string) (int, string) {
 		var out strings.Builder

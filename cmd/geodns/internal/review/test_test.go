@@ -94,16 +94,16 @@ m._map TXT "v=map1; order=fra,nyc,syd; country=PL"
 
 // A line with never must not pass only because it cannot recognise what it forbids.
 func TestNeverCanFail(t *testing.T) {
-	zone := clitest.ReviewZone + `www2._node TXT "v=node1; addr=198.51.100.1"
-cdn._node TXT "v=node1; target=cdn.example.net."
+	zone := clitest.ReviewZone + `www2._node TXT "v=node2; addr=198.51.100.1"
+cdn._node TXT "v=node2; target=cdn.example.net."
 shop CNAME cdn.example.net.
-shop._steer TXT "v=steer1; pool=cdn"
+shop._steer TXT "v=steer2; pool=cdn; check=none"
 shop2 CNAME cdn.example.net.
 plain A 198.51.100.1
 plain MX 10 mx2
 sub NS ns.example.net.
 out CNAME out.b.example.
-out._steer TXT "v=steer1; policy=nearest; cname=nyc:out.b.example."
+out._steer TXT "v=steer2; policy=nearest; cname=nyc:out.b.example.; check=none"
 over CNAME out.b.example.
 `
 	lines := [][2]string{
@@ -215,7 +215,7 @@ func TestQueriesAsDnstap(t *testing.T) {
 	for i := range 20 {
 		log += fmt.Sprintf("11.0.%d.0 www.a.example A\n", i)
 		fra += strings.Count(geodns.Expect(t, fmt.Sprintf("explain www.a.example A --client 11.0.%d.0 --config %s/geodns.yaml", i, dir),
-			cli.ExitOK), "60 A 192.0.2.1")
+			cli.ExitOK), "30 A 192.0.2.1")
 	}
 	drained := clitest.ReviewDir(t, "zones/a.example.zone", strings.Replace(sticky, "at=50.11,8.68", "drain=yes", 1), "log", log)
 	geodns.Expect(t, fmt.Sprintf("diff %s %s --queries %[2]s/log", dir, drained), cli.ExitFailure,

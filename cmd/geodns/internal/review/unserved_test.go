@@ -98,6 +98,6 @@ func TestRemovedConfigurationIsAGap(t *testing.T) {
 
 func TestCheckWarnsOfUnprobedSharedAddresses(t *testing.T) {
 	dir := clitest.ReviewDir(t, "zones/a.example.zone",
-		clitest.ReviewZone+"vpn A 100.64.0.1\nvpn A 100.64.0.2\nvpn._steer TXT \"v=steer1; check=web\"\n")
+		clitest.ReviewZone+"vpn A 100.64.0.1\nvpn A 100.64.0.2\nvpn._steer TXT \"v=steer2; check=web\"\n")
 	geodns.Expect(t, "check --config "+dir+"/geodns.yaml", cli.ExitOK, `probe-allow: \[100.64.0.1, 100.64.0.2\]`)
 }
