@@ -22,8 +22,8 @@ func aliasLines(variant int) string {
 		"al ALIAS lb.cloud.example.\n",
 		"al ALIAS www\n*.al ALIAS h1\n",
 		"al ALIAS www.plain.test.\n",
-		"al ALIAS db\nal ALIAS lb.cloud.example.\ncloud._node TXT \"v=node1; target=lb.cloud.example.; site=nyc\"\n" +
-			"al._steer TXT \"v=steer1; policy=failover; order=cloud,lon; failback=manual\"\n",
+		"al ALIAS db\nal ALIAS lb.cloud.example.\ncloud._node TXT \"v=node2; target=lb.cloud.example.; site=nyc\"\n" +
+			"al._steer TXT \"v=steer2; policy=failover; order=cloud,lon; failback=manual; check=none\"\n",
 		"al ALIAS db\n",
 	}[variant]
 }

@@ -98,10 +98,8 @@ db A 127.2.0.9
 	return b.String()
 }
 
-// toVersion2 leaves the policy of the aliases alone, which has no check=. A node that has flapped must not stay out as flaky.
-var toVersion2 = strings.NewReplacer(
-	`www._steer TXT "v=steer1`, `www._steer TXT "v=steer2`, `cdn._steer TXT "v=steer1`, `cdn._steer TXT "v=steer2`,
-	`db._steer TXT "v=steer1`, `db._steer TXT "v=steer2`, "v=node1", "v=node2", "v=check1", "v=check2; flaky=report")
+// toVersion2 raises the records. A node that has flapped must not stay out as flaky.
+var toVersion2 = strings.NewReplacer("v=steer1", "v=steer2", "v=node1", "v=node2", "v=check1", "v=check2; flaky=report")
 
 // manyHosts is chosen so that shrink-limit allows removing one batch, but not several at once.
 const manyHosts = 7

@@ -59,13 +59,13 @@ func startFuzzed(f *testing.F, root string) *inProcess {
 	write := func(name, text string) error { return os.WriteFile(filepath.Join(p.dir, name), []byte(text), 0o600) }
 	steering := fmt.Sprintf(`lon._site TXT "v=site1; net=127.0.0.0/24; at=51.51,-0.13; capacity=100"
 nyc._site TXT "v=site1; net=127.0.2.0/24; at=40.71,-74.01"
-up._check TXT "v=check1; type=tcp; port=%d; every=5s"
+up._check TXT "v=check2; type=tcp; port=%d; every=5s"
 near A 127.0.0.1
 near A 127.0.2.1
-near._steer TXT "v=steer1; policy=nearest; check=up"
+near._steer TXT "v=steer2; policy=nearest; check=up"
 db A 127.0.0.1
 db A 127.0.2.1
-db._steer TXT "v=steer1; policy=failover; order=lon,nyc; failback=manual; check=up"
+db._steer TXT "v=steer2; policy=failover; order=lon,nyc; failback=manual; check=up"
 `, at.Port())
 	config := fmt.Sprintf(`listen: [%[1]q, "127.0.2.1:%[2]d"]
 http: ""

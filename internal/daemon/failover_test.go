@@ -56,10 +56,10 @@ db A 192.0.2.1
 db AAAA 2001:db8::1
 db A 192.0.2.2
 db AAAA 2001:db8::2
-one._node TXT "v=node1; addr=192.0.2.1; addr=2001:db8::1"
-two._node TXT "v=node1; addr=192.0.2.2; addr=2001:db8::2"
-db._check TXT "v=check1; type=tcp; port=3306; every=1s; timeout=500ms"
-db._steer TXT "v=steer1; policy=failover; order=one,two; check=db; failback=manual"
+one._node TXT "v=node2; addr=192.0.2.1; addr=2001:db8::1"
+two._node TXT "v=node2; addr=192.0.2.2; addr=2001:db8::2"
+db._check TXT "v=check2; type=tcp; port=3306; every=1s; timeout=500ms; rise=2"
+db._steer TXT "v=steer2; policy=failover; order=one,two; check=db; failback=manual"
 `), zonefile.Options{File: "zone"}, func(rr *wire.RR, _ zonefile.Pos) error { b.Add(rr); return nil }, func(f zonefile.Finding) { t.Fatalf("cannot parse the zone: %v", f) }); err != nil {
 			t.Fatal(err)
 		}

@@ -73,8 +73,8 @@ func TestMetrics(t *testing.T) {
 	needs.Programs(t, "promtool")
 	p := serveZone(t, "probe-allow: [127.0.0.1]", fmt.Sprintf(`x A 127.0.0.1
 lon._site TXT "v=site1; net=127.0.0.1/32; capacity=1000"
-c._check TXT "v=check1; type=tcp; port=%d; every=1s; fall=1"
-x._steer TXT "v=steer1; check=c"
+c._check TXT "v=check2; type=tcp; port=%d; every=1s; fall=1; rise=2"
+x._steer TXT "v=steer2; check=c"
 `, harness.FreePort(t).Port()))
 	readRcode(t, p.send(t, "udp", new(dns.Msg).SetQuestion("none.a.example.", dns.TypeA).SetEdns0(1232, true)))
 	readRcode(t, p.send(t, "tcp", new(dns.Msg).SetQuestion("www.a.example.", dns.TypeA)))
@@ -151,7 +151,7 @@ func TestZoneUsage(t *testing.T) {
 		for _, name := range []string{"none.a.example.", "A.EXAMPLE.", "other.example."} {
 			readRcode(t, p.send(t, []string{"udp", "tcp"}[serial%2], new(dns.Msg).SetQuestion(name, dns.TypeA)))
 		}
-		p.put(t, "a.example.zone", pairText(serial, fmt.Sprintf("x A 192.0.2.%d\nx._steer TXT \"v=steer1; pick=1\"\n", serial)))
+		p.put(t, "a.example.zone", pairText(serial, fmt.Sprintf("x A 192.0.2.%d\nx._steer TXT \"v=steer2; pick=1; check=none\"\n", serial)))
 		p.d.Reload(control.ReloadRequest{})
 	}
 	const want = "\ngeodns_zone_queries_total{zone=\"a.example.\"} 6\n"
@@ -173,7 +173,7 @@ func TestManySeries(t *testing.T) {
 		for i := range metrics.MaxTargets + more {
 			fmt.Fprintf(&text, "x A 127.88.%d.%d\n", i/200, 1+i%200)
 		}
-		p.put(t, "a.example.zone", pairText(2+more, fmt.Sprintf("%sc._check TXT \"v=check1; type=tcp; port=%d\"\nx._steer TXT \"v=steer1; check=c\"\n", &text, port)))
+		p.put(t, "a.example.zone", pairText(2+more, fmt.Sprintf("%sc._check TXT \"v=check2; type=tcp; port=%d\"\nx._steer TXT \"v=steer2; check=c\"\n", &text, port)))
 		for i := more * (metrics.MaxZones - 1); i < metrics.MaxZones-1+more; i++ {
 			p.put(t, fmt.Sprintf("z%d.zone", i), pairText(1, ""))
 		}

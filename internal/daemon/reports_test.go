@@ -16,8 +16,8 @@ import (
 // Regression: explain did not say why a probe failed, and showed ttl=2 as a range.
 func TestExplainFailedProbe(t *testing.T) {
 	p := serveZone(t, "probe-allow: [127.0.0.1]", fmt.Sprintf(`x A 127.0.0.1
-c._check TXT "v=check1; type=tcp; port=%d; every=1s; fall=1"
-x._steer TXT "v=steer1; check=c; ttl=2"
+c._check TXT "v=check2; type=tcp; port=%d; every=1s; fall=1; rise=2"
+x._steer TXT "v=steer2; check=c; ttl=2"
 `, harness.FreePort(t).Port()))
 	var text string
 	harness.Within(harness.Patience, time.Millisecond, func() bool {
@@ -49,7 +49,7 @@ func TestRestoredZoneIsCounted(t *testing.T) {
 // Regression: targets that are not probed pushed the healthy ones out of geodns status.
 func TestUnprobedTargetsComeLast(t *testing.T) {
 	node := serveZone(t, "", "").d.server.Addrs()[0]
-	p := serveZone(t, "probe-allow: [127.0.0.1]", fmt.Sprintf("x A 127.0.0.1\nx A 10.0.0.1\nc._check TXT \"v=check1; type=tcp; port=%d\"\nx._steer TXT \"v=steer1; check=c\"\n", node.Port()))
+	p := serveZone(t, "probe-allow: [127.0.0.1]", fmt.Sprintf("x A 127.0.0.1\nx A 10.0.0.1\nc._check TXT \"v=check2; type=tcp; port=%d\"\nx._steer TXT \"v=steer2; check=c\"\n", node.Port()))
 	if list := p.d.admin.Commands.Status(false).Nodes.Targets; len(list) != 2 || list[1].Refused == "" {
 		t.Errorf("targets = %+v, want two, with the refused one last", list)
 	}

@@ -27,22 +27,22 @@ ns1 A 192.0.2.53
 lon._site TXT "v=site1; net=127.77.1.0/24; at=51.51,-0.13"
 nyc._site TXT "v=site1; net=127.77.2.0/24; at=40.71,-74.01"
 ams._site TXT "v=site1; net=127.77.3.0/24; at=52.37,4.90; capacity=1"
-web._check TXT "v=check1; type=tcp; port=PORT; every=600ms; timeout=600ms; fall=1; rise=1"
+web._check TXT "v=check2; type=tcp; port=PORT; every=600ms; timeout=600ms; fall=1; rise=1"
 ramp A 127.77.1.1
 ramp A 127.77.2.1
-ramp._steer TXT "v=steer1; policy=nearest; ramp=1h; check=web"
+ramp._steer TXT "v=steer2; policy=nearest; ramp=1h; check=web"
 back A 127.77.1.1
 back A 127.77.2.1
-back._steer TXT "v=steer1; policy=failover; order=lon,nyc; failback=10m; check=web"
+back._steer TXT "v=steer2; policy=failover; order=lon,nyc; failback=10m; check=web"
 ttl A 127.77.1.1
 ttl A 127.77.2.1
-ttl._steer TXT "v=steer1; ttl=30-300; check=web"
+ttl._steer TXT "v=steer2; ttl=30-300; check=web"
 hold A 127.77.1.2
 hold A 127.77.1.3
-hold._steer TXT "v=steer1; empty=hold; check=web"
+hold._steer TXT "v=steer2; empty=hold; check=web"
 full A 127.77.2.1
 full A 127.77.3.1
-full._steer TXT "v=steer1; policy=nearest"
+full._steer TXT "v=steer2; policy=nearest; check=none"
 `
 
 // Regression: a restart lost all steering state. Recovering and overloaded sites got all their
@@ -155,17 +155,17 @@ func TestRestartChangesNoAnswer(t *testing.T) {
 	turns("127.77.1.3", "down")
 	turns("127.77.1.1", "down")
 	// The status shows a verdict before the answers follow, and a failover first wants proof from a new probe.
-	await("back has failed over", func() bool { return answer("back") == "127.77.2.1 for 300" })
+	await("back has failed over", func() bool { return answer("back") == "127.77.2.1 for 30" })
 	turns("127.77.1.1", "up")
 	await("127.77.1.1 is back in the answers", func() bool { return strings.Contains(answer("ttl"), "127.77.1.1") })
 
 	before := view()
-	for what, want := range map[string]string{"hold": "127.77.1.3 for 300", "ttl": "127.77.1.1 for 30, 127.77.2.1 for 30", "damping of 127.77.1.1": "1"} {
+	for what, want := range map[string]string{"hold": "127.77.1.3 for 30", "ttl": "127.77.1.1 for 30, 127.77.2.1 for 30", "damping of 127.77.1.1": "1"} {
 		if before[what] != want {
 			t.Errorf("%s: %s, want %s", what, before[what], want)
 		}
 	}
-	if !strings.HasPrefix(before["back"], "127.77.2.1 for 300 until 2") || before["ramp lon"] == "" || before["spill"] == "0" {
+	if !strings.HasPrefix(before["back"], "127.77.2.1 for 30 until 2") || before["ramp lon"] == "" || before["spill"] == "0" {
 		t.Errorf("before the restart: %v, want a failback delay, a ramp and a spill in progress", before)
 	}
 	await("all is stored", func() bool {

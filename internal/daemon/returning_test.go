@@ -56,16 +56,16 @@ func newNameServers(t *testing.T, servers int, settings string) *nameServers {
 	}
 	f.ns[0].put(t, "zones/a.example.zone", pairText(1, fmt.Sprintf(`lon._site TXT "v=site1; net=127.78.1.0/24"
 nyc._site TXT "v=site1; net=127.78.2.0/24"
-web._check TXT "v=check1; type=tcp; port=%d; every=800ms; timeout=800ms; fall=3; rise=1"
+web._check TXT "v=check2; type=tcp; port=%d; every=800ms; timeout=800ms; fall=3; rise=1"
 www A %[2]s
 www A %[3]s
-www._steer TXT "v=steer1; policy=failover; order=lon,nyc; failback=10m; check=web"
+www._steer TXT "v=steer2; policy=failover; order=lon,nyc; failback=10m; check=web"
 pool A %[2]s
 pool A %[3]s
-pool._steer TXT "v=steer1; ramp=1h; check=web"
+pool._steer TXT "v=steer2; ramp=1h; check=web"
 db A %[2]s
 db A %[3]s
-db._steer TXT "v=steer1; policy=failover; order=lon,nyc; failback=manual"
+db._steer TXT "v=steer2; policy=failover; order=lon,nyc; failback=manual; check=none"
 `, f.port, lonNode, nycNode)))
 	f.power(lonNode)
 	f.power(nycNode)
@@ -290,7 +290,7 @@ func TestDrainsOutliveTheStore(t *testing.T) {
 		slow, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.ParseIP(lonNode)})
 		f.must(err)
 		defer slow.Close()
-		f.ns[0].put(t, "zones/b.example.zone", pairText(1, fmt.Sprintf("x A %s\nc._check TXT \"v=check1; type=http; port=%d; every=1m; timeout=1m\"\nx._steer TXT \"v=steer1; check=c\"\n", lonNode, slow.Addr().(*net.TCPAddr).Port)))
+		f.ns[0].put(t, "zones/b.example.zone", pairText(1, fmt.Sprintf("x A %s\nc._check TXT \"v=check2; type=http; port=%d; every=1m; timeout=1m\"\nx._steer TXT \"v=steer2; check=c\"\n", lonNode, slow.Addr().(*net.TCPAddr).Port)))
 		started := make(chan error, 1)
 		go func() { started <- f.ns[0].start() }()
 		f.must(slow.SetDeadline(time.Now().Add(harness.Patience)))
@@ -342,7 +342,7 @@ func TestServerProbesItself(t *testing.T) {
 	p := f.ns[0]
 	t.Cleanup(p.stop)
 	p.put(t, "geodns.yaml", fmt.Sprintf("listen: [%q]\nhttp: \"\"\ncontrol: \"\"\nstore: db\nzones: .\nwatch: off\nstart-wait: 1m\nprobe-allow: [127.0.0.0/8]\n", at))
-	p.put(t, "a.example.zone", pairText(1, fmt.Sprintf("x A %s\nc._check TXT \"v=check1; type=tcp; port=%d; every=1h; timeout=1m; fall=1; hold=yes\"\nx._steer TXT \"v=steer1; check=c\"\n", at.Addr(), at.Port())))
+	p.put(t, "a.example.zone", pairText(1, fmt.Sprintf("x A %s\nc._check TXT \"v=check2; type=tcp; port=%d; every=1h; timeout=1m; fall=1; hold=yes\"\nx._steer TXT \"v=steer2; check=c\"\n", at.Addr(), at.Port())))
 	for range 2 {
 		f.start(0)
 		f.await(func(int) string { return fmt.Sprint(p.d.probes.Counts()) }, fmt.Sprint(monitor.Counts{Targets: 1, Up: 1}), 0)

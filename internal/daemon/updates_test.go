@@ -65,7 +65,7 @@ func TestUpdateAddsDrainedAddress(t *testing.T) {
 // Regression: when an update restored a failover, its remembered decision was not published.
 func TestUpdateRestoresDecision(t *testing.T) {
 	x, _ := wildcardStage(t)
-	const policy = `db._steer 60 TXT "v=steer1; policy=failover; order=lon,nyc; failback=manual"`
+	const policy = `db._steer 60 TXT "v=steer2; policy=failover; order=lon,nyc; failback=manual; check=none"`
 	x.mustUpdate(policy, true)
 	if _, err := x.control().Failback(x.ctx, control.FailbackRequest{Name: "db.seeded.test.", To: "nyc"}); err != nil {
 		t.Fatal(err)
