@@ -18,7 +18,7 @@ func (p *pair) addFollowers(setting string) thirdparty.Knot {
 	for _, s := range p.sites() {
 		s.Replace(zoneFile, "$TTL 300", "$TTL 2")
 		s.Append(zoneFile, "www A "+p.lon.mailboxes(), "www A "+p.nyc.mailboxes(), `www._steer TXT "v=steer2; policy=all; check=box"`)
-		s.Append(zoneFile, "static 300 A 192.0.2.1", `static._steer TXT "v=steer1; policy=all"`)
+		s.Append(zoneFile, "static 300 A 192.0.2.1", `static._steer TXT "v=steer2; policy=all; check=none; ttl=300"`)
 		s.Write("zones/example.net.zone", `$TTL 2
 @ SOA ns1.example.org. hostmaster 1 3600 600 1209600 60
 @ NS ns1.example.org.

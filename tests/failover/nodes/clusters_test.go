@@ -256,7 +256,7 @@ func TestMail(t *testing.T) {
 @   30 MX 20 mx2
 mx1 30 A ADDR.25
 mx2 30 A ADDR.26
-mail._check TXT "v=check1; type=smtp; port=PORT; every=200ms; timeout=200ms; fall=3; rise=2"
+mail._check TXT "v=check2; type=smtp; port=PORT; every=200ms; timeout=200ms; fall=3; rise=2"
 _steer TXT "v=steer2; type=MX; check=mail; backup=delivers"
 `)
 	c.serve()

@@ -64,7 +64,7 @@ func TestFirstStepIsSlower(t *testing.T) {
 	c.probes = 2 * names
 	c.zone("")
 	c.serve()
-	c.zone(`up._check TXT "v=check1; type=tcp; port=PORT; expect=ready; every=3s; timeout=3s; fall=2; rise=1"` + "\n" + text.String())
+	c.zone(`up._check TXT "v=check2; type=tcp; port=PORT; expect=ready; every=3s; timeout=3s; fall=2; rise=1"` + "\n" + text.String())
 	for i := range names {
 		w := c.watch(fmt.Sprint("db", i), dns.TypeA, "")
 		w.until("is served", time.Now(), func(s *sighting) bool { return len(s.addrs) > 0 })

@@ -175,9 +175,9 @@ func TestConnector(t *testing.T) {
 		fmt.Fprintf(&zone, "%[1]s 30 A ADDR.28\n%[1]s 30 A ADDR.29\n", name)
 	}
 	c.zone(zone.String() + fmt.Sprintf(`
-imap._check TXT "v=check1; type=imap; port=PORT; tls=starttls; expect=Dovecot; %[1]s"
-pop3._check TXT "v=check1; type=pop3; port=%[2]d; tls=starttls; expect=Dovecot; %[1]s"
-port._check TXT "v=check1; type=tcp; port=PORT; %[1]s"
+imap._check TXT "v=check2; type=imap; port=PORT; tls=starttls; expect=Dovecot; %[1]s"
+pop3._check TXT "v=check2; type=pop3; port=%[2]d; tls=starttls; expect=Dovecot; %[1]s"
+port._check TXT "v=check2; type=tcp; port=PORT; %[1]s"
 imap._steer TXT "v=steer2; check=imap"
 pop3._steer TXT "v=steer2; check=pop3"
 both._steer TXT "v=steer2; check=imap,pop3"

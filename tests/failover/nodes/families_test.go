@@ -79,7 +79,7 @@ func TestStepWithOneFamily(t *testing.T) {
 db 30 A ADDR.10
 one._node  TXT "v=node2; addr=ADDR.10"
 two._node  TXT "v=node2; addr=ADDR.20; addr=%s"
-web._check TXT "v=check1; type=http; port=PORT; path=/healthz; %s"
+web._check TXT "v=check2; type=http; port=PORT; path=/healthz; %s"
 db._steer  TXT "v=steer2; policy=failover; order=one,two; failback=manual; check=web"
 `, standby[0].six, steadyTiming))
 	c.serve()

@@ -61,7 +61,7 @@ one._site  TXT "v=site1"
 two._site  TXT "v=site1"
 a._node    TXT "v=node2; target=a.cdn.example.; site=one"
 b._node    TXT "v=node2; target=b.cdn.example.; site=two"
-web._check TXT "v=check1; type=http; port=PORT; every=400ms; timeout=400ms; fall=6; rise=1"
+web._check TXT "v=check2; type=http; port=PORT; every=400ms; timeout=400ms; fall=6; rise=1"
 www._steer TXT "v=steer2; policy=failover; order=one,two; pool=a,b; check=web"
 `)
 	c.serve()

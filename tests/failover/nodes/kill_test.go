@@ -79,7 +79,7 @@ func TestHeld(t *testing.T) {
 	}
 	nodes := c.webs(lasts...)
 	c.zone(records(nodes) + `
-web._check TXT "v=check1; type=http; port=PORT; path=/healthz; every=1m; timeout=5s; fall=3; rise=1; hold=yes"
+web._check TXT "v=check2; type=http; port=PORT; path=/healthz; every=1m; timeout=5s; fall=3; rise=1; hold=yes"
 www._steer TXT "v=steer2; check=web"
 `)
 	c.serve()

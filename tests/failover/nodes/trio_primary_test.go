@@ -143,7 +143,7 @@ func TestTrioPromotion(t *testing.T) {
 	t.Parallel()
 	x := newTrio(t)
 	x.writeZone(threeSites, steered("self", leadSelf, 10), steered("moved", manual, 10),
-		steered("drained", automatic, 11), "spare._node TXT \"v=node1; addr=NYC.11\"\n")
+		steered("drained", automatic, 11), "spare._node TXT \"v=node2; addr=NYC.11\"\n")
 	x.start("self", "moved", "drained")
 	x.one.MustRun("drain", "spare", "--for", "1h")
 	x.failback("moved", "tyo", x.servers...)

@@ -91,7 +91,7 @@ func TestNsupdate(t *testing.T) {
 		{
 			name: "1,000 changes, of which the last one is not granted",
 			commands: lines(999, "update add n#.zone.example 60 TXT no") +
-				"update add other._check.zone.example 60 TXT \"v=check1; type=tcp; port=25\"",
+				"update add other._check.zone.example 60 TXT \"v=check2; type=tcp; port=25\"",
 			fails: "update failed: REFUSED",
 		},
 		{name: "outside of the zone", commands: "update add www.elsewhere.example 60 A 192.0.2.9", fails: "update failed: NOTZONE"},
