@@ -257,3 +257,11 @@ func pool(name string, n int) string {
 	}
 	return b.String()
 }
+
+// orCheckNone adds check=none to the tags of a policy that names no check.
+func orCheckNone(tags string) string {
+	if strings.Contains(tags, "check=") {
+		return tags
+	}
+	return tags + "; check=none"
+}

@@ -31,13 +31,13 @@ func workloads() []workload {
 		{"all-drained", "check=c", 4, 2, "drained"},
 		{"all-nothing-live", "check=c", 4, 2, "nothing-live"},
 		{"weighted", "pick=weighted; weight=3@s1; answers=3", 4, 2, ""},
-		{"weighted-verdicts", "pick=weighted; weight=3@s1; check=c", 4, 2, "verdicts"},
+		{"weighted-verdicts", "pick=weighted; weight=3@s1; answers=8; check=c", 4, 2, "verdicts"},
 		{"sticky", "pick=sticky; answers=1", 4, 2, ""},
 		{"sticky-verdicts", "pick=sticky; answers=2; check=c", 4, 2, "verdicts"},
 		{"nearest-2", "policy=nearest", 2, 2, ""},
 		{"nearest-4-verdicts", "policy=nearest; check=c; floor=2", 4, 2, "verdicts"},
 		{"nearest-4-sticky", "policy=nearest; pick=sticky; answers=1", 4, 2, ""},
-		{"nearest-4-weighted", "policy=nearest; pick=weighted", 4, 2, ""},
+		{"nearest-4-weighted", "policy=nearest; pick=weighted; answers=2", 4, 2, ""},
 		{"nearest-4-nothing-live", "policy=nearest; check=c", 4, 2, "nothing-live"},
 		{"nearest-200", "policy=nearest; check=c", 200, 2, ""},
 		{"nearest-200-verdicts", "policy=nearest; check=c", 200, 2, "verdicts"},
@@ -52,9 +52,9 @@ func workloads() []workload {
 		{"nearest-4-spill", "policy=nearest; pick=weighted; answers=1", 4, 2, "spill"},
 		{"nearest-200-spill", "policy=nearest; check=c", 200, 2, "spill"},
 		{"nearest-200-overflow", "policy=nearest; check=c; answers=1", 200, 2, "overflow"},
-		{"sticky-1000", "pick=sticky", 200, 5, ""},
-		{"weighted-1000", "pick=weighted; weight=3@s1", 200, 5, ""},
-		{"weighted-1000-verdicts", "pick=weighted; weight=3@s1; check=c", 200, 5, "verdicts"},
+		{"sticky-1000", "pick=sticky; answers=1000", 200, 5, ""},
+		{"weighted-1000", "pick=weighted; weight=3@s1; answers=1000", 200, 5, ""},
+		{"weighted-1000-verdicts", "pick=weighted; weight=3@s1; answers=1000; check=c", 200, 5, "verdicts"},
 	}
 }
 
@@ -74,7 +74,7 @@ func (w *workload) serve(t fataler, k *steer.Rankings) *cluster {
 			fmt.Fprintf(&b, "www A %s\nwww AAAA %s\n", siteAddr(0, i, j+1), siteAddr(1, i, j+1))
 		}
 	}
-	fmt.Fprintf(&b, "c._check TXT \"v=check1; type=tcp; port=80\"\nwww._steer TXT \"v=steer1; %s\"\n", w.policy)
+	fmt.Fprintf(&b, "c._check TXT \"v=check2; type=tcp; port=80\"\nwww._steer TXT \"v=steer2; %s\"\n", orCheckNone(w.policy))
 	c := serve(t, b.String(), k)
 	c.judge(func(a netip.Addr, _ string) health.State {
 		last := a.AsSlice()[len(a.AsSlice())-1]
@@ -162,14 +162,14 @@ mx1 A 192.0.2.1
 mx2 A 192.0.2.2
 mx2 AAAA 2001:db8::2
 mx3 A 192.0.2.3
-c._check TXT "v=check1; type=smtp; port=25"
-mail._steer TXT "v=steer1; type=MX; check=c; answers=1"
+c._check TXT "v=check2; type=smtp; port=25"
+mail._steer TXT "v=steer2; type=MX; check=c; answers=1"
 `
 
 const aliasZone = `cdn CNAME elsewhere.test.
 lon._site TXT "v=site1; net=192.0.2.0/24; at=51.51,-0.13"
 nyc._site TXT "v=site1; net=198.51.100.0/24; at=40.71,-74.01"
-cdn._steer TXT "v=steer1; policy=nearest; cname=lon:a.test.; cname=nyc:b.test."
+cdn._steer TXT "v=steer2; policy=nearest; cname=lon:a.test.; cname=nyc:b.test.; check=none"
 `
 
 // MX and CNAME selection never allocate.

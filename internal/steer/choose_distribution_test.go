@@ -45,7 +45,7 @@ func spread(t *testing.T, c *cluster, client netip.Addr) (first, all []int) {
 // Each live node comes first equally often.
 func TestRotationIsEven(t *testing.T) {
 	for _, n := range []int{2, 3, 7, 16} {
-		c := serve(t, top+pool("www", n)+"www._steer TXT \"v=steer1\"\n", noWorld(t))
+		c := serve(t, top+pool("www", n)+"www._steer TXT \"v=steer2; check=none\"\n", noWorld(t))
 		first, _ := spread(t, c, netip.MustParseAddr("192.0.2.1"))
 		for i, got := range first {
 			if !within(got, draws/float64(n), 0.01) {
@@ -58,7 +58,7 @@ func TestRotationIsEven(t *testing.T) {
 // The share of a down node is spread evenly over the others, not given to its neighbour.
 func TestRotationOfLive(t *testing.T) {
 	suite.Slow(t)
-	c := serve(t, top+pool("www", 8)+"c._check TXT \"v=check1; type=tcp; port=80\"\nwww._steer TXT \"v=steer1; check=c\"\n", noWorld(t))
+	c := serve(t, top+pool("www", 8)+"c._check TXT \"v=check2; type=tcp; port=80\"\nwww._steer TXT \"v=steer2; check=c\"\n", noWorld(t))
 	c.down("192.0.2.1", "192.0.2.2", "192.0.2.5")
 	first, _ := spread(t, c, netip.MustParseAddr("192.0.2.1"))
 	for i, got := range first {
@@ -75,7 +75,7 @@ func TestRotationOfLive(t *testing.T) {
 // With two of sixteen nodes per answer, all nodes are used.
 func TestFewOfMany(t *testing.T) {
 	for _, pick := range []string{"rotate", "weighted"} {
-		c := serve(t, top+pool("www", 16)+"www._steer TXT \"v=steer1; answers=2; pick="+pick+"\"\n", noWorld(t))
+		c := serve(t, top+pool("www", 16)+"www._steer TXT \"v=steer2; answers=2; check=none; pick="+pick+"\"\n", noWorld(t))
 		first, all := spread(t, c, netip.MustParseAddr("192.0.2.1"))
 		for i := range first {
 			if !within(first[i], draws/16.0, 0.01) || !within(all[i], draws/8.0, 0.01) {
@@ -87,7 +87,7 @@ func TestFewOfMany(t *testing.T) {
 
 // The load stays even if the number of nodes is not a multiple of answers=.
 func TestFewOfAnyNumber(t *testing.T) {
-	c := serve(t, top+pool("www", 7)+"www._steer TXT \"v=steer1; answers=3\"\n", noWorld(t))
+	c := serve(t, top+pool("www", 7)+"www._steer TXT \"v=steer2; answers=3; check=none\"\n", noWorld(t))
 	first, all := spread(t, c, netip.MustParseAddr("192.0.2.1"))
 	for i := range first {
 		if !within(first[i], draws/7.0, 0.01) || !within(all[i], draws*3/7.0, 0.01) {
@@ -106,8 +106,8 @@ func TestWeights(t *testing.T) {
 		fmt.Fprintf(&b, "; weight=%d@192.0.2.%d", w, i+1)
 		sum += float64(w)
 	}
-	for _, answers := range []int{0, 1, 2} {
-		text := fmt.Sprintf("www._steer TXT \"v=steer1; pick=weighted%s\"\n", b.String())
+	for _, answers := range []int{0, 2, len(weights)} {
+		text := fmt.Sprintf("www._steer TXT \"v=steer2; pick=weighted%s; check=none\"\n", b.String())
 		if answers > 0 {
 			text = strings.Replace(text, "pick=", fmt.Sprintf("answers=%d; pick=", answers), 1)
 		}
@@ -130,8 +130,8 @@ www A 198.51.100.1
 www A 198.51.100.2
 lon._site TXT "v=site1; net=192.0.2.0/24"
 nyc._site TXT "v=site1; net=198.51.100.0/24"
-big._node TXT "v=node1; addr=198.51.100.2; weight=7"
-www._steer TXT "v=steer1; pick=weighted; weight=3@lon; weight=1@198.51.100.1"
+big._node TXT "v=node2; addr=198.51.100.2; weight=7"
+www._steer TXT "v=steer2; pick=weighted; weight=3@lon; weight=1@198.51.100.1; check=none"
 `, noWorld(t))
 	first, _ := spread(t, c, netip.MustParseAddr("192.0.2.1"))
 	for i, share := range []float64{1.5, 1.5, 1, 1} {
@@ -146,14 +146,14 @@ func TestCanary(t *testing.T) {
 	suite.Slow(t)
 	const n = 100_000
 	for _, nodes := range []int{1, 2, 7, 40} {
-		for answers := range 3 {
+		for i, answers := range []int{nodes + 1, 0, 2} {
 			t.Run(fmt.Sprintf("%d nodes, answers=%d", nodes, answers), func(t *testing.T) {
-				suite.Extra.Case(t, nodes == 2 || answers == nodes%3)
-				text := "www._steer TXT \"v=steer1; pick=weighted; weight=95@ams; weight=5@203.0.113.10; check=web"
+				suite.Extra.Case(t, nodes == 2 || i == nodes%3)
+				text := "www._steer TXT \"v=steer2; pick=weighted; weight=95@ams; weight=5@203.0.113.10; check=web"
 				if answers > 0 {
 					text += fmt.Sprintf("; answers=%d", answers)
 				}
-				c := serve(t, top+pool("www", nodes)+"www A 203.0.113.10\nams._site TXT \"v=site1; net=192.0.2.0/24\"\nweb._check TXT \"v=check1; type=tcp; port=80\"\n"+text+"\"\n", noWorld(t))
+				c := serve(t, top+pool("www", nodes)+"www A 203.0.113.10\nams._site TXT \"v=site1; net=192.0.2.0/24\"\nweb._check TXT \"v=check2; type=tcp; port=80\"\n"+text+"\"\n", noWorld(t))
 				r := c.rule(t, "www", wire.TypeA)
 				for _, down := range []string{"", "192.0.2.1"} {
 					if c.down(down); nodes == 1 && down != "" {
@@ -179,7 +179,7 @@ func TestCanary(t *testing.T) {
 // If one node outweighs the rest, they are all equally likely to come second. Reusing rejected
 // random numbers once gave the last node 24% too few answers.
 func TestHeavyAmongMany(t *testing.T) {
-	c := serve(t, top+pool("www", 8)+"www._steer TXT \"v=steer1; pick=weighted; weight=70@192.0.2.1; answers=2\"\n", noWorld(t))
+	c := serve(t, top+pool("www", 8)+"www._steer TXT \"v=steer2; pick=weighted; weight=70@192.0.2.1; answers=2; check=none\"\n", noWorld(t))
 	first, all := spread(t, c, netip.MustParseAddr("192.0.2.1"))
 	for i := 1; i < 8; i++ {
 		// A light node comes second after either the heavy node or another light one.
@@ -192,7 +192,7 @@ func TestHeavyAmongMany(t *testing.T) {
 
 // The second record is drawn by weight from the remaining ones.
 func TestSecondIsWeighted(t *testing.T) {
-	c := serve(t, top+pool("www", 3)+"www._steer TXT \"v=steer1; pick=weighted; answers=2; weight=1@192.0.2.1; weight=2@192.0.2.2; weight=3@192.0.2.3\"\n", noWorld(t))
+	c := serve(t, top+pool("www", 3)+"www._steer TXT \"v=steer2; pick=weighted; answers=2; weight=1@192.0.2.1; weight=2@192.0.2.2; weight=3@192.0.2.3; check=none\"\n", noWorld(t))
 	r := c.rule(t, "www", wire.TypeA)
 	random := rand.New(rand.NewPCG(1, 2))
 	pairs := map[[2]uint16]int{}
@@ -224,7 +224,7 @@ func (c *cluster) stickyFirst(t fataler) func(client netip.Addr, draw uint64) ne
 	}
 }
 
-const stickyZone = "c._check TXT \"v=check1; type=tcp; port=80\"\nwww._steer TXT \"v=steer1; pick=sticky; check=c; answers=2\"\n"
+const stickyZone = "c._check TXT \"v=check2; type=tcp; port=80\"\nwww._steer TXT \"v=steer2; pick=sticky; check=c; answers=2\"\n"
 
 // networks returns n IPv4 and then n IPv6 clients, each in a different network.
 func networks(n int) (out []netip.Addr) {

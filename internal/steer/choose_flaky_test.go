@@ -58,7 +58,7 @@ func TestFlakyNodeIsLeftOutOnlyForBetterOnes(t *testing.T) {
 		{"empty=none", "ffffffff", "xxxxxxxx"},
 		{"empty=203.0.113.9", "fddddddd", "x......."},
 		{"type=MX", "ffffuuuf", "....xxx."},
-		{"type=MX; empty=none", "ffdddddd", "xx......"},
+		{"type=MX; backup=delivers; empty=none", "ffdddddd", "xx......"},
 		{nearest, "fuuuuuuu", ".xxx...."},
 		{nearest, "ffffuuuu", "....xxxx"},
 		{nearest, "ffffffff", "xxxx...."},
@@ -72,7 +72,7 @@ func TestFlakyNodeIsLeftOutOnlyForBetterOnes(t *testing.T) {
 		{failover, "ffffffff", "xxxx...."},
 		{failover + "; floor=2", "fffuuuuu", "xxxx...."},
 	} {
-		cluster := serve(t, eightNodes()+`www._steer TXT "v=steer1; check=web; `+c.tags+`"`, noWorld(t))
+		cluster := serve(t, eightNodes()+`www._steer TXT "v=steer2; check=web; `+c.tags+`"`, noWorld(t))
 		cluster.halfFail(t, c.nodes)
 		typ := wire.TypeA
 		if strings.Contains(c.tags, "MX") {
@@ -88,7 +88,7 @@ func TestFlakyNodeIsLeftOutOnlyForBetterOnes(t *testing.T) {
 func TestFailoverLeavesFlakyStep(t *testing.T) {
 	const london, newYork = "xxxx....", "....xxxx"
 	for failback, last := range map[string]string{"auto": london, "10m": newYork, "manual": newYork} {
-		c := serve(t, eightNodes()+`www._steer TXT "v=steer1; check=web; policy=failover; order=lon,nyc; failback=`+failback+`"`, noWorld(t))
+		c := serve(t, eightNodes()+`www._steer TXT "v=steer2; check=web; policy=failover; order=lon,nyc; failback=`+failback+`"`, noWorld(t))
 		var remembered []*steer.RuleState
 		now := time.Unix(1_700_000_000, 0)
 		for _, step := range []struct{ nodes, want string }{

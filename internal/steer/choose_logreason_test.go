@@ -17,8 +17,8 @@ www AAAA 2001:db8:1::1
 www AAAA 2001:db8:2::1
 lon._site TXT "v=site1; net=192.0.2.0/24; net=2001:db8:1::/48"
 nyc._site TXT "v=site1; net=198.51.100.0/24; net=2001:db8:2::/48"
-web._check TXT "v=check1; type=tcp; port=80"
-www._steer TXT "v=steer1; check=web; `
+web._check TXT "v=check2; type=tcp; port=80"
+www._steer TXT "v=steer2; check=web; `
 
 // reasonsOf returns the query log's reason for an answer from pairedSites, and its summary.
 func reasonsOf(t *testing.T, tags string, f steer.Family, down string) (reason, summary string) {

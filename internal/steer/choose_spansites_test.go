@@ -16,7 +16,7 @@ func eightNodes() string {
 	var b strings.Builder
 	b.WriteString(top + `lon._site TXT "v=site1; net=192.0.2.0/24; at=51.51,-0.13"
 nyc._site TXT "v=site1; net=198.51.100.0/24; at=40.71,-74.01"
-web._check TXT "v=check1; type=http"
+web._check TXT "v=check2; type=http"
 `)
 	for i := range 8 {
 		addr := fmt.Sprintf("%s.%d", []string{"192.0.2", "198.51.100"}[i/4], i%4+1)
@@ -53,7 +53,7 @@ func TestShortAnswerSpansSites(t *testing.T) {
 	}
 	for _, p := range policies {
 		for _, down := range [][]string{nil, {"192.0.2.2"}, {"192.0.2.1", "192.0.2.2", "192.0.2.3"}} {
-			c := serve(t, eightNodes()+`www._steer TXT "v=steer1; check=web; `+p.tags+`"`, noWorld(t))
+			c := serve(t, eightNodes()+`www._steer TXT "v=steer2; check=web; `+p.tags+`"`, noWorld(t))
 			c.down(down...)
 			r := c.rule(t, "www", p.typ)
 			var got [8]float64
@@ -87,7 +87,7 @@ func TestShortAnswerSpansSites(t *testing.T) {
 // Without sites, an MX answer has neighbours in the zone's list, as an address answer does.
 func TestShortMXAnswerRotates(t *testing.T) {
 	text := top + `@ A 192.0.2.9
-www._steer TXT "v=steer1; type=MX; answers=2"
+www._steer TXT "v=steer2; type=MX; answers=2; check=none"
 www MX 10 a
 www MX 10 b
 www MX 10 c

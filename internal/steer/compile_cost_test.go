@@ -36,7 +36,7 @@ func TestCostOfWords(t *testing.T) {
 	k := rankings(tableOf(t, t.TempDir(), "prefix,country,subdivision,lat,lon\n11.0.0.0/24,US,CA,37,-122\n"))
 	serving := func(words string) *cluster {
 		var b strings.Builder
-		b.WriteString(top + "c._check TXT \"v=check1; type=tcp; port=80\"\nwww._steer TXT \"v=steer1; policy=nearest; check=c\"\n")
+		b.WriteString(top + "c._check TXT \"v=check2; type=tcp; port=80\"\nwww._steer TXT \"v=steer2; policy=nearest; check=c\"\n")
 		for i := range 200 {
 			fmt.Fprintf(&b, "s%d._site TXT ( \"v=site1; net=10.%d.0.0/16; at=%d,0\" %s )\nwww A 10.%d.0.1\n", i, i, i%90, words, i)
 		}

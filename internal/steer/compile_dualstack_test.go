@@ -20,14 +20,14 @@ func dualNodes() string {
 	var b strings.Builder
 	for i := 1; i <= 4; i++ {
 		fmt.Fprintf(&b, "www A 192.0.2.%d\nwww AAAA 2001:db8::%d\n", i, 5-i)
-		fmt.Fprintf(&b, "n%d._node TXT \"v=node1; addr=192.0.2.%[1]d; addr=2001:db8::%[1]d\"\n", i)
+		fmt.Fprintf(&b, "n%d._node TXT \"v=node2; addr=192.0.2.%[1]d; addr=2001:db8::%[1]d\"\n", i)
 	}
 	return b.String()
 }
 
 // A sticky client gets the same node in both families, and the IPv4 address that it gets without _node records.
 func TestStickyNodeInBothFamilies(t *testing.T) {
-	const policy = "www._steer TXT \"v=steer1; pick=sticky; answers=1%s\"\n"
+	const policy = "www._steer TXT \"v=steer2; pick=sticky; answers=1; check=none%s\"\n"
 	alone := serve(t, top+pool("www", 4)+fmt.Sprintf(policy, ""), noWorld(t))
 	for _, policies := range []string{fmt.Sprintf(policy, ""), fmt.Sprintf(policy, "; type=A") + fmt.Sprintf(policy, "; type=AAAA")} {
 		tied := serve(t, top+dualNodes()+policies, noWorld(t))
@@ -48,8 +48,8 @@ func TestStickyNodeInBothFamilies(t *testing.T) {
 // Shares gives what clients get behind a resolver that shuffles: an equal part of each answer.
 func TestSharesAreThoseOfShuffledAnswers(t *testing.T) {
 	const clients = 40_000
-	for _, tags := range []string{"", "; answers=1", "; answers=2", "; answers=3", "; answers=3; weight=0@192.0.2.4"} {
-		text := top + pool("www", 5) + `www._steer TXT "v=steer1; pick=weighted; weight=50@192.0.2.1; weight=9@192.0.2.2` + tags + `"`
+	for _, tags := range []string{"", "; answers=5", "; answers=2", "; answers=3", "; answers=3; weight=0@192.0.2.4"} {
+		text := top + pool("www", 5) + `www._steer TXT "v=steer2; check=none; pick=weighted; weight=50@192.0.2.1; weight=9@192.0.2.2` + tags + `"`
 		c := serve(t, text, noWorld(t))
 		r := c.rule(t, "www", wire.TypeA)
 		got := make([]float64, 5)
@@ -74,9 +74,9 @@ www A 192.0.2.1
 www A 192.0.2.2
 www A 192.0.2.5
 www A 192.0.2.6
-www._steer TXT "v=steer1; %s"
+www._steer TXT "v=steer2; %s; check=none"
 `
-	const dual = "www AAAA 2001:db8::1\nn1._node TXT \"v=node1; addr=192.0.2.1; addr=2001:db8::1\"\n"
+	const dual = "www AAAA 2001:db8::1\nn1._node TXT \"v=node2; addr=192.0.2.1; addr=2001:db8::1\"\n"
 	for plain, more := range map[string]string{
 		"floor=2": "",
 		"policy=failover; order=lon,nyc; floor=2": "",
@@ -106,7 +106,7 @@ www MX 10 six
 a A 192.0.2.1
 b A 192.0.2.2
 six AAAA 2001:db8::1
-www._steer TXT "v=steer1; type=MX; answers=1"
+www._steer TXT "v=steer2; type=MX; answers=1; check=none"
 `, noWorld(t))
 	for n := range 40 {
 		c.ask(netip.MustParseAddr("10.0.0.1"), uint64(n)*0x9e3779b97f4a7c15)
@@ -124,8 +124,8 @@ www MX 10 six
 dead A 192.0.2.1
 half A 192.0.2.2
 six AAAA 2001:db8::1
-smtp._check TXT "v=check1; type=smtp"
-www._steer TXT "v=steer1; type=MX; check=smtp; answers=1"
+smtp._check TXT "v=check2; type=smtp"
+www._steer TXT "v=steer2; type=MX; check=smtp; answers=1"
 `, noWorld(t))
 	const dead = 0
 	c.judge(func(netip.Addr, string) health.State { return health.Down })
@@ -144,8 +144,8 @@ func TestShortMXAnswerKeepsLiveHost(t *testing.T) {
 www MX 10 six
 dead A 192.0.2.1
 six AAAA 2001:db8::1
-smtp._check TXT "v=check1; type=smtp"
-www._steer TXT "v=steer1; type=MX; check=smtp; answers=1"
+smtp._check TXT "v=check2; type=smtp"
+www._steer TXT "v=steer2; type=MX; check=smtp; answers=1"
 `, noWorld(t))
 	const six = 1
 	c.down("192.0.2.1")
@@ -229,8 +229,8 @@ b A 192.0.2.2
 b AAAA 2001:db8::2
 lon._site TXT "v=site1; net=192.0.2.1/32"
 nyc._site TXT "v=site1; net=192.0.2.2/32"
-sql._check TXT "v=check1; type=mysql; use=db; role=writable"
-db._steer TXT "v=steer1; policy=failover; order=lon,nyc; cname=lon:a; cname=nyc:b; check=sql"
+sql._check TXT "v=check2; type=mysql; use=db; role=writable"
+db._steer TXT "v=steer2; policy=failover; order=lon,nyc; cname=lon:a; cname=nyc:b; check=sql"
 `, noWorld(t))
 	for want, down := range map[string][]string{"lon": {"2001:db8::1", "192.0.2.2", "2001:db8::2"}, "lon,nyc": {"2001:db8::2"}} {
 		c.down(down...)
@@ -267,13 +267,13 @@ func TestNewIPv6NodeKeepsClientsAtActiveStep(t *testing.T) {
 	const zone = `www A 192.0.2.1
 www AAAA 2001:db8::1
 www A 192.0.2.2
-new._node TXT "v=node1; addr=2001:db8::1; probe=172.16.0.1; probe=172.16.0.2; need=2"
-web._check TXT "v=check1; type=tcp; port=80"
-www._steer TXT "v=steer1; policy=failover; order=192.0.2.1+new,standby; check=web; empty=%s"
+new._node TXT "v=node2; addr=2001:db8::1; probe=172.16.0.1; probe=172.16.0.2; need=2"
+web._check TXT "v=check2; type=tcp; port=80"
+www._steer TXT "v=steer2; policy=failover; order=192.0.2.1+new,standby; check=web; empty=%s"
 `
 	const (
-		ipv4Standby = `standby._node TXT "v=node1; addr=192.0.2.2"`
-		dualStandby = "www AAAA 2001:db8::2\n" + `standby._node TXT "v=node1; addr=192.0.2.2; addr=2001:db8::2"`
+		ipv4Standby = `standby._node TXT "v=node2; addr=192.0.2.2"`
+		dualStandby = "www AAAA 2001:db8::2\n" + `standby._node TXT "v=node2; addr=192.0.2.2; addr=2001:db8::2"`
 	)
 	for _, tt := range []struct{ standby, empty, want string }{
 		{ipv4Standby, "hold", "as-if-live [2001:db8::1]"},

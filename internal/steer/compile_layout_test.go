@@ -14,7 +14,7 @@ func TestSharedLayouts(t *testing.T) {
 b._site TXT "v=site1; net=198.51.100.0/24; at=40,-74"
 `
 	name := func(tags string, records ...string) string {
-		return "NAME " + strings.Join(records, "\nNAME ") + "\nNAME._steer TXT \"v=steer1; policy=nearest" + tags + "\"\n"
+		return "NAME " + strings.Join(records, "\nNAME ") + "\nNAME._steer TXT \"v=steer2; policy=nearest; check=none" + tags + "\"\n"
 	}
 	const a1, a2, b1, b2 = "A 192.0.2.1", "A 192.0.2.2", "A 198.51.100.1", "A 198.51.100.2"
 	variants := []string{

@@ -12,16 +12,16 @@ import (
 // unaffected.
 func TestLenient(t *testing.T) {
 	const (
-		good     = "www._steer TXT \"v=steer1; answers=1\"\n"
-		bad      = "www._steer TXT \"v=steer1; policy=dartboard\"\n"
-		failing  = "www._steer TXT \"v=steer1; policy=failover; order=192.0.2.77\"\n"
-		missing  = "www._steer TXT \"v=steer1; policy=nearest; check=nothing\"\n"
+		good     = "www._steer TXT \"v=steer2; answers=1; check=none\"\n"
+		bad      = "www._steer TXT \"v=steer2; policy=dartboard; check=none\"\n"
+		failing  = "www._steer TXT \"v=steer2; policy=failover; order=192.0.2.77; check=none\"\n"
+		missing  = "www._steer TXT \"v=steer2; policy=nearest; check=nothing\"\n"
 		badSite  = "lon._site TXT \"v=site1; net=nowhere\"\n"
-		must     = "www._steer TXT \"v=steer1; moon=full; must=moon\"\n"
-		newer    = "www._steer TXT \"v=steer1; answers=1; moon=full\"\n"
-		sleeping = "gone._steer TXT \"v=steer1; answers=1\"\n"
+		must     = "www._steer TXT \"v=steer2; moon=full; must=moon; check=none\"\n"
+		newer    = "www._steer TXT \"v=steer2; answers=1; moon=full; check=none\"\n"
+		sleeping = "gone._steer TXT \"v=steer2; answers=1; check=none\"\n"
 	)
-	base := top + pool("www", 3) + pool("db", 3) + "db._steer TXT \"v=steer1; answers=2\"\n"
+	base := top + pool("www", 3) + pool("db", 3) + "db._steer TXT \"v=steer2; answers=2; check=none\"\n"
 	tests := []struct {
 		name, text, last string
 		want             int // addresses of www
@@ -29,10 +29,10 @@ func TestLenient(t *testing.T) {
 	}{
 		{"good", good, "", 1, steer.Normal},
 		{"bad, and none before", bad, "", 3, steer.Normal},
-		{"bad, and one before", bad, "v=steer1; answers=2", 2, steer.Normal},
-		{"bad, and what was before is, too, by now", bad, "v=steer1; check=nothing", 3, steer.Normal},
+		{"bad, and one before", bad, "v=steer2; answers=2; check=none", 2, steer.Normal},
+		{"bad, and what was before is, too, by now", bad, "v=steer2; check=nothing", 3, steer.Normal},
 		{"a failover that can't be", failing, "", 0, steer.Blocked},
-		{"a failover that can't be, and one before", failing, "v=steer1; policy=failover; order=192.0.2.2,192.0.2.1", 1, steer.Normal},
+		{"a failover that can't be, and one before", failing, "v=steer2; policy=failover; order=192.0.2.2,192.0.2.1; check=none", 1, steer.Normal},
 		{"of a later version", newer, "", 1, steer.Normal},
 		{"of a later version, and not to be ignored", must, "", 3, steer.Normal},
 		{"a check that is missing", missing, "", 3, steer.Normal},

@@ -14,17 +14,17 @@ func TestManyUnknownNames(t *testing.T) {
 	const most, addresses = 16, 200
 	records := "lon._site TXT \"v=site1; at=51.51,-0.13\"\nalias CNAME a.example.net.\n" + pool("www", addresses)
 	for _, tt := range []struct{ owner, policy, item, separator string }{
-		{"www", "pick=weighted;answers=1;", "weight=1@x%04d", ";"},
-		{"www", "policy=failover;order=", "x%04d", ","},
+		{"www", "check=none;pick=weighted;answers=1;", "weight=1@x%04d", ";"},
+		{"www", "check=none;policy=failover;order=", "x%04d", ","},
 		{"www", "check=", "x%04d", ","},
-		{"alias", "policy=nearest;cname=lon:b.example.net.;", "cname=x%04d:a.example.net.", ";"},
+		{"alias", "check=none;policy=nearest;cname=lon:b.example.net.;", "cname=x%04d:a.example.net.", ";"},
 	} {
 		compile := func(n int) (problems int, allocations float64) {
 			items := make([]string, n)
 			for i := range items {
 				items[i] = fmt.Sprintf(tt.item, i)
 			}
-			text, record := "v=steer1;"+tt.policy+strings.Join(items, tt.separator), ""
+			text, record := "v=steer2;"+tt.policy+strings.Join(items, tt.separator), ""
 			for ; text != ""; text = text[min(255, len(text)):] {
 				record += fmt.Sprintf(" %q", text[:min(255, len(text))])
 			}

@@ -23,7 +23,7 @@ import (
 const mapped = top + `fra._site TXT "v=site1; net=192.0.2.0/28; at=50.11,8.68"
 dub._site TXT "v=site1; net=192.0.2.16/28; at=53.35,-6.26"
 iad._site TXT "v=site1; net=192.0.2.32/28; at=39.04,-77.49"
-web._check TXT "v=check1; type=https; every=1s; fall=5"
+web._check TXT "v=check2; type=https; every=1s; fall=5"
 www A 192.0.2.1
 www A 192.0.2.17
 www A 192.0.2.33
@@ -33,7 +33,7 @@ const mappedPlaces = "prefix,country,subdivision,asn,continent\n10.1.0.0/16,DE,,
 
 func TestMapProblems(t *testing.T) {
 	k := rankings(tableOf(t, t.TempDir(), mappedPlaces))
-	const policy = `www._steer TXT "v=steer1; policy=nearest; map=m"` + "\n"
+	const policy = `www._steer TXT "v=steer2; policy=nearest; map=m; check=none"` + "\n"
 	record := func(texts ...string) (zone string) {
 		for _, text := range texts {
 			zone += `m._map TXT "v=map1; ` + text + "\"\n"
@@ -66,21 +66,21 @@ func TestMapProblems(t *testing.T) {
 		{eu + record("order=dub; only=yes; net=0.0.0.0/0") + policy, ""},
 		{record("order=fra; only=yes; net=10.9.0.0/16", "order=iad; net=10.9.1.0/24") + policy, "warning steer-only: net=10.9.1.0/24 wins over net=10.9.0.0/16"},
 		{eu + strings.Replace(policy, "map=m", "map=m; country=DE:iad", 1), "warning steer-only: country=DE:iad sends clients outside the sites that only=yes allows for group=EU"},
-		{eu + `six._node TXT "v=node1; addr=2001:db8::1; site=iad"` + "\nwww AAAA 2001:db8::1\n" + policy, "warning steer-only: the name has no AAAA record at the sites in order=fra,dub"},
+		{eu + `six._node TXT "v=node2; addr=2001:db8::1; site=iad"` + "\nwww AAAA 2001:db8::1\n" + policy, "warning steer-only: the name has no AAAA record at the sites in order=fra,dub"},
 		{record("order=fra; only=yes") + strings.Replace(policy, "map=m", "map=m; country=DE:iad", 1), "warning steer-only: country=DE:iad sends clients outside"},
 		{eu + "www AAAA 2001:db8::1\n" + strings.Replace(policy, "map=m", "map=m; type=A", 1), "warning steer-only: only=yes does not apply to the name's AAAA records"},
 		{eu + strings.Replace(policy, "map=m", "map=m; empty=192.0.2.34", 1), `warning steer-only: the last resort leads to site "iad"`},
 		{eu + "us A 192.0.2.34\n" + strings.Replace(policy, "map=m", "map=m; empty=us", 1), `warning steer-only: the last resort leads to site "iad"`},
-		{eu + "us A 192.0.2.34\np CNAME us\n" + `p._steer TXT "v=steer1; policy=nearest; map=m; cname=fra:us"`, `warning steer-only: us.example. leads to site "iad"`},
-		{`db._check TXT "v=check1; type=mysql; use=db; role=writable"` + "\n" + `www._steer TXT "v=steer1; policy=failover; order=fra+dub,iad; check=db"`, "error steer-tags: fra+dub could return two writable nodes"},
+		{eu + "us A 192.0.2.34\np CNAME us\n" + `p._steer TXT "v=steer2; policy=nearest; map=m; cname=fra:us; check=none"`, `warning steer-only: us.example. leads to site "iad"`},
+		{`db._check TXT "v=check2; type=mysql; use=db; role=writable"` + "\n" + `www._steer TXT "v=steer2; policy=failover; order=fra+dub,iad; check=db"`, "error steer-tags: fra+dub could return two writable nodes"},
 		{record("order=fra; country=EU") + policy, "warning steer-country: country=EU matches no member state"},
 		{record("order=fra; group=EU; country=EU") + policy, ""},
 		{record("order=fra,dbu") + policy, `error steer-site-unknown: site "dbu" of map "m" not found; did you mean dub?`},
-		{`a._node TXT "v=node1; target=a.test."` + "\n" + `p._steer TXT "v=steer1; pool=a"`, "error steer-no-records: cannot steer p.example.: the name does not exist; add an ordinary CNAME"},
-		{`a._node TXT "v=node1; target=a.test."` + "\np CNAME www\n" + `p._steer TXT "v=steer1; policy=failover; order=a"`, "error steer-cname-owner: the name is a CNAME and has no addresses to steer; add pool=a"},
-		{"p CNAME www\n" + `p._steer TXT "v=steer1; pool=a"`, `error steer-node-unknown: node "a" not found`},
-		{"p CNAME www\n" + `a._node TXT "v=node1; addr=192.0.2.1"` + "\n" + `p._steer TXT "v=steer1; pool=a"`, `error steer-tags: node "a" has addresses, but pool= needs a host`},
-		{`a._node TXT "v=node1; target=a.test."` + "\n" + `www._steer TXT "v=steer1; pool=a"`, "error steer-no-records: the name has no CNAME for servers that do not steer"},
+		{`a._node TXT "v=node2; target=a.test."` + "\n" + `p._steer TXT "v=steer2; pool=a; check=none"`, "error steer-no-records: cannot steer p.example.: the name does not exist; add an ordinary CNAME"},
+		{`a._node TXT "v=node2; target=a.test."` + "\np CNAME www\n" + `p._steer TXT "v=steer2; policy=failover; order=a; check=none"`, "error steer-cname-owner: the name is a CNAME and has no addresses to steer; add pool=a"},
+		{"p CNAME www\n" + `p._steer TXT "v=steer2; pool=a; check=none"`, `error steer-node-unknown: node "a" not found`},
+		{"p CNAME www\n" + `a._node TXT "v=node2; addr=192.0.2.1"` + "\n" + `p._steer TXT "v=steer2; pool=a; check=none"`, `error steer-tags: node "a" has addresses, but pool= needs a host`},
+		{`a._node TXT "v=node2; target=a.test."` + "\n" + `www._steer TXT "v=steer2; pool=a; check=none"`, "error steer-no-records: the name has no CNAME for servers that do not steer"},
 	} {
 		_, problems := steer.Compile(zoneOf(t, mapped+tt.zone+"\n"), steer.Options{Rankings: k, Advise: advice.Check})
 		var got []string
@@ -101,7 +101,7 @@ func TestJoinedSitesHaveBothFamilies(t *testing.T) {
 six._site TXT "v=site1; net=2001:db8::/32"
 www A 192.0.2.1
 www AAAA 2001:db8::1
-www._steer TXT "v=steer1; policy=nearest; map=m"
+www._steer TXT "v=steer2; policy=nearest; map=m; check=none"
 `
 	for order, want := range map[string]bool{"four+six": false, "four,six": true} {
 		_, problems := steer.Compile(zoneOf(t, zone+`m._map TXT "v=map1; order=`+order+"\"\n"), steer.Options{Advise: advice.Check})
@@ -134,9 +134,9 @@ func TestBrokenMapInCopy(t *testing.T) {
 		{"", true},
 		{`m._map TXT "v=map1; order=par"`, false},
 	} {
-		z := zoneOf(t, mapped+tt.zone+"\n"+`www._steer TXT "v=steer1; policy=nearest; map=m"`+"\n")
+		z := zoneOf(t, mapped+tt.zone+"\n"+`www._steer TXT "v=steer2; policy=nearest; map=m; check=none"`+"\n")
 		p, _ := steer.Compile(z, steer.Options{Rankings: k, Lenient: true, Last: func([]byte) []steer.FallbackPolicy {
-			return []steer.FallbackPolicy{{Text: "v=steer1; policy=nearest"}}
+			return []steer.FallbackPolicy{{Text: "v=steer2; policy=nearest; check=none"}}
 		}})
 		c := &cluster{z, p, steer.NewChooser(), *p.AllUp()}
 		if blocked := c.answer(t, "10.1.0.1") == "invalid-policy []"; blocked != tt.blocked {
@@ -149,7 +149,7 @@ func TestBrokenMapInCopy(t *testing.T) {
 func TestUnknownSelector(t *testing.T) {
 	z := zoneOf(t, mapped+`m._map TXT "v=map1; order=dub; city=Cork"
 m._map TXT "v=map1; order=iad"
-www._steer TXT "v=steer1; policy=nearest; map=m"
+www._steer TXT "v=steer2; policy=nearest; map=m; check=none"
 `)
 	p, _ := steer.Compile(z, steer.Options{Rankings: noWorld(t), Lenient: true})
 	c := &cluster{z, p, steer.NewChooser(), *p.AllUp()}
@@ -164,7 +164,7 @@ func TestBorrowedMap(t *testing.T) {
 	lender := zoneOf(t, strings.Replace(mapped, "example.", "infra.test.", 1)+`m._map TXT "v=map1; order=dub; country=DE; asn=1; net=198.51.100.0/24"
 m._map TXT "v=map1; order=iad"
 `)
-	z := zoneOf(t, top+"www A 192.0.2.1\nwww A 192.0.2.17\nwww A 192.0.2.33\n"+`www._steer TXT "v=steer1; policy=nearest; map=m; with=infra.test"`+"\n")
+	z := zoneOf(t, top+"www A 192.0.2.1\nwww A 192.0.2.17\nwww A 192.0.2.33\n"+`www._steer TXT "v=steer2; policy=nearest; map=m; with=infra.test; check=none"`+"\n")
 	o := steer.Options{Rankings: k, WithCache: &steer.WithCache{}, With: func(wire.Domain) *zone.Zone { return lender }}
 	p, _ := steer.Compile(z, o)
 	o.Advise = advice.Check
@@ -190,7 +190,7 @@ m._map TXT "v=map1; order=iad"
 // With only=yes, empty=hold keeps the last live site of those listed, however long others stay up.
 func TestHoldWithinListedSites(t *testing.T) {
 	c := serve(t, mapped+`m._map TXT "v=map1; order=fra,dub; only=yes; group=EU"
-www._steer TXT "v=steer1; policy=nearest; map=m; check=web; empty=hold"
+www._steer TXT "v=steer2; policy=nearest; map=m; check=web; empty=hold"
 `, rankings(tableOf(t, t.TempDir(), mappedPlaces)))
 	var states []*steer.RuleState
 	at := time.Unix(1_700_000_000, 0)
@@ -219,7 +219,7 @@ func TestCNAMEObeysHealth(t *testing.T) {
 	const policy = `c CNAME plain.test.
 eu A 192.0.2.1
 eu A 192.0.2.2
-c._steer TXT "v=steer1; policy=failover; order=fra,iad; cname=fra:eu; cname=iad:h192-0-2-33.test.; check=web; `
+c._steer TXT "v=steer2; policy=failover; order=fra,iad; cname=fra:eu; cname=iad:h192-0-2-33.test.; check=web; `
 	all := "192.0.2.1 192.0.2.2 192.0.2.33"
 	for _, tt := range []struct {
 		tags string
@@ -250,7 +250,7 @@ c._steer TXT "v=steer1; policy=failover; order=fra,iad; cname=fra:eu; cname=iad:
 
 // When nothing is live, empty= applies to clients of unknown location too, since its answer has scope 0.
 func TestEmptyForUnlocatedAlias(t *testing.T) {
-	c := serve(t, mapped+"c CNAME plain.test.\n"+`c._steer TXT "v=steer1; policy=nearest; cname=fra:a.test.; empty=sorry.test."`+"\n", noWorld(t))
+	c := serve(t, mapped+"c CNAME plain.test.\n"+`c._steer TXT "v=steer2; policy=nearest; cname=fra:a.test.; empty=sorry.test.; check=none"`+"\n", noWorld(t))
 	ordinary := c.alias(t, "c")
 	c.drain(func(string, bool) bool { return true })
 	if got := c.alias(t, "c"); ordinary != "normal" || got != "sorry.test." {
@@ -261,20 +261,18 @@ func TestEmptyForUnlocatedAlias(t *testing.T) {
 // Hosts are probed under the steered name, and a node's overrides win over its site's.
 func TestProbedAs(t *testing.T) {
 	c := serve(t, strings.Replace(mapped, "at=50.11,8.68", "check-port=8443; check-path=/site; check-port=smtp:26", 1)+`
-smtp._check TXT "v=check1; type=smtp"
-one._node TXT "v=node1; addr=192.0.2.1; check-path=/node; check-host=origin"
-a._node TXT "v=node1; target=a.test."
-b._node TXT "v=node1; target=b.test.; site=fra; check-host=b.test."
-in._node TXT "v=node1; target=in; site=fra; check-port=9000; check-host=node.test."
+smtp._check TXT "v=check2; type=smtp"
+one._node TXT "v=node2; addr=192.0.2.1; check-path=/node; check-host=origin"
+a._node TXT "v=node2; target=a.test."
+b._node TXT "v=node2; target=b.test.; site=fra; check-host=b.test."
+in._node TXT "v=node2; target=in; site=fra; check-port=9000; check-host=node.test."
 in A 192.0.2.2
-tls._check TXT "v=check1; type=tcp; port=1; tls=yes"
+tls._check TXT "v=check2; type=tcp; port=1; tls=yes"
 inner CNAME in
-inner._steer TXT "v=steer1; pool=in,b; check=tls"
+inner._steer TXT "v=steer2; pool=in,b; check=tls"
 shop CNAME a.test.
-shop._steer TXT "v=steer1; pool=a,b; check=web"
-*.apps CNAME a.test.
-*.apps._steer TXT "v=steer1; pool=a; check=web"
-www._steer TXT "v=steer1; check=web,smtp"
+shop._steer TXT "v=steer2; pool=a,b; check=web"
+www._steer TXT "v=steer2; check=web,smtp"
 `, noWorld(t))
 	var got []string
 	for _, target := range c.program.Targets {
@@ -283,8 +281,8 @@ www._steer TXT "v=steer1; check=web,smtp"
 	}
 	slices.Sort(got)
 	if want := []string{
-		"192.0.2.1 26", "192.0.2.1 8443 /node origin.example origin.example", "192.0.2.17 25", "192.0.2.17 443 /", "192.0.2.2 9000 node.test", "192.0.2.33 25", "192.0.2.33 443 /",
-		"a.test. 443 / geodns-probe.apps.example geodns-probe.apps.example",
+		"192.0.2.1 26", "192.0.2.1 8443 /node origin.example origin.example", "192.0.2.17 25", "192.0.2.17 443 / www.example www.example",
+		"192.0.2.2 9000 node.test", "192.0.2.33 25", "192.0.2.33 443 / www.example www.example",
 		"a.test. 443 / shop.example shop.example", "b.test. 8443 /site b.test b.test", "b.test. 8443 b.test",
 	}; !slices.Equal(got, want) {
 		t.Errorf("got  %q\nwant %q", got, want)
@@ -294,7 +292,7 @@ www._steer TXT "v=steer1; check=web,smtp"
 // Names that share policies each get those for the types that they have.
 func TestApexSharesAndSteersMX(t *testing.T) {
 	const zone = mapped + "@ A 192.0.2.1\n@ MX 10 www\n"
-	const policies = `%[1]s TXT "v=steer1; policy=nearest"` + "\n" + `%[1]s TXT "v=steer1; type=MX; check=web"` + "\n%[2]s CNAME %[1]s\n"
+	const policies = `%[1]s TXT "v=steer2; policy=nearest; check=none"` + "\n" + `%[1]s TXT "v=steer2; type=MX; check=web"` + "\n%[2]s CNAME %[1]s\n"
 	for _, text := range []string{fmt.Sprintf(policies, "www._steer", "_steer"), fmt.Sprintf(policies, "_steer", "www._steer")} {
 		c := serve(t, zone+text, noWorld(t))
 		if c.rule(t, "", wire.TypeMX); !c.rule(t, "", wire.TypeA).Ranks() || !c.rule(t, "www", wire.TypeA).Ranks() || len(c.program.Rules()) != 3 {
@@ -307,10 +305,10 @@ func TestApexSharesAndSteersMX(t *testing.T) {
 }
 
 func TestDrainOfOneName(t *testing.T) {
-	c := serve(t, mapped+`one._node TXT "v=node1; addr=192.0.2.1"
+	c := serve(t, mapped+`one._node TXT "v=node2; addr=192.0.2.1"
 api A 192.0.2.1
-api._steer TXT "v=steer1"
-www._steer TXT "v=steer1"
+api._steer TXT "v=steer2; check=none"
+www._steer TXT "v=steer2; check=none"
 `, noWorld(t))
 	now := time.Unix(1_700_000_000, 0)
 	for _, tt := range []struct{ name, owner, want string }{
@@ -353,7 +351,7 @@ func BenchmarkLargeMap(b *testing.B) {
 			}
 			fmt.Fprintf(&text, "part%d.m._map TXT %s\n", i/1000, txt(record))
 		}
-		z := zoneOf(b, mapped+text.String()+`www._steer TXT "v=steer1; policy=nearest; map=m"`+"\n")
+		z := zoneOf(b, mapped+text.String()+`www._steer TXT "v=steer2; policy=nearest; map=m; check=none"`+"\n")
 		b.Run(fmt.Sprint(each, "-per-record"), func(b *testing.B) {
 			var before, after runtime.MemStats
 			var p *steer.Program

@@ -12,9 +12,9 @@ import (
 func TestArrivals(t *testing.T) {
 	const (
 		web    = "www A 192.0.2.1\nwww A 192.0.2.2\n"
-		check  = "web._check TXT \"v=check1; type=tcp; port=80\"\n"
-		steers = "www._steer TXT \"v=steer1; check=web\"\n"
-		mail   = "@ MX 10 mx1\nmx1 A 192.0.2.1\nmx2 A 192.0.2.2\n_steer TXT \"v=steer1; type=MX; check=web\"\n"
+		check  = "web._check TXT \"v=check2; type=tcp; port=80\"\n"
+		steers = "www._steer TXT \"v=steer2; check=web\"\n"
+		mail   = "@ MX 10 mx1\nmx1 A 192.0.2.1\nmx2 A 192.0.2.2\n_steer TXT \"v=steer2; type=MX; check=web\"\n"
 	)
 	tests := []struct {
 		name, before, after string

@@ -42,7 +42,7 @@ func TestSelectorsWithoutClients(t *testing.T) {
 	} {
 		text := top + `lon._site TXT "v=site1; net=192.0.2.0/24; at=51.51,-0.13; ` + tt.site + "\"\n"
 		for _, name := range []string{"www", "api"} {
-			text += name + " A 192.0.2.1\n" + name + `._steer TXT "v=steer1; policy=nearest` + tt.policy + "\"\n"
+			text += name + " A 192.0.2.1\n" + name + `._steer TXT "v=steer2; policy=nearest; check=none` + tt.policy + "\"\n"
 		}
 		rankings := steer.NewRankings(func() *geo.Table { return poor })
 		served, _ := problemsOf(t, text, steer.Options{Rankings: rankings})
@@ -63,7 +63,7 @@ func TestSelectorsWithoutClients(t *testing.T) {
 func TestMistypedCoordinates(t *testing.T) {
 	table := tableOfCSV(t, "10.0.0.0/24,US\n")
 	advise := func(tags string) string {
-		_, got := problemsOf(t, top+`a._site TXT "v=site1; net=192.0.2.0/24; `+tags+"\"\nwww A 192.0.2.1\nwww._steer TXT \"v=steer1; policy=nearest\"\n",
+		_, got := problemsOf(t, top+`a._site TXT "v=site1; net=192.0.2.0/24; `+tags+"\"\nwww A 192.0.2.1\nwww._steer TXT \"v=steer2; policy=nearest; check=none\"\n",
 			steer.Options{Rankings: steer.NewRankings(func() *geo.Table { return table }), Advise: advice.Check})
 		return strings.Join(got, "\n")
 	}

@@ -61,9 +61,10 @@ var effectRows = []effectRow{
 	{"steer", "weight=9@tyo", ""},
 	{"steer", "answers=1", ""},
 	{"steer", "backup=forwards", ""},
+	{"steer", "backup=delivers", ""},
 	{"steer", "cname=tyo:asia.cdn.test.", ""},
-	{"steer", "ttl=30", ""},
-	{"steer", "ttl=30-300", ""},
+	{"steer", "ttl=60", ""},
+	{"steer", "ttl=5-30", ""},
 	{"steer", "ramp=30m", ""},
 	{"steer", "with=other.test", ""},
 	{"steer", "must=ramp", ""},
@@ -96,8 +97,8 @@ var effectRows = []effectRow{
 	{"site", "must=drain", ""},
 	{"node", "addr=192.0.2.2", ""},
 	{"node", "probe=198.51.100.1", ""},
-	{"node", "need=2", "probe=192.0.2.1; probe=198.51.100.1"},
-	{"node", "probe-addr=yes", "probe=198.51.100.1"},
+	{"node", "need=2", "probe=192.0.2.1; probe=198.51.100.1; probe-addr=no"},
+	{"node", "probe-addr=no", "probe=198.51.100.1"},
 	{"node", "weight=9", ""},
 	{"node", "site=nyc", ""},
 	{"node", "drain=yes", ""},
@@ -117,6 +118,10 @@ func (row effectRow) holdsAlready(s setting) bool {
 	switch row.record + " " + row.tag {
 	case "steer answers=1":
 		return nodes || alias
+	case "steer backup=forwards":
+		return true
+	case "steer backup=delivers":
+		return !strings.Contains(s.records, "MX 20") // without a backup, nothing is kept for one
 	case "steer empty=hold":
 		return failover
 	case "steer failback=manual", "steer lead=self":
@@ -165,19 +170,19 @@ func settings() (sample, rest []setting) {
 // text returns the setting's zone, with tags added to one record.
 func (s setting) text(kind string, tags ...string) string {
 	add := map[string]string{kind: "; " + strings.Join(tags, "; ")}
-	return top + s.records + fmt.Sprintf(`%s._steer TXT "v=steer1%s%s"
+	return top + s.records + fmt.Sprintf(`%s._steer TXT "v=steer2%s"
 lon._site TXT "v=site1; net=192.0.2.0/24; net=2001:db8:1::/48; at=51.51,-0.13%s"
 nyc._site TXT "v=site1; net=198.51.100.0/24; net=2001:db8:2::/48; at=40.71,-74.01"
 tyo._site TXT "v=site1; at=35.68,139.69"
-a._node TXT "v=node1; addr=192.0.2.1; addr=2001:db8:1::1%s"
-cdn1._node TXT "v=node1; target=h192-0-2-1.test.; site=lon"
-cdn2._node TXT "v=node1; target=h192-0-2-2.test.; site=lon"
-cdn3._node TXT "v=node1; target=h198-51-100-1.test.; site=nyc"
+a._node TXT "v=node2; addr=192.0.2.1; addr=2001:db8:1::1%s"
+cdn1._node TXT "v=node2; target=h192-0-2-1.test.; site=lon"
+cdn2._node TXT "v=node2; target=h192-0-2-2.test.; site=lon"
+cdn3._node TXT "v=node2; target=h198-51-100-1.test.; site=nyc"
 m._map TXT "v=map1; order=nyc; country=AU; net=10.2.0.0/16"
 m._map TXT "v=map1%s"
-web._check TXT "v=check1; type=http"
-writer._check TXT "v=check1; type=mysql; use=db; role=writable"
-`, s.owner, s.tags, add["steer"], add["site"], add["node"], cmp.Or(add["map"], "; order=lon; country=JP"))
+web._check TXT "v=check2; type=http; host=www"
+writer._check TXT "v=check2; type=mysql; use=db; role=writable"
+`, s.owner, orCheckNone(s.tags+add["steer"]), add["site"], add["node"], cmp.Or(add["map"], "; order=lon; country=JP"))
 }
 
 // conduct plays outages, drains and overload, and returns every answer to clients of known location

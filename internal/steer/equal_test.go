@@ -348,10 +348,10 @@ func TestFewTargetsByWeight(t *testing.T) {
 _sip._tcp SRV 10 10 5060 b.elsewhere.test.
 _sip._tcp SRV 10 0 5060 c.elsewhere.test.
 _sip._tcp SRV 20 9 5060 d.elsewhere.test.
-_sip._tcp._steer TXT "v=steer1; type=SRV; answers=1"
+_sip._tcp._steer TXT "v=steer2; type=SRV; answers=1; check=none"
 mail MX 10 a.elsewhere.test.
 mail MX 10 b.elsewhere.test.
-mail._steer TXT "v=steer1; type=MX; answers=1"
+mail._steer TXT "v=steer2; type=MX; answers=1; check=none"
 `, noWorld(t))
 	for _, tt := range []struct {
 		name  string

@@ -126,7 +126,7 @@ func (m *model) drawNodes(t *rapid.T, all []netip.Addr) {
 		if k == 0 {
 			return
 		}
-		n := steertxt.Node{Addrs: free[:k], Weight: rapid.IntRange(0, 4).Draw(t, "weight"), Drain: chance(t, 8)}
+		n := steertxt.Node{Version: steertxt.Version2, Addrs: free[:k], Weight: rapid.IntRange(0, 4).Draw(t, "weight"), Drain: chance(t, 8)}
 		free = free[k:]
 		if chance(t, 2) {
 			n.Capacity = rapid.Uint64Range(1, 1000).Draw(t, "capacity")
@@ -197,7 +197,7 @@ func (m *model) drawSteer(t *rapid.T) {
 	s := &m.steer
 	s.Policy = steertxt.Policy(rapid.IntRange(0, 2).Draw(t, "policy"))
 	s.Pick = steertxt.Pick(rapid.IntRange(0, 2).Draw(t, "pick"))
-	s.Answers = rapid.IntRange(0, 3).Draw(t, "answers")
+	s.Answers = rapid.SampledFrom([]int{0, 1, 2, 3, 7}).Draw(t, "answers")
 	if chance(t, 3) {
 		s.Ramp = time.Minute
 	}
@@ -396,6 +396,7 @@ func (m *model) keptBits() (k steer.LastLiveSet) {
 
 func newModel() *model {
 	return &model{
+		steer: steertxt.Steer{Version: steertxt.Version2},
 		sites: map[string]steertxt.Site{}, nodes: map[string]steertxt.Node{}, checks: map[string]steertxt.Check{},
 		verdict: map[probed]health.State{}, reached: map[probed]bool{}, drained: map[string]bool{}, active: -1,
 	}
@@ -452,12 +453,12 @@ func (m *model) text(owner string) string {
 	for i, record := range m.maps {
 		fmt.Fprintf(&b, "%sm._map TXT %s\n", []string{"", "more."}[i%2], txt(record.String()))
 	}
-	fmt.Fprintf(&b, "c0._check TXT \"v=check1; type=%s; port=80\"\n", cmp.Or(m.checks["c0"].Type, steertxt.CheckTCP))
+	fmt.Fprintf(&b, "c0._check TXT \"v=check2; type=%s; port=80\"\n", cmp.Or(m.checks["c0"].Type, steertxt.CheckTCP))
 	role := ""
 	if m.checks["c1"].Role == steertxt.RoleWritable {
 		role = "; role=writable"
 	}
-	fmt.Fprintf(&b, "c1._check TXT \"v=check1; type=mysql; use=db%s\"\n", role)
+	fmt.Fprintf(&b, "c1._check TXT \"v=check2; type=mysql; use=db%s\"\n", role)
 	for f, typ := range []string{"A", "AAAA"} {
 		for _, a := range m.addrs[f] {
 			if !m.pool {

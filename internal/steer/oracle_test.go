@@ -344,8 +344,8 @@ func (m *model) stepHas(f int, what string) bool {
 // counted applies answers= and narrows the scope for sticky picks.
 func (m *model) counted(f int, a netip.Addr, o outcome) outcome {
 	o.count = len(o.candidates)
-	if m.steer.Answers > 0 {
-		o.count = min(o.count, m.steer.Answers)
+	if m.answers() > 0 {
+		o.count = min(o.count, m.answers())
 	}
 	if a.IsValid() && (m.spreads() || m.steer.Pick == steertxt.PickSticky && len(m.addrs[f]) > 1) {
 		o.scope = max(o.scope, map[bool]int{true: 24, false: 56}[a.Is4()])
@@ -438,4 +438,12 @@ func (m *model) everywhere(f int, a netip.Addr, p pass) (site string, found []ne
 		return "", kept
 	}
 	return "", found
+}
+
+// answers returns the most addresses that an answer may have, or 0 for no limit.
+func (m *model) answers() int {
+	if m.steer.Answers == 0 && m.steer.Pick != steertxt.PickRotate {
+		return 1
+	}
+	return m.steer.Answers
 }

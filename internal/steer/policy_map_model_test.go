@@ -122,7 +122,10 @@ func drawPool(t *rapid.T) *model {
 	m.pool = true
 	m.drawSites(t)
 	for i := range rapid.IntRange(1, 7).Draw(t, "hosts") {
-		n := steertxt.Node{Addrs: []netip.Addr{siteAddr(0, -1, i+1)}, Weight: rapid.IntRange(0, 4).Draw(t, "weight"), Drain: chance(t, 8)}
+		n := steertxt.Node{
+			Version: steertxt.Version2, Addrs: []netip.Addr{siteAddr(0, -1, i+1)},
+			Weight: rapid.IntRange(0, 4).Draw(t, "weight"), Drain: chance(t, 8),
+		}
 		if i == 0 || !chance(t, 8) {
 			n.Site = m.anySite(t)
 		}

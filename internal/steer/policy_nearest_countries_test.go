@@ -106,7 +106,7 @@ func sitesFor(t *testing.T, sites string, clients []string) (chosen []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	text := top + "www._steer TXT \"v=steer1; policy=nearest\"\n"
+	text := top + "www._steer TXT \"v=steer2; policy=nearest; check=none\"\n"
 	for i, name := range strings.Fields(sites) {
 		text += fmt.Sprintf("%s._site TXT \"v=site1; net=10.%d.0.0/16; at=%g,%g\"\nwww A 10.%[2]d.0.1\n", name, i, airports[name].lat, airports[name].lon)
 	}

@@ -45,7 +45,7 @@ func newNear(t fataler, table *geo.Table, k *steer.Rankings, sites int) *near {
 		fmt.Fprintf(&b, "%s._site TXT \"v=site1; net=10.%d.0.0/16; net=2001:db8:%x::/48; at=%.4f,%.4f\"\n", siteLabel(i), i, i, p.lat, p.lon)
 		fmt.Fprintf(&b, "www A %s\nwww AAAA %s\n", siteAddr(0, i, 1), siteAddr(1, i, 1))
 	}
-	b.WriteString("c._check TXT \"v=check1; type=tcp; port=80\"\nwww._steer TXT \"v=steer1; policy=nearest; check=c\"\n")
+	b.WriteString("c._check TXT \"v=check2; type=tcp; port=80\"\nwww._steer TXT \"v=steer2; policy=nearest; check=c\"\n")
 	n.cluster = serve(t, b.String(), k)
 	return n
 }
@@ -256,7 +256,7 @@ www A 10.3.1.1
 www A 10.4.1.1
 www A 10.5.1.1
 www A 10.6.1.1
-c._check TXT "v=check1; type=tcp; port=80"
+c._check TXT "v=check2; type=tcp; port=80"
 `
 
 // Tags take precedence over distance, in this order: the policy's country=, then the site's
@@ -285,7 +285,7 @@ func TestWordsBeforeDistance(t *testing.T) {
 	}
 	k := rankings(tableOf(t, t.TempDir(), world))
 	for _, tt := range tests {
-		c := serve(t, top+words+"www._steer TXT \"v=steer1; policy=nearest; check=c; "+tt.policy+"\"\n", k)
+		c := serve(t, top+words+"www._steer TXT \"v=steer2; policy=nearest; check=c; "+tt.policy+"\"\n", k)
 		r := c.rule(t, "www", wire.TypeA)
 		c.ask(netip.MustParseAddr(tt.client), 5)
 		res := c.chooser.Address(&c.moment, r, steer.V4, nil)
@@ -300,7 +300,7 @@ func TestWordsBeforeDistance(t *testing.T) {
 
 // If the default site is down, clients of unknown location get all live records.
 func TestDefaultDown(t *testing.T) {
-	c := serve(t, top+words+"www._steer TXT \"v=steer1; policy=nearest; check=c; default=old\"\n", rankings(tableOf(t, t.TempDir(), world)))
+	c := serve(t, top+words+"www._steer TXT \"v=steer2; policy=nearest; check=c; default=old\"\n", rankings(tableOf(t, t.TempDir(), world)))
 	c.down("10.3.1.1", "10.0.1.1")
 	c.ask(netip.MustParseAddr("12.0.0.1"), 5)
 	res := c.chooser.Address(&c.moment, c.rule(t, "www", wire.TypeA), steer.V4, nil)
@@ -367,7 +367,7 @@ func TestScopeBeyondTheNearest(t *testing.T) {
 	}
 	at(8, 0, 60)
 	at(9, 0, -60)
-	b.WriteString("c._check TXT \"v=check1; type=tcp; port=80\"\nwww._steer TXT \"v=steer1; policy=nearest; check=c\"\n")
+	b.WriteString("c._check TXT \"v=check2; type=tcp; port=80\"\nwww._steer TXT \"v=steer2; policy=nearest; check=c\"\n")
 	c := serve(t, b.String(), rankings(tableOf(t, t.TempDir(), "prefix,lat,lon\n11.0.0.0/24,0,0.1\n11.0.1.0/24,0,-0.1\n")))
 	r := c.rule(t, "www", wire.TypeA)
 	check := func(client, site string, scope uint8) {

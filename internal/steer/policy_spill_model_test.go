@@ -336,7 +336,7 @@ func (m *model) remaining(f int, a netip.Addr, found []netip.Addr) (out []netip.
 	if out == nil {
 		out = found
 	}
-	if k := m.steer.Answers; k > 0 && k < len(out) {
+	if k := m.answers(); k > 0 && k < len(out) {
 		best := slices.Clone(out)
 		slices.SortStableFunc(best, func(x, y netip.Addr) int {
 			cx, _ := m.capacityOf(f, x)

@@ -20,7 +20,7 @@ const twoSites = `www A 192.0.2.1
 www A 192.0.2.2
 www A 198.51.100.1
 www A 198.51.100.2
-web._check TXT "v=check1; type=tcp; port=80"
+web._check TXT "v=check2; type=tcp; port=80"
 `
 
 func sitesText(lon, nyc string) string {
@@ -91,7 +91,7 @@ func about(t *testing.T, what string, got, of int, want float64) {
 func TestSpill(t *testing.T) {
 	const n = 4096
 	clients := clientNets(n)
-	c := serve(t, top+twoSites+sitesText("; capacity=300", "; capacity=100")+"www._steer TXT \"v=steer1; policy=nearest\"\n", londoners(t))
+	c := serve(t, top+twoSites+sitesText("; capacity=300", "; capacity=100")+"www._steer TXT \"v=steer2; policy=nearest; check=none\"\n", londoners(t))
 	for _, tt := range []struct{ lon, nyc, wantLon float64 }{
 		{1, 1, 1},
 		{0.25, 1, 0.25},
@@ -109,7 +109,7 @@ func TestSpill(t *testing.T) {
 
 // Admitted clients stay when the share grows, and all clients in a network are treated alike.
 func TestSpillIsSteady(t *testing.T) {
-	c := serve(t, top+twoSites+sitesText("; capacity=300", "")+"www._steer TXT \"v=steer1; policy=nearest\"\n", londoners(t))
+	c := serve(t, top+twoSites+sitesText("; capacity=300", "")+"www._steer TXT \"v=steer2; policy=nearest; check=none\"\n", londoners(t))
 	r := c.rule(t, "www", wire.TypeA)
 	for _, a := range clientNets(300) {
 		was := false
@@ -139,8 +139,8 @@ func TestSpillIsSteady(t *testing.T) {
 // admits are distributed by capacity.
 func TestSpillOfNodes(t *testing.T) {
 	const n = 4096
-	nodes := "a._node TXT \"v=node1; addr=192.0.2.1; capacity=300\"\nb._node TXT \"v=node1; addr=192.0.2.2; capacity=100\"\n"
-	c := serve(t, top+twoSites+sitesText("", "")+nodes+"www._steer TXT \"v=steer1; policy=nearest; answers=1\"\n", londoners(t))
+	nodes := "a._node TXT \"v=node2; addr=192.0.2.1; capacity=300\"\nb._node TXT \"v=node2; addr=192.0.2.2; capacity=100\"\n"
+	c := serve(t, top+twoSites+sitesText("", "")+nodes+"www._steer TXT \"v=steer2; policy=nearest; answers=1; check=none\"\n", londoners(t))
 	clients := clientNets(n)
 
 	c.spill(map[string]float64{"a": 0})
@@ -152,7 +152,7 @@ func TestSpillOfNodes(t *testing.T) {
 	sites, _ = c.tally(t, clients)
 	about(t, "half of each", sites["nyc"], n, 0.25)
 
-	alone := serve(t, top+"www A 192.0.2.1\nwww A 192.0.2.2\n"+sitesText("", "")+nodes+"www._steer TXT \"v=steer1; answers=1\"\n", londoners(t))
+	alone := serve(t, top+"www A 192.0.2.1\nwww A 192.0.2.2\n"+sitesText("", "")+nodes+"www._steer TXT \"v=steer2; answers=1; check=none\"\n", londoners(t))
 	alone.spill(map[string]float64{"a": 0, "b": 0})
 	_, addrs = alone.tally(t, clients)
 	about(t, "both full, by capacity", addrs["192.0.2.1"], n, 0.75)
@@ -162,7 +162,7 @@ func TestSpillOfNodes(t *testing.T) {
 // settings still apply.
 func TestSpillOfAll(t *testing.T) {
 	const n = 4096
-	c := serve(t, top+twoSites+sitesText("; capacity=300", "")+"www._steer TXT \"v=steer1; answers=1\"\n", londoners(t))
+	c := serve(t, top+twoSites+sitesText("; capacity=300", "")+"www._steer TXT \"v=steer2; answers=1; check=none\"\n", londoners(t))
 	c.spill(map[string]float64{"lon": 0.4})
 	_, addrs := c.tally(t, clientNets(n))
 	about(t, "lon", addrs["192.0.2.1"]+addrs["192.0.2.2"], n, 0.2)
@@ -170,7 +170,7 @@ func TestSpillOfAll(t *testing.T) {
 
 // The active failover step gets all clients, regardless of capacity.
 func TestFailoverDoesNotSpill(t *testing.T) {
-	c := serve(t, top+twoSites+sitesText("; capacity=300", "; capacity=3")+"www._steer TXT \"v=steer1; policy=failover; order=lon,nyc; ramp=5m\"\n", londoners(t))
+	c := serve(t, top+twoSites+sitesText("; capacity=300", "; capacity=3")+"www._steer TXT \"v=steer2; policy=failover; order=lon,nyc; ramp=5m; check=none\"\n", londoners(t))
 	if c.rule(t, "www", wire.TypeA).Spreads() || c.program.Ramped() || steer.NewMeters(1).Cells(c.program) != nil {
 		t.Error("a failover sheds, ramps up or counts its answers, want none of these")
 	}
@@ -178,8 +178,8 @@ func TestFailoverDoesNotSpill(t *testing.T) {
 
 // An answer is counted once for each site and node in it.
 func TestCount(t *testing.T) {
-	nodes := "a._node TXT \"v=node1; addr=192.0.2.1; addr=192.0.2.2; capacity=300\"\n"
-	c := serve(t, top+twoSites+sitesText("; capacity=500", "")+nodes+"www._steer TXT \"v=steer1\"\nmore._steer TXT \"v=steer1; answers=1\"\nmore A 192.0.2.2\nmore A 198.51.100.9\n", londoners(t))
+	nodes := "a._node TXT \"v=node2; addr=192.0.2.1; addr=192.0.2.2; capacity=300\"\n"
+	c := serve(t, top+twoSites+sitesText("; capacity=500", "")+nodes+"www._steer TXT \"v=steer2; check=none\"\nmore._steer TXT \"v=steer2; answers=1; check=none\"\nmore A 192.0.2.2\nmore A 198.51.100.9\n", londoners(t))
 	b := c.moment.LiveProgram
 	meters := steer.NewMeters(2)
 	b.Cells = meters.Cells(b.Program)
@@ -272,7 +272,7 @@ func TestRamps(t *testing.T) {
 		}},
 	}
 	for _, tt := range tests {
-		c := serve(t, top+twoSites+extra+sitesText("", "")+fmt.Sprintf("www._steer TXT \"v=steer1; %s\"\n", tt.policy), londoners(t))
+		c := serve(t, top+twoSites+extra+sitesText("", "")+fmt.Sprintf("www._steer TXT \"v=steer2; %s\"\n", orCheckNone(tt.policy)), londoners(t))
 		var was []*steer.RuleState
 		for _, m := range tt.moments {
 			c.down(strings.Fields(m.down)...)
@@ -298,7 +298,7 @@ func TestRamps(t *testing.T) {
 func TestRampsOfNewVersion(t *testing.T) {
 	start := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	version := func(more string, state func(string) health.State) *cluster {
-		c := serve(t, top+twoSites+more+sitesText("", "")+"www._steer TXT \"v=steer1; check=web; ramp=100s\"\n", londoners(t))
+		c := serve(t, top+twoSites+more+sitesText("", "")+"www._steer TXT \"v=steer2; check=web; ramp=100s\"\n", londoners(t))
 		c.judge(func(a netip.Addr, _ string) health.State { return state(a.String()) })
 		return c
 	}
@@ -340,7 +340,7 @@ func TestRampsOfNewVersion(t *testing.T) {
 func TestRampHoldsNobodyBack(t *testing.T) {
 	start := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	for _, policy := range []string{"policy=nearest", "policy=all"} {
-		c := serve(t, top+twoSites+sitesText("", "")+"www._steer TXT \"v=steer1; check=web; ramp=100s; "+policy+"\"\n", londoners(t))
+		c := serve(t, top+twoSites+sitesText("", "")+"www._steer TXT \"v=steer2; check=web; ramp=100s; ttl=300; "+policy+"\"\n", londoners(t))
 		look := func(was []*steer.RuleState, seconds int) []*steer.RuleState {
 			next, _ := c.follow(was, start.Add(time.Duration(seconds)*time.Second))
 			return next
@@ -375,7 +375,7 @@ func TestRampHoldsNobodyBack(t *testing.T) {
 func TestAgents(t *testing.T) {
 	const n = 4096
 	text := strings.Replace(twoSites, "type=tcp", "type=agent", 1)
-	c := serve(t, top+text+sitesText("", "")+"www._steer TXT \"v=steer1; policy=nearest; check=web; answers=1\"\n", londoners(t))
+	c := serve(t, top+text+sitesText("", "")+"www._steer TXT \"v=steer2; policy=nearest; check=web; answers=1\"\n", londoners(t))
 	c.down()
 	slot := func(addr string) uint32 {
 		i := slices.IndexFunc(c.program.Targets, func(x steer.Target) bool { return x.Addr.String() == addr })
@@ -440,12 +440,12 @@ func TestScopesWhileSpilling(t *testing.T) {
 
 // Capacities and ramps that have no effect cause a warning.
 func TestAdviseCapacity(t *testing.T) {
-	node := "a._node TXT \"v=node1; addr=192.0.2.1; capacity=3\"\n"
+	node := "a._node TXT \"v=node2; addr=192.0.2.1; capacity=3\"\n"
 	for _, tt := range []struct{ name, text, want string }{
-		{"both count", sitesText("; capacity=300", "") + node + "www._steer TXT \"v=steer1; policy=nearest; ramp=5m\"\n", ""},
-		{"a failover", sitesText("; capacity=300", "") + node + "www._steer TXT \"v=steer1; policy=failover; order=lon,nyc; ramp=5m\"\n", "no-effect@47 no-effect@34 no-effect@73"},
+		{"both count", sitesText("; capacity=300", "") + node + "www._steer TXT \"v=steer2; policy=nearest; ramp=5m; check=none\"\n", ""},
+		{"a failover", sitesText("; capacity=300", "") + node + "www._steer TXT \"v=steer2; policy=failover; order=lon,nyc; ramp=5m; check=none\"\n", "no-effect@47 no-effect@34 no-effect@73"},
 	} {
-		if got := advised(t, strings.ReplaceAll(twoSites, "web._check TXT \"v=check1; type=tcp; port=80\"\n", "")+tt.text, nil); got != tt.want {
+		if got := advised(t, strings.ReplaceAll(twoSites, "web._check TXT \"v=check2; type=tcp; port=80\"\n", "")+tt.text, nil); got != tt.want {
 			t.Errorf("%s: %q, want %q", tt.name, got, tt.want)
 		}
 	}

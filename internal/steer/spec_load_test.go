@@ -77,7 +77,7 @@ var loadRules = []struct {
 	{
 		"a restarted machine at the client's site is answered",
 		func(v *view) bool {
-			return v.second && v.getsAllCandidates() && v.steps == "" && v.floor == 0 && v.hasOwnAnswer()
+			return !v.version1 && v.getsAllCandidates() && v.steps == "" && v.floor == 0 && v.hasOwnAnswer()
 		},
 		func(v *view) bool {
 			return v.answersAll(v.machines, func(m machine) bool { return m.site == 0 && m.suffers(restarted) })
@@ -156,7 +156,7 @@ func (v *view) cascades() bool {
 	most := len(out.machines) > max(1, len(inService.machines)/2)
 	widespread := len(out.sites()) >= min(2, len(inService.sites()))
 	someCopes := v.lasted >= time.Minute && !v.nonePasses()
-	return v.second && !someCopes && most && widespread && slices.ContainsFunc(out.machines, func(m machine) bool { return m.suffers(busy) })
+	return !v.version1 && !someCopes && most && widespread && slices.ContainsFunc(out.machines, func(m machine) bool { return m.suffers(busy) })
 }
 
 // ail gives a machine an ailment in all its families. With isUp, it has none.
@@ -177,7 +177,7 @@ func TestSpecificationUnderLoad(t *testing.T) {
 	judged := make([]int, len(loadRules))
 	for range suite.Count(t, 400, 10_000) {
 		s := randomScene(random)
-		s.second = random.IntN(4) > 0
+		s.version1 = random.IntN(4) == 0
 		families := oneOf(random, [2]condition{up, absent}, [2]condition{up, up})
 		for i := range s.machines {
 			s.machines[i].is = families
@@ -220,7 +220,7 @@ func TestSpecificationUnderLoad(t *testing.T) {
 
 // cascadeAtTwoSites returns a name whose four machines are busy.
 func cascadeAtTwoSites(t *testing.T, more string) *view {
-	s := &scene{second: true, nearest: true, more: more}
+	s := &scene{nearest: true, more: more}
 	for n := range 4 {
 		s.machines = append(s.machines, machine{number: n, site: n / 2, is: [2]condition{down, absent}, ailment: busy})
 	}
@@ -257,7 +257,7 @@ func TestWideningDoesNotAllocate(t *testing.T) {
 }
 
 func TestRestartElsewhereWidensNothing(t *testing.T) {
-	s := &scene{second: true, nearest: true, floor: 2}
+	s := &scene{nearest: true, floor: 2}
 	for n, is := range []condition{up, flaky, up, up, down} {
 		s.machines = append(s.machines, machine{number: n, site: n / 2, is: [2]condition{is, absent}})
 	}
@@ -272,7 +272,7 @@ func TestRestartElsewhereWidensNothing(t *testing.T) {
 // Regression: a client lost the live node of its usual answer, because the other one was dead.
 func TestStickyClientKeepsAnyUsualNodeInACascade(t *testing.T) {
 	for live := range 2 {
-		s := &scene{second: true, nearest: true, answers: 2, more: "pick=sticky"}
+		s := &scene{nearest: true, answers: 2, more: "pick=sticky"}
 		for n := range 30 {
 			s.machines = append(s.machines, machine{number: n, site: min(n/2, 1+n%2), is: [2]condition{down, absent}, ailment: busy})
 		}
@@ -321,7 +321,6 @@ func (v *view) countAllocations() float64 {
 
 func TestMachineWithoutClientsDoesNotCope(t *testing.T) {
 	for _, s := range []*scene{{nearest: true, confined: true}, {kind: srv}, {kind: mx}, {more: "pick=weighted; weight=0@s1"}} {
-		s.second = true
 		for n, a := range []ailment{busy, busy, busy, "", ""} {
 			s.machines = append(s.machines, machine{number: n, site: n / 3, priority: n / 3, is: [2]condition{down, absent}, ailment: a})
 		}

@@ -134,14 +134,14 @@ const (
 // scene is a steered name: a policy and its machines. The client is nearest to site 0.
 type scene struct {
 	kind     kind
-	second   bool // the policy is of version 2
+	version1 bool // the policy is of version 1, which does not know what backups do with mail
 	nearest  bool
 	confined bool   // a map keeps the client at site 0
 	steps    string // "" unless the policy is a failover
 	manual   bool
 	floor    int
 	empty    string
-	forwards bool
+	delivers bool // backup=delivers
 	answers  int
 	more     string // tags that the rules need not know
 	machines []machine
@@ -153,6 +153,9 @@ var (
 	sceneClient = netip.MustParseAddr("198.51.100.7")
 	sceneWorld  = "prefix,country,subdivision,lat,lon,asn,continent\n198.51.100.0/24,GH,,0,0,,AF\n"
 )
+
+// forwards reports whether the backups forward mail, which is the default.
+func (s *scene) forwards() bool { return s.kind == mx && !s.delivers && !s.version1 }
 
 func (s *scene) sites() (sites []int) {
 	for _, m := range s.machines {
@@ -196,9 +199,9 @@ func (s *scene) order() (steps []string) {
 }
 
 func (s *scene) policy() string {
-	tags := []string{"v=steer1", "check=c"}
-	if s.second {
-		tags[0] = "v=steer2"
+	tags := []string{"v=steer2", "check=c"}
+	if s.version1 {
+		tags[0] = "v=steer1"
 	}
 	add := func(wanted bool, tag string) {
 		if wanted {
@@ -213,7 +216,7 @@ func (s *scene) policy() string {
 	add(s.manual, "failback=manual")
 	add(s.floor > 0, fmt.Sprint("floor=", s.floor))
 	add(s.empty != "", "empty="+s.empty)
-	add(s.forwards, "backup=forwards")
+	add(s.delivers, "backup=delivers")
 	add(s.answers > 0, fmt.Sprint("answers=", s.answers))
 	add(s.more != "", s.more)
 	var pool []string
@@ -226,7 +229,7 @@ func (s *scene) policy() string {
 
 func (s *scene) text() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%swww._steer TXT %s\nc._check TXT \"v=check1; type=tcp; port=80; flaky=out\"\n", top, txt(s.policy()))
+	fmt.Fprintf(&b, "%swww._steer TXT %s\nc._check TXT \"v=check2; type=tcp; port=80; flaky=out\"\n", top, txt(s.policy()))
 	for _, site := range s.sites() {
 		four, six := netip.PrefixFrom(siteAddr(0, site, 0), 16), netip.PrefixFrom(siteAddr(1, site, 0), 48)
 		fmt.Fprintf(&b, "%s._site TXT \"v=site1; net=%s; net=%s; at=0,%d\"\n", siteLabel(site), four.Masked(), six.Masked(), 10*site)
@@ -247,9 +250,9 @@ func (s *scene) text() string {
 		case srv:
 			fmt.Fprintf(&b, "www SRV %d 1 80 %s\n", m.priority, owner)
 		case cname:
-			fmt.Fprintf(&b, "p%s._node TXT \"v=node1; target=%[1]s; site=%s\"\n", owner, siteLabel(m.site))
+			fmt.Fprintf(&b, "p%s._node TXT \"v=node2; target=%[1]s; site=%s\"\n", owner, siteLabel(m.site))
 		}
-		node := "v=node1"
+		node := "v=node2"
 		for f := range m.families {
 			fmt.Fprintf(&b, "%s %s %s\n", owner, wire.TypeString(typeOf(f)), m.addr(f))
 			node += "; addr=" + m.addr(f).String()

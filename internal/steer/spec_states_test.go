@@ -38,8 +38,10 @@ var specified = map[string]scene{
 	"addresses":        {steps: byAddress, empty: lastResorts},
 	"mx":               {kind: mx},
 	"mx-short":         {kind: mx, answers: 1},
-	"mx-forwards":      {kind: mx, forwards: true},
-	"mx-short-forward": {kind: mx, forwards: true, answers: 1},
+	"mx-delivers":      {kind: mx, delivers: true},
+	"mx-short-deliver": {kind: mx, delivers: true, answers: 1},
+	"mx-steer1":        {kind: mx, version1: true},
+	"mx-short-steer1":  {kind: mx, version1: true, answers: 1},
 	"srv-short":        {kind: srv, answers: 1},
 	"pool":             {kind: cname},
 	"pool-manual":      {kind: cname, steps: byNode, manual: true},
@@ -156,7 +158,8 @@ func randomScene(random *rand.Rand) *scene {
 	s.answers = random.IntN(3)
 	switch s.kind {
 	case mx:
-		s.forwards = random.IntN(2) == 0
+		s.delivers = random.IntN(3) == 0
+		s.version1 = random.IntN(3) == 0
 	case addresses:
 		s.more = oneOf(random, "", "", "pick=weighted", "pick=sticky")
 		s.empty = oneOf(random, "", "", lastResorts, "none")

@@ -18,7 +18,7 @@ var rules = []struct {
 	{"a short answer has more hosts only for clients that need them", (*view).staysShort},
 	{"a sender finds an address wherever plain DNS has one", (*view).bouncesNoSender},
 	{"a backup that forwards finds a main server, and a working one if there is any", (*view).bouncesNoBackup},
-	{"a main server is not left to backups of unknown kind only because it has lost IPv6", (*view).keepsMainOverIPv4},
+	{"a main server is not left to backups that may forward only because it has lost IPv6", (*view).keepsMainOverIPv4},
 	{"a failover keeps clients with both families at a sound first step", (*view).keepsToFirstStep},
 	{"failback=manual keeps all clients at one step", (*view).keepsToOneStep},
 }
@@ -122,7 +122,7 @@ func (v *view) someoneNeeds(m machine) bool {
 func (v *view) leavesOutTheFlaky() string {
 	servesAll := func(m machine) bool { return m.sound() && m.client() == v.families() }
 	// A site keeps the flaky machines that it needs for floor=, and a backup needs even a flaky main server.
-	if v.floor > 0 || v.forwards || !slices.ContainsFunc(v.allowed(), servesAll) {
+	if v.floor > 0 || v.forwards() || !slices.ContainsFunc(v.allowed(), servesAll) {
 		return ""
 	}
 	return firstClient(func(c client) bool {
@@ -164,7 +164,7 @@ func (v *view) staysShort() string {
 	})
 }
 
-func (v *view) isBackup(m machine) bool { return v.forwards && !v.isMain(m) }
+func (v *view) isBackup(m machine) bool { return v.forwards() && !v.isMain(m) }
 
 func (v *view) bouncesNoSender() string {
 	if v.kind != mx || v.empty != "" {
@@ -191,7 +191,7 @@ func (v *view) keepsMainOverIPv4() string {
 	mains := slices.DeleteFunc(slices.Clone(v.machines), func(m machine) bool { return !v.isMain(m) })
 	onlyLostIPv6 := func(m machine) bool { return m.offers(onlyIPv4) == up && m.offers(onlyIPv6) == down }
 	// flaky=out asks for a flaky main server to be left out.
-	if v.kind != mx || !slices.ContainsFunc(mains, onlyLostIPv6) || slices.ContainsFunc(mains, machine.works) {
+	if v.kind != mx || v.delivers || !slices.ContainsFunc(mains, onlyLostIPv6) || slices.ContainsFunc(mains, machine.works) {
 		return ""
 	}
 	if !slices.ContainsFunc(v.answered(both), v.isMain) {
@@ -207,7 +207,7 @@ func (v *view) isMain(m machine) bool {
 // mainsOf returns the hosts that a backup forwards to: those with the best priority among the ones that it can
 // address. It returns nil for a host that does not forward.
 func (v *view) mainsOf(backup machine) (mains []machine) {
-	if !v.forwards {
+	if !v.forwards() {
 		return nil
 	}
 	for _, m := range v.machines {

@@ -154,7 +154,7 @@ func TestWriterIsHeld(t *testing.T) {
 
 // A drained writer still counts as writable, but is not returned if there is another writer.
 func TestWriterIsDrained(t *testing.T) {
-	x := newPast(t, failover("one,192.0.2.2,192.0.2.3", "", "; role=writable")+"one._node TXT \"v=node1; addr=192.0.2.1\"\n")
+	x := newPast(t, failover("one,192.0.2.2,192.0.2.3", "", "; role=writable")+"one._node TXT \"v=node2; addr=192.0.2.1\"\n")
 	x.drain(func(name string, _ bool) bool { return name == "one" })
 	x.say("+--")
 	x.next(0)
@@ -309,8 +309,8 @@ func TestToldSides(t *testing.T) {
 
 // A failover keeps its state when the name gets its first AAAA record.
 func TestLeadOfOtherFamilies(t *testing.T) {
-	const nodes = "one._node TXT \"v=node1; addr=192.0.2.1; addr=2001:db8::1\"\ntwo._node TXT \"v=node1; addr=192.0.2.2; addr=2001:db8::2\"\n"
-	four := top + pool("db", 2) + nodes + "db._check TXT \"v=check1; type=tcp; port=1\"\ndb._steer TXT \"v=steer1; policy=failover; order=one,two; check=db; failback=manual\"\n"
+	const nodes = "one._node TXT \"v=node2; addr=192.0.2.1; addr=2001:db8::1\"\ntwo._node TXT \"v=node2; addr=192.0.2.2; addr=2001:db8::2\"\n"
+	four := top + pool("db", 2) + nodes + "db._check TXT \"v=check2; type=tcp; port=1\"\ndb._steer TXT \"v=steer2; policy=failover; order=one,two; check=db; failback=manual\"\n"
 	six := "db AAAA 2001:db8::1\ndb AAAA 2001:db8::2\n"
 	x := newPast(t, four)
 	x.down("192.0.2.1")
@@ -327,9 +327,9 @@ func TestLeadOfOtherFamilies(t *testing.T) {
 
 func TestHoldOfAllPolicies(t *testing.T) {
 	text := top + pool("db", 4) + `
-one._node TXT "v=node1; addr=192.0.2.1"
-db._check TXT "v=check1; type=tcp; port=80"
-db._steer TXT "v=steer1; empty=hold; check=db"
+one._node TXT "v=node2; addr=192.0.2.1"
+db._check TXT "v=check2; type=tcp; port=80"
+db._steer TXT "v=steer2; empty=hold; check=db"
 `
 	x := newPast(t, text)
 	for i, s := range []struct{ verdicts, drained, want string }{
@@ -376,8 +376,8 @@ db MX 30 mx3
 mx1 A 192.0.2.1
 mx2 A 192.0.2.2
 mx3 A 192.0.2.3
-db._check TXT "v=check1; type=smtp"
-db._steer TXT "v=steer1; type=MX; empty=hold; check=db"
+db._check TXT "v=check2; type=smtp"
+db._steer TXT "v=steer2; type=MX; backup=delivers; empty=hold; check=db"
 `)
 	r := x.only(t)
 	for i, s := range []struct {

@@ -21,9 +21,9 @@ type probedFailover struct {
 
 // newProbedFailover returns a failover whose addresses are all up. The check "fast" detects a failure in 4 seconds.
 func newProbedFailover(t *testing.T, tags string) *probedFailover {
-	text := top + `fast._check TXT "v=check1; type=tcp; port=80; every=1s; timeout=1s; fall=3"
-slow._check TXT "v=check1; type=tcp; port=81; every=1m; timeout=1s; fall=3"
-www._steer TXT "v=steer1; policy=failover; ` + tags + "\"\n"
+	text := top + `fast._check TXT "v=check2; type=tcp; port=80; every=1s; timeout=1s; fall=3"
+slow._check TXT "v=check2; type=tcp; port=81; every=1m; timeout=1s; fall=3"
+www._steer TXT "v=steer2; policy=failover; ` + tags + "\"\n"
 	for i, site := range []string{"lon", "nyc", "ams"} {
 		text += fmt.Sprintf("www A 192.0.2.%d\nwww AAAA 2001:db8::%[1]d\n", i+1)
 		text += fmt.Sprintf("%s._site TXT \"v=site1; net=192.0.2.%d/32; net=2001:db8::%[2]d/128\"\n", site, i+1)

@@ -43,8 +43,8 @@ func (x *follows) at(t *testing.T, minute int, down ...string) (first string, ag
 
 func failover(order, tags, check string) string {
 	return top + pool("db", 3) + fmt.Sprintf(`
-db._check TXT "v=check1; type=mysql; use=db%s"
-db._steer TXT "v=steer1; policy=failover; order=%s; check=db%s"
+db._check TXT "v=check2; type=mysql; use=db%s"
+db._steer TXT "v=steer2; policy=failover; order=%s; check=db%s"
 `, check, order, tags)
 }
 
@@ -167,7 +167,7 @@ func TestLeadOfAliases(t *testing.T) {
 www CNAME www.cdn.example.
 lon._site TXT "v=site1; net=192.0.2.0/24; at=51.51,-0.13"
 nyc._site TXT "v=site1; net=198.51.100.0/24; at=40.71,-74.01"
-www._steer TXT "v=steer1; policy=failover; order=nyc,lon; cname=lon:a.cdn.example.; cname=nyc:b.cdn.example."
+www._steer TXT "v=steer2; policy=failover; order=nyc,lon; cname=lon:a.cdn.example.; cname=nyc:b.cdn.example.; check=none"
 `, noWorld(t))
 	if states, _, _ := c.next(nil, time.Now()); states[0].Serves().Step != "nyc" {
 		t.Errorf("the active step is %+v, want nyc", states[0].Serves())
@@ -363,8 +363,8 @@ db AAAA 2001:db8:1::1
 db AAAA 2001:db8:2::1
 lon._site TXT "v=site1; net=192.0.2.0/24; net=2001:db8:1::/48"
 nyc._site TXT "v=site1; net=198.51.100.0/24; net=2001:db8:2::/48"
-up._check TXT "v=check1; type=tcp; port=80"
-db._steer TXT "v=steer1; policy=failover; order=lon,nyc; check=up"
+up._check TXT "v=check2; type=tcp; port=80"
+db._steer TXT "v=steer2; policy=failover; order=lon,nyc; check=up"
 `, noWorld(t))
 	c.down("192.0.2.1", "2001:db8:2::1")
 	for f, want := range map[steer.Family]string{steer.V4: "198.51.100.1", steer.V6: "2001:db8:1::1"} {
@@ -391,9 +391,9 @@ func TestLeadPerFamily(t *testing.T) {
 func TestFailedCheckOutweighsUnknownWriter(t *testing.T) {
 	for _, checks := range []string{"db,web", "web,db"} {
 		c := serve(t, top+`www A 192.0.2.1
-db._check TXT "v=check1; type=mysql; use=db; role=writable"
-web._check TXT "v=check1; type=tcp; port=80"
-www._steer TXT "v=steer1; policy=failover; order=192.0.2.1; check=`+checks+`"
+db._check TXT "v=check2; type=mysql; use=db; role=writable"
+web._check TXT "v=check2; type=tcp; port=80"
+www._steer TXT "v=steer2; policy=failover; order=192.0.2.1; check=`+checks+`"
 `, noWorld(t))
 		c.judge(func(_ netip.Addr, check string) health.State {
 			if check == "web" {

@@ -9,8 +9,8 @@ import (
 // but none that failed much earlier.
 func TestHoldOfWhatFailedTogether(t *testing.T) {
 	const text = `
-db._check TXT "v=check1; type=tcp; port=80; every=5s; timeout=2s; fall=3"
-db._steer TXT "v=steer1; empty=hold; check=db"
+db._check TXT "v=check2; type=tcp; port=80; every=5s; timeout=2s; fall=3"
+db._steer TXT "v=steer2; empty=hold; check=db"
 `
 	x := newPast(t, top+pool("db", 4)+text)
 	for i, s := range []struct {

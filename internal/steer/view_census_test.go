@@ -32,12 +32,12 @@ mx2 A 198.51.100.25
 alias CNAME x.elsewhere.net.
 lon._site TXT "v=site1; net=192.0.2.0/24; net=2001:db8:1::/48; at=51.51,-0.13"
 nyc._site TXT "v=site1; net=198.51.100.0/24; at=40.71,-74.01; drain=yes"
-n1._node TXT "v=node1; addr=192.0.2.1"
-web._check TXT "v=check1; type=tcp; port=80"
-www._steer TXT "v=steer1; check=web"
-order._steer TXT "v=steer1; policy=failover; order=lon,nyc; empty=none; check=web"
-_steer TXT "v=steer1; type=MX; check=web"
-alias._steer TXT "v=steer1; policy=nearest; cname=lon:l.elsewhere.net.; cname=nyc:n.elsewhere.net."
+n1._node TXT "v=node2; addr=192.0.2.1"
+web._check TXT "v=check2; type=tcp; port=80"
+www._steer TXT "v=steer2; check=web"
+order._steer TXT "v=steer2; policy=failover; order=lon,nyc; empty=none; check=web"
+_steer TXT "v=steer2; type=MX; check=web"
+alias._steer TXT "v=steer2; policy=nearest; cname=lon:l.elsewhere.net.; cname=nyc:n.elsewhere.net.; check=none"
 `
 
 // bound compiles a zone and marks the given addresses down.
@@ -129,7 +129,8 @@ func TestUnitCount(t *testing.T) {
 
 // A scheduled change caps the TTL of only the rules that it affects.
 func TestUntil(t *testing.T) {
-	b, _ := bound(t, counted+"lone A 203.0.113.7\nlone._steer TXT v=steer1\n")
+	text := counted + "lone A 203.0.113.7\nlone._steer TXT \"v=steer2; check=none\"\n"
+	b, _ := bound(t, strings.ReplaceAll(text, "v=steer2", "v=steer2; ttl=300"))
 	at := time.UnixMilli(1_800_000_000_000)
 	drains := health.Drains{{Name: "lon", From: at.Add(time.Hour)}, {Name: "n1", From: at.Add(time.Minute)}, {Name: "nyc", From: at.Add(time.Second)}}
 	_, until := b.DrainedBy(steer.IndexDrains(drains, at))

@@ -42,9 +42,9 @@ func tags() map[string][]string {
 			"net=192.0.2.0/24", "net=198.51.100.0/24", "net=2001:db8::/48", "net=0.0.0.0/0", "net=::/0", "at=51.5,-0.1", "at=0,180",
 			"country=US", "subdivision=US-CA", "continent=EU", "asn=64500", "drain=yes",
 		},
-		"v=node1":  {"addr=192.0.2.1", "addr=192.0.2.2", "addr=2001:db8::1", "probe=10.0.0.1", "probe=10.0.0.2", "need=1", "need=2", "weight=0", "site=a", "site=c"},
-		"v=check1": {"type=tcp; port=80", "type=mysql; use=x", "type=mysql; use=x; role=writable", "type=http"},
-		"v=steer1": {
+		"v=node2":  {"addr=192.0.2.1", "addr=192.0.2.2", "addr=2001:db8::1", "probe=10.0.0.1", "probe=10.0.0.2", "need=1", "need=2", "weight=0", "site=a", "site=c"},
+		"v=check2": {"type=tcp; port=80", "type=mysql; use=x", "type=mysql; use=x; role=writable", "type=http"},
+		"v=steer2": {
 			"type=A", "type=AAAA", "type=MX", "type=SRV", "type=A,AAAA,MX,SRV", "type=HTTPS",
 			"policy=all", "policy=nearest", "policy=failover; order=a,b", "policy=failover; order=192.0.2.1,a", "policy=failover; order=m,2001:db8::1", "order=b",
 			"failback=manual", "lead=self", "default=a", "country=US:a", "country=CN:b", "check=k", "check=k,l", "check=http", "check=none", "floor=1", "floor=3", "floor=50%", "floor=100%",
@@ -55,19 +55,23 @@ func tags() map[string][]string {
 	}
 }
 
-// drawText generates a record with a valid version tag.
+// drawText generates a record with a valid version tag. A quarter of the records are of version 1.
 func drawText(t *rapid.T, head string) string {
 	parts := []string{head}
 	own, _, _ := strings.Cut(head, ";")
 	for range max(0, rapid.IntRange(-2, 3).Draw(t, "tags")) {
 		of := own
 		if chance(t, 20) {
-			of = rapid.SampledFrom([]string{"v=site1", "v=node1", "v=check1", "v=steer1"}).Draw(t, "of")
+			of = rapid.SampledFrom([]string{"v=site1", "v=node2", "v=check2", "v=steer2"}).Draw(t, "of")
 		}
 		parts = append(parts, rapid.SampledFrom(tags()[of]).Draw(t, "tag"))
 	}
 	if own != "v=site1" && chance(t, 4) {
-		parts[0] = strings.Replace(head, "1", "2", 1)
+		parts[0] = strings.Replace(head, "2", "1", 1)
+	}
+	namesCheck := slices.ContainsFunc(parts, func(tag string) bool { return strings.HasPrefix(tag, "check=") })
+	if parts[0] == "v=steer2" && !namesCheck {
+		parts = append(parts, "check=none")
 	}
 	return strings.Join(parts, "; ")
 }
@@ -105,10 +109,10 @@ func whatCompiles(t *rapid.T, k *steer.Rankings) (rules int) {
 	for _, d := range [][2]string{
 		{"a._site", "v=site1; net=192.0.2.0/24"},
 		{"b._site", "v=site1; net=198.51.100.0/24; net=2001:db8::/47"},
-		{"m._node", "v=node1; addr=192.0.2.1"},
-		{"n._node", "v=node1; addr=192.0.2.2; addr=2001:db8::1"},
-		{"k._check", "v=check1; type=tcp; port=80"},
-		{"l._check", "v=check1; type=mysql; use=x; role=writable"},
+		{"m._node", "v=node2; addr=192.0.2.1"},
+		{"n._node", "v=node2; addr=192.0.2.2; addr=2001:db8::1"},
+		{"k._check", "v=check2; type=tcp; port=80"},
+		{"l._check", "v=check2; type=mysql; use=x; role=writable"},
 	} {
 		if !chance(t, 6) {
 			b.WriteString(d[0] + " TXT " + txt(drawText(t, d[1])) + "\n")
@@ -116,7 +120,7 @@ func whatCompiles(t *rapid.T, k *steer.Rankings) (rules int) {
 	}
 	steered := rapid.SampledFrom([]string{"www", "www", "six", "cdn", "*", "mx", "sub", "nobody"})
 	for range rapid.IntRange(1, 3).Draw(t, "policies") {
-		b.WriteString(steered.Draw(t, "owner") + "._steer TXT " + txt(drawText(t, "v=steer1")) + "\n")
+		b.WriteString(steered.Draw(t, "owner") + "._steer TXT " + txt(drawText(t, "v=steer2")) + "\n")
 	}
 	text := b.String()
 	z := zoneOf(t, text)

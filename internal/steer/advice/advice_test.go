@@ -18,7 +18,7 @@ www A 192.0.2.1
 www A 192.0.2.129
 `
 	const thirdSite = "www A 198.51.100.1\nsyd._site TXT \"v=site1; net=198.51.100.0/24\""
-	const dualNode = "www AAAA 2001:db8::1\nwww AAAA 2001:db8::2\na._node TXT \"v=node1; addr=192.0.2.1; addr=2001:db8::1\""
+	const dualNode = "www AAAA 2001:db8::1\nwww AAAA 2001:db8::2\na._node TXT \"v=node2; addr=192.0.2.1; addr=2001:db8::1\""
 	for _, tt := range []struct{ policy, records, rule, text string }{
 		{"policy=nearest", "", "", ""},
 		{"ttl=300", "", "", ""},
@@ -33,13 +33,13 @@ www A 192.0.2.129
 		{"pick=weighted; weight=5@lon; weight=95@nyc; answers=1", "", "", ""},
 		{"pick=weighted; weight=2@2001:db8::1; answers=1", dualNode, steer.RuleOneFamily, "does not apply to its node's IPv4 clients"},
 		{"pick=weighted; weight=2@192.0.2.1; answers=1", dualNode, "", ""},
-		{"policy=all", `web._check TXT "v=check1; type=http"`, steer.RuleUnused, "unused check"},
+		{"policy=all", `web._check TXT "v=check2; type=http"`, steer.RuleUnused, "unused check"},
 		{
 			"policy=nearest; map=m; country=DE:nyc", `m._map TXT "v=map1; group=EU; order=lon; only=yes"`,
 			steer.RuleOnly, "country=DE:nyc sends clients outside",
 		},
 	} {
-		z := zoneOf(t, twoSites+tt.records+"\nwww._steer TXT \"v=steer1; "+tt.policy+`"`)
+		z := zoneOf(t, twoSites+tt.records+"\nwww._steer TXT \"v=steer2; "+tt.policy+`; check=none"`)
 		_, problems := steer.Compile(z, steer.Options{Advise: Check})
 		var rules, texts []string
 		for _, p := range problems {
@@ -56,14 +56,14 @@ www A 192.0.2.129
 
 func TestMisplaced(t *testing.T) {
 	for _, tt := range []struct{ owner, text, want string }{
-		{"www._steer", "v=steer1", ""},
+		{"www._steer", "v=steer2; check=none", ""},
 		{"_dmarc", "v=DMARC1; p=none", ""},
-		{"www", "v=steer1", "www._steer"},
-		{"_steer.www", "v=steer1", "www._steer"},
-		{"www_steer", "v=steer1", "www._steer"},
-		{"www._steer.example", "v=steer1", "www._steer"},
+		{"www", "v=steer2; check=none", "www._steer"},
+		{"_steer.www", "v=steer2; check=none", "www._steer"},
+		{"www_steer", "v=steer2; check=none", "www._steer"},
+		{"www._steer.example", "v=steer2; check=none", "www._steer"},
 		{"www._steering", "policy=nearest", "www._steer"},
-		{"_sip._tcp", "v=steer1", "_sip._tcp._steer"},
+		{"_sip._tcp", "v=steer2; check=none", "_sip._tcp._steer"},
 		{"lon.sites", "v=site1", "lon._site"},
 	} {
 		owner := zonefile.Apex(tt.owner + ".example.")

@@ -47,9 +47,9 @@ func waitFor(t *testing.T, checks string) *waiting {
 	s := snapshot.Steered(programOf(t, "a.example.", `db A 192.0.2.1
 db A 192.0.2.2
 db A 192.0.2.3
-db._check TXT "v=check1; type=tcp; port=3306"
-web._check TXT "v=check1; type=tcp; port=80"
-db._steer TXT "v=steer1; policy=failover; order=192.0.2.1,192.0.2.2,192.0.2.3; check=`+checks+`; failback=manual"
+db._check TXT "v=check2; type=tcp; port=3306"
+web._check TXT "v=check2; type=tcp; port=80"
+db._steer TXT "v=steer2; policy=failover; order=192.0.2.1,192.0.2.2,192.0.2.3; check=`+checks+`; failback=manual"
 `))
 	for local := range s.Steering.Targets {
 		s.Steering.Slots = append(s.Steering.Slots, uint32(local))

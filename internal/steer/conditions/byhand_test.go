@@ -41,8 +41,8 @@ db A 192.0.2.2
 db A 192.0.2.129
 lon._site TXT "v=site1; net=192.0.2.0/25"
 nyc._site TXT "v=site1; net=192.0.2.128/25"
-db._check TXT "v=check1; type=tcp; port=143"
-db._steer TXT "v=steer1; policy=failover; check=db; `+tags+"\"\n"+m.published+"\n"))
+db._check TXT "v=check2; type=tcp; port=143"
+db._steer TXT "v=steer2; policy=failover; check=db; `+tags+"\"\n"+m.published+"\n"))
 	s.Steering.Copy = m.published != ""
 	s.Steering.Slots = []uint32{0, 1, 2}
 	m.Serve(snapshot.Change{Put: []*snapshot.Served{s}})

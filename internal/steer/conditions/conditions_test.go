@@ -37,8 +37,8 @@ func TestDueTimesAreLetGo(t *testing.T) {
 	states := make([]health.State, 2)
 	k := New(snapshot.NewCurrent(), Options{Health: fakeHealth{verdicts: func() *health.Verdicts { return healthtest.Verdicts(states, nil) }}})
 	serve := func(origin string, hours int) {
-		s := snapshot.Steered(programOf(t, origin, "db A 192.0.2.1\ndb A 192.0.2.2\ndb._check TXT \"v=check1; type=tcp; port=3306\"\n"+
-			fmt.Sprintf("db._steer TXT \"v=steer1; policy=failover; order=192.0.2.1,192.0.2.2; check=db; failback=%dh\"\n", hours)))
+		s := snapshot.Steered(programOf(t, origin, "db A 192.0.2.1\ndb A 192.0.2.2\ndb._check TXT \"v=check2; type=tcp; port=3306\"\n"+
+			fmt.Sprintf("db._steer TXT \"v=steer2; policy=failover; order=192.0.2.1,192.0.2.2; check=db; failback=%dh\"\n", hours)))
 		s.Steering.Slots = []uint32{0, 1}
 		k.Serve(snapshot.Change{Put: []*snapshot.Served{s}})
 	}

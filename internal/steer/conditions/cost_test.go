@@ -46,11 +46,11 @@ func BenchmarkVerdict(b *testing.B) {
 // manyFailovers compiles a zone with n failovers that share no nodes.
 func manyFailovers(tb testing.TB, number, n int) *steer.Program {
 	var text strings.Builder
-	text.WriteString("db._check TXT \"v=check1; type=tcp; port=3306\"\n")
+	text.WriteString("db._check TXT \"v=check2; type=tcp; port=3306\"\n")
 	for i := range n {
 		at := 2 * (number*n + i)
 		one, two := fmt.Sprintf("10.%d.%d.%d", at>>16, at>>8&255, at&255), fmt.Sprintf("10.%d.%d.%d", at>>16, at>>8&255, at&255+1)
-		fmt.Fprintf(&text, "n%d A %s\nn%d A %s\nn%d._steer TXT \"v=steer1; policy=failover; order=%s,%s; check=db\"\n", i, one, i, two, i, one, two)
+		fmt.Fprintf(&text, "n%d A %s\nn%d A %s\nn%d._steer TXT \"v=steer2; policy=failover; order=%s,%s; check=db\"\n", i, one, i, two, i, one, two)
 	}
 	return programOf(tb, fmt.Sprintf("z%d.example.", number), text.String())
 }

@@ -109,7 +109,7 @@ func TestFailoverDeadline(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					c := &cluster{hangs: hangs}
 					c.start(t, anchors, slog.New(slog.DiscardHandler))
-					c.serve(t, fmt.Sprintf("web._check TXT \"v=check1; type=tcp; port=80; %s\"\nwww._steer TXT \"v=steer1; %s; check=web\"\n", tags, policy))
+					c.serve(t, fmt.Sprintf("web._check TXT \"v=check2; type=tcp; port=80; %s\"\nwww._steer TXT \"v=steer2; %s; check=web\"\n", tags, policy))
 					sleep(2 * check.every)
 					// Phase 0, just after a probe began, is the worst.
 					for c.mon.Target(0).Next.IsZero() {
@@ -140,8 +140,8 @@ func TestWriterAlarmAwaitsVerdicts(t *testing.T) {
 			c.start(t, 0, slog.New(slog.DiscardHandler))
 			s := snapshot.Steered(programOf(t, "a.example.", `www A 192.0.2.1
 www A 192.0.2.2
-sql._check TXT "v=check1; type=mysql; use=db; role=writable; every=5s; timeout=4s"
-www._steer TXT "v=steer1; policy=failover; order=192.0.2.1,192.0.2.2; failback=manual; check=sql"
+sql._check TXT "v=check2; type=mysql; use=db; role=writable; every=5s; timeout=4s"
+www._steer TXT "v=steer2; policy=failover; order=192.0.2.1,192.0.2.2; failback=manual; check=sql"
 www._state TXT "v=state1; active=192.0.2.1; turns=1"
 `))
 			s.Steering.Copy, s.Steering.Slots = true, c.mon.Bind(s.Steering.Program, nil)

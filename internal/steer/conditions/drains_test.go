@@ -44,13 +44,13 @@ type bench struct {
 
 // sites returns the test zones. Draining nyc removes the last live node of a name in a.example.
 func sites(t *testing.T) snapshot.Change {
-	const lon = "lon._site TXT \"v=site1; net=192.0.2.0/24\"\nwww A 192.0.2.10\nwww A 203.0.113.8\nwww._steer TXT v=steer1\n"
+	const lon = "lon._site TXT \"v=site1; net=192.0.2.0/24\"\nwww A 192.0.2.10\nwww A 203.0.113.8\nwww._steer TXT \"v=steer2; check=none\"\n"
 	return snapshot.Change{Put: []*snapshot.Served{
 		snapshot.Steered(programOf(t, "a.example.", lon+`www A 203.0.113.9
-web1._node TXT "v=node1; addr=203.0.113.9; drain=yes"
+web1._node TXT "v=node2; addr=203.0.113.9; drain=yes"
 nyc._site TXT "v=site1; net=198.51.100.0/24"
 ny A 198.51.100.1
-ny._steer TXT v=steer1
+ny._steer TXT "v=steer2; check=none"
 `)),
 		snapshot.Steered(programOf(t, "b.example.", strings.ReplaceAll(lon, "192.0.2.10", "192.0.2.20"))),
 	}}

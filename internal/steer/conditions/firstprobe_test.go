@@ -33,8 +33,8 @@ func TestFirstProbeOfAddedZonesMovesNothing(t *testing.T) {
 			for _, apex := range []string{"a.example.", "b.example."} {
 				s := snapshot.Steered(programOf(t, apex, `www A 192.0.2.1
 www A 192.0.2.2
-web._check TXT "v=check1; type=tcp; port=80; every=5s; timeout=2s; fall=4"
-www._steer TXT "v=steer1; policy=failover; order=192.0.2.1,192.0.2.2; check=web; failback=`+failback+`"
+web._check TXT "v=check2; type=tcp; port=80; every=5s; timeout=2s; fall=4"
+www._steer TXT "v=steer2; policy=failover; order=192.0.2.1,192.0.2.2; check=web; failback=`+failback+`"
 `))
 				s.Steering.Slots = c.mon.Bind(s.Steering.Program, nil)
 				c.Serve(snapshot.Change{Put: []*snapshot.Served{s}})

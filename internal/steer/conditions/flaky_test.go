@@ -30,8 +30,8 @@ func withFlakyStandby(t *testing.T, test func(*testing.T, *cluster)) {
 				}
 				c.cutOff.Store(down)
 				c.start(t, 0, slog.New(slog.DiscardHandler))
-				c.serve(t, fmt.Sprintf(`web._check TXT "v=check1; type=tcp; port=80; every=%v; fall=3; rise=2%s"
-www._steer TXT "v=steer1; policy=failover; order=192.0.2.1,192.0.2.2; check=web; failback=%s"
+				c.serve(t, fmt.Sprintf(`web._check TXT "v=check2; type=tcp; port=80; every=%v; fall=3; rise=2%s"
+www._steer TXT "v=steer2; policy=failover; order=192.0.2.1,192.0.2.2; check=web; failback=%s"
 `, flakyEvery, flaky, failback))
 				sleep(flakyEvery)
 				c.cutOff.Store(false)

@@ -36,8 +36,8 @@ func TestHeldSetOfBusyServer(t *testing.T) {
 				return probe.Result{Local: results.Add(1)%3 != 0}, true
 			}
 			c.start(t, 0, slog.New(slog.DiscardHandler))
-			c.serve(t, `web._check TXT "v=check1; type=tcp; port=80; every=800ms; timeout=800ms; fall=3"
-www._steer TXT "v=steer1; empty=hold; check=web"
+			c.serve(t, `web._check TXT "v=check2; type=tcp; port=80; every=800ms; timeout=800ms; fall=3"
+www._steer TXT "v=steer2; empty=hold; check=web"
 `)
 			sleep(time.Minute)
 			c.dead.Store(true)

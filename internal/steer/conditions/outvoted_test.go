@@ -30,8 +30,8 @@ func TestManualFailoverLeavesOutvotedStep(t *testing.T) {
 			c := &cluster{}
 			c.start(t, 0, slog.New(slog.DiscardHandler))
 			c.mon.EnableVoting(false)
-			c.serve(t, `web._check TXT "v=check1; type=tcp; port=80; every=5s; timeout=2s; rise=2"
-www._steer TXT "v=steer1; policy=failover; order=192.0.2.1,192.0.2.2; failback=manual; check=web"
+			c.serve(t, `web._check TXT "v=check2; type=tcp; port=80; every=5s; timeout=2s; rise=2"
+www._steer TXT "v=steer2; policy=failover; order=192.0.2.1,192.0.2.2; failback=manual; check=web"
 `)
 			for _, r := range test.reports {
 				one := health.Count{}.With(r.state)
@@ -52,8 +52,8 @@ func TestManualFailoverStaysAfterOneWayPartition(t *testing.T) {
 		c := &cluster{}
 		c.start(t, 0, slog.New(slog.DiscardHandler))
 		c.mon.EnableVoting(false)
-		c.serve(t, `web._check TXT "v=check1; type=tcp; port=80; every=10s; timeout=2s; rise=3"
-www._steer TXT "v=steer1; policy=failover; order=192.0.2.1,192.0.2.2; failback=manual; check=web"
+		c.serve(t, `web._check TXT "v=check2; type=tcp; port=80; every=10s; timeout=2s; rise=3"
+www._steer TXT "v=steer2; policy=failover; order=192.0.2.1,192.0.2.2; failback=manual; check=web"
 `)
 		report := func(active health.State, cutOff bool, lasts time.Duration) {
 			tally := func(s health.State) health.Tally {

@@ -35,9 +35,9 @@ func TestDrainedNodeDoesNotWaiveProof(t *testing.T) {
 			c.start(t, 0, slog.New(slog.DiscardHandler))
 			c.serve(t, `www A 192.0.2.3
 lon._site TXT "v=site1; net=192.0.2.1/32; net=192.0.2.3/32"
-spare._node TXT "v=node1; addr=192.0.2.3; drain=yes"
-web._check TXT "v=check1; type=tcp; port=80; every=1s; fall=6"
-www._steer TXT "v=steer1; policy=failover; order=lon,192.0.2.2; check=web; failback=`+failback+`"
+spare._node TXT "v=node2; addr=192.0.2.3; drain=yes"
+web._check TXT "v=check2; type=tcp; port=80; every=1s; fall=6"
+www._steer TXT "v=steer2; policy=failover; order=lon,192.0.2.2; check=web; failback=`+failback+`"
 `)
 			sleep(time.Minute)
 			c.dead.Store(true)
@@ -49,8 +49,8 @@ www._steer TXT "v=steer1; policy=failover; order=lon,192.0.2.2; check=web; failb
 	}
 }
 
-const timedFailover = `web._check TXT "v=check1; type=tcp; port=80; every=1s; timeout=1s; fall=3"
-www._steer TXT "v=steer1; policy=failover; order=192.0.2.1,192.0.2.2; check=web; failback=10m"
+const timedFailover = `web._check TXT "v=check2; type=tcp; port=80; every=1s; timeout=1s; fall=3"
+www._steer TXT "v=steer2; policy=failover; order=192.0.2.1,192.0.2.2; check=web; failback=10m"
 `
 
 // On a tie a server goes by its own probes, also if the standby has recently lost one.
@@ -107,8 +107,8 @@ func TestFencedWriterStaysOut(t *testing.T) {
 		}
 		c.start(t, 0, slog.New(slog.DiscardHandler))
 		c.mon.EnableVoting(false)
-		c.serve(t, `sql._check TXT "v=check1; type=mysql; use=db; role=writable; every=1s"
-www._steer TXT "v=steer1; policy=failover; order=192.0.2.1,192.0.2.2; failback=manual; check=sql"
+		c.serve(t, `sql._check TXT "v=check2; type=mysql; use=db; role=writable; every=1s"
+www._steer TXT "v=steer2; policy=failover; order=192.0.2.1,192.0.2.2; failback=manual; check=sql"
 `)
 		fenced := health.Tally{Sites: health.Count{Down: 2}, Servers: health.Count{Down: 2}}
 		sleep(time.Minute)

@@ -59,7 +59,7 @@ func TestAgent(t *testing.T) {
 // Regression: editing a check cancelled its agent's drain until the next probe.
 func TestAgentsDrainOutlivesEdit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const agent = "v=check1; type=agent; port=80; timeout=500ms; fall=3; rise=2; every="
+		const agent = "v=check2; type=agent; port=80; timeout=500ms; fall=3; rise=2; every="
 		b := run(t, nil, func(_ *bench, o *options) {
 			o.Probe = func(context.Context, Key, *steertxt.Check) probe.Result {
 				time.Sleep(20 * time.Millisecond)

@@ -19,7 +19,7 @@ func TestAnchorsLost(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			b := run(t, nil, anchored(""), func(b *bench, _ *options) { b.silence(true, c.always...) })
-			b.m.Bind(program(t, "v=check1; type=tcp; port=80; every=30s", addr(1)), nil)
+			b.m.Bind(program(t, "v=check2; type=tcp; port=80; every=30s", addr(1)), nil)
 			sleep(time.Minute)
 			b.silence(true, c.later...)
 			for after := time.Duration(0); after < 2*time.Minute; after += 100 * time.Millisecond {

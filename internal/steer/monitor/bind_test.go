@@ -40,7 +40,7 @@ func (b *bench) checkTable() {
 func TestExtendAndRetire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, r := run(t, nil), suite.Rand(t, 1)
-		const check = "v=check1; type=tcp; port=80; every=1s; timeout=500ms"
+		const check = "v=check2; type=tcp; port=80; every=1s; timeout=500ms"
 		b.m.Bind(program(t, check, addr(0), addr(1)), nil)
 		b.serve()
 		p, used := program(t, check), map[int]uint32{}

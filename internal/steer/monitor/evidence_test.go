@@ -25,7 +25,7 @@ func TestPeerMustReachForAWhile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := run(t, nil)
 		b.m.EnableVoting(false)
-		slot := b.m.Bind(program(t, "v=check1; type=tcp; port=80; every=1s; timeout=1s; fall=1", addr(1)), nil)[0]
+		slot := b.m.Bind(program(t, "v=check2; type=tcp; port=80; every=1s; timeout=1s; fall=1", addr(1)), nil)[0]
 		b.serve()
 		b.onePeerReaches(slot)
 		b.set(true, addr(1))
@@ -53,7 +53,7 @@ func TestPeerCountsAtOnceAtStartup(t *testing.T) {
 func TestDampedTargetIsReached(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := run(t, nil)
-		slot := b.m.Bind(program(t, "v=check1; type=tcp; port=80; every=1s; timeout=1s; fall=1; rise=2", addr(1)), nil)[0]
+		slot := b.m.Bind(program(t, "v=check2; type=tcp; port=80; every=1s; timeout=1s; fall=1; rise=2", addr(1)), nil)[0]
 		b.serve()
 		for _, dead := range []bool{true, false, true} {
 			b.set(dead, addr(1))
@@ -70,7 +70,7 @@ func TestFlakyTargetIsReachedUntilItDies(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := run(t, nil)
 		b.set(true, addr(1))
-		p := program(t, "v=check1; type=tcp; port=80; every=1s; timeout=1s; fall=2; rise=30", addr(1))
+		p := program(t, "v=check2; type=tcp; port=80; every=1s; timeout=1s; fall=2; rise=30", addr(1))
 		slot := b.m.Bind(p, nil)[0]
 		b.serve()
 		probeOnce := func(fails bool) {
@@ -97,7 +97,7 @@ func TestTargetStaysReachedWhenDampingEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := run(t, nil)
 		b.m.EnableVoting(false)
-		slot := b.m.Bind(program(t, "v=check1; type=tcp; port=80; every=1s; timeout=1s; fall=1; rise=2", addr(1)), nil)[0]
+		slot := b.m.Bind(program(t, "v=check2; type=tcp; port=80; every=1s; timeout=1s; fall=1; rise=2", addr(1)), nil)[0]
 		b.serve()
 		for _, dead := range []bool{true, false, true} {
 			b.set(dead, addr(1))

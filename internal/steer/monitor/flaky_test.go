@@ -36,8 +36,8 @@ func (b *bench) wantFlaky(slot uint32, reported, avoided bool, when string) {
 	}
 }
 
-func TestEveryCheckReportsFlakyAndOneTagAvoidsIt(t *testing.T) {
-	for tags, avoided := range map[string]bool{"": false, "; flaky=out": true} {
+func TestEveryCheckReportsFlakyAndOneTagKeepsItIn(t *testing.T) {
+	for tags, avoided := range map[string]bool{"": true, "; flaky=report": false} {
 		synctest.Test(t, func(t *testing.T) {
 			var failing atomic.Bool
 			b := run(t, nil, halfFailing(&failing))
@@ -140,7 +140,7 @@ func TestAnAgentCheckInheritsNoFlakiness(t *testing.T) {
 		failing.Store(true)
 		sleep(20 * time.Second)
 		failing.Store(false)
-		slot := b.m.Bind(program(t, "v=check1; type=agent; port=81; every=1s", addr(1)), nil)[0]
+		slot := b.m.Bind(program(t, "v=check2; type=agent; port=81; every=1s", addr(1)), nil)[0]
 		b.m.Unbind(old)
 		sleep(5 * time.Second)
 		b.wantFlaky(slot, false, false, "after the edit")

@@ -42,7 +42,7 @@ func (h *holding) all() []*line {
 	return slices.Clone(h.lines)
 }
 
-const heldCheck = "v=check1; type=tcp; port=80; every=5s; timeout=1s; fall=3; rise=2; hold=yes"
+const heldCheck = "v=check2; type=tcp; port=80; every=5s; timeout=1s; fall=3; rise=2; hold=yes"
 
 func hold(t *testing.T) *holding {
 	h := &holding{}

@@ -161,8 +161,8 @@ func TestSiteLoss(t *testing.T) {
 	}{
 		{"silent", webCheck, true},
 		{"refuses", webCheck, false},
-		{"at the first failure", "v=check1; type=tcp; port=80; every=1s; timeout=500ms; fall=1; rise=2", false},
-		{"fast", "v=check1; type=tcp; port=80; every=200ms; timeout=150ms; fall=2; rise=2", true},
+		{"at the first failure", "v=check2; type=tcp; port=80; every=1s; timeout=500ms; fall=1; rise=2", false},
+		{"fast", "v=check2; type=tcp; port=80; every=200ms; timeout=150ms; fall=2; rise=2", true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -267,7 +267,7 @@ func TestSilentAnchors(t *testing.T) {
 func TestUnderWayAtTheEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := run(t, nil, anchored(""))
-		slot := b.m.Bind(program(t, "v=check1; type=tcp; port=80; every=5s; timeout=4500ms; fall=1; rise=1", addr(1)), nil)[0]
+		slot := b.m.Bind(program(t, "v=check2; type=tcp; port=80; every=5s; timeout=4500ms; fall=1; rise=1", addr(1)), nil)[0]
 		b.serve()
 		sleep(20 * time.Second)
 		before := len(b.publications())
@@ -469,7 +469,7 @@ func TestVicinity(t *testing.T) {
 	m := New(Options{Prober: fakeProber{&options{}}, Site: "lon"})
 	v := &m.bindings.vicinity
 	bind := func(p *steer.Program) []uint32 {
-		probing := program(t, "v=check1; type=tcp; port=80", all...)
+		probing := program(t, "v=check2; type=tcp; port=80", all...)
 		probing.Sites, probing.Nodes = p.Sites, p.Nodes
 		return m.Bind(probing, nil)
 	}

@@ -17,8 +17,8 @@ import (
 // waits for a fresh result.
 func TestRecall(t *testing.T) {
 	now := time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
-	key := Key{Addr: netip.MustParseAddr("192.0.2.1"), Check: "v=check1; type=tcp; port=80"}
-	other := Key{Addr: key.Addr, Check: "v=check1; type=tcp; port=81"}
+	key := Key{Addr: netip.MustParseAddr("192.0.2.1"), Check: "v=check2; type=tcp; port=80"}
+	other := Key{Addr: key.Addr, Check: "v=check2; type=tcp; port=81"}
 	tests := []struct {
 		name  string
 		state health.State
@@ -83,8 +83,8 @@ func TestReturn(t *testing.T) {
 // change it. A check that requires a writable role does not inherit from a plain liveness check.
 func TestInherit(t *testing.T) {
 	const (
-		other  = "v=check1; type=tcp; port=81; every=1s; timeout=500ms; fall=3; rise=2"
-		writer = "v=check1; type=mysql; port=80; use=db; role=writable; every=1s; timeout=500ms; fall=3; rise=2"
+		other  = "v=check2; type=tcp; port=81; every=1s; timeout=500ms; fall=3; rise=2"
+		writer = "v=check2; type=mysql; port=80; use=db; role=writable; every=1s; timeout=500ms; fall=3; rise=2"
 	)
 	tests := []struct {
 		name, check, label, zone string

@@ -110,7 +110,7 @@ func (b *bench) publications() []publication {
 // addr returns the n-th test address.
 func addr(n int) netip.Addr { return netip.AddrFrom4([4]byte{192, 0, byte(2 + n>>8), byte(n)}) }
 
-const webCheck = "v=check1; type=tcp; port=80; every=1s; timeout=500ms; fall=3; rise=2"
+const webCheck = "v=check2; type=tcp; port=80; every=1s; timeout=500ms; fall=3; rise=2"
 
 // program returns a program that applies one check to the addresses.
 func program(t *testing.T, check string, addrs ...netip.Addr) *steer.Program {
@@ -273,7 +273,7 @@ func TestLate(t *testing.T) {
 		b.mu.Lock()
 		b.silent[addr(1)] = true
 		b.mu.Unlock()
-		slots := b.m.Bind(program(t, "v=check1; type=tcp; port=80; every=30s; timeout=20s", addr(1), addr(2)), nil)
+		slots := b.m.Bind(program(t, "v=check2; type=tcp; port=80; every=30s; timeout=20s", addr(1), addr(2)), nil)
 		began := time.Now()
 		if late := b.serve(); late != 1 || time.Since(began) != 3*time.Second {
 			t.Errorf("%d late after %v, want 1 after 3s", late, time.Since(began))
@@ -327,7 +327,7 @@ func TestShared(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := run(t, nil)
 		a := addr(1)
-		one, two := program(t, webCheck, a), program(t, "v=check1;port=80;type=tcp;timeout=500ms;every=1s;rise=2;fall=3", a)
+		one, two := program(t, webCheck, a), program(t, "v=check2;port=80;type=tcp;timeout=500ms;every=1s;rise=2;fall=3", a)
 		two.Checks[0].Name = "other"
 		first, second := b.m.Bind(one, nil), b.m.Bind(two, nil)
 		if !slices.Equal(first, second) {

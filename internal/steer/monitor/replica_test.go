@@ -12,7 +12,7 @@ import (
 	"geodns/internal/health/probe"
 )
 
-const writerCheck = "v=check1; type=mysql; port=80; use=db; role=writable; every=1s; timeout=500ms; fall=3; rise=2"
+const writerCheck = "v=check2; type=mysql; port=80; use=db; role=writable; every=1s; timeout=500ms; fall=3; rise=2"
 
 // replicas makes every node that responds a read-only database.
 func replicas(b *bench, o *options) {
@@ -143,7 +143,7 @@ func TestStartedWhileIsolated(t *testing.T) {
 		b := run(t, nil, anchored("lon"))
 		b.silence(true, uplink(addr(1))...)
 		sleep(time.Second) // the first anchor probes may have begun before the cut
-		slot := b.m.Bind(program(t, "v=check1; type=tcp; port=80; every=10s; timeout=1s; fall=3", addr(1)), nil)[0]
+		slot := b.m.Bind(program(t, "v=check2; type=tcp; port=80; every=10s; timeout=1s; fall=3", addr(1)), nil)[0]
 		b.serve()
 		sleep(time.Minute)
 		b.silence(false, anchorAddrs...)

@@ -41,7 +41,7 @@ func (d *database) install(_ *bench, o *options) {
 // database for 32 successful probes.
 func TestRolesAreNotDamped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const writer = "v=check1; type=mysql; port=80; use=db; role=writable; every=1s; timeout=500ms; fall=3; rise=2"
+		const writer = "v=check2; type=mysql; port=80; use=db; role=writable; every=1s; timeout=500ms; fall=3; rise=2"
 		db := &database{role: steertxt.RoleWritable}
 		b := run(t, nil, db.install)
 		slots := b.m.Bind(program(t, writer, addr(1)), nil)
@@ -80,7 +80,7 @@ func TestRolesAreNotDamped(t *testing.T) {
 // down.
 func TestRolesOutliveProcess(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const writer = "v=check1; type=mysql; port=80; use=db; role=writable; every=1s; timeout=500ms; fall=3; rise=5"
+		const writer = "v=check2; type=mysql; port=80; use=db; role=writable; every=1s; timeout=500ms; fall=3; rise=5"
 		db := &database{}
 		for _, dead := range []bool{false, true} {
 			db.set(steertxt.RoleReplica, dead)
@@ -106,7 +106,7 @@ func TestRolesOutliveProcess(t *testing.T) {
 	})
 }
 
-const quickWriterCheck = "v=check1; type=mysql; port=80; use=db; role=writable; every=1s; timeout=500ms; fall=1; rise=3"
+const quickWriterCheck = "v=check2; type=mysql; port=80; use=db; role=writable; every=1s; timeout=500ms; fall=1; rise=3"
 
 // A standby that has been restarted several times is promoted as soon as it responds again.
 func TestPromotionIsNotDamped(t *testing.T) {

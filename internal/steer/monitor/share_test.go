@@ -28,7 +28,7 @@ func TestSameCheckOfCrowdedZone(t *testing.T) {
 		b := run(t, nil, func(_ *bench, o *options) { o.rateLimited = true })
 		many := program(t, webCheck, addr(1))
 		for i := range 4000 {
-			c, _ := steertxt.ParseCheck(fmt.Appendf(nil, "v=check1; type=tcp; port=%d; every=1s; timeout=500ms", 1000+i), steertxt.Origin{Apex: []byte("\x07example\x00")})
+			c, _ := steertxt.ParseCheck(fmt.Appendf(nil, "v=check2; type=tcp; port=%d; every=1s; timeout=500ms", 1000+i), steertxt.Origin{Apex: []byte("\x07example\x00")})
 			many.Checks = append(many.Checks, steer.Check{Name: "many", Zone: "example.", Check: c})
 			many.Targets = append(many.Targets, steer.Target{Addr: addr(1), Check: i + 1})
 		}
@@ -46,7 +46,7 @@ func TestSameCheckOfCrowdedZone(t *testing.T) {
 // failed.
 func TestZonesShareCommands(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const exec = "v=check1; type=exec; use=x; every=1s; timeout=500ms"
+		const exec = "v=check2; type=exec; use=x; every=1s; timeout=500ms"
 		var under, most atomic.Int32
 		b := run(t, nil, func(b *bench, o *options) {
 			o.Probe = func(ctx context.Context, k Key, c *steertxt.Check) probe.Result {
@@ -74,7 +74,7 @@ func TestZonesShareCommands(t *testing.T) {
 func checked(t *testing.T, apex, check string, addrs ...netip.Addr) *steer.Program {
 	t.Helper()
 	text := "$ORIGIN " + apex + "\n$TTL 60\n@ SOA ns1 hostmaster 1 2 3 4 60\n@ NS ns1\nns1 A 192.0.2.53\n" +
-		"www._steer TXT \"v=steer1; check=web\"\nweb._check TXT \"" + check + "\"\n"
+		"www._steer TXT \"v=steer2; check=web\"\nweb._check TXT \"" + check + "\"\n"
 	for _, a := range addrs {
 		text += "www A " + a.String() + "\n"
 	}

@@ -72,7 +72,7 @@ func TestTrial(t *testing.T) {
 		},
 		"second edit and undo": func(e *edited) {
 			e.edit(onPort("81"))
-			e.edit("v=check1; type=http; port=83; path=/secret; every=1h; fall=1")
+			e.edit("v=check2; type=http; port=83; path=/secret; every=1h; fall=1")
 			e.expect("after the second edit", up, up, "path=..., was type=tcp port=80")
 			e.edit(webCheck)
 			e.expect("after the undo", up, up, "")
@@ -81,7 +81,7 @@ func TestTrial(t *testing.T) {
 			}
 		},
 		"a node dies and returns": func(e *edited) {
-			e.edit("v=check1; type=tcp; port=81; every=1h; fall=50")
+			e.edit("v=check2; type=tcp; port=81; every=1h; fall=50")
 			e.set(true, addr(1))
 			sleep(4 * time.Second)
 			e.expect("after the death", down, up, "port=81")
@@ -106,8 +106,8 @@ func TestTrial(t *testing.T) {
 			e.expect("after the edit", down, down, "")
 		},
 		"writers": func(e *edited) {
-			e.edit("v=check1; type=mysql; use=db; role=writable; every=1s; port=80")
-			e.edit("v=check1; type=mysql; use=db; role=writable; every=1s; port=81")
+			e.edit("v=check2; type=mysql; use=db; role=writable; every=1s; port=80")
+			e.edit("v=check2; type=mysql; use=db; role=writable; every=1s; port=81")
 			e.expect("after the edit", down, down, "")
 		},
 		"a variant is not an edit": func(e *edited) {

@@ -168,13 +168,16 @@ func TestRosterOmitsWhatServersSeeDifferently(t *testing.T) {
 		b := run(t, func(a netip.Addr, _ bool) string { return map[netip.Addr]string{addr(9): "refused"}[a] })
 		b.m.EnableVoting(false)
 		for _, check := range []string{"tcp; port=80; vote=no", "agent; port=1", "file; use=x", "mysql; use=x; role=replica"} {
-			b.m.Bind(program(t, "v=check1; type="+check, addr(1)), nil)
+			b.m.Bind(program(t, "v=check2; type="+check, addr(1)), nil)
 		}
 		b.m.Bind(program(t, webCheck, addr(9), netip.MustParseAddr("127.0.0.1"), netip.MustParseAddr("169.254.0.1"), netip.IPv6Loopback()), nil)
 		slots := b.m.Bind(program(t, webCheck, addr(3), addr(2)), nil)
 		first, second := b.m.Target(slots[0]), b.m.Target(slots[1])
-		accepting := func(x Target) health.TargetID { return health.IdentifyTarget(x.Addr, x.Check+" accepting?") }
-		if got, want := b.m.Roster(), []health.TargetID{second.ID, first.ID, accepting(second), accepting(first)}; !slices.Equal(got, want) {
+		want := []health.TargetID{second.ID, first.ID}
+		for _, question := range []string{flakyQuestion, " serving?", " busy?", " restarted?", " accepting?"} {
+			want = append(want, health.IdentifyTarget(second.Addr, second.Check+question), health.IdentifyTarget(first.Addr, first.Check+question))
+		}
+		if got := b.m.Roster(); !slices.Equal(got, want) {
 			t.Errorf("roster %v, want %v", got, want)
 		}
 		if b.m.Unbind(slots); len(b.m.Roster()) > 0 {
