@@ -99,7 +99,7 @@ risky-changes: warn
 #
 # query-allow: This list makes the zone and the zones below it private: only clients in these networks
 # get answers. Peers of the top-level transfer, or of a wider entry, get the zone only if they may query
-# it. See access.md.
+# it, or on a hidden primary. See access.md.
 #
 # watch-delegation: geodns compares the parent's records with the zone, and reports faults. With
 # "false", geodns does not, and forgets that the zone was delegated. See delegation.md.

@@ -138,6 +138,7 @@ func (d *instance) reloadConfig(r *control.Reload, force bool) (followed func(),
 		}
 		if force {
 			d.Publisher.ConfirmCopies()
+			d.primary.ConfirmHiding()
 			d.judge.Accept()
 		}
 	}

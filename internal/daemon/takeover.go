@@ -163,7 +163,7 @@ func sourcesDigest(cfg *config.Config) string {
 		}
 	}
 	for _, z := range cfg.ZoneList {
-		if len(z.Updates) > 0 && !z.Implied {
+		if (len(z.Updates) > 0 || z.HasVoidGrant) && !z.Implied { // both processes must count the same entries
 			list = append(list, "updates "+z.Name)
 		}
 	}

@@ -1,6 +1,7 @@
 package geo
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
@@ -28,7 +29,7 @@ type Sheet struct {
 // addressLike matches a row whose prefix is merely mistyped, so that it is not mistaken for a title.
 var addressLike = regexp.MustCompile(`\d\.\d+\.\d+[./]\d|[[:xdigit:]]::|:[[:xdigit:]]*/\d|^[\d.]+/\d+[,;\t]`)
 
-// NewSheet finds the header, or else the first row, which gives the separator. It fails if the file is not text.
+// NewSheet finds the header, or else the first rows, which give the separator. It fails if the file is not text.
 func NewSheet(head string) (*Sheet, error) {
 	s := &Sheet{separator: ',', columns: []string{"prefix", "country", "subdivision", "city", "zip"}}
 	if strings.HasPrefix(head, "PK\x03\x04") || strings.HasPrefix(head, "\xd0\xcf\x11\xe0") {
@@ -46,10 +47,7 @@ func NewSheet(head string) (*Sheet, error) {
 		if text := strings.Trim(line, ",;\t\" \u00a0"); text == "" || text[0] == '#' {
 			continue
 		}
-		unindented := strings.TrimLeft(line, " \t")
-		if i := strings.IndexAny(unindented, separators); i >= 0 {
-			s.separator = unindented[i]
-		}
+		s.separator = cmp.Or(findSeparator(line), s.separator)
 		cells, _ := s.Cells(line, s.separator, nil)
 		switch {
 		case !started && isHeader(cells):
@@ -65,6 +63,7 @@ func NewSheet(head string) (*Sheet, error) {
 				s.titles = lastTitle
 			}
 			if started = true; len(cells) > 1 {
+				s.separator = cmp.Or(findUsualSeparator(head), s.separator)
 				return s, nil
 			}
 		case titles == maxTitles:
@@ -80,6 +79,39 @@ func NewSheet(head string) (*Sheet, error) {
 
 // separators lists the characters that may separate cells.
 const separators = ",;\t|"
+
+// findSeparator returns the first separator of a line, or 0. A tab before another one is only a blank.
+func findSeparator(line string) byte {
+	line = strings.TrimLeft(line, " \t")
+	i := strings.IndexAny(line, separators)
+	if i < 0 {
+		return 0
+	}
+	if rest := strings.TrimLeft(line[i:], " \t"); rest != "" && strings.IndexByte(separators, rest[0]) >= 0 {
+		return rest[0]
+	}
+	return line[i]
+}
+
+// findUsualSeparator returns that of most of the first rows, so that one odd row does not spoil a third party's feed.
+func findUsualSeparator(head string) (usual byte) {
+	const sample = 20
+	counts, rows := map[byte]int{}, 0
+	for line := range strings.Lines(head) {
+		line = withoutComment(line[:min(len(line), maxFeedLine)])
+		separator := findSeparator(line)
+		if separator == 0 || (!addressLike.MatchString(line) && rows == 0) {
+			continue
+		}
+		if counts[separator]++; counts[separator] > counts[usual] {
+			usual = separator
+		}
+		if rows++; rows == sample {
+			break
+		}
+	}
+	return usual
+}
 
 func hasValue(f Field) bool { return f.Text != "" }
 

@@ -114,3 +114,13 @@ func TestSeparatorAfterSingleCell(t *testing.T) {
 		t.Errorf("NewSheet chose the separator %c, want the semicolon of the first row that has one", s.separator)
 	}
 }
+
+// Regression: an odd first line chose the separator, so all other rows of a feed were bad.
+func TestOddFirstLine(t *testing.T) {
+	for _, first := range []string{"ACME | 81.0.0.0/8", "81.9.0.0/16;DE;;;", "81.9.0.0/16\t,DE,,,", "prefix\t,country"} {
+		s, err := NewSheet(first + "\n81.1.0.0/16,GB,,,\n81.2.0.0/16,FR,,,\n")
+		if err != nil || s.separator != ',' {
+			t.Errorf("below %q, the separator is %q (error: %v), want a comma", first, s.separator, err)
+		}
+	}
+}

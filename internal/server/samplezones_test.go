@@ -99,6 +99,7 @@ func (trial) Withholds(string) bool   { return false }
 func (trial) AwaitRole()              {}
 
 func (trial) AwaitCatalog(*zone.Zone, string) bool { return true }
+func (trial) WasPrivate(wire.Domain) bool          { return false }
 func (trial) ConfinesCatalog(string) bool          { return false }
 
 func (trial) Reaches([]byte, *snapshot.Access, netip.Addr, string) bool { return true }

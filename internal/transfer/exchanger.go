@@ -46,6 +46,8 @@ type Rules interface {
 type Zones interface {
 	// AwaitCatalog reports whether this server knows which of a catalog's zones are private. It may wait a few seconds.
 	AwaitCatalog(z *zone.Zone, key string) bool
+	// WasPrivate reports whether a zone was private when it last had a version here.
+	WasPrivate(apex wire.Domain) bool
 	// ConfinesCatalog reports whether a catalog may list zones that a key does not get, because they are private.
 	ConfinesCatalog(key string) bool
 	// BeforeTransfer blocks until the zone's published versions have been written to the store. It

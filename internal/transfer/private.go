@@ -29,6 +29,8 @@ func (e *Exchanger) reaches(x *server.Exchange, apex wire.Domain, s *snapshot.Se
 	access := e.o.Rules.Access(apex).Access
 	if s != nil {
 		access = s.Access
+	} else if access.IsPublic() && e.o.Zones.WasPrivate(apex) { // its entry has gone with it, but a catalog may list it still
+		access = &snapshot.Access{Private: true}
 	}
 	return e.o.Rules.Reaches([]byte(apex), access, x.From.Addr(), signer(x))
 }

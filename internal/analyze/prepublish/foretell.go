@@ -13,15 +13,16 @@ import (
 	"geodns/internal/base/riskychange"
 	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/geo"
 	"geodns/internal/service"
 	"geodns/internal/service/changeguard"
+	"geodns/internal/service/primary"
 	"geodns/internal/service/secondary"
 	"geodns/internal/service/settings"
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/snapshot"
-	"geodns/internal/zonestore"
 )
 
 // ForetellHolds returns what a server that has accepted one version of the files would hold of the next.
@@ -94,12 +95,18 @@ func (r *rehearsal) reloadConfig() (holds []review.Hold, err error) {
 	for _, s := range cfg.Secondary {
 		apex := zonefile.Apex(s.Zone)
 		list := was.Zone(apex).Access
-		if change := publish.JudgeAccess(list, next.Zone(apex).Access, zonestore.Privacy{Closed: !list.IsPublic()}); change != 0 && was.Secondary(apex) {
+		if change := publish.ForetellAccess(list, next.Zone(apex).Access); change != 0 && was.Secondary(apex) {
 			hold(s.Zone, change.Harm())
 		}
 	}
-	slices.SortFunc(holds, func(a, b review.Hold) int { return cmp.Compare(a.Zone, b.Zone) })
+	dependent := slices.DeleteFunc(r.Publisher.QueryACLs.Remembered(), func(apex wire.Domain) bool {
+		return was.HidesAll == next.HidesAll || !r.Settings.DependsOnSharing(apex, was.Zone(apex).Access)
+	})
 	r.Settings.Set(cfg, next)
+	if i := slices.IndexFunc(dependent, func(apex wire.Domain) bool { return r.Settings.DependsOnSharing(apex, next.Zone(apex).Access) }); i >= 0 {
+		hold(dependent[i].String(), primary.DescribeHiding(next.HidesAll))
+	}
+	slices.SortFunc(holds, func(a, b review.Hold) int { return cmp.Compare(a.Zone, b.Zone) })
 	return holds, nil
 }
 

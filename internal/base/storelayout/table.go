@@ -45,7 +45,9 @@ var (
 	FilesMissing = Mark{Subject: "directory", Name: "zones", Kind: "missing"}
 	// Strips identifies which records the secondaries were sent.
 	Strips = Mark{Subject: "peers", Name: "transfer.allow", Kind: "strip"}
-	// Confined says which zones are kept from the secondaries outside the fleet.
+	// Hiding says whether the server is a hidden primary, or keeps private zones from some peers.
+	Hiding = Mark{Subject: "peers", Name: "query-allow", Kind: "hiding"}
+	// Confined identifies the private zones that the catalog's last serial was made for.
 	Confined = Mark{Subject: "peers", Name: "query-allow", Kind: "confined"}
 	// Unrecovered says that acknowledged updates were lost.
 	Unrecovered = Mark{Subject: "peers", Name: "updates", Kind: "unrecovered"}
@@ -95,7 +97,8 @@ func ListItems() []Item {
 		{Mark: Unconfigured, Writer: "service/persist", Backup: Copied, Encoding: "no value"},
 		{Mark: FilesMissing, Writer: "service/files", Backup: Copied, Encoding: "no value"},
 		{Mark: Strips, Writer: "service/primary", Backup: Copied, Encoding: "a fingerprint, and then ' clean' or nothing; see views"},
-		{Mark: Confined, Writer: "service/primary", Backup: Copied, Encoding: "a fingerprint, after 'hidden ' on a hidden primary; see confinedFingerprint"},
+		{Mark: Hiding, Writer: "service/primary", Backup: Copied, Encoding: "hidden, confining or nothing"},
+		{Mark: Confined, Writer: "service/primary", Backup: Copied, Encoding: "a fingerprint; see confinedFingerprint"},
 		{Mark: Unrecovered, Writer: "service/member", Backup: Copied, Encoding: "the time (RFC 3339), a space, and the member's name"},
 		{Mark: Diverged, Writer: "service/primary", Backup: Copied, Encoding: "its serial in decimal, after 'moved ' if changes may pass it"},
 		{Mark: Recovered, Writer: "service/primary", Backup: Copied, Encoding: "the copy's serial in decimal"},

@@ -318,9 +318,11 @@ func TestAliasOfAnEmptyLocalTarget(t *testing.T) {
 func TestAliasPublishesNothingOfAPrivateZone(t *testing.T) {
 	s, rules := newServer(t), copies{private: map[wire.Domain]*snapshot.Access{}}
 	s.o.Rules = rules
-	s.load("corp.test.", "db CNAME host\nhost A 10.0.0.1", "a.test.", "www ALIAS db.corp.test.")
+	files := map[string]string{"corp.test.": "db CNAME host\nhost A 10.0.0.1", "a.test.": "www ALIAS db.corp.test."}
+	s.load("corp.test.", files["corp.test."], "a.test.", files["a.test."])
 	for _, origin := range []string{"corp.test.", "a.test."} {
 		rules.private[zonefile.Apex(origin)] = &snapshot.Access{Private: true, Networks: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}}
+		s.load(origin, files[origin]) // only a new version closes a zone
 		s.State.Refresh()
 		s.follow()
 		all := s.recordsAt("a.test.", "")

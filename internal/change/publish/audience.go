@@ -27,8 +27,13 @@ const (
 // RepairWindow is how long after a zone was opened or closed that can be undone without a confirmation or a warning.
 const RepairWindow = 24 * time.Hour
 
-// JudgeAccess compares the list of a zone's version with its next one. m is what this server remembers of the zone.
-func JudgeAccess(was, next *snapshot.Access, m zonestore.Privacy) AccessChange {
+// ForetellAccess is judgeAccess for a zone that has always had the list was.
+func ForetellAccess(was, next *snapshot.Access) AccessChange {
+	return judgeAccess(was, next, zonestore.Privacy{Closed: !was.IsPublic()})
+}
+
+// judgeAccess compares the list of a zone's version with its next one. m is what this server remembers of the zone.
+func judgeAccess(was, next *snapshot.Access, m zonestore.Privacy) AccessChange {
 	revertsClosing := time.Since(m.Switched) < RepairWindow && m.Closed
 	mayEndLeak := was.Covers(next) && (m.Closed || !m.Switched.IsZero())
 	switch {
@@ -43,17 +48,17 @@ func JudgeAccess(was, next *snapshot.Access, m zonestore.Privacy) AccessChange {
 // Harm returns a text that follows "this change".
 func (c AccessChange) Harm() string {
 	if c == Opens {
-		return "opens a private zone to everyone, because geodns.yaml has no query-allow that limits it"
+		return "opens a private zone to everyone, by lifting its query-allow"
 	}
-	return "sets a query-allow that refuses the zone's clients, who get answers until it is confirmed"
+	return "sets a query-allow, here or for a zone above, that refuses the zone's clients"
 }
 
-// judge is JudgeAccess for a list of this server. A zone that is not known to have been public has no clients to lose.
+// judge is judgeAccess for a list of this server. A zone that is not known to have been public has no clients to lose.
 func (au *QueryACLs) judge(apex wire.Domain, was, next *snapshot.Access) AccessChange {
 	if was.IsPublic() && (next.IsPublic() || !au.isPublicSoFar(apex)) {
 		return 0
 	}
-	return JudgeAccess(was, next, au.Memory(apex))
+	return judgeAccess(was, next, au.Memory(apex))
 }
 
 // narrow returns what the configuration leaves of a zone's list without a confirmation.
@@ -83,7 +88,11 @@ func (p *Publisher) judgeFile(d *draft) AccessChange {
 	if last == nil && au.Memory(d.apex).Closed {
 		last = p.Storage.loadNewest(d.apex)
 	}
-	change := au.judge(d.apex, au.of(last).list, d.queryACL.list)
+	was, next := au.of(last).list, d.queryACL.list
+	change := au.judge(d.apex, was, next)
+	if change == 0 && next.IsOpen() && !was.IsOpen() && p.o.Judge.HasStrayList() {
+		change = Opens // a revert leaves no entry behind, unlike a mistyped name
+	}
 	isRemoved := d.kept.removed && p.Serving(d.apex) == nil
 	reusesName := isRemoved || d.startsAfresh
 	if reusesName && (change != Opens || !repeatsRecords(d.file.Zone, last)) {
@@ -92,14 +101,14 @@ func (p *Publisher) judgeFile(d *draft) AccessChange {
 	return change
 }
 
-// repeatsRecords reports whether a file has a record of another version, apart from those at the apex. old may be nil.
+// repeatsRecords reports whether a file has a record of another version, apart from its SOA and NS records. old may be nil.
 func repeatsRecords(file, old *zone.Zone) (found bool) {
 	if old == nil {
 		return false
 	}
 	file.Each(func(owner []byte, set *zone.RRset) bool {
 		isOld := func(rr wire.RR) bool { return has(old, &rr) }
-		found = len(owner) > len(file.Apex()) && slices.ContainsFunc(set.AppendTo(nil, owner), isOld)
+		found = set.Type != wire.TypeSOA && set.Type != wire.TypeNS && slices.ContainsFunc(set.AppendTo(nil, owner), isOld)
 		return !found
 	})
 	return found
@@ -171,6 +180,7 @@ func (p *Publisher) ConfirmCopies() {
 	}
 	if held != nil {
 		p.Programs.ApplyAccess()
+		p.State.Refresh() // an ALIAS may lead into those zones
 	}
 }
 

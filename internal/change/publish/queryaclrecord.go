@@ -110,9 +110,6 @@ func queryACLOf(z *zone.Zone) queryACL { return decodeQueryACL(readQueryACL(z)) 
 // CarriedList returns the query-allow that a version carries, or nil.
 func CarriedList(z *zone.Zone) *snapshot.Access { return queryACLOf(z).list }
 
-// HasRestoredList reports whether a rollback has brought back the query-allow that a version carries.
-func HasRestoredList(z *zone.Zone) bool { return queryACLOf(z).pinned }
-
 // hashQueryACL returns 0 for a version that carries no list.
 func hashQueryACL(z *zone.Zone) uint64 {
 	if data := readQueryACL(z); data != nil {

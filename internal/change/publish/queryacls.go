@@ -15,7 +15,7 @@ import (
 // QueryACLs decides who may query each zone here, and owns what this server remembers about private zones.
 //
 // Invariant: a client is answered only if the version's query ACL admits it. The configuration can narrow that at once, but only
-// a new version opens or closes a zone: see JudgeAccess.
+// a new version opens or closes a zone: see judgeAccess.
 type QueryACLs struct {
 	o  *Options
 	st *Storage
@@ -71,6 +71,13 @@ func (au *QueryACLs) HasPrivate() bool {
 	au.mu.Lock()
 	defer au.mu.Unlock()
 	return len(au.zones) > 0
+}
+
+// KeepsAnyPublic reports whether the closing of any public zone waits.
+func (au *QueryACLs) KeepsAnyPublic() bool {
+	au.mu.Lock()
+	defer au.mu.Unlock()
+	return len(au.keptPublic) > 0
 }
 
 // isPublicSoFar reports whether a zone is served to everyone, or was until this start.
@@ -191,7 +198,7 @@ func (au *QueryACLs) accessTo(s, before *snapshot.Served) *snapshot.Access {
 			return rules.Access
 		}
 	case rules.Copy && canCarryStamp(s.Zone) && !au.Memory(apex).Foreign: // the primary decides, even if the copy is new here
-		if JudgeAccess(CarriedList(s.Zone), rules.Access, au.Memory(apex)) == Closes {
+		if judgeAccess(CarriedList(s.Zone), rules.Access, au.Memory(apex)) == Closes {
 			return CarriedList(s.Zone)
 		}
 		return rules.Access.Within(CarriedList(s.Zone))

@@ -8,12 +8,14 @@ import (
 	"geodns/internal/base/humanize"
 	"geodns/internal/base/problem"
 	"geodns/internal/change/publish"
+	"geodns/internal/change/zonedir"
+	"geodns/internal/config"
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
 	"geodns/internal/steer/snapshot"
 )
 
-// publish.JudgeAccess holds most closings. This file reports the zones that have turned their clients away without a confirmation.
+// publish.judgeAccess holds most closings. This file reports the zones that have turned their clients away without a confirmation.
 
 const removesZone = "removes the zone, so its clients get REFUSED"
 
@@ -31,6 +33,14 @@ func (j *Judge) Removed(was *snapshot.Served, file string) {
 // AdviseOnAccess implements publish.Judge.
 func (j *Judge) AdviseOnAccess(confirm string) string {
 	return j.Settings.Workflows().Config.Apply("correct geodns.yaml") + ", or accept the change with " + confirm
+}
+
+// HasStrayList implements publish.Judge. It reads the directory, because a start has not served its zones yet.
+func (j *Judge) HasStrayList() bool {
+	cfg := j.Settings.Config()
+	zones := zonedir.NewFinder(j.Settings.Start.Zones, zonedir.Layout{Names: cfg.FileNames(), Detect: cfg.DetectZones}).Zones()
+	known := slices.AppendSeq(slices.Collect(maps.Keys(zones)), j.Snapshot.Load().Apexes)
+	return slices.ContainsFunc(cfg.UnservedZones(slices.Values(known)), func(z config.Zone) bool { return z.Private })
 }
 
 // Closed implements publish.Judge. A zone that is or was private closes at once, because that may end a leak.

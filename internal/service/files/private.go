@@ -64,6 +64,13 @@ func (ld *Loader) applyAwaitedAccess(list []*zonedir.Result) (accepted []*zonedi
 			// It would get the old updates now, and the reload would publish them.
 			r.Refuse(zonedir.RuleVersion, "this name belonged to a private zone, whose query-allow is still in force", reloadRemedy)
 			continue
+		case isNew && next.Zone(r.Apex).Access.IsOpen() && !ld.Settings.Zones().Zone(r.Apex).Access.IsOpen():
+			// It would be private now, and the reload would have to hold its opening.
+			r.Refuse(zonedir.RuleVersion, "the settings that make this new zone public are not in force yet", reloadRemedy)
+			continue
+		case isNew && losesTrusted(ld.Settings.Zones().Zone(r.Apex), next.Zone(r.Apex)):
+			r.Refuse(zonedir.RuleVersion, "this new zone would go to secondaries that its entry, which is not in force yet, leaves out", reloadRemedy)
+			continue
 		case isNew || ld.isNarrowed(s):
 			r.Awaited = next.Zone(r.Apex).Access
 		case s.Access.IsPublic() && !next.Zone(r.Apex).Access.IsPublic() && !publish.Matches(s.Zone, r.Zone):
@@ -74,6 +81,11 @@ func (ld *Loader) applyAwaitedAccess(list []*zonedir.Result) (accepted []*zonedi
 		accepted = append(accepted, r)
 	}
 	return accepted
+}
+
+// losesTrusted reports whether a zone stays private, but may go to fewer secondaries.
+func losesTrusted(now, next *settings.Zone) bool {
+	return now.DescribeTrusted() != "" && !next.Access.IsPublic() && next.DescribeTrusted() != now.DescribeTrusted()
 }
 
 const reloadRemedy = "run geodns reload"
@@ -209,6 +221,9 @@ func (ld *Loader) explainKeptList(s *snapshot.Served, w problem.Workflow) []prob
 		p.Remedy, p.Command = w.Update("check that this server's geodns.yaml is up to date,"), w.Command()
 	case state.File == "" || ld.IsHeld(s.Domain()):
 		return nil // the status says that the former primary's version is served
+	case state.Held && !state.Missing:
+		p.Text += "because a change of the zone is held"
+		p.Remedy = "follow the message about that change"
 	case !state.Broken.IsZero():
 		p.Text += "because the change or removal of its file is refused"
 		p.Remedy = "follow the message about that file"
@@ -221,7 +236,11 @@ func (ld *Loader) explainKeptList(s *snapshot.Served, w problem.Workflow) []prob
 	default:
 		p.Text += "because a rollback has restored private records"
 		p.Text += ", and saving them in the file would disclose them"
-		p = p.Advise("only if the configured clients may see the file and all dynamic records, run", control.OnPrimary().CommandOn("zone reload", name, "--force"))
+		who := "the configured clients"
+		if ld.Settings.Zones().Zone(s.Domain()).Access.IsOpen() {
+			who = "everyone"
+		}
+		p = p.Advise("only if "+who+" may see the file and all dynamic records, run", control.OnPrimary().CommandOn("zone reload", name, "--force"))
 	}
 	return []problem.Problem{p}
 }

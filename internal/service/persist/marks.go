@@ -33,7 +33,7 @@ func markQuotas() map[storelayout.Mark]markQuota {
 			loss: "cannot store the serials of all diverged zones: resolve the conflicts before the next restart",
 		},
 		storelayout.Recovered: {
-			max: 865, event: "recovery-store-failed",
+			max: 864, event: "recovery-store-failed",
 			loss: "cannot store for all zones that their drains were recovered: a restart may recover cancelled drains again",
 		},
 		storelayout.Replaced: {
@@ -63,6 +63,10 @@ func markQuotas() map[storelayout.Mark]markQuota {
 		storelayout.Strips: {
 			max: 1, event: "strip-store-failed",
 			loss: "cannot store the transfer.allow settings: zones may get new serials at the next start",
+		},
+		storelayout.Hiding: {
+			max: 1, event: "private-zones-store-failed",
+			loss: "cannot store whether this server is a hidden primary: the next start follows geodns.yaml without a confirmation",
 		},
 		storelayout.Confined: {
 			max: 1, event: "private-zones-store-failed",

@@ -156,7 +156,7 @@ func (r *renewal) renewWaiting() {
 		}
 		var err error
 		if !r.Settings.Secondary(apex) { // a new primary makes its own first version
-			err = r.Publisher.Renew(apex)
+			err = r.renew(apex)
 		}
 		switch {
 		case err == nil, errors.Is(err, publish.ErrNotServed):
@@ -167,4 +167,13 @@ func (r *renewal) renewWaiting() {
 				"event", "strip-renewal-failed", "zone", apex.String(), "error", err, "remedy", "see geodns status")
 		}
 	}
+}
+
+// renew is Publisher.Renew. It waits for a catalog in the making, which would take the same serial.
+func (pr *Primary) renew(apex wire.Domain) error {
+	if pr.isCatalog(apex) {
+		pr.Catalog.mu.Lock()
+		defer pr.Catalog.mu.Unlock()
+	}
+	return pr.Publisher.Renew(apex)
 }

@@ -263,6 +263,7 @@ func (sec *Secondary) dropSecondaries(old, now []config.Secondary, keep func(ape
 		if wanted[apex] {
 			continue
 		}
+		wanted[apex] = true // each Follow of one reload has listed it
 		if sec.isLocal(sec.Settings.Config(), apex) {
 			sec.Conditions.TakeOver(s.Zone, ofAllZones)
 			continue // the zone stays in service, now from its file

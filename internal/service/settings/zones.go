@@ -30,6 +30,8 @@ type Zones struct {
 	Listed map[wire.Domain]bool
 	// Shares is true if any zone may be transferred.
 	Shares bool
+	// HidesAll is config.Config.HidesAllZones.
+	HidesAll bool
 }
 
 // Zone holds the settings of one or more zones.
@@ -118,6 +120,7 @@ func NewZones(cfg *config.Config, secondaries []config.Secondary) (*Zones, error
 	zs.All, zs.Any = common, &Zone{}
 	all := cfg.AllTransfers()
 	zs.Any.addPeers(config.ZoneTransfer{Allow: all.Allow, Notify: all.Notify, NotifyNS: all.NotifyNS})
+	zs.HidesAll = cfg.HidesAllZones()
 	zs.Shares = len(zs.Any.Allow) > 0
 	for _, s := range cfg.Secondaries() {
 		zs.Listed[zonefile.Apex(s.Zone)] = true

@@ -80,7 +80,8 @@ func (zc *zoneCommands) ReloadZone(name string, force bool) (control.Reload, err
 	}
 	if len(names) == 0 {
 		return control.Reload{},
-			errors.New(zones[0].Name + " has no file here because it is a secondary zone: run geodns zone retransfer to fetch it again")
+			errors.New(zones[0].Name + " has no file here because it is a secondary zone: run geodns zone retransfer to fetch it again; " +
+				"to confirm a held change, run " + zc.Settings.Config().Mistakes().ForceHere())
 	}
 	r := zc.Files.ReloadZones(files.Options{ScanOptions: zonedir.ScanOptions{All: true, Names: names, Force: force}, Reapply: true})
 	if force && r.Error == "" {

@@ -7,8 +7,6 @@ import (
 	"time"
 	"unicode"
 	"unicode/utf8"
-
-	"geodns/internal/base/humanize"
 )
 
 const day = 24 * time.Hour
@@ -61,7 +59,13 @@ func sentence(s string) string {
 }
 
 // shorten truncates a label, because SVG text does not wrap.
-func shorten(s string, limit int) string { return humanize.Clip(s, limit, "…") }
+// It counts characters, unlike humanize.Clip.
+func shorten(s string, limit int) string {
+	if r := []rune(s); len(r) > limit {
+		return string(r[:limit-1]) + "…"
+	}
+	return s
+}
 
 // folded splits a list into visible and collapsed items.
 type folded[T any] struct{ Shown, More []T }

@@ -86,9 +86,15 @@ func (s *Source) Read(path string) (string, error) {
 	return decode(at, data)
 }
 
+// loneCR leaves UTF-16 alone, whose NUL stands between CR and LF.
+var loneCR = regexp.MustCompile(`\r([^\r\n\x00])`)
+
 func decode(at Pos, data []byte) (string, error) {
 	if bytes.HasPrefix(data, []byte(RawZone)) {
 		return string(data), nil
+	}
+	if bytes.IndexByte(data, '\n') >= 0 { // to BIND, a lone CR then ends no comment
+		data = loneCR.ReplaceAll(data, []byte(" $1"))
 	}
 	data = bulkinput.Decode(data)
 	if bytes.IndexByte(data, 0) >= 0 {

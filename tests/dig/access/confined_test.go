@@ -2,7 +2,10 @@ package access
 
 import (
 	"fmt"
+	"maps"
 	"net"
+	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -93,10 +96,13 @@ func TestHeldChangeKeepsPeers(t *testing.T) {
 	const top, labels = "transfer: {allow: [\"key:all.\"]}\n", "shop corp"
 	const corp, hidden = "zone: {corp.example: {" + private + "}}\n", `zone: {"*": {` + private + "}}\n"
 	zones := map[string]string{"shop.example.": head, "corp.example.": head}
-	for name, c := range map[string]struct{ before, after, want string }{
-		"mistyped entry":      {corp, strings.Replace(corp, "corp", "crop", 1), "shop"},
-		"one list for all":    {corp, hidden, "shop"},
-		"hidden primary ends": {hidden, "", labels},
+	const excepted = `zone: {"*": {` + private + "}, shop.example: {" + everyone + "}}\n"
+	for name, c := range map[string]struct{ before, after, want, confirmed string }{
+		"mistyped entry":      {corp, strings.Replace(corp, "corp", "crop", 1), "shop", labels},
+		"one list for all":    {corp, hidden, "shop", labels},
+		"hidden primary ends": {hidden, "", labels, labels},
+		"last exception goes": {excepted, hidden, "shop", labels},
+		"first exception":     {hidden, strings.Replace(excepted, "shop", "new", 1), labels, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := start(t, top+c.before, zones, "shop.example.", "corp.example.")
@@ -105,9 +111,54 @@ func TestHeldChangeKeepsPeers(t *testing.T) {
 			s.restart(top+c.after, "shop.example.", "corp.example.")
 			s.requireTransfers("after a restart", provider, labels, c.want)
 			s.geodns("reload", "--force")
-			s.eventually("the provider gets both zones", func() bool { return s.transfers(provider, labels) == labels })
+			s.eventually("the provider gets ["+c.confirmed+"]", func() bool { return s.transfers(provider, labels) == c.confirmed })
 		})
 	}
+}
+
+// Each act sent a private zone to a peer, or to everyone, without a confirmation.
+func TestActsThatOpenNothing(t *testing.T) {
+	t.Parallel()
+	const top, corp = "transfer: {allow: [\"key:all.\"]}\n", "corp.example: {" + private + "}"
+	awaitCorp := func(s *server) {
+		s.eventually("the office gets the zone", func() bool { return strings.Contains(s.ask(office, "corp.example.", dns.TypeNS), "NOERROR") })
+	}
+	t.Run("last public zone goes", func(t *testing.T) {
+		const hidden = top + `zone: {"*": {` + private + "}"
+		s := start(t, hidden+", shop.example: {"+everyone+"}}\nwatch: off\n", map[string]string{"shop.example.": head, "corp.example.": head}, "corp.example.")
+		if err := os.Remove(s.path("zones/shop.example.zone")); err != nil {
+			t.Fatal(err)
+		}
+		shows(t, "the reload", s.reloadHeld(hidden+"}\nwatch: off\n"), "makes the server a hidden primary")
+		s.requireTransfers("after the removal", provider, "corp", "")
+	})
+	t.Run("new zone while a hidden primary ends", func(t *testing.T) {
+		s := start(t, top+`zone: {"*": {query-allow: []}}`+"\n", map[string]string{"shop.example.": head}, "shop.example.")
+		s.reloadHeld(top + "zone: {" + corp + "}\n")
+		s.write("zones/corp.example.zone", head)
+		awaitCorp(s)
+		s.requireTransfers("during the hold", provider, "shop corp", "shop")
+	})
+	t.Run("file before the reload", func(t *testing.T) {
+		const wide = `zone: {"*.example": {` + private + `, transfer: {allow: ["key:all."]}}`
+		s := start(t, wide+"}\n", map[string]string{"shop.example.": head}, "shop.example.")
+		s.configure(wide + ", " + corp + "}\n")
+		s.write("zones/corp.example.zone", head)
+		s.eventually("the file is read", func() bool { return strings.Contains(s.Log(), "corp.example") })
+		s.requireTransfers("before the reload", provider, "shop corp", "shop")
+		s.geodns("reload")
+		awaitCorp(s)
+		s.requireTransfers("after the reload", provider, "shop corp", "shop")
+	})
+	t.Run("typo on the first day", func(t *testing.T) {
+		s := start(t, "", map[string]string{"corp.example.": head})
+		s.configure("zone: {" + corp + "}\n")
+		s.geodns("reload", "--force")
+		s.reloadHeld("zone: {" + strings.Replace(corp, "corp", "crop", 1) + "}\n")
+		shows(t, "after the typo", s.ask(stranger, "corp.example.", dns.TypeNS), "REFUSED")
+		s.reconfigure("")
+		shows(t, "after the revert", s.ask(stranger, "corp.example.", dns.TypeNS), "NOERROR")
+	})
 }
 
 func TestCatalogFollowsOpening(t *testing.T) {
@@ -125,6 +176,34 @@ func TestCatalogFollowsOpening(t *testing.T) {
 	consumer.eventually("the opened zone arrives", func() bool { return serves("corp.example.") })
 	s.reconfigure(notifying + "zone: {corp.example: {" + private + "}}\n")
 	consumer.eventually("the closed zone leaves", func() bool { return !serves("corp.example.") })
+}
+
+// Regression: the catalog's new serial raced with the removal, so secondaries got other catalogs under one serial.
+func TestRemovedPrivateZoneLeavesNoEntry(t *testing.T) {
+	t.Parallel()
+	const top, count = "risky-changes: strict\nwatch: off\ncatalog: {produce: catalog.test}\ntransfer: {allow: [\"key:all.\"]}\n", 8
+	zones, entries := map[string]string{"shop.example.": head}, []string(nil)
+	for i := range count {
+		zones[fmt.Sprintf("corp%d.example.", i)] = head
+		entries = append(entries, fmt.Sprintf("corp%d.example: {%s}", i, private))
+	}
+	config := func(from int) string { return top + "zone: {" + strings.Join(entries[from:], ", ") + "}\n" }
+	s := start(t, config(0), zones, slices.Collect(maps.Keys(zones))...)
+	for i := range count {
+		if err := os.Remove(s.path(fmt.Sprintf("zones/corp%d.example.zone", i))); err != nil {
+			t.Fatal(err)
+		}
+		s.reloadHeld(config(i + 1))
+		s.geodns("zone", "reload", fmt.Sprintf("corp%d.example", i), "--force")
+		shows(t, "the provider's catalog", s.ask(provider, "catalog.test.", dns.TypeAXFR), "shop.example.", "!corp")
+	}
+	var serials []string
+	for line := range strings.Lines(s.geodns("zone", "history", "catalog.test")) {
+		serials = append(serials, strings.Fields(line)[0])
+	}
+	if len(serials) < count || len(slices.Compact(slices.Clone(serials))) != len(serials) {
+		t.Errorf("the catalog's history has the serials %v, want each once", serials)
+	}
 }
 
 func TestZonesBelowPrivateZone(t *testing.T) {

@@ -87,7 +87,7 @@ func TestCheckAliasIntoPrivateZone(t *testing.T) {
 }
 
 func TestCheckSecondaryWithoutZones(t *testing.T) {
-	const warning = "the secondary 192.0.2.9:53 gets no zone"
+	const warning = "the secondary 192.0.2.9 gets no zone"
 	dir := privateDir(t, "10.0.0.0/8")
 	for entry, warns := range map[string]bool{
 		`"*.example": {query-allow: [10.0.0.0/8]}`: true, `"*": {query-allow: [10.0.0.0/8]}`: false,

@@ -44,7 +44,7 @@ func TestDiffSummaryNamesChangedQueryACLs(t *testing.T) {
 	misspelt := clitest.ReviewDir(t, "geodns.yaml",
 		"zones: zones\ngeo: {database: geo.mmdb}\nzone: {a.exmaple: {query-allow: [10.0.0.0/8]}}\n")
 	for _, now := range []string{public, misspelt, privateDir(t, "0.0.0.0/0")} {
-		geodns.Expect(t, diff+private+" "+now, cli.ExitFailure, opens+"\n", "SOA: becomes public", "only --max-move 100%")
+		geodns.Expect(t, diff+private+" "+now, cli.ExitFailure, opens+" The servers will hold 1 change.\n", "SOA: becomes public", "only --max-move 100%")
 	}
 	geodns.Expect(t, diff+private+" "+public+" -o markdown", cli.ExitFailure, `^\*\*`+opens)
 	geodns.Expect(t, diff+private+" "+public+" -o json", cli.ExitFailure, `"audience": *"public"`)
