@@ -96,7 +96,7 @@ func awaitDecisions(t *testing.T, secondary *harness.Machine, zone string) {
 	shared := len(regexp.MustCompile(`(?m)^[^;\n]*v=steer.*failback=manual`).FindAllString(zone, -1))
 	var records string
 	harness.Await(t, "the secondary has the primary's decisions", func() bool {
-		records = secondary.MustShell(fmt.Sprintf("dig @%s -y hmac-sha256:xfer.:%s %s AXFR", secondary.Addr, secret, findOrigin(zone)))
+		records = secondary.MustShell(fmt.Sprintf("dig @%s -y hmac-sha256:xfer.:%s %s AXFR +ednsopt=65300", secondary.Addr, secret, findOrigin(zone)))
 		return strings.Count(records, "active=") >= shared
 	}, func() string { return records })
 }
