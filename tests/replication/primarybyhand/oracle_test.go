@@ -84,7 +84,7 @@ var aliasLine = regexp.MustCompile(`(?m)^front\b.*\sALIAS\s.*$`)
 const aliasRecords = `front._alias._steer 60 TXT "v=alias1; target=back"
 back 60 A 198.51.100.1
 back 60 A 198.51.100.2
-back._steer 60 TXT "v=steer1; policy=failover; order=198.51.100.1,198.51.100.2"
+back._steer 60 TXT "v=steer2; check=none; policy=failover; order=198.51.100.1,198.51.100.2"
 `
 
 // edited returns the next commit, with up to three edits in each zone.
@@ -201,7 +201,9 @@ func (c *cluster) startLone(files commit) *server {
 // transfer returns a zone's records, beginning with the SOA.
 func (s *server) transfer(zone string) (list []dns.RR, err error) {
 	client := dns.Transfer{ReadTimeout: harness.Patience, TsigSecret: map[string]string{keyName: secret(-1)}}
-	parts, err := client.In(new(dns.Msg).SetAxfr(zone).SetTsig(keyName, dns.HmacSHA256, 300, time.Now().Unix()), s.Addr+":53")
+	m := new(dns.Msg).SetAxfr(zone).SetEdns0(1232, false)
+	m.IsEdns0().Option = []dns.EDNS0{&dns.EDNS0_LOCAL{Code: 65300}} // asks for the steering records
+	parts, err := client.In(m.SetTsig(keyName, dns.HmacSHA256, 300, time.Now().Unix()), s.Addr+":53")
 	if err != nil {
 		return nil, err
 	}
@@ -219,7 +221,8 @@ func authored(records []dns.RR) (list []string) {
 	for _, rr := range records {
 		// history.checkAlias judges these.
 		isOfAlias := strings.HasPrefix(rr.Header().Name, "front.")
-		if t := rr.Header().Rrtype; !isOfAlias && (t == dns.TypeA || t == dns.TypeTXT || t == dns.TypeNS) {
+		isGenerated := strings.Contains(rr.Header().Name, "._state.") || strings.Contains(rr.Header().Name, "._sigs.")
+		if t := rr.Header().Rrtype; !isOfAlias && !isGenerated && (t == dns.TypeA || t == dns.TypeTXT || t == dns.TypeNS) {
 			list = append(list, strings.Join(strings.Fields(rr.String()), " "))
 		}
 	}
