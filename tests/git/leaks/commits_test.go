@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"unicode"
 )
 
 // zone is a name that commits can give to a zone.
@@ -130,7 +131,9 @@ const (
 )
 
 func (f *fleet) formatZone(c commit, z *zone) string {
-	text := "$TTL 300\n@ SOA ns1.home.example. hostmaster 1 3600 600 1209600 60\ndb TXT " + c[z].record + "\n"
+	// A zone that returns on another primary must pass the serial that the plain secondaries have kept.
+	act := strings.TrimFunc(c[z].record, func(r rune) bool { return !unicode.IsDigit(r) })
+	text := "$TTL 300\n@ SOA ns1.home.example. hostmaster " + act + "000000 3600 600 1209600 60\ndb TXT " + c[z].record + "\n"
 	for _, m := range f.Members {
 		text += fmt.Sprintf("@ NS %s.home.example.\n", m.Name)
 		if c.has(z.child()) {

@@ -140,13 +140,19 @@ func (f *fleet) awaitApplied(list []*zone, commands ...[]string) {
 // push makes a commit.
 func (f *fleet) push(c commit) {
 	var unseen, reused []*zone
+	var confirmations [][]string
 	for _, z := range zones {
 		known := f.facts[z]
 		if c.isPublic(z) && f.head().isPrivate(z) && !known.seenPrivate && !known.mayBePublic {
 			unseen = append(unseen, z)
 		}
-		if c.isPublic(z) && !known.mayExist && known.updates != nil {
+		// All files of a steered zone have the same addresses, so a public one repeats the private records, and is held.
+		repeats := z.steered && slices.ContainsFunc(f.commits, func(earlier commit) bool { return earlier.isPrivate(z) })
+		if c.isPublic(z) && !known.mayExist && (known.updates != nil || repeats) {
 			reused = append(reused, z)
+			if repeats {
+				confirmations = append(confirmations, []string{"zone", "reload", z.name, "--force"})
+			}
 		}
 	}
 	if unseen != nil { // a primary that has never had the list could not know that the zone was private
@@ -159,7 +165,7 @@ func (f *fleet) push(c commit) {
 		f.Push()
 	}
 	if reused != nil { // a primary that first saw a later, private version would restore the old updates
-		f.awaitApplied(reused)
+		f.awaitApplied(reused, confirmations...)
 	}
 }
 
