@@ -65,6 +65,18 @@ func (pr *Primary) confinedFingerprint() string {
 	return strconv.FormatUint(xxhash.Sum64(text), 16)
 }
 
+// followAccess calls confine until ctx is done. That can wait for the members, which must not delay a new zone's entry in the catalog.
+func (pr *Primary) followAccess(ctx context.Context) {
+	for {
+		pr.confine(ctx)
+		select {
+		case <-ctx.Done():
+			return
+		case <-pr.accessChanged:
+		}
+	}
+}
+
 // confine follows a change of the private zones or their peers. The catalog then gets a new serial, because some
 // secondaries get other entries of it. A server that is not the primary yet tries again once it has read its files.
 func (pr *Primary) confine(ctx context.Context) {

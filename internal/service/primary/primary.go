@@ -176,20 +176,20 @@ func (pr *Primary) Start(ctx context.Context, work *sync.WaitGroup, reloading sy
 		pr.watcher.Run(ctx)
 	})
 	work.Go(func() { pr.renewCopies(ctx, first) })
+	work.Go(func() { pr.followAccess(ctx) })
 	if pr.Members != nil {
 		work.Go(func() { pr.watchMembers(ctx) })
 	}
 	work.Go(func() {
 		for {
-			pr.confine(ctx)
 			select {
 			case <-ctx.Done():
 				return
-			case <-pr.accessChanged:
 			case <-pr.Catalog.outdated:
 				reloading.Lock() // a reload may be about to force the change
 				pr.Catalog.Produce(false)
 				reloading.Unlock()
+				pr.accessChanged.Wake()
 			}
 		}
 	})
