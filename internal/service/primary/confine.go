@@ -88,6 +88,9 @@ func (pr *Primary) confine(ctx context.Context) {
 	apex := zonefile.Apex(pr.Settings.Config().Catalog.Produce)
 	if pr.Publisher.Serving(apex) != nil {
 		if pr.Members != nil { // a secondary may get the catalog from a member, which must have the zones' versions by then
+			for _, changed := range pr.Publisher.QueryACLs.Remembered() {
+				pr.Publisher.Storage.WaitStored(changed) // only then does the watcher know of the version
+			}
 			wait, cancel := context.WithTimeout(ctx, memberLag)
 			pr.watcher.AwaitPeers(wait)
 			cancel()
@@ -122,6 +125,11 @@ func (pr *Primary) AwaitCatalog(z *zone.Zone, key string) (ready bool) {
 	wait, cancel := context.WithTimeout(context.Background(), memberLag)
 	defer cancel()
 	for slices.ContainsFunc(listed.Members, isAbsent) && due.Sleep(wait, memberLag/30) {
+	}
+	for _, m := range listed.Members {
+		if wait.Err() == nil && pr.WasPrivate(m.Name) {
+			_ = pr.RefreshCopy(wait, m.Name) // it may have been opened; without the primary, this member's view is the best there is
+		}
 	}
 	// A zone that is still absent may have no version anywhere, so its configured list decides.
 	return !slices.ContainsFunc(listed.Members, disagrees)

@@ -49,6 +49,8 @@ type Primary struct {
 	Members Members
 	// Files is set before the zones are loaded. Retry reads a zone's file again, and does not block.
 	Files interface{ Retry(apex wire.Domain) }
+	// RefreshCopy is set before Start. It waits until a secondary zone is as new as its primary's.
+	RefreshCopy func(ctx context.Context, apex wire.Domain) error
 
 	store    *persist.Store
 	notifier *notify.Notifier
