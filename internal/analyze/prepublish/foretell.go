@@ -18,8 +18,6 @@ import (
 	"geodns/internal/geo"
 	"geodns/internal/service"
 	"geodns/internal/service/changeguard"
-	"geodns/internal/service/primary"
-	"geodns/internal/service/secondary"
 	"geodns/internal/service/settings"
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/snapshot"
@@ -89,8 +87,8 @@ func (r *rehearsal) reloadConfig() (holds []review.Hold, err error) {
 	hold := func(zone, harm string) {
 		holds = append(holds, review.Hold{Zone: zone, Reason: "this change " + harm, Command: cfg.Mistakes().ForceHere(), EachServer: true})
 	}
-	for _, s := range secondary.FindHeldRemovals(r.Settings.Config(), cfg, r.after.Dir()) {
-		hold(s.Zone, secondary.RemovalHarm)
+	for _, s := range settings.FindHeldRemovals(r.Settings.Config(), cfg, r.after.Dir()) {
+		hold(s.Zone, settings.RemovalHarm)
 	}
 	for _, s := range cfg.Secondary {
 		apex := zonefile.Apex(s.Zone)
@@ -104,7 +102,7 @@ func (r *rehearsal) reloadConfig() (holds []review.Hold, err error) {
 	})
 	r.Settings.Set(cfg, next)
 	if i := slices.IndexFunc(dependent, func(apex wire.Domain) bool { return r.Settings.DependsOnSharing(apex, next.Zone(apex).Access) }); i >= 0 {
-		hold(dependent[i].String(), primary.DescribeHiding(next.HidesAll))
+		hold(dependent[i].String(), settings.DescribeHiding(next.HidesAll))
 	}
 	slices.SortFunc(holds, func(a, b review.Hold) int { return cmp.Compare(a.Zone, b.Zone) })
 	return holds, nil

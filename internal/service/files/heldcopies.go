@@ -8,7 +8,7 @@ import (
 	"geodns/internal/change/zonedir"
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
-	"geodns/internal/service/secondary"
+	"geodns/internal/service/settings"
 )
 
 // A secondary zone has no file that could wait with a change of geodns.yaml. It is reported like such a file all the same.
@@ -45,7 +45,7 @@ func (ld *Loader) heldCopies() (list []control.Zone) {
 		list = append(list, z)
 	}
 	for _, apex := range ld.secondary.HeldRemovals() {
-		add(apex, secondary.RemovalHarm)
+		add(apex, settings.RemovalHarm)
 	}
 	for _, c := range ld.Publisher.QueryACLs.HeldCopies() {
 		add(c.Apex, c.Change.Harm())

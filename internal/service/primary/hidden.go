@@ -84,16 +84,7 @@ func (pr *Primary) HeldHiding() (apex wire.Domain, harm string) {
 	}
 	dependent := pr.listDependent()
 	if i := slices.IndexFunc(dependent, pr.isConfiguredPrivate); i >= 0 { // the opening of any other is reported already
-		return dependent[i], DescribeHiding(hidesAll)
+		return dependent[i], settings.DescribeHiding(hidesAll)
 	}
 	return "", ""
-}
-
-// DescribeHiding returns the harm of becoming a hidden primary, or else of ceasing to be one. It follows "this change".
-func DescribeHiding(becomes bool) string {
-	if becomes {
-		return "makes the server a hidden primary, which sends this and all other private zones to every secondary"
-	}
-	return "withdraws this and all other private zones from the top-level transfer, because a server with a public zone is no hidden primary " +
-		`(to keep sending them, move those peers into the entry "*")`
 }

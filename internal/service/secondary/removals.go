@@ -7,33 +7,19 @@ import (
 	"sync"
 
 	"geodns/internal/base/storelayout"
-	"geodns/internal/change/zonedir"
 	"geodns/internal/config"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/service/persist"
+	"geodns/internal/service/settings"
 )
 
 // Deleting an entry of "secondary" is a risky change, like deleting a zone's file. While it is held, a mark takes the entry's place.
 
-// RemovalHarm follows "this change".
-const RemovalHarm = "removes the secondary zone, so its clients get REFUSED"
-
-// FindHeldRemovals returns the secondary zones of a configuration whose removal by next needs a confirmation.
-func FindHeldRemovals(was, next *config.Config, zonesDir string) []config.Secondary {
-	// Both settings count, because the same mistake may have deleted risky-changes.
-	if !was.RefusesRisky() && !next.RefusesRisky() {
-		return nil
-	}
-	// The directory is read, because the file that replaces a copy arrives with the configuration, and followers load no files.
-	files := sync.OnceValue(zonedir.NewFinder(zonesDir, zonedir.Layout{Names: next.FileNames(), Detect: next.DetectZones}).Zones)
-	return slices.DeleteFunc(was.DroppedSecondaries(next), func(s config.Secondary) bool { return files()[zonefile.Apex(s.Zone)] })
-}
-
 // holdRemovals marks the served zones that next would remove. sec.following is held.
 func (sec *Secondary) holdRemovals(next *config.Config) {
 	was, marks := sec.Settings.Config(), sec.store.Marks(storelayout.Dropped)
-	for _, s := range FindHeldRemovals(was, next, sec.Settings.Start.Zones) {
+	for _, s := range settings.FindHeldRemovals(was, next, sec.Settings.Start.Zones) {
 		if apex := zonefile.Apex(s.Zone); sec.Publisher.Serving(apex) != nil {
 			primaries, _ := json.Marshal(s.Primaries) // it cannot fail
 			marks.Set(apex, persist.Mark{Value: string(primaries)})

@@ -1,4 +1,4 @@
-package secondary
+package settings
 
 import (
 	"net/netip"
