@@ -41,8 +41,11 @@ func zoneAccess(n ast.Node, z *Zone) []field {
 // because it may be the one exception below a private entry.
 func (z *Zone) inheritAccess(wildcard string, parent Zone) {
 	if parent.Private {
-		z.Name, z.Implied = wildcard, true
-		z.Private, z.QueryAllow, z.Trusted = true, parent.QueryAllow, parent.Trusted
+		z.Name = wildcard
+		z.Implied = true
+		z.Private = true
+		z.QueryAllow = parent.QueryAllow
+		z.Trusted = parent.Trusted
 	}
 }
 

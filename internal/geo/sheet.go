@@ -239,6 +239,7 @@ func (s *Sheet) withHash(line string, cut []Field) (cells []Field, doubt Field) 
 	}
 	fits, proven := s.fits(whole, at+1)
 	continues := fits && len(whole) > at+1
+	separatorsShowRow := s.separator != ',' || (tight && proven) // a comment can have commas too
 	switch {
 	case isError:
 		doubt = Field{fmt.Sprintf("%s is a spreadsheet error and counts as an empty cell; correct or clear it", cell.Text), cell.At}
@@ -249,7 +250,7 @@ func (s *Sheet) withHash(line string, cut []Field) (cells []Field, doubt Field) 
 		if strings.IndexAny(comment, "0123456789") == 0 && s.columns[0] != "prefix" && continues {
 			doubt = Field{"the line begins with #, so it is a comment; quote the value if it is a row", cell.At}
 		}
-	case freeText && continues && (s.separator != ',' || (tight && proven)):
+	case freeText && continues && separatorsShowRow:
 		return whole, doubt
 	case tight && (freeText || len(whole) > len(cut)), freeText && proven:
 		doubt = Field{

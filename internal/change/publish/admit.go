@@ -74,7 +74,9 @@ func admit(k Kind, s situation) error {
 		return s.diverged
 	case s.held && (k == KindFile || k == KindExport):
 		return ErrFileHeld
-	case s.ceiling.Reached && (k == KindState || k == KindSignatures || k == KindFullTransfer), s.ceiling.MemberAhead && k == KindState:
+	case s.ceiling.Reached && (k == KindState || k == KindSignatures || k == KindFullTransfer):
+		return errAhead
+	case s.ceiling.MemberAhead && k == KindState:
 		return errAhead
 	}
 	return nil

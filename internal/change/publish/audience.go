@@ -2,6 +2,7 @@ package publish
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"time"
 
@@ -13,7 +14,6 @@ import (
 )
 
 // Opening or closing a zone is a change of that zone, and waits for a confirmation. On the primary, the zone's file waits with it.
-// A copy that no member's version speaks for is judged by each server.
 
 // AccessChange is what a new query-allow does that needs a confirmation. It is zero if it needs none.
 type AccessChange uint8
@@ -24,7 +24,7 @@ const (
 	Closes
 )
 
-// RepairWindow is how long after a zone was opened or closed that can be undone without a confirmation or a warning.
+// RepairWindow is the time in which an opening or a closing can be undone without a confirmation or a warning.
 const RepairWindow = 24 * time.Hour
 
 // ForetellAccess is judgeAccess for a zone that has always had the list was.
@@ -83,14 +83,14 @@ func (au *QueryACLs) findClosing(s, was *snapshot.Served) (c Closing, closes boo
 }
 
 // judgeFile compares the list of a file's draft with that of the zone's last version.
-func (p *Publisher) judgeFile(d *draft) AccessChange {
+func (p *Publisher) judgeFile(d *draft, hasStrayList func() bool) AccessChange {
 	au, last := p.QueryACLs, d.cur
 	if last == nil && au.Memory(d.apex).Closed {
 		last = p.Storage.loadNewest(d.apex)
 	}
 	was, next := au.of(last).list, d.queryACL.list
 	change := au.judge(d.apex, was, next)
-	if change == 0 && next.IsOpen() && !was.IsOpen() && p.o.Judge.HasStrayList() {
+	if change == 0 && next.IsOpen() && !was.IsOpen() && hasStrayList() {
 		change = Opens // a revert leaves no entry behind, unlike a mistyped name
 	}
 	isRemoved := d.kept.removed && p.Serving(d.apex) == nil
@@ -115,8 +115,8 @@ func repeatsRecords(file, old *zone.Zone) (found bool) {
 }
 
 // holdAccess adds a change of access to the risks of a file.
-func (p *Publisher) holdAccess(d *draft, c *Checked) {
-	change := p.judgeFile(d)
+func (p *Publisher) holdAccess(d *draft, c *Checked, hasStrayList func() bool) {
+	change := p.judgeFile(d, hasStrayList)
 	if change == 0 {
 		return
 	}
@@ -125,7 +125,7 @@ func (p *Publisher) holdAccess(d *draft, c *Checked) {
 		e.Harm += ", and publishes " + humanize.Count(c.Opening.Published, "dynamic record")
 	}
 	e.Access = e.Harm
-	if other, isRisky := c.Risk.(*RiskError); isRisky {
+	if other, isRisky := errors.AsType[*RiskError](c.Risk); isRisky {
 		e.Harm += "; it also " + other.Harm
 		e.Active, e.Needs = other.Active, other.Needs
 	}
@@ -148,77 +148,4 @@ func (p *Publisher) listOfHeldParent(d *draft) *snapshot.Access {
 		}
 	}
 	return nil
-}
-
-// HeldCopy is a copy whose opening or closing waits for a confirmation on this server.
-type HeldCopy struct {
-	Apex   wire.Domain
-	Change AccessChange
-}
-
-// HeldCopies returns those copies, sorted.
-func (au *QueryACLs) HeldCopies() (list []HeldCopy) {
-	for _, apex := range au.Remembered() {
-		z, rules := serving(au.st.conditions, apex), au.o.Rules.ZoneSettings(apex)
-		if z == nil || !rules.Copy || rules.isCatalog() || (rules.FromMembers && !au.isMatched(apex)) {
-			continue
-		}
-		if change := au.judge(apex, au.of(z).list, rules.Access); change != 0 {
-			list = append(list, HeldCopy{apex, change})
-		}
-	}
-	return list
-}
-
-// ConfirmCopies gives the HeldCopies the configured query-allow.
-func (p *Publisher) ConfirmCopies() {
-	held := p.QueryACLs.HeldCopies()
-	for _, c := range held {
-		list := queryACL{list: p.o.Rules.ZoneSettings(c.Apex).Access}
-		hasRecord := CarriedList(p.Serving(c.Apex)) != nil
-		p.QueryACLs.editMemory(c.Apex, func(m *zonestore.Privacy) { m.List, m.Foreign = string(list.encode()), hasRecord })
-	}
-	if held != nil {
-		p.Programs.ApplyAccess()
-		p.State.Refresh() // an ALIAS may lead into those zones
-	}
-}
-
-// MatchedCopy is a member's copy that has the same records as its file in the checkout.
-type MatchedCopy struct {
-	Zone *zone.Zone
-	// Access is the query-allow in the configuration of that checkout.
-	Access *snapshot.Access
-}
-
-// FollowCheckout does for the copies that cannot carry a query ACL what loading their files does on the primary.
-func (p *Publisher) FollowCheckout(copies []MatchedCopy) {
-	au, changed := p.QueryACLs, false
-	matched := map[wire.Domain]bool{}
-	for _, c := range copies {
-		apex := c.Zone.Domain()
-		list := string(queryACL{list: c.Access}.encode())
-		if canCarryStamp(c.Zone) || au.Memory(apex).List == list {
-			continue
-		}
-		matched[apex] = true
-		unlock := p.locks.lock(apex)
-		if p.Serving(apex) == c.Zone && au.judge(apex, au.of(c.Zone).list, c.Access) == 0 {
-			au.editMemory(apex, func(m *zonestore.Privacy) { m.List = list })
-			changed = true
-		}
-		unlock()
-	}
-	au.mu.Lock()
-	au.matched = matched
-	au.mu.Unlock()
-	if changed {
-		p.Programs.ApplyAccess()
-	}
-}
-
-func (au *QueryACLs) isMatched(apex wire.Domain) bool {
-	au.mu.Lock()
-	defer au.mu.Unlock()
-	return au.matched[apex]
 }

@@ -193,7 +193,7 @@ func (au *QueryACLs) accessTo(s, before *snapshot.Served) *snapshot.Access {
 		return rules.Access.Within(before.Access)
 	case s.Zone == nil, rules.isCatalog():
 		return rules.Access
-	case rules.Copy && !rules.FromMembers: // it ignores a carried list: its primary may be a hidden one, which admits nobody
+	case rules.Copy && !rules.FromMembers: // it ignores a carried list: its primary may be a hidden one, which answers no client
 		if au.judge(apex, au.of(s.Zone).list, rules.Access) == 0 {
 			return rules.Access
 		}

@@ -26,7 +26,8 @@ func (p *parser) checkEncoding() {
 			Message: "the file is in UTF-16, which other DNS tools and git diff cannot read", Remedy: "save the file as UTF-8 or ASCII",
 		})
 		l.r = bulkinput.UTF8(io.MultiReader(bytes.NewReader(bytes.Clone(head)), l.r))
-		l.end, l.read, l.eof = 0, 0, l.err != nil
+		l.end, l.read = 0, 0 // the head is read again, as UTF-8
+		l.eof = l.err != nil
 		l.fill()
 	}
 	// Outside a comment, the lexer reports a CR.

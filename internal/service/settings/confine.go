@@ -12,7 +12,7 @@ import (
 	"geodns/internal/transfer/notify"
 )
 
-// Another server answers everyone, unless it is told otherwise. So a private zone goes only to members, to the peers that were
+// Other servers answer everyone by default. So a private zone goes only to members, to the peers that were
 // listed for it, and to addresses that may query it anyway.
 //
 // The version in service decides whether a zone is private, because the configuration may be ahead of it, or behind.

@@ -9,10 +9,10 @@ import (
 // However the views are selected, the first server publishes nothing of the internal one.
 func TestInternalViewStaysPrivate(t *testing.T) {
 	const (
-		zones   = `zone example.org { type master; file "%s"; };`
-		office  = `query-allow: ["10.0.0.0/8"]`
-		private = `query-allow: ["10.0.0.0/8", "100.64.0.0/10", "127.0.0.0/8",`
-		nobody  = `query-allow: []`
+		zones    = `zone example.org { type master; file "%s"; };`
+		office   = `query-allow: ["10.0.0.0/8"]`
+		private  = `query-allow: ["10.0.0.0/8", "100.64.0.0/10", "127.0.0.0/8",`
+		noClient = `query-allow: []`
 	)
 	in := func(settings string) string {
 		return "view in { " + settings + fmt.Sprintf(zones, "in") + `zone corp.example { type master; file "in"; }; };`
@@ -27,12 +27,12 @@ func TestInternalViewStaysPrivate(t *testing.T) {
 		{"a public network", in("match-clients { 198.51.100/24; };") + out(""), true, `query-allow: ["198.51.100.0/24"]`},
 		{"a negated ACL", "acl we { 10/8; };" + out("match-clients { !we; any; };") + in(""), true, office},
 		{"only IPv4 is public", out("match-clients { !10/8; 0.0.0.0/0; };") + in(""), true, `query-allow: ["10.0.0.0/8", "::1", "fc00::/7"]`},
-		{"after the public view", out("") + in("match-clients { 10/8; };"), true, nobody},
-		{"a key", in("match-clients { key k; };") + out(""), true, nobody},
+		{"after the public view", out("") + in("match-clients { 10/8; };"), true, noClient},
+		{"a key", in("match-clients { key k; };") + out(""), true, noClient},
 		{"localnets", in("match-clients { localnets; };") + out(""), true, `query-allow: ["127.0.0.0/8", "::1"]`},
-		{"an autonomous system", in("match-clients { geoip asnum 64500; };") + out(""), true, nobody},
+		{"an autonomous system", in("match-clients { geoip asnum 64500; };") + out(""), true, noClient},
 		{"a country that may not query", in("match-clients { 10/8; geoip country DE; }; allow-query { 10/8; };") + out(""), true, office},
-		{"an undefined ACL", in("match-clients { we; };") + out(""), true, nobody},
+		{"an undefined ACL", in("match-clients { we; };") + out(""), true, noClient},
 		{"a negated undefined ACL", out("match-clients { !we; any; };") + in(""), false, private},
 		{"a private destination", in("match-destinations { 10.0.0.53; };") + out(""), true, private},
 		{"a public destination", in("match-destinations { 192.0.2.54; };") + out(""), true, private},

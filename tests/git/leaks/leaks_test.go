@@ -1,8 +1,8 @@
 // Package leaks judges from outside that a fleet, with BIND, NSD and Knot as its secondaries, publishes nothing private.
 //
 // A stranger, who has no key and is in no list, keeps asking every server during a history of commits, pulls, restarts,
-// crashes and takeovers. The stranger must read no private record that nobody has opened on purpose, and no steering
-// record. No public zone may close without a confirmation. A server that answers nobody would pass that, so whenever
+// crashes and takeovers. The stranger must read no private record that was not opened on purpose, and no steering
+// record. No public zone may close without a confirmation. A server that answers no client would pass that, so whenever
 // the fleet has settled, each client must also read all that the last commit allows it.
 //
 // A failure prints its history for GEODNS_TEST_ACTS.

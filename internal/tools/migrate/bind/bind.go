@@ -1,7 +1,7 @@
 // Package bind owns the import of a BIND configuration: named.conf, its address match lists, zones,
 // views, keys and permissions.
 //
-// Invariant: nobody may query, transfer or update more than before, unless the report says so. Nothing
+// Invariant: no client may query, transfer or update more than before, unless the report says so. Nothing
 // of an internal view is in the public server's files.
 package bind
 
