@@ -124,12 +124,12 @@ func (pr *Primary) AwaitCatalog(z *zone.Zone, key string) (ready bool) {
 	}
 	wait, cancel := context.WithTimeout(context.Background(), memberLag)
 	defer cancel()
-	for slices.ContainsFunc(listed.Members, isAbsent) && due.Sleep(wait, memberLag/30) {
-	}
 	for _, m := range listed.Members {
 		if wait.Err() == nil && pr.WasPrivate(m.Name) {
 			_ = pr.RefreshCopy(wait, m.Name) // it may have been opened; without the primary, this member's view is the best there is
 		}
+	}
+	for slices.ContainsFunc(listed.Members, isAbsent) && due.Sleep(wait, memberLag/30) {
 	}
 	// A zone that is still absent may have no version anywhere, so its configured list decides.
 	return !slices.ContainsFunc(listed.Members, disagrees)

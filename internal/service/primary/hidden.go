@@ -12,7 +12,7 @@ import (
 // One entry of geodns.yaml makes a server a hidden primary, or ends that. If that would send out private zones that have been
 // kept from some peers, or withdraw zones from them, the server stays what it was until geodns reload --force.
 
-// Values of storelayout.Hiding. It is empty if no peer has gained or lost a zone by either.
+// Values of storelayout.Hiding. It is empty while the closing that would make the server a hidden primary is held.
 const (
 	isHidden    = "hidden"
 	isConfining = "confining"
@@ -49,19 +49,20 @@ func (pr *Primary) followHiding(confirmed bool) {
 	if confirmed || len(dependent) == 0 {
 		state = ""
 	}
+	mayBeMistake := pr.Publisher.QueryACLs.KeepsAnyPublic() // the list of "*" waits for a confirmation
 	switch {
 	case state != "":
-	case pr.Settings.Zones().HidesAll:
+	case !pr.Settings.Zones().HidesAll:
+		state = isConfining // even without a private zone, because a copy can arrive at any time
+	case !mayBeMistake:
 		state = isHidden
-	case slices.ContainsFunc(dependent, pr.isConfiguredPrivate):
-		state = isConfining
 	}
 
-	sharing := settings.SharesNone
-	if state == isHidden && pr.Publisher.QueryACLs.KeepsAnyPublic() {
-		sharing = settings.SharesDefault // the list of "*" may be a mistake
-	} else if state == isHidden {
-		sharing = settings.SharesAll
+	sharing := settings.SharesAll
+	if state == isConfining {
+		sharing = settings.SharesNone
+	} else if mayBeMistake {
+		sharing = settings.SharesDefault
 	}
 	before := pr.Settings.Sharing()
 	if pr.Settings.SetSharing(sharing); pr.Settings.Sharing() != before {

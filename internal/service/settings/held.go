@@ -31,5 +31,5 @@ func DescribeHiding(becomes bool) string {
 		return "makes the server a hidden primary, which sends this and all other private zones to every secondary"
 	}
 	return "withdraws this and all other private zones from the top-level transfer, because a server with a public zone is no hidden primary " +
-		`(to keep sending them, move those peers into the entry "*")`
+		`(to keep sending them, also list those peers in each entry that has a query-allow)`
 }

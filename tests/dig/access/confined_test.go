@@ -139,6 +139,25 @@ func TestActsThatOpenNothing(t *testing.T) {
 		awaitCorp(s)
 		s.requireTransfers("during the hold", provider, "shop corp", "shop")
 	})
+	t.Run("copy arrives after the start", func(t *testing.T) {
+		source := start(t, top, map[string]string{"corp.example.": head})
+		const hidden = top + `zone: {"*": {` + private + "}"
+		const exception = ", shop.example: {" + everyone + "}"
+		copies := fmt.Sprintf("}\nsecondary: [{zone: corp.example, primaries: [%q], key: all.}]\n", source.Addr())
+		s := start(t, hidden+exception+"}\n", map[string]string{"shop.example.": head})
+		s.reconfigure(hidden + exception + copies)
+		awaitCorp(s)
+		shows(t, "the reload", s.reloadHeld(hidden+copies), "makes the server a hidden primary")
+		s.requireTransfers("during the hold", provider, "corp", "")
+	})
+	t.Run("list for all is undone", func(t *testing.T) {
+		s := start(t, top+"watch: off\n", map[string]string{"shop.example.": head})
+		s.write("zones/corp.example.zone", head)
+		s.reloadHeld(top + "watch: off\n" + `zone: {"*": {query-allow: [10.0.0.0/8]}, ` + corp + "}\n")
+		s.reconfigure(top + "watch: off\nzone: {" + corp + "}\n")
+		s.reloadHeld(top + "watch: off\nzone: {" + strings.Replace(corp, "corp", "crop", 1) + "}\n")
+		s.requireTransfers("after the typo", provider, "shop corp", "shop")
+	})
 	t.Run("file before the reload", func(t *testing.T) {
 		const wide = `zone: {"*.example": {` + private + `, transfer: {allow: ["key:all."]}}`
 		s := start(t, wide+"}\n", map[string]string{"shop.example.": head}, "shop.example.")
