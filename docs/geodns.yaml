@@ -38,12 +38,11 @@ watch: auto
 # the zones until you run geodns reload --force.
 shrink-limit: 50%
 
-# Some zone changes look like mistakes, such as adding an MX host without an address. With "warn",
-# geodns serves such changes with a warning. With "refuse", geodns rejects the most harmful changes.
-# With "strict", geodns rejects nearly all risky changes. To force a rejected change, see mistakes.md.
+# Some zone changes look like mistakes, such as adding an MX host without an address. With "strict",
+# geodns refuses such a change until you confirm it; see mistakes.md. With "warn", geodns serves it with a warning.
 #
 # Even with "warn", geodns rejects a zone file that has lost too many records (see shrink-limit).
-risky-changes: warn
+risky-changes: strict
 
 # This key holds the settings of individual zones, by zone name:
 #   zone:
@@ -512,9 +511,9 @@ fleet:
   # fleet: Your name servers send each other messages, such as probe results. This name server
   # receives those messages on this IP:PORT. The default is the server's own address, with port 7946.
   servers: []
-  # If true, commands such as geodns drain work on every name server, because a secondary passes
-  # them to the primary. See servers.md.
-  relay-commands: false
+  # Commands such as geodns drain work on every member, because a secondary passes them to the primary.
+  # With false, a command acts on the server where you run it, and the primary accepts none from others. See servers.md.
+  relay-commands: true
   # These settings connect geodns to an etcd cluster. With etcd, another name server automatically
   # becomes the primary if the primary is lost. See takeover.md.
   etcd:

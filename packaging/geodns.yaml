@@ -11,9 +11,6 @@ listen: ["127.0.0.1:53"]
 # "geodns init example.org" writes a first one.
 zones: zones
 
-# A change that looks like a mistake, such as emptying a zone, needs --force.
-risky-changes: strict
-
 # The status page and metrics. They have no login, so keep this address private.
 http: 127.0.0.1:8053
 
@@ -28,5 +25,5 @@ log:
 
 # Every zone has the settings of "*", and those of its own entry. If you allow dynamic updates,
 # "drift: refuse" keeps them from deleting the records of a zone file.
-#zone:
-#  "*": {drift: refuse}
+zone:
+  "*": {drift: refuse}

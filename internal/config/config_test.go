@@ -146,7 +146,7 @@ workers: 8
 zones: /srv/zones
 watch: poll
 shrink-limit: 7%
-risky-changes: refuse
+risky-changes: warn
 store: state/geodns.db
 control: ""
 http: "[::1]:80"
@@ -187,7 +187,7 @@ cookies: {enabled: false}
 		Zones:        "/srv/zones",
 		Watch:        WatchPoll,
 		ShrinkLimit:  7,
-		RiskyChanges: riskychange.Refuse,
+		RiskyChanges: riskychange.Warn,
 		Store:        "/etc/geodns/state/geodns.db",
 		Journal:      Default().Journal,
 		HTTP:         netip.MustParseAddrPort("[::1]:80"),

@@ -8,14 +8,14 @@ import (
 	"net/netip"
 	"reflect"
 	"slices"
-
-	"geodns/internal/base/riskychange"
 )
 
 // Fingerprint holds keyed hashes of the settings that would govern a member as the primary. It leaves out
 // what belongs to one machine, such as its name, paths and listeners. Different releases compare these hashes.
 type Fingerprint struct {
-	Sections    map[string]uint32 // by top-level key
+	// Sections is indexed by top-level key. A key whose default changes gets a new suffix, such as "#2", so that
+	// members with the same file and different releases do not seem to differ.
+	Sections    map[string]uint32
 	Credentials map[string]uint32 // by a name such as "the token deploy"
 }
 
@@ -29,16 +29,16 @@ func (c *Config) Fingerprints() map[string]Fingerprint {
 		zones[i].Trusted = ZoneTransfer{} // it follows from the other settings
 	}
 	sections := map[string]string{
-		"api":           canonical(c.API.Tokens) + canonical(len(c.API.Listen) > 0),
-		"catalog":       canonical(Catalog{Produce: f.Catalog, Consume: f.OutsideConsume}),
-		"dnssec":        canonical(c.DNSSEC.Resolver.Off),
-		"fleet":         canonical(Fleet{Servers: f.Servers, Keys: f.Keys}),
-		"keys":          canonical(keys),
-		"limits":        canonical(Limits{ZoneFile: c.Limits.ZoneFile, UpdateRate: c.Limits.UpdateRate}),
-		"probe-allow":   canonical(c.ProbeAllow),
-		"risky-changes": canonical(c.RefusesRisky()),
-		"secondary":     canonical(c.Secondary),
-		"shrink-limit":  canonical(c.ShrinkLimit),
+		"api":             canonical(c.API.Tokens) + canonical(len(c.API.Listen) > 0),
+		"catalog":         canonical(Catalog{Produce: f.Catalog, Consume: f.OutsideConsume}),
+		"dnssec":          canonical(c.DNSSEC.Resolver.Off),
+		"fleet":           canonical(Fleet{Servers: f.Servers, Keys: f.Keys}),
+		"keys":            canonical(keys),
+		"limits":          canonical(Limits{ZoneFile: c.Limits.ZoneFile, UpdateRate: c.Limits.UpdateRate}),
+		"probe-allow":     canonical(c.ProbeAllow),
+		"risky-changes#2": canonical(c.RefusesRisky()),
+		"secondary":       canonical(c.Secondary),
+		"shrink-limit":    canonical(c.ShrinkLimit),
 		"transfer": canonical(Transfer{
 			Allow:     slices.DeleteFunc(slices.Clone(c.Transfer.Allow), func(p Peer) bool { return f.IsMemberKey(p.Key) }),
 			Decisions: slices.DeleteFunc(slices.Clone(c.Transfer.Decisions), f.IsMemberKey),
@@ -46,9 +46,6 @@ func (c *Config) Fingerprints() map[string]Fingerprint {
 		}),
 		"zone":       canonical(zones),
 		"zone-files": canonical(c.DetectZones),
-	}
-	if c.RiskyChanges == riskychange.Strict { // members compare this text, so its form must not change
-		sections["risky-changes"] += "strict"
 	}
 	if f.Etcd.Enabled() {
 		sections["fleet"] += canonical(f.Etcd.Prefix)

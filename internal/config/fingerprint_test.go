@@ -55,8 +55,8 @@ func TestFingerprintNamesWhatDiffers(t *testing.T) {
 		{"2.9", "2.8", "transfer"},
 		{"site: dub", "site: dub, signer: true", "fleet"},
 		{"", "catalog: {produce: c.example}\ndnssec: {resolver: off}\nlimits: {updates-per-second: 9}\n", "catalog dnssec limits"},
-		{"", "risky-changes: refuse\n", "risky-changes"},
-		{"", "risky-changes: strict\n", "risky-changes"},
+		{"", "risky-changes: warn\n", "risky-changes#2"},
+		{"", "risky-changes: strict\n", ""},
 		{"", "probe-allow: [10.0.0.0/8]\nshrink-limit: 9%\nzone-files: detect\n", "probe-allow shrink-limit zone-files"},
 		{"", "secondary: [{zone: b.example, primaries: [\"192.0.2.7:53\"]}]\n", "secondary"},
 	} {
@@ -77,7 +77,7 @@ func TestFingerprintIsKeyedAndStable(t *testing.T) {
 	if got.Sections["keys"] == other.Sections["keys"] || got.Credentials["the key k."] == other.Credentials["the key k."] {
 		t.Errorf("two fleet keys give the same hash of a secret: %v and %v", got, other)
 	}
-	const released = "{map[api:3448332178 catalog:1490393180 dnssec:4287142801 fleet:2178824613 keys:2833484177 limits:2265112723 probe-allow:379506020 risky-changes:4287142801 secondary:379506020 shrink-limit:378077412 transfer:2545956054 zone:3798151688 zone-files:4287142801] map[the key k.:4010689501 the token a:4144829122 the token b:1051411158]}"
+	const released = "{map[api:3448332178 catalog:1490393180 dnssec:4287142801 fleet:2178824613 keys:2833484177 limits:2265112723 probe-allow:379506020 risky-changes#2:4288391423 secondary:379506020 shrink-limit:378077412 transfer:2545956054 zone:3798151688 zone-files:4287142801] map[the key k.:4010689501 the token a:4144829122 the token b:1051411158]}"
 	if fmt.Sprint(got) != released {
 		t.Errorf("members with another release would seem to differ; was a field renamed?\ngot  %v\nwant %s", got, released)
 	}

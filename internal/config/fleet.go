@@ -43,7 +43,7 @@ type Fleet struct {
 	// Servers lists all name servers, if they share this file (servers: []).
 	Servers []Member
 	Etcd    Etcd
-	// RelayCommands lets a secondary pass commands such as geodns drain to the primary (relay-commands: false).
+	// RelayCommands lets a secondary pass commands such as geodns drain to the primary (relay-commands: true).
 	RelayCommands bool
 	Membership
 }

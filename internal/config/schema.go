@@ -39,7 +39,7 @@ type Config struct {
 	// ShrinkLimit is the maximum percentage of a zone's records that a reload may remove unless it
 	// is forced; 0 disables the limit (shrink-limit: 50%).
 	ShrinkLimit int
-	// RiskyChanges decides which of the changes that look like mistakes are refused (risky-changes: warn).
+	// RiskyChanges decides whether changes that look like mistakes are refused (risky-changes: strict).
 	RiskyChanges riskychange.Level
 	// Store is the database file; "" disables persistence (store: /var/lib/geodns/geodns.db).
 	Store   string
@@ -212,21 +212,22 @@ func Default() *Config {
 			netip.MustParseAddrPort("127.0.0.1:5353"),
 			netip.MustParseAddrPort("[::1]:5353"),
 		},
-		Zones:       "zones",
-		Watch:       WatchAuto,
-		ShrinkLimit: 50,
-		Store:       "/var/lib/geodns/geodns.db",
-		Journal:     Journal{Zone: 64 << 20, Total: 8 << 30, Changes: 200_000},
-		Control:     "/run/geodns/control.sock",
-		HTTP:        netip.MustParseAddrPort("127.0.0.1:8053"),
-		PageAllow:   []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("::1/128")},
-		Transfer:    Transfer{Max: 16},
-		StartWait:   3 * time.Second,
-		Fleet:       Fleet{Etcd: Etcd{Prefix: defaultEtcdPrefix}},
-		Log:         Log{Level: slog.LevelInfo, Format: FormatAuto},
-		RRL:         defaultRRL(),
-		Cookies:     Cookies{Enabled: true},
-		Dnstap:      defaultDnstap(),
+		Zones:        "zones",
+		Watch:        WatchAuto,
+		ShrinkLimit:  50,
+		RiskyChanges: riskychange.Strict,
+		Store:        "/var/lib/geodns/geodns.db",
+		Journal:      Journal{Zone: 64 << 20, Total: 8 << 30, Changes: 200_000},
+		Control:      "/run/geodns/control.sock",
+		HTTP:         netip.MustParseAddrPort("127.0.0.1:8053"),
+		PageAllow:    []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("::1/128")},
+		Transfer:     Transfer{Max: 16},
+		StartWait:    3 * time.Second,
+		Fleet:        Fleet{RelayCommands: true, Etcd: Etcd{Prefix: defaultEtcdPrefix}},
+		Log:          Log{Level: slog.LevelInfo, Format: FormatAuto},
+		RRL:          defaultRRL(),
+		Cookies:      Cookies{Enabled: true},
+		Dnstap:       defaultDnstap(),
 		Limits: Limits{
 			UDPPayload:   1232,
 			TCPClients:   1024,
@@ -258,7 +259,7 @@ func schema(c *Config) []field {
 		choice("zone-files", &c.DetectZones, "suffix, detect", false, true),
 		atStart(choice("watch", &c.Watch, "auto, poll, off", WatchAuto, WatchPoll, WatchOff)),
 		percent("shrink-limit", &c.ShrinkLimit),
-		choice("risky-changes", &c.RiskyChanges, "warn, refuse, strict", riskychange.Warn, riskychange.Refuse, riskychange.Strict),
+		choice("risky-changes", &c.RiskyChanges, "strict, warn", riskychange.Strict, riskychange.Warn),
 		zones("zone", &c.ZoneList),
 		atStart(path("store", &c.Store, true)),
 		section("journal",

@@ -146,7 +146,7 @@ type recorder struct {
 func (w *recorder) Header() http.Header    { return w.header }
 func (w *recorder) WriteHeader(status int) { w.status = status }
 
-// FollowPrimary lets a server with fleet.relay-commands pass this client's requests to its primary. answered is
+// FollowPrimary lets a member of fleet.servers pass this client's requests to its primary. answered is
 // called for each response that comes from there.
 func (c *Client) FollowPrimary(answered func(primary string, refused bool)) { c.answered = answered }
 

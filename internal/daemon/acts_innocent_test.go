@@ -28,7 +28,7 @@ func (x *stage) moveRecords(z *actedZone, n int) {
 	}
 	fill(records, "")
 	x.write(path, string(good)+"$INCLUDE first.inc\n$INCLUDE second.inc\n")
-	x.setRiskyChanges("strict")
+	x.reload()
 	fill("", records)
 	actNamed([...]string{"restart", "upgrade", "reload"}[n%3]).do(x, z, 0)
 	r, err := x.control().Reload(x.ctx, false)
@@ -37,7 +37,7 @@ func (x *stage) moveRecords(z *actedZone, n int) {
 	}
 	x.write(path, string(good))
 	_, _ = x.control().ReloadZone(x.ctx, z.name, true)
-	x.setRiskyChanges("")
+	x.reload()
 	x.believe(z) // these edits have ended any rollback
 }
 

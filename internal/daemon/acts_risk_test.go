@@ -10,15 +10,15 @@ import (
 )
 
 // slip adds a mail exchanger that does not exist.
-func (x *stage) slip(z *actedZone, n int) { x.makeMistake(z, n, "refuse", "slip 60 MX 10 nowhere") }
+func (x *stage) slip(z *actedZone, n int) { x.makeMistake(z, n, "slip 60 MX 10 nowhere") }
 
 // mistypeAlias adds an ALIAS whose target does not exist.
 func (x *stage) mistypeAlias(z *actedZone, n int) {
-	x.makeMistake(z, n, "strict", "slip 60 ALIAS nowhere")
+	x.makeMistake(z, n, "slip 60 ALIAS nowhere")
 }
 
-// makeMistake adds a record that a level of risky-changes must refuse, also in a server that starts with the file in place.
-func (x *stage) makeMistake(z *actedZone, n int, level, record string) {
+// makeMistake adds a record that must be refused, also in a server that starts with the file in place.
+func (x *stage) makeMistake(z *actedZone, n int, record string) {
 	if x.reload(); z.served == nil || z.copied || z.file.broken || z.file.deleted {
 		return
 	}
@@ -28,7 +28,6 @@ func (x *stage) makeMistake(z *actedZone, n int, level, record string) {
 		x.fail("%v", err)
 		return
 	}
-	x.setRiskyChanges(level)
 	// An update may add an ALIAS before its target.
 	if !strings.Contains(record, " ALIAS ") && x.sendUpdate(z.name, parsed(record, z.name)[0], true) {
 		x.fail("%s accepts the update %q", z.name, record)
@@ -40,7 +39,6 @@ func (x *stage) makeMistake(z *actedZone, n int, level, record string) {
 	x.truths("a restart with a refused file")
 	x.write(path, string(good))
 	x.reload()
-	x.setRiskyChanges("")
 }
 
 // strandFailover takes the records from the active choice of a manual failover. The file is held until a switch.
@@ -63,7 +61,6 @@ box 60 A `
 	isServed := func() bool { return contentOf(x.transfer(z.name))[textOf(parsed("box 60 A 127.10.0.1", z.name)[0])] }
 	x.write(path, string(good)+failover+"127.9.0.1\n")
 	x.reload()
-	x.setRiskyChanges("strict")
 	switchTo("new")
 	x.write(path, string(good)+failover+"127.10.0.1\n")
 	actNamed([...]string{"restart", "upgrade", "reload"}[n%3]).do(x, z, 0)
@@ -74,7 +71,7 @@ box 60 A `
 	x.await("the switch has freed the edit", isServed)
 	x.write(path, string(good))
 	_, _ = x.control().ReloadZone(x.ctx, z.name, true)
-	x.setRiskyChanges("")
+	x.reload()
 	x.believe(z) // these edits have ended any rollback
 }
 
@@ -94,6 +91,17 @@ func (x *stage) confirmAccess() {
 	if s, err := x.control().Status(x.ctx, false); err == nil && slices.ContainsFunc(s.Broken, changesAccess) {
 		if _, err := x.control().Reload(x.ctx, true); err != nil {
 			x.fail("confirming a query-allow: %v", err)
+		}
+	}
+}
+
+// confirmEdits confirms the held edits and removals that an act has made on purpose.
+func (x *stage) confirmEdits() {
+	s, err := x.control().Status(x.ctx, false)
+	for _, z := range x.zones {
+		isHeld := func(b control.Zone) bool { return b.Name == z.name && b.Confirm != "" }
+		if err == nil && !z.copied && z.disk != z.text && slices.ContainsFunc(s.Broken, isHeld) {
+			_, _ = x.control().ReloadZone(x.ctx, z.name, true) // the comparison shows an edit that stays held
 		}
 	}
 }
@@ -118,7 +126,6 @@ func (x *stage) confirmRemoval(z *actedZone, n int) {
 	if x.reload(); z.served == nil || z.copied || z.file.broken || z.file.deleted {
 		return
 	}
-	x.setRiskyChanges("strict")
 	_ = os.Remove(filepath.Join(x.dir, "zones", z.fileName()))
 	actNamed([...]string{"reload", "restart", "upgrade"}[n%3]).do(x, z, 0)
 	x.truths("a refused removal")
@@ -129,11 +136,5 @@ func (x *stage) confirmRemoval(z *actedZone, n int) {
 	x.save(z)
 	z.hasRead()
 	x.truths("a confirmed removal")
-	x.setRiskyChanges("")
-}
-
-func (x *stage) setRiskyChanges(level string) {
-	x.riskyChanges = level
-	x.configure()
 	x.reload()
 }

@@ -41,15 +41,16 @@ type stage struct {
 	// strip is true if peers get zones without steering records. follow is true if the providers'
 	// catalogs are consumed.
 	strip, follow bool
-	riskyChanges  string     // the setting, or ""
-	challenged    *actedZone // the zone that accepts only ACME challenges, or nil
-	wildcard      bool       // updates are granted by a wildcard
-	fleet         bool       // the server is in a fleet whose other server never answers
-	listed        bool       // it is the only entry of fleet.servers
-	geoSetting    int        // an index into geoSettings
-	providers     []*actsPrimary
-	owners        map[string]*actsPrimary
-	resolvers     *actsResolvers
+	// spellsOutSafety adds the safety keys that geodns init of 1.8.0 wrote. Only the fresh server has them.
+	spellsOutSafety bool
+	challenged      *actedZone // the zone that accepts only ACME challenges, or nil
+	wildcard        bool       // updates are granted by a wildcard
+	fleet           bool       // the server is in a fleet whose other server never answers
+	listed          bool       // it is the only entry of fleet.servers
+	geoSetting      int        // an index into geoSettings
+	providers       []*actsPrimary
+	owners          map[string]*actsPrimary
+	resolvers       *actsResolvers
 }
 
 func zoneNames() []string { return []string{"plain", "seeded", "copied"} }
@@ -181,15 +182,17 @@ func (x *stage) configure() {
 			secondary += fmt.Sprintf("  - {zone: %s.test, primaries: [%q]}\n", name, x.primary.at)
 		}
 	}
+	relay := ""
+	if x.spellsOutSafety {
+		secondary += "risky-changes: strict\n"
+		relay = "relay-commands: true, "
+	}
 	if x.listed {
-		secondary += fmt.Sprintf("identity: {id-server: ns1}\nfleet: {key-file: fleet.key, servers: [{name: ns1, address: %s, site: lon}]}\n", x.host)
+		secondary += fmt.Sprintf("identity: {id-server: ns1}\nfleet: {%skey-file: fleet.key, servers: [{name: ns1, address: %s, site: lon}]}\n", relay, x.host)
 	} else if x.fleet {
 		secondary += fmt.Sprintf("site: ams\nfleet: {listen: \"%[1]s:5396\", join: [\"%[1]s:5395\"], key-file: fleet.key}\n", x.host)
 	}
 	secondary += fmt.Sprintf("probe-resolver: %q\n", x.resolvers.sockets[x.resolvers.chosen].LocalAddr())
-	if x.riskyChanges != "" {
-		secondary += "risky-changes: " + x.riskyChanges + "\n"
-	}
 	var consume []string
 	for _, p := range x.providers {
 		if x.follow {
@@ -264,6 +267,7 @@ func (x *stage) started(err error) {
 func (x *stage) fresh() *stage {
 	c := new(stage)
 	*c = *x
+	c.spellsOutSafety = true
 	c.settleIn()
 	x.server.settle()
 	x.awaitStored()

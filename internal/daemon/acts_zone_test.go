@@ -197,6 +197,7 @@ func (x *stage) save(z *actedZone) {
 // hasRead updates the model after the server has read all files.
 func (x *stage) hasRead() {
 	x.confirmAccess()
+	x.confirmEdits()
 	for _, z := range x.zones {
 		if !z.copied {
 			z.hasRead()

@@ -194,7 +194,7 @@ func TestCopiesAreKeptOnlyIfNeeded(t *testing.T) {
 	if got := stampOf(r.copies.pathOf(r.file)); got != before || got == absent {
 		t.Errorf("after a start with the same content, the copy is %+v, want %+v", got, before)
 	}
-	r.must(r.SaveCopies(riskychange.Policy{Level: riskychange.Refuse, ShrinkLimit: 50}))
+	r.must(r.SaveCopies(riskychange.Policy{Level: riskychange.Warn, ShrinkLimit: 50}))
 	r.expectCopies(0)
 	r.reload(holding)
 	r.expectCopies(1)

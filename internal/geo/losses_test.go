@@ -13,7 +13,7 @@ import (
 
 func TestLosses(t *testing.T) {
 	var (
-		warn   = riskychange.Policy{Level: riskychange.Refuse, ShrinkLimit: 50}
+		warn   = riskychange.Policy{Level: riskychange.Warn, ShrinkLimit: 50}
 		strict = riskychange.Policy{Level: riskychange.Strict, ShrinkLimit: 50}
 		force  = riskychange.Policy{}
 	)

@@ -323,7 +323,7 @@ func (c *checker) checkName(n *node) {
 // at adds a finding at the position of a record.
 func (c *checker) at(rule string, rec recID, message, remedy string) {
 	if ruleOf(rule).Severity == zonefile.Error {
-		c.harmAt(rule, rec, harm{refusedFrom: riskychange.Refuse}, message, remedy)
+		c.harmAt(rule, rec, harm{refusedFrom: riskychange.Commits}, message, remedy)
 		return
 	}
 	c.atPos(rule, c.z.pos(rec), message, remedy)

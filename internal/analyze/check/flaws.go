@@ -46,7 +46,7 @@ func (c *checker) flawOf(f *zonefile.Finding) (flaw riskychange.Flaw, ok bool) {
 		return flaw, false
 	}
 	if !ok {
-		h = harm{refusedFrom: riskychange.Refuse, owner: text(c.z.apex)}
+		h = harm{refusedFrom: riskychange.Commits, owner: text(c.z.apex)}
 	}
 	id := h.owner + ": " + f.Message
 	flaw = riskychange.Flaw{Summary: riskychange.FailsCheck, ID: id, Text: id, AcrossZones: h.acrossZones, RefusedFrom: h.refusedFrom}
@@ -77,7 +77,7 @@ func (c *checker) fileFlaws() (list []riskychange.Flaw) {
 		}
 		flaw.Text = f.String()
 		if f.Severity == zonefile.Error {
-			flaw.RefusedFrom = min(flaw.RefusedFrom, riskychange.Refuse)
+			flaw.RefusedFrom = min(flaw.RefusedFrom, riskychange.Commits)
 			// Beyond maxPerRule, new errors may be missing from the findings.
 			if c.refused || c.counts[f.Rule] == maxPerRule {
 				flaw.RefusedFrom = riskychange.Always

@@ -98,10 +98,10 @@ func (s Survey) FailsTest() bool {
 
 // Judge decides about a commit, and returns an error if it is rejected. before may be the zero value.
 //
-// Rejecting a commit costs nothing, so its flaws are judged at least as by risky-changes: refuse. A loss only gets a
-// warning, because it may be intended, and only the server can be forced to accept it.
+// Errors and failed expectations reject it even with risky-changes: warn. A loss only gets a warning, because it may be
+// intended, and only the server can be forced to accept it.
 func (s Survey) Judge(before Survey) (warnings []string, err error) {
-	gate := riskychange.Policy{Level: max(s.Policy.Level, riskychange.Refuse)} // without a shrink limit
+	gate := riskychange.Policy{Level: max(s.Policy.Level, riskychange.Commits)} // without a shrink limit
 	change := riskychange.Change{Before: before.Version, After: s.Version}
 	change.Before.Sizes = zonedir.Guarded(before.Sizes)
 	if decision := riskychange.Decide(change, gate); decision.Refused {

@@ -67,8 +67,8 @@ func TestMissingAliasTargetRefusesNothingElse(t *testing.T) {
 	if _, err := first.Judge(offline.Survey{}); err != nil {
 		t.Errorf("the first pull of a new server: got %v, want no error", err)
 	}
-	e.level = "refuse"
+	e.level = "warn"
 	if file, pull := e.byFile(false), e.byPull(); file != warned || pull != warned {
-		t.Errorf("with refuse: the file is %s and the commit %s, want both %s", file, pull, warned)
+		t.Errorf("with warn: the file is %s and the commit %s, want both %s", file, pull, warned)
 	}
 }

@@ -155,7 +155,7 @@ func TestFailoverEdits(t *testing.T) {
 					}
 				}
 				if strictly != accepted {
-					e.level = "refuse"
+					e.level = "warn"
 					r := e.startAt("imap.example", active, false)
 					r.requireLoad(e.after, warned)
 					r.requireRepair(e.before, active)

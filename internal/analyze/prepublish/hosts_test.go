@@ -51,9 +51,9 @@ func TestUpdateBreaksAnotherName(t *testing.T) {
 					t.Errorf("with strict, and signed %t: the update is %s, want %s", signed, got, tt.want)
 				}
 			}
-			e.level = "refuse"
+			e.level = "warn"
 			if got := e.byUpdate(false); got == refused || (got == warned) != (tt.want == refused) {
-				t.Errorf("with refuse: the update is %s, want a warning exactly if strict refuses it", got)
+				t.Errorf("with warn: the update is %s, want a warning exactly if strict refuses it", got)
 			}
 		})
 	}

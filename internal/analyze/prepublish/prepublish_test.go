@@ -77,8 +77,8 @@ func serveZone(t *testing.T, records, expect string, refuse bool) *rig {
 	cfg := config.Default()
 	cfg.Zones = t.TempDir()
 	cfg.Geo.Databases = []string{smallDatabase(t)}
-	if refuse {
-		cfg.RiskyChanges = riskychange.Refuse
+	if !refuse {
+		cfg.RiskyChanges = riskychange.Warn
 	}
 	text := "$TTL 60\n@ SOA ns h 1 3600 600 604800 60\n@ NS ns\nns A 192.0.2.53\n" + records + "\n"
 	must(t, os.WriteFile(filepath.Join(cfg.Zones, "example.zone"), []byte(text), 0o600),

@@ -84,7 +84,7 @@ func randomEdit(t *testing.T, random *rand.Rand, database string) *edit {
 	text := func(head string, forms []string) string { return head + strings.Join(forms, "\n") + "\n" }
 	parts := exampleParts()
 	forms := choose(parts)
-	e := &edit{t: t, level: []string{"warn", "refuse", "strict"}[random.IntN(3)], database: database}
+	e := &edit{t: t, level: []string{"warn", "strict"}[random.IntN(2)], database: database}
 	e.before = tree{
 		"example.zone":   text(fixedRecords, forms),
 		"example.expect": strings.Join(candidateLines(random, "app", "www", "cdn", "bare", "lb", "eu.w", "in.eu.w", "x.sub"), "\n"),
@@ -183,13 +183,7 @@ func (e *edit) awaitTarget() *edit {
 
 // sparesUpdate reports whether an update may only get a warning although the file is refused.
 func (e *edit) sparesUpdate() bool {
-	switch e.level {
-	case "warn": // only a file's loss is refused at every level
-		return e.loses()
-	case "refuse": // an update may reach the failed expectation only indirectly
-		return !e.loses() && e.byTest() == refused
-	}
-	return false
+	return e.level == "warn" && e.loses() // only a file's loss is refused at every level
 }
 
 // agrees reports whether geodns pull and the server have the same verdict. Below strict, a pull rejects mistakes of

@@ -83,7 +83,7 @@ func TestVerdicts(t *testing.T) {
 	var got strings.Builder
 	table := tabwriter.NewWriter(&got, 0, 0, 2, ' ', 0)
 	database := smallDatabase(t)
-	for _, level := range []string{"warn", "refuse", "strict"} {
+	for _, level := range []string{"warn", "strict"} {
 		fmt.Fprintf(table, "RISKY-CHANGES: %s\tCHECK\tTEST\tPULL\tFILE\tSIGNED\tUPDATE\tSIGNED\n", strings.ToUpper(level))
 		for _, c := range changes {
 			before := sampleTree()

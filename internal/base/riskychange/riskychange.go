@@ -11,14 +11,14 @@ import (
 	"slices"
 )
 
-// Level is the value of risky-changes. Each level refuses all that the lower ones refuse.
+// Level says how much is refused. Each level refuses all that the lower ones refuse.
 type Level uint8
 
-// Values of Level. A new kind of mistake must not be refused below Strict, because that would break
-// configurations that work today.
+// Values of Level. Warn and Strict are the values of risky-changes.
 const (
 	Warn Level = iota
-	Refuse
+	// Commits is the least level for the flaws of a commit, because rejecting one costs nothing.
+	Commits
 	Strict
 )
 
@@ -33,7 +33,7 @@ type Policy struct {
 	Level Level
 	// ShrinkLimit is the greatest percentage that a change may remove, or 0 for no limit.
 	ShrinkLimit int
-	// RelaysCommands is fleet.relay-commands. It only changes the remedies.
+	// RelaysCommands is true if a secondary passes commands to the primary. It only changes the remedies.
 	RelaysCommands bool
 }
 

@@ -12,8 +12,8 @@ func TestDecide(t *testing.T) {
 	flaws := func(list ...Flaw) Version { return Version{Flaws: list} }
 	var (
 		broken    = Flaw{ID: "syntax", Text: "syntax", RefusedFrom: Always}
-		line      = Flaw{ID: "line", Text: "got fra", RefusedFrom: Refuse}
-		sameLine  = Flaw{ID: "line", Text: "got nyc", RefusedFrom: Refuse}
+		line      = Flaw{ID: "line", Text: "got fra", RefusedFrom: Commits}
+		sameLine  = Flaw{ID: "line", Text: "got nyc", RefusedFrom: Commits}
 		elsewhere = Flaw{ID: "elsewhere", Text: "elsewhere", RefusedFrom: Strict}
 		doubt     = Flaw{ID: "doubt", Text: "doubt", RefusedFrom: Never}
 	)
@@ -24,12 +24,12 @@ func TestDecide(t *testing.T) {
 		refusedFrom Level
 	}{
 		{"half is removed", Change{Before: size("a", 10, Always), After: size("a", 5, Always)}, "[]", Never},
-		{"more is removed", Change{Before: size("a", 10, Refuse), After: size("a", 4, Refuse)}, "[6 of 10 records]", Refuse},
+		{"more is removed", Change{Before: size("a", 10, Commits), After: size("a", 4, Commits)}, "[6 of 10 records]", Commits},
 		{"a small file shrinks", Change{Before: size("a", 9, Always), After: size("a", 1, Always)}, "[]", Never},
 		{"a small file is emptied", Change{Before: size("a", 1, Strict), After: size("a", 0, Strict)}, "[1 of 1 records]", Strict},
 		{"a new file is empty", Change{Before: size("a", 10, Always), After: size("b", 0, Always)}, "[]", Never},
 		{"an old flaw", Change{Before: flaws(line), After: flaws(sameLine)}, "[]", Never},
-		{"a new line fails in both", Change{Before: flaws(line), After: flaws(sameLine), NewExpectations: true}, "[got nyc]", Refuse},
+		{"a new line fails in both", Change{Before: flaws(line), After: flaws(sameLine), NewExpectations: true}, "[got nyc]", Commits},
 		{"a file stays broken", Change{Before: flaws(broken), After: flaws(broken)}, "[syntax]", Always},
 		{"the worst comes first", Change{After: flaws(doubt, elsewhere)}, "[elsewhere doubt]", Strict},
 		{"a doubt", Change{After: flaws(doubt)}, "[doubt]", Never},

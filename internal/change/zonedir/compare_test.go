@@ -160,7 +160,7 @@ func TestZonesMissing(t *testing.T) {
 func TestEmptiedInclude(t *testing.T) {
 	f := newFolder(t)
 	f.write("a.test.zone", text(1, 20)+"$INCLUDE map.inc\n")
-	for level, want := range map[riskychange.Level]string{riskychange.Refuse: "removes 10 of 10", riskychange.Strict: "would remove 10 of 10"} {
+	for level, want := range map[riskychange.Level]string{riskychange.Warn: "removes 10 of 10", riskychange.Strict: "would remove 10 of 10"} {
 		f.dir.RiskyChanges = level
 		var results []Result
 		for _, included := range []string{"$GENERATE 1-10 office$ 60 A 192.0.2.$\n", ""} {

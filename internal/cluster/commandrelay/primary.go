@@ -24,7 +24,7 @@ func (t ticket) expired() bool { return time.Since(t.issued) > patience }
 func (r *Relay) refusal(l message) error {
 	switch phase := r.o.Settings.Role().Phase; {
 	case !r.fleet().RelayCommands:
-		return errors.New(`its configuration lacks "relay-commands: true" under "fleet"; bring it up to date, or run the command there`)
+		return errors.New(`its configuration has "relay-commands: false"; run the command there`)
 	case r.detached.Load():
 		return errors.New("it is being upgraded or restarted; try again")
 	case !phase.Leads() && !l.ForDrill: // in the other phases, each command decides as it does for the control socket

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"geodns/internal/config"
@@ -98,7 +99,8 @@ func (l *localConfig) compare(r reference) control.ConfigChange {
 	for name, hash := range own.Sections {
 		if theirs, ok := r.Sections[name]; ok && theirs != hash {
 			c.Match = control.MatchDiffers
-			c.Differing = append(c.Differing, name)
+			key, _, _ := strings.Cut(name, "#")
+			c.Differing = append(c.Differing, key)
 		}
 	}
 	for name, hash := range own.Credentials {

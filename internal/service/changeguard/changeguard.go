@@ -88,18 +88,11 @@ func (j *Judge) Review(p *publish.Proposal) (served func(), err error) {
 	}
 	policy := j.Settings.Config().Mistakes()
 	decision := riskychange.Decide(c, policy)
-	// Below the strict level, only a flaw in the direct scope refuses a change. That takes a second inspection, so it
-	// is looked for only after a refusal.
-	refusedForFlaws := decision.Refused && len(decision.Flaws) > 0
-	if refusedForFlaws && !policy.Refuses(riskychange.Strict) {
-		j.spareIndirect(p, t.directScope(p, names), c.After.Flaws)
-		decision = riskychange.Decide(c, policy)
-	}
 	var harms []*harm
 	switch closing := j.rollbackHarm(p); {
 	case closing != nil:
 		harms = append(harms, closing)
-		decision.Refused = decision.Refused || policy.Refuses(riskychange.Refuse)
+		decision.Refused = decision.Refused || policy.Refuses(riskychange.Strict)
 	case len(decision.Losses) > 0:
 		harms = append(harms, j.lossHarm(p, t, decision.Losses[0]))
 	case len(decision.Flaws) > 0:
@@ -127,7 +120,7 @@ func (j *Judge) Review(p *publish.Proposal) (served func(), err error) {
 
 // records returns the size of a served zone. zonedir also judges the size of a file, which updates don't change.
 func records(count int) []riskychange.Size {
-	return []riskychange.Size{{Unit: "records", Count: count, RefusedFrom: riskychange.Refuse}}
+	return []riskychange.Size{{Unit: "records", Count: count, RefusedFrom: riskychange.Strict}}
 }
 
 // lossHarm describes a loss, together with that of the other updates in the window.
@@ -173,19 +166,6 @@ func fileOf(p *publish.Proposal) string {
 		return p.By[0]
 	}
 	return ""
-}
-
-// spareIndirect marks the flaws outside the direct scope as refused only from Strict.
-func (j *Judge) spareIndirect(p *publish.Proposal, direct Scope, flaws []riskychange.Flaw) {
-	isDirect := map[string]bool{}
-	for _, f := range j.inspector.Flaws(p.After, fileOf(p), direct) {
-		isDirect[f.ID] = true
-	}
-	for i := range flaws {
-		if f := &flaws[i]; !isDirect[f.ID] {
-			f.RefusedFrom = max(f.RefusedFrom, riskychange.Strict)
-		}
-	}
 }
 
 // flawHarm describes the flaws that a change adds.

@@ -3,7 +3,6 @@ package files
 import (
 	"math"
 
-	"geodns/internal/base/riskychange"
 	"geodns/internal/change/zonedir"
 )
 
@@ -25,7 +24,7 @@ func (ld *Loader) NoteIncluded(r *zonedir.Result) {
 
 // estimateIncluded returns the greatest sizes that a file's includes can have had in the served version.
 func (ld *Loader) estimateIncluded(r *zonedir.Result) map[string]int {
-	if len(r.Stats.Included) == 0 || ld.store.DB == nil || !ld.Settings.Config().Mistakes().Refuses(riskychange.Strict) {
+	if len(r.Stats.Included) == 0 || ld.store.DB == nil || !ld.Settings.Config().RefusesRisky() {
 		return nil
 	}
 	const anySize = math.MaxInt32

@@ -54,7 +54,7 @@ func markQuotas() map[storelayout.Mark]markQuota {
 		},
 		storelayout.Forced: {
 			max: 50, event: "forced-catalog-store-failed",
-			loss: "cannot store all forced catalog changes: repeat geodns reload --force after a restart (with fleet.relay-commands, add --local)",
+			loss: "cannot store all forced catalog changes: repeat geodns reload --force after a restart (with fleet.servers, add --local)",
 		},
 		storelayout.FilesMissing: {
 			max: 1, event: "missing-files-store-failed",

@@ -14,7 +14,7 @@ import (
 func TestMoveToFileIsNoRemoval(t *testing.T) {
 	for file, detect := range map[string]bool{"example.zone": false, "db.main": true} {
 		dir, was := t.TempDir(), config.Default()
-		was.RiskyChanges, was.DetectZones = riskychange.Refuse, detect
+		was.RiskyChanges, was.DetectZones = riskychange.Strict, detect
 		next := *was
 		was.Secondary = []config.Secondary{{Zone: "example.", Primaries: []config.Primary{{Addr: netip.MustParseAddrPort("127.0.0.1:1")}}}}
 		if held := FindHeldRemovals(was, &next, dir); len(held) != 1 {

@@ -21,7 +21,7 @@ func TestHeldFileStaysHeldThroughStart(t *testing.T) {
 	m := harness.NewMachine(t, "ns1", target.Binary)
 	at := harness.FreePort(t)
 	m.Write("geodns.yaml", fmt.Sprintf("listen: [%q]\nhttp: \"\"\nzones: zones\nstore: state/geodns.db\ncontrol: socket\nworkers: 1\n"+
-		"risky-changes: refuse\ngeo: {networks: offices.csv, database: tiny.mmdb}\n", at))
+		"risky-changes: warn\ngeo: {networks: offices.csv, database: tiny.mmdb}\n", at))
 	m.Write("zones/shop.example.zone", "$TTL 60\n@ SOA ns1 hostmaster 1 3600 600 1209600 60\n@ NS ns1\nns1 A 127.0.0.1\n"+
 		strings.Replace(coasts, "check=none", "check=none; default=iad", 1)+"\n")
 	harness.WriteTinyDatabase(t, m.Path("tiny.mmdb"))

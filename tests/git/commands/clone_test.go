@@ -40,7 +40,7 @@ func TestInitClone(t *testing.T) {
 	term.Expect("touch chat.secret{,.age} deploy.key{,.age}; git add .; git ls-files | xargs; stat -c %a fleet.key",
 		".gitignore chat.secret.age deploy.key.age fleet.recipients geodns.schema.json geodns.yaml "+
 			"zones/.gitkeep zones/example.org.expect zones/example.org.zone\n600")
-	term.Expect("grep -c 'built-in: true\\|relay-commands: true\\|risky-changes: strict' geodns.yaml", "3")
+	term.Expect("grep -c 'built-in: true' geodns.yaml", "1")
 	term.Expect("grep -c ^store: geodns.yaml", "0") // without root, geodns check would refuse a path in /var/lib
 
 	text, _ := term.Start("cat fleet.key", terminal.ExitMark)

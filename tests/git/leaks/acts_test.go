@@ -50,7 +50,7 @@ func (f *fleet) setUp(verb, object string) {
 	switch verb {
 	case "warn":
 		f.warnsOnly = true
-		f.Clone.Set("risky-changes:")
+		f.Clone.Set("risky-changes: warn")
 	case "peers":
 		f.peers = object
 		f.addSecondaries()

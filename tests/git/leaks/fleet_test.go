@@ -28,7 +28,7 @@ type fleet struct {
 	facts   map[*zone]*facts
 
 	// The acts before the start choose these.
-	warnsOnly bool   // risky-changes has its default
+	warnsOnly bool   // risky-changes is warn
 	peers     string // where the plain secondaries are listed: top, star or pattern; "" if there are none
 	byAddress bool   // they are listed by address, not by key
 	plain     map[string]*harness.Machine

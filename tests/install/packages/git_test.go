@@ -54,7 +54,7 @@ func adopt(t *testing.T, all []*machine) {
 		` + documentedIn(t, "unlisted.md", "Adopt the guide's set-up") + `
 		geodns tsig keygen deploy deploy.key; geodns seal deploy.key
 		echo 'keys: [{file: deploy.key.age}]' >>geodns.yaml
-		sed -i 's/^fleet:/&\n  relay-commands: true\n  etcd: {built-in: true}/' geodns.yaml
+		sed -i 's/^fleet:/&\n  etcd: {built-in: true}/' geodns.yaml
 		geodns init shop.example
 		git add .; git commit -qm adopt; git push -q`)
 	for _, m := range all {

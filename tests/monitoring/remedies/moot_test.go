@@ -2,7 +2,7 @@ package remedies
 
 import "geodns/internal/base/problem"
 
-const refusesRisky = "risky-changes: refuse"
+const refusesRisky = "risky-changes: strict"
 
 // In these cases the operator ignores the remedy, and the problem ends because another change removes its cause.
 var mootCases = []remedy{

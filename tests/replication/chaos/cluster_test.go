@@ -101,7 +101,7 @@ func (r *run) configure() {
 	if r.setUp != builtInEtcd {
 		clone.Replace("geodns.yaml", "etcd: {built-in: true}", "")
 	}
-	clone.Set("workers:", "risky-changes:", "start-wait: 1s", "probe-allow: [10.0.0.0/8]",
+	clone.Set("workers:", "risky-changes: warn", "start-wait: 1s", "probe-allow: [10.0.0.0/8]",
 		fmt.Sprintf("keys: [{name: chaos., algorithm: hmac-sha256, secret: %q}]", secret),
 		"zone: {update.example: {updates: [{key: chaos.}]}}", `transfer: {allow: ["key:chaos."]}`)
 	r.fleet.Copy(r.fleet.Members...)

@@ -100,7 +100,7 @@ func newCluster(t testing.TB, layout int) *cluster {
 	} else {
 		c.servers = c.machines[:layout]
 		c.followRecipe()
-		c.clone.Set(c.listServers(c.recipe.fleet), "risky-changes:", "zone-files:")
+		c.clone.Set(c.listServers(c.recipe.fleet), "risky-changes: warn", "zone-files:")
 		c.clone.Write(zoneFile, zoneText+"www A 192.0.2.1\n")
 	}
 	c.deliver(c.servers...)

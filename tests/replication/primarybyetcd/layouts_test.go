@@ -96,7 +96,7 @@ func TestRelayedCommandsBehindNAT(t *testing.T) {
 	f := newRentedFleet(t, [3]uplink{behindNAT, behindNAT, behindNAT})
 	f.install()
 	for _, m := range f.members {
-		m.Replace(configFile, "\nfleet:\n", "\n"+withBuiltIn+"  relay-commands: true\n")
+		m.Replace(configFile, "\nfleet:\n", "\n"+withBuiltIn)
 	}
 	f.checkAndStart()
 	f.awaitAll("is protected", (*member).isProtected)

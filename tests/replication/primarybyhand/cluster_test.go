@@ -99,9 +99,9 @@ func (c *cluster) common() string { return c.fleet.Clone.Read("geodns.yaml") }
 // bare is like common, without signing and updates.
 func (c *cluster) bare() string { return harness.WithSettings(c.common(), "keys:", "zone:") }
 
-// omitGuards gives the servers the defaults of a configuration that geodns init has not written.
+// omitGuards lets the servers accept risky changes, and serve only files that are named for their zones.
 func (c *cluster) omitGuards() {
-	c.fleet.Clone.Set("risky-changes:", "zone-files:")
+	c.fleet.Clone.Set("risky-changes: warn", "zone-files:")
 	c.write("geodns.yaml", c.common()+c.list())
 }
 

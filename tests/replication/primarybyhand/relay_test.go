@@ -14,14 +14,12 @@ import (
 	"geodns/tests/harness"
 )
 
-// These drills give commands on secondaries, with fleet.relay-commands.
+// These drills give commands on secondaries, which pass them to the primary.
 
 const (
 	bothSites = "192.0.2.1 192.0.2.17"
 	onlyDub   = "192.0.2.17"
 )
-
-func (c *cluster) relaying() string { return c.common() + c.list() + "  relay-commands: true\n" }
 
 // streams runs a command, and returns its standard output, standard error and exit code.
 func (s *server) streams(command string) (stdout, stderr string, code int) {
@@ -45,7 +43,6 @@ func (s *server) refuses(command string, parts ...string) {
 
 func TestCommandsFollowThePrimary(t *testing.T) {
 	c, ns1, ns2, ns3 := newCluster(t)
-	c.write("geodns.yaml", c.relaying())
 	c.begin()
 	const passed = "passed to the primary, ns1\n"
 	for _, command := range []string{"undrain fra", "zone rollback shop.example 7 --dry-run", "zone history shop.example --diff 0"} {
@@ -120,12 +117,14 @@ func TestCommandsFollowThePrimary(t *testing.T) {
 
 func TestRelayNeedsAWillingPrimary(t *testing.T) {
 	c, ns1, _, ns3 := newCluster(t)
+	relaying := c.common() + c.list()
+	c.write("geodns.yaml", relaying+"  relay-commands: false\n")
 	c.begin()
 	ns3.says("drain fra --dry-run", "this drain is local")
-	ns3.Write("geodns.yaml", c.relaying())
+	ns3.Write("geodns.yaml", relaying)
 	ns3.MustRun("reload")
-	ns3.refuses("drain fra", `lacks "relay-commands: true"`, "--local")
-	ns1.Write("geodns.yaml", c.relaying())
+	ns3.refuses("drain fra", `has "relay-commands: false"`, "--local")
+	ns1.Write("geodns.yaml", relaying)
 	ns1.MustRun("reload")
 	ns3.says("drain fra --dry-run", "passed to the primary, ns1")
 
@@ -142,7 +141,6 @@ func TestRelayNeedsAWillingPrimary(t *testing.T) {
 
 func TestForcedReloadNeedsTheSameCommit(t *testing.T) {
 	c, ns1, _, ns3 := newCluster(t)
-	c.write("geodns.yaml", c.relaying())
 	c.begin()
 	ns3.refuses("reload --force", "no git checkout", "run the command on ns1")
 

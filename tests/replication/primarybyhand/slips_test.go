@@ -125,10 +125,10 @@ func (s *server) authored() string {
 func TestSlips(t *testing.T) {
 	t.Parallel()
 	for _, x := range slips() {
-		for _, mode := range []string{"warn", "refuse"} {
+		for _, mode := range []string{"warn", "strict"} {
 			t.Run(x.name+"/"+mode, func(t *testing.T) {
 				suite.Slips.Case(t, x.always && mode == "warn")
-				x.try(newSlipCluster(t, mode), mode == "refuse")
+				x.try(newSlipCluster(t, mode), mode == "strict")
 			})
 		}
 	}
@@ -200,7 +200,7 @@ func (x slip) try(c *cluster, refuse bool) {
 }
 
 func TestRefusedFileStaysOut(t *testing.T) {
-	c := newSlipCluster(t, "refuse")
+	c := newSlipCluster(t, "strict")
 	ns1, ns2 := c.servers[0], c.servers[1]
 	// A deleted name does not exist, although its signatures go only after the review.
 	c.write("zones/shop.example.expect", "world h40 A gets NXDOMAIN\n")
@@ -229,7 +229,7 @@ func TestRefusedFileStaysOut(t *testing.T) {
 
 // An update is refused, made on purpose, and accepted after a takeover, each time as the status advises.
 func TestRiskyAdviceWorks(t *testing.T) {
-	c := newSlipCluster(t, "refuse")
+	c := newSlipCluster(t, "strict")
 	ns1, ns2, ns3 := c.servers[0], c.servers[1], c.servers[2]
 	advises := func(text string, servers ...*server) {
 		t.Helper()

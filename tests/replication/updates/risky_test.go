@@ -9,7 +9,7 @@ import (
 )
 
 // refusing makes a false alarm fail a test.
-const refusing = "risky-changes: refuse\n"
+const refusing = "risky-changes: strict\n"
 
 // The updates arrive together, so that some share a batch.
 func TestOnlyRiskyUpdatesAreRefused(t *testing.T) {

@@ -13,11 +13,11 @@ import (
 	"geodns/internal/control"
 )
 
-// FollowPrimary makes cmd act on the primary if the server has fleet.relay-commands, and adds --local. Call it
+// FollowPrimary makes cmd act on the primary if the server is a member of fleet.servers, and adds --local. Call it
 // once cmd has its RunE.
 func (r *Remote) FollowPrimary(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&r.Local, "local", false,
-		"act on this server only, even if fleet.relay-commands would pass the command to the primary")
+		"act on this server only, instead of passing the command to the primary of fleet.servers")
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if r.Local {

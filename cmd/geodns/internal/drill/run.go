@@ -62,7 +62,7 @@ leave the site's addresses in such an ALIAS.`,
 	flags.StringVar(&x.length, "for", "5m", "`DURATION` of the outage, such as 90s; at most an hour")
 	flags.StringVar(&x.order.How, "how", string(drill.HowTimeout),
 		"failure to simulate: timeout (no response) or refused (connection refused)")
-	flags.BoolVar(&x.order.Fleet, "fleet", false, "drill all members of the fleet; needs fleet.relay-commands")
+	flags.BoolVar(&x.order.Fleet, "fleet", false, "drill all members of the fleet")
 	flags.BoolVar(&x.order.Force, "force", false, "run even if that leaves a DNS name without a healthy node")
 	return cmd
 }

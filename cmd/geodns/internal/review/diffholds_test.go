@@ -57,7 +57,7 @@ func TestDiffForetellsHolds(t *testing.T) {
 		want        string
 	}{
 		{
-			"removal", "refuse",
+			"removal", "strict",
 			files{"zones/b.example.zone": ""},
 			cli.ExitFailure,
 			`held: b.example.\n.* removed.*\n.*\n +geodns zone reload b.example. --force\n`,
@@ -66,14 +66,14 @@ func TestDiffForetellsHolds(t *testing.T) {
 		{"most zones", "warn", files{"zones/c.example.zone": "", "zones/b.example.zone": ""}, cli.ExitFailure, "will hold 2 changes"},
 		{"clean-up", "warn", files{"zones/b.example.zone": holdTop}, cli.ExitFailure, `20 of 22 records .*, at h1.b.example.`},
 		{"emptied include", "strict", files{"zones/office.inc": "\n"}, cli.ExitFailure, "12 of 12 records of the included file"},
-		{"permitted include", "refuse", files{"zones/office.inc": "\n"}, cli.ExitFailure, none},
+		{"permitted include", "warn", files{"zones/office.inc": "\n"}, cli.ExitFailure, none},
 		{"move", "strict", files{
 			"zones/office.inc": "\n", "zones/a.example.zone": hosts + "$GENERATE 1-12 pc$ A 192.0.2.$\n$INCLUDE office.inc\n",
 		}, cli.ExitOK, none},
 		{"closing", "warn", files{"geodns.yaml": closed}, cli.ExitFailure, `refuses the zone's clients(?s:.*) geodns zone reload b.example. --force\n`},
 		{"closed copy", "warn", files{"geodns.yaml": strings.Replace(closed, "b.example", "copy.example", 1)}, cli.ExitOK, eachServer},
-		{"secondary zone", "refuse", files{"geodns.yaml": "\n"}, cli.ExitOK, eachServer},
-		{"expectation", "refuse", files{"zones/c.example.zone": holdTop}, cli.ExitFailure, `fails geodns test.*\n.*geodns pull may reject`},
+		{"secondary zone", "strict", files{"geodns.yaml": "\n"}, cli.ExitOK, eachServer},
+		{"expectation", "strict", files{"zones/c.example.zone": holdTop}, cli.ExitFailure, `fails geodns test.*\n.*geodns pull may reject`},
 		{"geolocation", "strict", files{"feed.csv": "5.0.0.0/16,DE,,,\n"}, cli.ExitOK, "feed.csv loses 11 of 12 networks"},
 	} {
 		t.Run(c.name, func(t *testing.T) { geodns.Expect(t, diffAfter(t, c.level, c.change), c.exit, c.want) })

@@ -17,9 +17,12 @@ import (
 func drainText(w *term.Printer, cmd *cobra.Command, res *control.DrainResult, undrain bool, now time.Time) {
 	stderr := cmd.ErrOrStderr()
 	if len(res.Primaries) > 0 {
-		w.Printf("this drain is local because this server is a secondary of %s; other servers still answer with %s; "+
-			"to drain it everywhere, run geodns drain on the primary%s\n",
-			strings.Join(res.Primaries, ", "), res.Drains[0].Name, humanize.Aside(res.Primary))
+		remedy := "run geodns drain on the primary" + humanize.Aside(res.Primary)
+		if res.Primary == "" { // that primary is no member, and may run other software
+			remedy += ", or with --local on each secondary"
+		}
+		w.Printf("this drain is local because this server is a secondary of %s; other servers still answer with %s; to drain it everywhere, %s\n",
+			strings.Join(res.Primaries, ", "), res.Drains[0].Name, remedy)
 	}
 	printChanges(w, res.Changed, term.IsTerminal(w.Out))
 	w.More(res.ChangedAll-len(res.Changed), "names")

@@ -100,7 +100,7 @@ func newZoneReload() *cobra.Command {
 		Long: `Reload reads one zone's file again. With --force, it accepts a refused change to that zone, or
 removes the zone if its file was deleted. Refused changes to other zones stay refused.
 
-With fleet.relay-commands, --force on a secondary acts on the primary, which must have the
+With fleet.servers, --force on a secondary acts on the primary, which must have the
 same commit checked out.`,
 		Args: cli.ExactArgs(1, "specify one zone, or run geodns reload to reload all changed zones"),
 		RunE: func(cmd *cobra.Command, names []string) error {
