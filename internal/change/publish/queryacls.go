@@ -198,10 +198,12 @@ func (au *QueryACLs) accessTo(s, before *snapshot.Served) *snapshot.Access {
 			return rules.Access
 		}
 	case rules.Copy && canCarryStamp(s.Zone) && !au.Memory(apex).Foreign: // the primary decides, even if the copy is new here
-		if judgeAccess(CarriedList(s.Zone), rules.Access, au.Memory(apex)) == Closes {
-			return CarriedList(s.Zone)
+		sent := CarriedList(s.Zone)
+		access := rules.Access.Within(sent)
+		if judgeAccess(sent, rules.Access, au.Memory(apex)) == Closes {
+			access = sent
 		}
-		return rules.Access.Within(CarriedList(s.Zone))
+		return access.MarkDisputed(rules.Access, sent)
 	}
 	return au.narrow(apex, au.of(s.Zone).list, rules.Access)
 }

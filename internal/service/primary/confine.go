@@ -120,7 +120,10 @@ func (pr *Primary) AwaitCatalog(z *zone.Zone, key string) (ready bool) {
 	isAbsent := func(m catalog.Member) bool { return pr.Publisher.Serving(m.Name) == nil }
 	disagrees := func(m catalog.Member) bool {
 		s := pr.Snapshot.Load().Zones.Named(m.Name)
-		return s != nil && s.Zone != nil && s.Access.IsPublic() != publish.CarriedList(s.Zone).IsPublic() && !dnssec.Presigned(s.Zone)
+		if s == nil || s.Zone == nil || dnssec.Presigned(s.Zone) {
+			return false
+		}
+		return s.Access.IsPublic() != publish.CarriedList(s.Zone).IsPublic() || (s.Access != nil && s.Access.Disputed)
 	}
 	wait, cancel := context.WithTimeout(context.Background(), memberLag)
 	defer cancel()

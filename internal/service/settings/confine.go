@@ -82,7 +82,7 @@ func (c *Current) confines(z *Zone, served *snapshot.Access, from netip.Addr, ke
 	if served.Admits(from) || z.Catalog || c.shares(z) || c.IsMemberKey(key) {
 		return false
 	}
-	if z.trusted == nil {
+	if z.trusted == nil || served.Disputed { // the primary may have another entry for the zone, without these peers
 		return true
 	}
 	isTrusted, _ := z.trusted.Allows(from, key)

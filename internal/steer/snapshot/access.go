@@ -12,6 +12,8 @@ type Access struct {
 	Networks []netip.Prefix
 	// Catalog is true if the zone lists other zones, some of which may be private.
 	Catalog bool
+	// Disputed is true if a member's configuration and the primary have different lists for the zone.
+	Disputed bool
 }
 
 // Admits reports whether queries from an address are answered.
@@ -45,7 +47,7 @@ func (a *Access) Equal(b *Access) bool {
 	if a == nil || b == nil {
 		return a == b
 	}
-	return a.Private == b.Private && a.Catalog == b.Catalog && slices.Equal(a.Networks, b.Networks)
+	return a.Private == b.Private && a.Catalog == b.Catalog && a.Disputed == b.Disputed && slices.Equal(a.Networks, b.Networks)
 }
 
 // Within returns an Access for the addresses that both a and limit admit. That is a itself if limit covers it.
@@ -70,6 +72,14 @@ func (a *Access) Within(limit *Access) *Access {
 		}
 	}
 	return both
+}
+
+// MarkDisputed returns a, as Disputed if configured and sent are two different lists.
+func (a *Access) MarkDisputed(configured, sent *Access) *Access {
+	if configured.IsPublic() || sent.IsPublic() || (configured.Covers(sent) && sent.Covers(configured)) {
+		return a
+	}
+	return &Access{Private: true, Networks: a.Networks, Disputed: true}
 }
 
 // IsOpen reports whether a admits everyone, or at least a whole address family.
