@@ -83,14 +83,14 @@ func (au *QueryACLs) findClosing(s, was *snapshot.Served) (c Closing, closes boo
 }
 
 // judgeFile compares the list of a file's draft with that of the zone's last version.
-func (p *Publisher) judgeFile(d *draft, hasStrayList func() bool) AccessChange {
+func (p *Publisher) judgeFile(d *draft, strayLists func() []string) AccessChange {
 	au, last := p.QueryACLs, d.cur
 	if last == nil && au.Memory(d.apex).Closed {
 		last = p.Storage.loadNewest(d.apex)
 	}
 	was, next := au.of(last).list, d.queryACL.list
 	change := au.judge(d.apex, was, next)
-	if change == 0 && next.IsOpen() && !was.IsOpen() && hasStrayList() {
+	if change == 0 && next.IsOpen() && !was.IsOpen() && len(strayLists()) > 0 {
 		change = Opens // a revert leaves no entry behind, unlike a mistyped name
 	}
 	isRemoved := d.kept.removed && p.Serving(d.apex) == nil
@@ -114,13 +114,33 @@ func repeatsRecords(file, old *zone.Zone) (found bool) {
 	return found
 }
 
+// maxTypos is how many characters of a mistyped name may be wrong.
+const maxTypos = 2
+
+// findMistypedEntry returns the private entry that seems meant for a new zone that would be public, or "".
+func (p *Publisher) findMistypedEntry(d *draft, strayLists func() []string) string {
+	if d.cur != nil || d.kept.known || !d.queryACL.list.IsPublic() {
+		return ""
+	}
+	for _, name := range strayLists() {
+		if humanize.Distance(name, d.apex.String()) <= maxTypos {
+			return name
+		}
+	}
+	return ""
+}
+
 // holdAccess adds a change of access to the risks of a file.
-func (p *Publisher) holdAccess(d *draft, c *Checked, hasStrayList func() bool) {
-	change := p.judgeFile(d, hasStrayList)
-	if change == 0 {
+func (p *Publisher) holdAccess(d *draft, c *Checked, strayLists func() []string) {
+	var harm string
+	if change := p.judgeFile(d, strayLists); change != 0 {
+		harm = change.Harm()
+	} else if entry := p.findMistypedEntry(d, strayLists); entry != "" {
+		harm = "makes a new zone public, although the query-allow of " + entry + " matches no zone, and may be meant for this one"
+	} else {
 		return
 	}
-	e := &RiskError{Harm: change.Harm(), Summary: "changes query-allow", Remedy: p.o.Judge.AdviseOnAccess(ConfirmCommand(d.apex.String()))}
+	e := &RiskError{Harm: harm, Summary: "changes query-allow", Remedy: p.o.Judge.AdviseOnAccess(ConfirmCommand(d.apex.String()))}
 	if c.Opening != nil && c.Opening.Published > 0 {
 		e.Harm += ", and publishes " + humanize.Count(c.Opening.Published, "dynamic record")
 	}

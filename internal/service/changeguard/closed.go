@@ -9,7 +9,6 @@ import (
 	"geodns/internal/base/problem"
 	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
-	"geodns/internal/config"
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
 	"geodns/internal/steer/snapshot"
@@ -35,12 +34,17 @@ func (j *Judge) AdviseOnAccess(confirm string) string {
 	return j.Settings.Workflows().Config.Apply("correct geodns.yaml") + ", or accept the change with " + confirm
 }
 
-// HasStrayList implements publish.Judge. It reads the directory, because a start has not served its zones yet.
-func (j *Judge) HasStrayList() bool {
+// FindStrayLists implements publish.Judge. It reads the directory, because a start has not served its zones yet.
+func (j *Judge) FindStrayLists() (names []string) {
 	cfg := j.Settings.Config()
 	zones := zonedir.NewFinder(j.Settings.Start.Zones, zonedir.Layout{Names: cfg.FileNames(), Detect: cfg.DetectZones}).Zones()
 	known := slices.AppendSeq(slices.Collect(maps.Keys(zones)), j.Snapshot.Load().Apexes)
-	return slices.ContainsFunc(cfg.UnservedZones(slices.Values(known)), func(z config.Zone) bool { return z.Private })
+	for _, z := range cfg.UnservedZones(slices.Values(known)) {
+		if z.Private {
+			names = append(names, z.Name)
+		}
+	}
+	return names
 }
 
 // Closed implements publish.Judge. A zone that is or was private closes at once, because that may end a leak.

@@ -169,6 +169,27 @@ func TestActsThatOpenNothing(t *testing.T) {
 		awaitCorp(s)
 		s.requireTransfers("after the reload", provider, "shop corp", "shop")
 	})
+	t.Run("new zone with a mistyped entry", func(t *testing.T) {
+		const settings = "watch: off\nzone: {"
+		s := start(t, settings+"}\n", map[string]string{"shop.example.": head})
+		s.write("zones/corp.example.zone", head)
+		s.write("zones/store.example.zone", head)
+		typo := settings + strings.Replace(corp, "corp", "crop", 1) + "}\n"
+		shows(t, "the reload", s.reloadHeld(typo), "crop.example", "geodns zone reload corp.example. --force")
+		shows(t, "after the typo", s.ask(stranger, "corp.example.", dns.TypeNS), "!NOERROR")
+		shows(t, "another new zone", s.ask(stranger, "store.example.", dns.TypeNS), "NOERROR")
+		s.restart(typo, "corp.example.")
+		shows(t, "after a restart", s.ask(stranger, "corp.example.", dns.TypeNS), "!NOERROR")
+		s.reconfigure(settings + corp + "}\n")
+		awaitCorp(s)
+		shows(t, "after the correction", s.ask(stranger, "corp.example.", dns.TypeNS), "REFUSED")
+
+		s.write("zones/shoe.example.zone", head)
+		s.reloadHeld(settings + corp + ", shoes.example: {" + private + "}}\n")
+		s.geodns("zone", "reload", "shoe.example", "--force")
+		s.geodns("reload")
+		shows(t, "after a confirmation", s.ask(stranger, "shoe.example.", dns.TypeNS), "NOERROR")
+	})
 	t.Run("typo on the first day", func(t *testing.T) {
 		s := start(t, "", map[string]string{"corp.example.": head})
 		s.configure("zone: {" + corp + "}\n")
