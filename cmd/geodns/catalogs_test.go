@@ -154,7 +154,7 @@ func TestCatalogsClash(t *testing.T) {
 	}
 	first, second := provider("first"), provider("second")
 	first.remove("zones/m.example.zone")
-	first.must("reload")
+	first.must("reload", "--force")
 	secondary := newSite(t)
 	secondary.write("geodns.yaml", fmt.Sprintf("listen: [%q]\nstore: geodns.db\ncontrol: run/control.sock\nhttp: \"\"\ncatalog:\n  consume:\n    - {zone: first.cat, primaries: [%q]}\n    - {zone: second.cat, primaries: [%q]}\n",
 		at, first.addr(), second.addr()))
@@ -174,6 +174,6 @@ func TestCatalogsClash(t *testing.T) {
 		t.Error("the first provider took the zone, though the second one has not let it go")
 	}
 	second.remove("zones/m.example.zone")
-	second.must("reload")
+	second.must("reload", "--force")
 	await(t, "the first provider's zone is served", from("first"))
 }

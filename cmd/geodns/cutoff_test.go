@@ -89,7 +89,7 @@ func TestSideOfRemovedZone(t *testing.T) {
 	s.must("failback", "db.d.example", "--to", "nyc", "--reason", "the writer is there now")
 	before := ask()
 	s.remove("zones/d.example.zone")
-	s.geodns("reload")
+	s.geodns("reload", "--force")
 	await(t, "it is gone", func() bool { return ask() == "" })
 	s.must("zone", "restore", "d.example")
 	await(t, "it is back", func() bool { return ask() != "" })

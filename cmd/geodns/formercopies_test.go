@@ -57,7 +57,7 @@ func TestFormerCopyIsKept(t *testing.T) {
 	alone, _, _ := strings.Cut(string(config), "secondary:")
 
 	s.write("geodns.yaml", alone)
-	if out := s.must("reload"); !strings.Contains(out, "infra.example.: no longer served") {
+	if out := s.must("reload", "--force"); !strings.Contains(out, "infra.example.: no longer served") {
 		t.Errorf("reload prints %q, want infra.example. no longer served", out)
 	}
 	answers("without the copy", "REFUSED")
@@ -65,7 +65,7 @@ func TestFormerCopyIsKept(t *testing.T) {
 	s.must("reload")
 	answers("after a change of mind", "192.0.2.53")
 	s.write("geodns.yaml", alone)
-	s.must("reload")
+	s.must("reload", "--force")
 	s.restart()
 	answers("after a restart", "REFUSED")
 	s.must("zone", "restore", "infra.example")

@@ -199,7 +199,7 @@ func TestBrokenFileLeavesCatalog(t *testing.T) {
 func TestRestoreSlash(t *testing.T) {
 	s := withOthers(t, "", [2]string{"zones/reverse.zone", "$ORIGIN 0/25.2.0.192.in-addr.arpa.\n" + harness.ZoneText(1, 5)})
 	s.remove("zones/reverse.zone")
-	s.geodns("reload")
+	s.geodns("reload", "--force")
 	s.must("zone", "restore", "0/25.2.0.192.in-addr.arpa")
 }
 
@@ -213,6 +213,7 @@ func TestRestoreNamed(t *testing.T) {
 	if _, err := os.Stat(filepath.Join(s.dir, "zones/db.named")); err != nil {
 		t.Error(err)
 	}
+	s.must("reload") // the held removal has ended
 }
 
 // Regression: a zone that needed a site missing from its with= zone stayed broken after the site

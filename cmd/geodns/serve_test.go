@@ -75,6 +75,17 @@ func startSiteWith(t *testing.T, more string, files ...[2]string) *site {
 	return s
 }
 
+// warnOnly lets the running server accept risky changes.
+func (s *site) warnOnly() {
+	s.t.Helper()
+	config, err := os.ReadFile(s.config)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	s.write("geodns.yaml", harness.WithSettings(string(config), "risky-changes: warn"))
+	s.must("reload")
+}
+
 // newSite returns a site that is not yet configured or running.
 func newSite(t *testing.T) *site {
 	t.Helper()
@@ -197,7 +208,7 @@ func TestOperate(t *testing.T) {
 	if err := os.Remove(filepath.Join(s.dir, "zones/b.example.zone")); err != nil {
 		t.Fatal(err)
 	}
-	if code, out, _ = s.geodns("reload"); code != cli.ExitOK || !strings.Contains(out, "b.example.: no longer served\n") {
+	if code, out, _ = s.geodns("reload", "--force"); code != cli.ExitOK || !strings.Contains(out, "b.example.: no longer served\n") {
 		t.Errorf("reload of a zone that is gone: %d\n%s", code, out)
 	}
 	if code, out, _ = s.geodns("zone", "status"); code != cli.ExitOK || !strings.HasPrefix(out, "ZONE ") ||
@@ -235,7 +246,7 @@ func TestReloadForce(t *testing.T) {
 
 // Changed files are reloaded automatically, and broken ones fail the readiness check.
 func TestWatched(t *testing.T) {
-	s := startSite(t, "")
+	s := startSite(t, "risky-changes: warn\n") // so that a removal needs no command
 	until := func(what string, ok func(control.Status) bool) {
 		t.Helper()
 		if !harness.Within(harness.Patience, 5*time.Millisecond, func() bool { return ok(s.status()) }) {

@@ -10,6 +10,7 @@ import (
 func TestWithZoneDeleted(t *testing.T) {
 	const sites = "lon._site TXT \"v=site1; net=192.0.2.0/24\"\nnyc._site TXT \"v=site1; net=198.51.100.0/24\"\n"
 	primary, secondary := catalogued(t)
+	primary.warnOnly()
 	primary.write("zones/b.example.zone", pairText(10, sites))
 	primary.edit("www A 198.51.100.1\nwww._steer TXT \"v=steer2; policy=failover; order=lon,nyc; failback=auto; with=b.example; check=none\"\n")
 	primary.write("zones/b.example.zone", pairText(10, strings.Replace(sites, "nyc", "bos", 1)))

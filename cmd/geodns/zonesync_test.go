@@ -140,7 +140,7 @@ func TestDrainOnSecondary(t *testing.T) {
 	primary.write("zones/a.example.zone", pairText(11, "www A 198.51.100.1\nlon._site TXT \"v=site1; net=192.0.2.0/24\"\nnyc._site TXT \"v=site1; net=198.51.100.0/24\"\nwww._steer TXT \"v=steer2; check=none\"\n"))
 	primary.must("reload")
 	secondary.awaitSerial("a.example", 11)
-	secondary.has(`this drain is local because this server is a secondary of `+regexp.QuoteMeta(primary.addr())+`; other servers still answer with lon; to drain it everywhere, run geodns drain on the primary\n.*`, "drain", "lon")
+	secondary.has(`this drain is local because this server is a secondary of `+regexp.QuoteMeta(primary.addr())+`; other servers still answer with lon; to drain it everywhere, run geodns drain on the primary, or with --local on each secondary\n.*`, "drain", "lon")
 	if out := primary.must("drain", "lon"); strings.Contains(out, "this drain is local") {
 		t.Errorf("a drain on the primary claims to be local:\n%s", out)
 	}

@@ -31,7 +31,7 @@ func TestPromotionKeepsCommands(t *testing.T) {
 			z.copied = false
 			x.configure()
 			if how == "restore" {
-				x.reload()
+				_, _ = x.control().Reload(x.ctx, true) // the restore fails if the removal is still held
 				if _, err := x.control().Restore(x.ctx, z.name, control.RestoreRequest{}); err != nil {
 					t.Fatalf("cannot restore the zone: %v\n%s", err, x.server.said())
 				}

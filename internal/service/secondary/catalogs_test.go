@@ -214,7 +214,7 @@ func TestRefusedCatalogHidesOnlyDroppedZones(t *testing.T) {
 func TestRefusedCatalogIsOneProblem(t *testing.T) {
 	withCatalog(t, func(f *follower, relist func(string, ...string)) {
 		relist("x", "a.", "b.", "c.")
-		f.Settings.Config().Fleet.RelayCommands = true
+		f.Settings.Config().Fleet.Servers = []config.Member{{Name: "ns1"}}
 		relist("x", "b.")
 		got := f.Problems(time.Now())
 		if want := "geodns reload --force --local"; !strings.Contains(fmt.Sprint(got), want) {

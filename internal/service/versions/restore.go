@@ -43,7 +43,11 @@ func (vs *Commands) Restore(name string, o control.RestoreRequest, by string) (c
 		return res, err
 	}
 	res.Zone = apex.String()
-	if vs.Store.WasRemoved(apex) && vs.Store.Lost(apex) == nil {
+	isRemovalHeld := vs.Dir.StateOf(res.Zone).Missing
+	if isRemovalHeld && res.Workflow == problem.Pulled { // a written file would stand in the way of a pull
+		return res, fmt.Errorf("%s is still served; to bring its file back, %s", res.Zone, res.Workflow.RestoreZone(res.Zone))
+	}
+	if (isRemovalHeld || vs.Store.WasRemoved(apex)) && vs.Store.Lost(apex) == nil {
 		return vs.restoreRemoved(kept, res)
 	}
 	vs.Files.Lock()
@@ -135,7 +139,7 @@ func listOf(list []wire.RR) control.RecordList {
 	return control.RecordList{First: zonefile.Lines(list, humanize.MaxListed), All: len(list)}
 }
 
-// restoreRemoved recreates a removed zone's file and serves the zone.
+// restoreRemoved recreates a zone's deleted file, and serves the zone.
 func (vs *Commands) restoreRemoved(z *zone.Zone, res control.RestoreResult) (control.RestoreResult, error) {
 	switch {
 	case z == nil:
