@@ -54,7 +54,9 @@ func TestServe(t *testing.T) {
 		rate = 5_000
 	}
 	r := newRepository(t, suite.Rand(t, 0), 100+n/4, 1+n/20)
-	s, err := target.Start(harness.Spec{Dir: r.tree})
+	const config = "listen: [\"127.0.0.1:@PORT@\"]\nstore: %[1]s/geodns.db\ncontrol: %[1]s/control.sock\nhttp: \"\"\n" +
+		"risky-changes: warn # commits remove zones, and nobody confirms that\n"
+	s, err := target.Start(harness.Spec{Dir: r.tree, Config: fmt.Sprintf(config, t.TempDir())})
 	if err != nil {
 		t.Fatal(err)
 	}
