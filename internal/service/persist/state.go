@@ -23,11 +23,19 @@ import (
 type stateStore struct {
 	*Store
 	monitor  *monitor.Monitor
-	commands []zonestore.Entry // the stored drains and targets, or nil if they must be read
-	spill    bool              // true if the last write included spill
-	current  bool              // true if the last write succeeded, so that it can be amended
-	leftOut  bool              // true if the last save omitted the health of some nodes
-	fault    lasting.Fault     // of saveVerdicts
+	commands []zonestore.Entry    // the stored drains and targets, or nil if they must be read
+	spill    bool                 // true if the last write included spill
+	current  bool                 // true if the last write succeeded, so that it can be amended
+	leftOut  bool                 // true if the last save omitted the health of some nodes
+	fault    lasting.Fault        // of saveVerdicts
+	trials   []monitor.SavedTrial // those of the last write
+}
+
+// steeringState is what is stored with node health.
+type steeringState struct {
+	conditions.SavedState
+	// Trials is only in the snapshot, and not in its amendments.
+	Trials []monitor.SavedTrial `json:"trials,omitempty"`
 }
 
 // State restores the stored node health to m, and returns the storage for the other runtime state, or
@@ -66,12 +74,16 @@ const (
 // Load returns the stored state. If drains and active failover steps can't be read, it returns
 // partial state and the error.
 func (s *stateStore) Load() (all conditions.SavedState, err error) {
-	all, err = readSteeringState(s.DB)
+	stored, err := readSteeringState(s.DB)
+	all = stored.SavedState
 	if err != nil {
 		s.CountError()
 		s.Log.Warn("cannot read stored steering state: resetting traffic ramp-ups, capacity tracking and last live answers (empty=hold)",
 			"event", "state-read-failed", "error", err)
 		all = conditions.SavedState{}
+	}
+	if stored.Trials != nil {
+		s.monitor.RestoreTrials(stored.Trials)
 	}
 	if all.Zones == nil {
 		all.Zones = map[string][]steer.SavedRule{}
@@ -107,14 +119,15 @@ func (s *stateStore) Load() (all conditions.SavedState, err error) {
 }
 
 // readSteeringState reads the snapshot of the steering state and applies its amendments.
-func readSteeringState(store *zonestore.Store) (all conditions.SavedState, err error) {
+func readSteeringState(store *zonestore.Store) (all steeringState, err error) {
 	parts, err := store.Memory()
 	for _, data := range parts {
-		var part conditions.SavedState
+		var part steeringState
 		if err := json.Unmarshal(data, &part); err != nil { // unknown fields are ignored
 			return all, err
 		}
-		all.Apply(part)
+		all.Apply(part.SavedState)
+		all.Trials = append(all.Trials, part.Trials...)
 	}
 	return all, err
 }
@@ -189,7 +202,7 @@ func (s *stateStore) Save(all conditions.SavedState) error {
 // Amend is like Save, but writes only the zones and probe targets that have changed. It leaves
 // errors for Save to report.
 func (s *stateStore) Amend(changed conditions.SavedState) bool {
-	if !s.current || s.saveCommands(&changed, false) != nil {
+	if !s.current || !slices.Equal(s.trials, s.monitor.ExportTrials()) || s.saveCommands(&changed, false) != nil {
 		return false
 	}
 	verdicts := storable(s.monitor.ExportChanged())
@@ -232,7 +245,8 @@ func storable(kept []monitor.SavedVerdict) []zonestore.Verdict {
 // saveVerdicts stores node health and the rule state derived from it in one write, so that the
 // stored rule state is never newer than the stored health.
 func (s *stateStore) saveVerdicts(all *conditions.SavedState) {
-	data, err := json.Marshal(all)
+	s.trials = s.monitor.ExportTrials()
+	data, err := json.Marshal(steeringState{SavedState: *all, Trials: s.trials})
 	kept := s.monitor.Export()
 	verdicts := slices.DeleteFunc(storable(kept), func(v zonestore.Verdict) bool { return health.State(v.State) == health.Unknown })
 	verdicts, left := zonestore.FitVerdicts(verdicts)

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"geodns/internal/base/lists"
-	"geodns/internal/base/problem"
 	"geodns/internal/control"
 )
 
@@ -50,7 +49,7 @@ func findIncidents(s *survey) (list []finding, limit int) {
 	unreachable := findUnreachableZones(s)
 	list = slices.Concat(
 		withoutFacts(findIsolation(s)), findFailingNameServers(s), withoutFacts(findWriterFaults(s)),
-		findCheckEdits(s, problem.CheckTrialExpired), findDeadNames(s, vacant), findDeadNames(s, awaitsCommand), findEmptyNames(s),
+		findDeadNames(s, vacant), findDeadNames(s, awaitsCommand), findEmptyNames(s),
 		findDeadNames(s, noNode), findDeadNames(s, stuck), findDeadNames(s, lostFamily), findDeadNames(s, stranded),
 		withoutFacts(findOverload(s), findUnavailableZones(s)), findBogusZones(s), findSigningFaults(s),
 		findLostSites(s), findBusyNodes(s), broken,
@@ -62,7 +61,7 @@ func findIncidents(s *survey) (list []finding, limit int) {
 		withoutFacts(findFailbacks(s), findRemovedNames(s), findWarnings(s)),
 		findAliasFaults(s), withoutFacts(findCutOff(s)), findEtcdFaults(s), findTableProblems(s),
 		withoutFacts(findLostKeyFiles(s)), unreachable, withoutFacts(findWaitingKeys(s), findUnneededCopies(s)),
-		findCheckEdits(s, problem.CheckOnTrial), // last of its level, because it affects no user yet
+		findCheckEdits(s), // last of its level, because it affects no user
 	)
 	if len(list) == 0 {
 		list = []finding{{Incident: describeHealthy(s)}}

@@ -1,8 +1,6 @@
 package monitor
 
 import (
-	"slices"
-	"strings"
 	"time"
 
 	"geodns/internal/dns/steertxt"
@@ -15,6 +13,8 @@ import (
 type edit struct {
 	target *target
 	from   fallback
+	// resumes is set if the edit was on trial before a restart, so that some node has passed the previous check.
+	resumes bool
 }
 
 // exempt reports whether an edit applies without a trial.
@@ -26,17 +26,25 @@ func (e edit) exempt() bool {
 	return notProbed || sameCheck || hasRole
 }
 
-// editsOf returns the added targets that replace one of the zone's. If the predecessor is still among the
-// used slots, the new target is only another variant of the check, such as a pool's check-port=.
-func (ts *trials) editsOf(zone string, added, used []uint32) (list []edit) {
-	sorted := slices.Sorted(slices.Values(used))
+// editsOf returns the added targets that replace one of the zone's. If the zone still uses the predecessor under
+// the same check name, the new target is only another variant of the check, such as a pool's check-port=.
+func (ts *trials) editsOf(req *bindRequest, added, slots []uint32) (list []edit) {
+	type use struct {
+		slot  uint32
+		check checkName
+	}
+	used := make(map[use]bool, len(slots))
+	for i, slot := range slots {
+		check := &req.program.Checks[req.program.Targets[i].Check]
+		used[use{slot, checkName{check.Zone, check.Name}}] = true
+	}
 	for _, slot := range added {
 		t := ts.targets.bySlot[slot]
 		old := ts.targets.predecessor(t)
-		if old == nil || old.task == nil || !ts.schedules.of(&old.check).Serves(old.task, zone) {
+		if old == nil || old.task == nil || !ts.schedules.of(&old.check).Serves(old.task, req.zone) {
 			continue
 		}
-		if _, stays := slices.BinarySearch(sorted, old.slot); stays {
+		if used[use{old.slot, t.checkName()}] {
 			continue
 		}
 		from := fallback{key: old.key, check: old.check}
@@ -49,44 +57,37 @@ func (ts *trials) editsOf(zone string, added, used []uint32) (list []edit) {
 	return list
 }
 
-// editsSince finds the edits at startup. Saved verdicts don't name their checks, so a target without
-// one takes its node's only unused verdict, or else the only one for the same host name.
-func (ts *trials) editsSince(saved map[Key]health.Target) (list []edit) {
-	type subject struct{ node, sent string }
-	unused := map[subject][]Key{}
-	for k := range saved {
-		near := Key{Addr: k.Addr, Check: k.Check, Near: true}
-		if ts.targets.find(k) != nil || ts.targets.find(near) != nil {
-			continue
-		}
-		whole := subject{k.Node(), anySent}
-		unused[whole] = append(unused[whole], k)
-		if check, ok := k.parseCheck(); ok && check.SendsName {
-			named := subject{k.Node(), check.SentName()}
-			unused[named] = append(unused[named], k)
-		}
+// variant identifies a target's check apart from the node, and from a steered name that it sends.
+func (t *target) variant() string {
+	if t.sentName != "" {
+		return t.check.Nameless()
 	}
-	for t := range ts.targets.all {
-		keys := unused[subject{t.key.Node(), anySent}]
-		if len(keys) > 1 {
-			keys = unused[subject{t.key.Node(), t.check.SentName()}]
-		}
-		if t.judged.State != health.Unknown || len(keys) != 1 {
-			continue
-		}
-		check, ok := keys[0].parseCheck()
-		ofAnotherName := check.SendsName && t.sentName != "" && check.SentName() != t.sentName
-		if ok && !ofAnotherName {
-			list = append(list, edit{target: t, from: fallback{key: keys[0], check: check, wasUp: saved[keys[0]].State == health.Up}})
-		}
-	}
-	return list
+	return t.check.String()
 }
 
-// parseCheck rebuilds the check of a saved key. ok is false unless the check has the same text again.
-func (k Key) parseCheck() (check steertxt.Check, ok bool) {
-	hostPrefix := hostKey(k.host(), "").Check
-	text := strings.TrimPrefix(k.Check, hostPrefix)
-	check, _ = steertxt.ParseCheck([]byte(text), steertxt.Origin{Apex: []byte{0}})
-	return check, check.String() == text
+// model is the previous check of a target on trial, from which that of an added node or name follows.
+type model struct {
+	previous steertxt.Check
+	sentName string // of that target
+}
+
+// fallbackFor returns the check that a new target would have had before the edit.
+func (m *model) fallbackFor(t *target) *fallback {
+	check := m.previous
+	for _, name := range []*string{&check.Host, &check.SNI} {
+		if *name != "" && *name == m.sentName && t.sentName != "" {
+			*name = t.sentName
+		}
+	}
+	text := check.String()
+	if host := t.key.host(); host != "" {
+		text = hostKey(host, text).Check
+	}
+	return &fallback{key: t.key.withCheck(text), check: check, wasUp: true} // like any node without a verdict, it counts as live
+}
+
+// withCheck returns the key of the same node with another check.
+func (k Key) withCheck(text string) Key {
+	k.Check = text
+	return k
 }

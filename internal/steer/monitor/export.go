@@ -17,8 +17,7 @@ type SavedVerdict struct {
 // stored returns the part of a key that is saved.
 func (k Key) stored() Key { return Key{Addr: k.Addr, Check: k.Check} }
 
-// savedKey returns the key of the check that gave the verdict. So to the next process, a trial looks
-// like an edit that was made while the server was stopped.
+// savedKey returns the key of the check that gave the verdict. During a trial, that is the previous check.
 func (t *target) savedKey() Key {
 	if t.fallback != nil {
 		return t.fallback.key
@@ -93,11 +92,9 @@ func (m *Monitor) ExportChanged() (list []SavedVerdict) {
 	defer m.mu.Unlock()
 	// A target on trial is saved under its previous key, which the loop below would take for removed.
 	for t := range m.trials.members {
-		if t.fallback != nil {
-			list = append(list, SavedVerdict{Key: t.savedKey(), Target: t.saved()})
-			m.unsaved.unmark(t.key)
-			m.unsaved.unmark(t.savedKey())
-		}
+		list = append(list, SavedVerdict{Key: t.savedKey(), Target: t.saved()})
+		m.unsaved.unmark(t.key)
+		m.unsaved.unmark(t.savedKey())
 	}
 	for k := range m.unsaved.keys {
 		removed := true

@@ -21,6 +21,7 @@ type keptVerdicts struct {
 	verdicts map[Key]health.Target
 	expiry   map[Key]time.Time    // when the verdicts of removed targets are discarded
 	agents   map[Key]agentRequest // nil except during the startup of an upgrade
+	trials   []SavedTrial         // nil after startup
 	stopped  time.Time            // the last result before the restart
 }
 

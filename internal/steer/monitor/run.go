@@ -44,7 +44,11 @@ func (m *Monitor) Run(ctx context.Context) {
 func (m *Monitor) resumeTrials() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.trials.begin(m.trials.editsSince(m.kept.verdicts))
+	m.trials.begin(m.trials.editsSince(m.kept))
+	m.kept.trials = nil
+	for t := range m.targets.all {
+		m.trials.admit(t)
+	}
 	for t := range m.trials.members {
 		// A target on trial finds the verdict that was saved for its previous check.
 		if _, fresh := m.kept.recall(t, time.Now()); fresh {
@@ -62,7 +66,9 @@ func (m *Monitor) sweep() {
 	before := m.pauses.noteSweep(now)
 	m.agents.publishShares()
 	m.kept.expire(now)
-	m.trials.review(now)
+	if m.trials.review(now) {
+		m.dirty.Wake() // has the trial saved, although no verdict has changed
+	}
 	m.machines.review(now)
 	for t := range m.targets.all {
 		m.machines.reseat(t)

@@ -12,19 +12,15 @@ import (
 	"geodns/internal/steer"
 )
 
-// An edited check is on trial until one node passes it. Meanwhile a target that fails it is also probed
-// with the previous check, and takes those results as its own. So votes, failovers and isolation work as
+// An edited check is on trial until one node passes it, however long that takes. Meanwhile a target that fails it is
+// also probed with the previous check, and takes those results as its own. So votes, failovers and isolation work as
 // usual, and a node that dies still leaves the answers.
 //
 // During a trial, a node with several check-port= values for the check is judged by only one of those ports.
 
-// trialLasts is how long the previous check decides at most.
-const trialLasts = 10 * time.Minute
-
 // trials owns the edited checks that are on trial. edits.go finds the edits.
 //
-// Invariant: a target with a fallback belongs to the trial of its check, and each trial has a target. An
-// expired trial keeps its targets, but they have no fallback any more.
+// Invariant: a target with a fallback belongs to the trial of its check, and each trial has a target.
 type trials struct {
 	log       *slog.Logger
 	schedules schedules
@@ -42,10 +38,10 @@ func (t *target) checkName() checkName { return checkName{t.zone, t.name} }
 
 // trial is the state of one edited check.
 type trial struct {
-	since   time.Time
 	targets map[*target]*fallback
-	texts   map[string]bool // the edited check and its variants, as in Key.Check
-	failed  *Trial          // set once all targets have failed the edit while one passed the previous check
+	texts   map[string]bool  // the edited check and its variants, as in Key.Check
+	models  map[string]model // by target.variant
+	failed  *Trial           // set once all targets have failed the edit while one passed the previous check
 }
 
 // fallback is a target's check before the edit.
@@ -72,8 +68,8 @@ func (ts *trials) members(yield func(*target) bool) {
 func (ts *trials) begin(edits []edit) {
 	edits = slices.DeleteFunc(edits, edit.exempt)
 	for _, e := range edits {
-		if name := e.target.checkName(); e.from.wasUp && ts.byCheck[name] == nil {
-			ts.byCheck[name] = &trial{targets: map[*target]*fallback{}, texts: map[string]bool{}}
+		if name := e.target.checkName(); (e.from.wasUp || e.resumes) && ts.byCheck[name] == nil {
+			ts.byCheck[name] = &trial{targets: map[*target]*fallback{}, texts: map[string]bool{}, models: map[string]model{}}
 		}
 	}
 	for _, e := range edits {
@@ -81,18 +77,29 @@ func (ts *trials) begin(edits []edit) {
 		if tr == nil {
 			continue
 		}
-		if tr.expired() && !e.from.wasUp {
-			continue // the previous check is the edit that failed, so it is no use as a fallback
-		}
-		tr.since = time.Now()
 		tr.failed = nil
-		tr.targets[e.target] = &e.from
-		tr.texts[e.target.key.Check] = true
-		e.target.fallback = &e.from
+		tr.models[e.target.variant()] = model{previous: e.from.check, sentName: e.target.sentName}
+		tr.add(e.target, &e.from)
 	}
 }
 
-func (tr *trial) expired() bool { return tr.failed != nil && tr.failed.Expired }
+// admit puts a target on trial that is new to a check on trial. Otherwise the edit would be in force for each added
+// node and name.
+func (ts *trials) admit(t *target) {
+	tr := ts.byCheck[t.checkName()]
+	if tr == nil || t.task == nil || t.fallback != nil || t.judged.State != health.Unknown {
+		return
+	}
+	if m, ok := tr.models[t.variant()]; ok {
+		tr.add(t, m.fallbackFor(t))
+	}
+}
+
+func (tr *trial) add(t *target, f *fallback) {
+	tr.targets[t] = f
+	tr.texts[t.key.Check] = true
+	t.fallback = f
+}
 
 // excuse takes a result of a target's own check, and reports whether a trial keeps it from counting.
 func (ts *trials) excuse(t *target, r *probe.Result) bool {
@@ -124,13 +131,6 @@ func (ts *trials) acceptEdits(passed *target) {
 				ts.leave(t)
 			}
 		}
-	}
-}
-
-// end lets the edited check decide for all targets of a trial.
-func (ts *trials) end(tr *trial) {
-	for t := range tr.targets {
-		ts.leave(t)
 	}
 }
 
@@ -175,31 +175,23 @@ func (ts *trials) leave(t *target) {
 	}
 }
 
-// review reports the edits that fail, and applies those whose time is up. Such an edit stays
-// listed, because it explains why its nodes are down.
-func (ts *trials) review(now time.Time) {
+// review logs the edits that have just been proved to fail, and reports whether there are any. A report is renewed once
+// its node or its check has left the trial.
+func (ts *trials) review(now time.Time) (found bool) {
 	for _, tr := range ts.byCheck {
-		timeIsUp := now.Sub(tr.since) >= trialLasts
-		switch {
-		case tr.failed == nil && timeIsUp:
-			ts.end(tr)
-		case tr.failed == nil:
-			tr.failed = tr.failure(now)
-			if tr.failed != nil {
-				tr.failed.log(ts.log)
-			}
-		case timeIsUp && !tr.failed.Expired:
-			tr.failed.Expired = true
+		if f := tr.failed; f != nil && slices.Contains(ts.checksOf(f.example), checkName{f.Zone, f.Check}) {
+			continue
+		}
+		if tr.failed = ts.failure(tr, now); tr.failed != nil {
 			tr.failed.log(ts.log)
-			for t := range tr.targets {
-				ts.stopFallback(t)
-			}
+			found = true
 		}
 	}
+	return found
 }
 
 // failure describes the trial, or returns nil while the edit is not proved to be at fault.
-func (tr *trial) failure(now time.Time) *Trial {
+func (ts *trials) failure(tr *trial, now time.Time) *Trial {
 	var example *target // the lowest slot that passes the previous check, even if late
 	for t, f := range tr.targets {
 		if f.failure == "" {
@@ -213,10 +205,28 @@ func (tr *trial) failure(now time.Time) *Trial {
 		return nil
 	}
 	f := tr.targets[example]
+	check := ts.checksOf(example)[0]
 	return &Trial{
-		Zone: example.zone, Check: example.name, Edit: describeEdit(&f.check, &example.check), Previous: f.check.String(),
-		Node: example.subject(), Failure: f.failure, Until: tr.since.Add(trialLasts), sentName: f.check.SentName(),
+		Zone: check.zone, Check: check.name, Edit: describeEdit(&f.check, &example.check), Previous: f.check.String(),
+		Node: example.subject(), Failure: f.failure, sentName: f.check.SentName(), example: example,
 	}
+}
+
+// checksOf returns the checks that use a target on trial, and at least one. Equal checks share a target, and each may be
+// undone alone. It returns nil for a target that has left its trial.
+func (ts *trials) checksOf(t *target) (list []checkName) {
+	if t.fallback == nil {
+		return nil
+	}
+	for _, k := range t.names {
+		if slot, ok := ts.targets.named[k]; ok && slot == t.slot && k.sent != anySent {
+			list = append(list, checkName{k.zone, k.check})
+		}
+	}
+	if list == nil { // a second edit is replacing the target
+		return []checkName{t.checkName()}
+	}
+	return list
 }
 
 // failing returns the edited checks that no node passes, sorted by zone and name.

@@ -33,9 +33,11 @@ type edited struct {
 	slots []uint32
 }
 
-func (e *edited) edit(check string) {
+func (e *edited) edit(check string) { e.bind(program(e.t, check, addr(1), addr(2))) }
+
+func (e *edited) bind(p *steer.Program) {
 	old := e.slots
-	e.slots = e.m.Bind(program(e.t, check, addr(1), addr(2)), nil)
+	e.slots = e.m.Bind(p, nil)
 	e.m.Unbind(old)
 	e.serve()
 	sleep(10 * time.Second)
@@ -58,17 +60,26 @@ func (e *edited) expect(when string, first, second health.State, trial string) {
 func TestTrial(t *testing.T) {
 	const up, down = health.Up, health.Down
 	for name, play := range map[string]func(*edited){
-		"expires": func(e *edited) {
+		"lasts": func(e *edited) {
 			e.edit(onPort("81"))
-			sleep(trialLasts - 15*time.Second)
-			e.expect("near the end", up, up, "(port=81, was port=80): 192.0.2.1: connection refused; the previous check decides")
+			sleep(time.Hour)
+			e.expect("after an hour", up, up, "(port=81, was port=80): 192.0.2.1: connection refused; the edit is not in force")
 			if _, outcome := e.m.LastProbe(e.slots[0]); outcome != health.Passed || !e.m.Verdicts().Quiet() {
 				e.t.Errorf("failovers or TTLs see the failures: outcome %v", outcome)
 			}
-			sleep(15 * time.Second)
-			e.expect("after the end", down, down, "has been in force")
-			e.edit(webCheck)
-			e.expect("after the undo", up, up, "")
+			e.edit(onPort("82"))
+			e.expect("after the correction", down, up, "")
+		},
+		"all nodes are replaced": func(e *edited) {
+			e.edit(onPort("81"))
+			e.bind(program(e.t, onPort("81"), addr(3), addr(4)))
+			e.expect("with the new nodes", up, up, "port=81, was port=80")
+		},
+		"an update adds a node": func(e *edited) {
+			e.edit(onPort("81"))
+			e.slots = e.m.Extend(e.slots, program(e.t, onPort("81"), addr(1), addr(2), addr(3)), nil)
+			sleep(10 * time.Second)
+			e.want(e.slots[2], up, "the new node")
 		},
 		"second edit and undo": func(e *edited) {
 			e.edit(onPort("81"))

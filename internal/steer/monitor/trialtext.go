@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
-	"time"
 
 	"geodns/internal/base/humanize"
 	"geodns/internal/base/problem"
@@ -20,22 +19,17 @@ type Trial struct {
 	Zone, Check, Edit string
 	Previous          string // the check before the edit, in canonical form; it can hold secrets
 	Node, Failure     string // one node, and why it fails
-	Until             time.Time
-	Expired           bool // the edited check decides now
 
-	sentName string // the host name in Previous, which its record may leave to the policy
+	sentName string  // the host name in Previous, which its record may leave to the policy
+	example  *target // that of Node; Monitor.mu guards it
 }
 
 // Problem describes the trial for the status and the log.
 func (t *Trial) Problem() problem.Problem {
-	code, effect := problem.CheckOnTrial, "the previous check decides until"
-	if t.Expired {
-		code, effect = problem.CheckTrialExpired, "the edit has been in force since"
-	}
 	return problem.Problem{
-		Code: code, Zone: t.Zone,
-		Text: fmt.Sprintf("no node passes the edited check %s in %s (%s): %s: %s; %s %s",
-			t.Check, t.Zone, t.Edit, t.Node, t.Failure, effect, t.Until.UTC().Format(time.RFC3339)),
+		Code: problem.CheckOnTrial, Zone: t.Zone,
+		Text: fmt.Sprintf("no node passes the edited check %s in %s (%s): %s: %s; the edit is not in force until a node passes it",
+			t.Check, t.Zone, t.Edit, t.Node, t.Failure),
 		Remedy: "revert the edit on the primary",
 	}
 }

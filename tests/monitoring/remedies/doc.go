@@ -23,6 +23,6 @@
 // on the guide's fleet, which must still pull afterwards.
 //
 // "make conformance PART=remedies" runs all cases, and "GEODNS_TEST_LONG=remedies go test -run TestRemedies/store" those
-// whose code matches. Three cases wait ten minutes for their problem. A full disk is a limit on the size of files, a
+// whose code matches. Two cases wait ten minutes for their problem. A full disk is a limit on the size of files, a
 // future release is a bare gossip member, and a quiet hour is an edit of the times in etcd.
 package remedies

@@ -100,11 +100,6 @@ var steeringCases = []remedy{
 		s.reports().run("geodns zone rollback")
 		s.reportsOther(problem.FileDiffers).run("geodns zone export")
 	}},
-	{code: problem.CheckTrialExpired, delay: 10 * time.Minute, play: func(l *lab) {
-		s := l.withMistypedCheck()
-		s.reports().says("revert the edit")
-		s.edit("www A "+l.node(1), tcpCheck, checked)
-	}},
 	{code: problem.StatusFileUnmatched, play: func(l *lab) {
 		s := l.server("checks: {state: {file: app.state, unlisted: up}}")
 		s.Write("app.state", "wbe1 => down\n")
