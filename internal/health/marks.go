@@ -20,6 +20,8 @@ const (
 	// JustStopped means that the target is down, but worked a moment ago, and so may be restarting. Each server derives
 	// it from the verdicts, without a vote of its own.
 	JustStopped
+	// Deferring means that the target is a mail server that passes its check, but defers mail, as with a full queue.
+	Deferring
 	// Marks is the number of marks.
 	Marks
 )

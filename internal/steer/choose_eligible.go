@@ -119,7 +119,11 @@ func (in *Inputs) stateAt(local uint32, stage Stage) health.State {
 	if in.excuses(slot, stage) {
 		return health.Up
 	}
-	if stage <= Steady && in.Verdicts.Flaky(slot) {
+	avoided := health.Flaky
+	if stage == Receiving {
+		avoided = health.Deferring
+	}
+	if stage <= Steady && in.Verdicts.Has(avoided, slot) {
 		return health.Down
 	}
 	return in.Verdicts.State(slot)

@@ -75,11 +75,14 @@ func (in *Inputs) tries(r *Rule, of int, p pass) bool {
 
 // someAccepts reports whether a record that is down accepts connections. If none does, the moments at which the nodes
 // stopped must not choose among them.
-func (in *Inputs) someAccepts(r *Rule) (some bool) {
-	if in.Slots == nil || !in.Verdicts.Any(health.Accepting) {
+func (in *Inputs) someAccepts(r *Rule) bool { return in.someHas(r, health.Accepting) }
+
+// someHas reports whether one of a rule's targets has a mark.
+func (in *Inputs) someHas(r *Rule, mark health.Mark) (some bool) {
+	if in.Slots == nil || !in.Verdicts.Any(mark) {
 		return false
 	}
-	r.EachTarget(func(local uint32) { some = some || in.Verdicts.Has(health.Accepting, in.Slots[local]) })
+	r.EachTarget(func(local uint32) { some = some || in.Verdicts.Has(mark, in.Slots[local]) })
 	return some
 }
 
@@ -101,6 +104,7 @@ const (
 	Restarted Stage = -2 // like Steady, counting targets that are back from a restart
 	Serving   Stage = -3 // like Steady, counting targets that still give right replies
 	Passing   Stage = -4 // like Restarted, counting all targets that only wait for rise= or damping
+	Receiving Stage = -5 // like Normal, without the mail servers that defer mail: see choose_mail.go
 )
 
 // The stages, from most to least preferred.

@@ -48,6 +48,8 @@ func (c *Chooser) AppendReason(b []byte, in *Inputs, r *Rule, t wire.Type, res *
 	case Normal:
 	case Restarted:
 		b = appendPair(b, "widened=", StandsReturning.String())
+	case Receiving:
+		b = appendPair(b, "widened=", "deferring")
 	default:
 		b = appendPair(b, "widened=", StandsBusy.String())
 	}

@@ -13,6 +13,9 @@ func (c *Check) ComparesTLSA() bool {
 	return c.Version.defaults().comparesNodes && c.Type == CheckSMTP && c.TLS != TLSYes
 }
 
+// MayTryMail reports whether some probes may send MAIL, although the check does not ask for it.
+func (c *Check) MayTryMail() bool { return c.ComparesTLSA() && !c.Mail }
+
 // AcceptsAnyCertificate reports whether the record has verify=no or tls=no.
 func (c *Check) AcceptsAnyCertificate() bool {
 	return (c.Tags.Has("verify") && !c.Verify) || (c.Tags.Has("tls") && c.TLS == TLSNone)

@@ -147,6 +147,8 @@ type Result struct {
 	Certificate Validity
 	// Chain is what an SMTP server presented after STARTTLS, or nil.
 	Chain *Chain
+	// Mail is the reply to the MAIL of steertxt.Check.TriesMail, or nil.
+	Mail *MailReply
 }
 
 // MayBeLoad reports whether a failure is of a kind that too many clients can cause.

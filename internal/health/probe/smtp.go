@@ -60,13 +60,19 @@ func (r *attempt) SMTP() (string, error) {
 			r.noHoldReason = "STARTTLS has failed"
 		}
 	}
+	// This follows STARTTLS, which some servers require first. After a failed handshake, the session is of no use.
+	if r.c.TriesMail && r.res.Grade != NoTLS {
+		r.recordRTT()
+		defer r.extend(r.c.Timeout)()
+		r.res.Mail = d.tryMail()
+	}
 	d.logout("QUIT")
 	return greeting, nil
 }
 
 // offerMail begins a mail transaction with the null sender, and abandons it.
 func (d *dialog) offerMail() error {
-	reply, err := d.command("MAIL FROM:<>", "250", "waiting for the reply to MAIL FROM")
+	reply, err := d.command(mailFrom, "250", awaitingMail)
 	if refused := err != nil && reply != ""; refused {
 		_ = d.send("QUIT", "logging out") // fail2ban can count lost connections
 		d.awaitFarewell()

@@ -128,7 +128,7 @@ type Choice struct {
 	// "invalid-policy" or "no-listed-site".
 	Stage string `json:"stage"`
 	// Widened is "busy" if clients are spread over all nodes that still serve, and "restarted" if the answer may have a
-	// node that is back from a restart.
+	// node that is back from a restart. It is "deferring" if senders also get the next mail server, because theirs defers mail.
 	Widened string `json:"widened,omitempty"`
 	// Site is the chosen site, or empty if there are several or none.
 	Site string `json:"site"`

@@ -26,6 +26,11 @@ var widenings = map[steer.Stage]struct{ name, kept, note, verdict string }{
 		note:    "a node that has restarted or was busy serves beside those that replaced it, until it has passed enough probes",
 		verdict: "; a node that has restarted or was busy serves beside those that replaced it",
 	},
+	steer.Receiving: {
+		name:    "deferring",
+		note:    "the first choice defers mail, so senders also get the next mail server",
+		verdict: "; the first choice defers mail, so senders also get the next mail server",
+	},
 }
 
 // added reports whether record i is a candidate only because it is busy or has restarted.

@@ -126,7 +126,7 @@ func (m *Monitor) updateVisits(snap *snapshot.Snapshot, added map[*cohort]bool) 
 // replaceCohorts gives a name its new cohorts before it releases the old ones, so that what stays keeps its evidence.
 func (cs *comparisons) replaceCohorts(name steeredName, list []*cohort, added map[*cohort]bool) {
 	for i, c := range list {
-		key := fmt.Appendf(nil, "%t %t %q %q", c.certificates, c.staysPut, c.cnamesOf, c.mailHosts)
+		key := fmt.Appendf(nil, "%t %t %t %q %q", c.certificates, c.staysPut, c.triesMail, c.cnamesOf, c.mailHosts)
 		for _, t := range c.targets {
 			key = fmt.Appendf(key, " %p", t) // a slot may pass to another target
 		}
@@ -257,6 +257,7 @@ func (b *cohortBuilder) addTarget(local uint32, host string) {
 		// These failovers never move back by themselves. Their cohorts still exist, to protect shared targets.
 		c.staysPut = b.rule.Shared() || b.writer
 		c.certificates = !check.AcceptsAnyCertificate()
+		c.triesMail = check.MayTryMail() && b.rule.CanAddAddresses()
 		b.byKind[kind] = c
 		b.list = append(b.list, c)
 	}

@@ -21,6 +21,8 @@ type cohort struct {
 	mailHosts []string
 	// certificates is set if they are compared, and staysPut if that only leads to a warning.
 	certificates, staysPut bool
+	// triesMail is set if the policy would add an address for a mail server that defers mail.
+	triesMail bool
 	// cnamesOf is the steered name if its CNAMEs are probed, or "". apex is then its zone. Both are in wire form.
 	cnamesOf, apex string
 
@@ -38,10 +40,12 @@ type standing struct {
 	grade   probe.Grade
 	chain   *probe.Chain
 	// tlsaHost is the name for which the last probe has tried STARTTLS, although the check does not ask for it.
-	tlsaHost string
-	visits   map[string]*visit // by host name
-	www      *visit            // that of the zone's own www, or nil
-	tour     *tour             // nil without visits
+	tlsaHost  string
+	triesMail bool              // the last probe was to send MAIL, although the check does not ask for it
+	mail      mailState         // unless the target has a probe group
+	visits    map[string]*visit // by host name
+	www       *visit            // that of the zone's own www, or nil
+	tour      *tour             // nil without visits
 }
 
 // noteResult records the result of a target's own probe.

@@ -68,11 +68,15 @@ func (cs *comparisons) chooseTLSAHost(t *target) {
 
 // checkToRun returns the check for the probe that Monitor.prepare has prepared.
 func (t *target) checkToRun() *steertxt.Check {
-	if t.standing.tlsaHost == "" {
+	s := &t.standing
+	if s.tlsaHost == "" && !s.triesMail {
 		return &t.check
 	}
 	check := t.check
-	check.TriesTLS = true
-	check.SNI = t.standing.tlsaHost
+	check.TriesMail = s.triesMail
+	if s.tlsaHost != "" {
+		check.TriesTLS = true
+		check.SNI = s.tlsaHost
+	}
 	return &check
 }

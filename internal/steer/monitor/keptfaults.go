@@ -11,7 +11,7 @@ import (
 )
 
 // KeptFaults lists the nodes that are up, although clients meet a fault there. A comparison removes no node if all have
-// the fault, and a certificate moves no manual failover.
+// the fault, and a certificate moves no manual failover. A mail server that defers mail is never removed.
 func (m *Monitor) KeptFaults() (list []problem.Problem) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -19,8 +19,12 @@ func (m *Monitor) KeptFaults() (list []problem.Problem) {
 		if t.voted() != health.Up || !t.last.OK {
 			continue
 		}
+		faults := []string{t.describeDeferring()}
 		for c, i := range t.standing.cohorts {
-			if text := m.comparisons.describeKeptFault(c, i); text != "" {
+			faults = append(faults, m.comparisons.describeKeptFault(c, i))
+		}
+		for _, text := range faults {
+			if text != "" {
 				list = append(list, problem.Problem{
 					Code: problem.NodeFaultKept, Zone: t.zone, Node: t.key.Node(), Remedy: "repair the service on the node",
 					Text: fmt.Sprintf("%s (check %s in %s) counts as up, but %s", t.key.Node(), t.name, t.zone, text),

@@ -43,6 +43,7 @@ func (m *Monitor) prepare(ctx context.Context, t *target) {
 	t.portClosed = m.portClosed(t)
 	m.isolation.probeAnchorsEarly(t)
 	m.comparisons.chooseTLSAHost(t)
+	t.standing.triesMail = t.takeMailTurn(time.Now())
 }
 
 // portClosed reports whether a target is a port of this server that is not open. Its failures don't
@@ -78,6 +79,7 @@ func (m *Monitor) report(t *target, r probe.Result, began time.Time) {
 	if t.host != nil {
 		t.addr = t.host.last
 	}
+	t.noteMail(m.o.Log, r.Mail, now)
 	if previousDecides := t.fallback != nil && t.fallback.task != nil; r.OK || !previousDecides {
 		t.standing.noteResult(&r)
 	}

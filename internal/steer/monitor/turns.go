@@ -40,6 +40,7 @@ type probeGroup struct {
 	// fallbackStreak is the same for the checks before an edit.
 	streak, fallbackStreak int
 	throttle               throttle
+	mail                   mailState
 	// These count the targets that get more than their turns. Each stays within health.Turns, so that a fault of
 	// many names neither floods the node nor delays the results that the others borrow.
 	onProbation, asked, fallbacks int

@@ -34,15 +34,17 @@ mynetworks = 192.0.2.0/24
 inet_protocols = ipv4
 alias_maps =
 smtpd_peername_lookup = no
+$1
 END
 sed -Ei "s/^smtp +inet/$0 inet/; s/ y / n /" etc/master.cf
 touch -d '1 minute ago' etc/*
 exec /usr/lib/postfix/sbin/master -d -s -c "$PWD/etc"
 `
 
-func startDebianPostfix(t *testing.T, address string) *harness.Machine {
+// startDebianPostfix adds the settings to main.cf.
+func startDebianPostfix(t *testing.T, address string, settings ...string) *harness.Machine {
 	m := harness.NewMachine(t, "postfix", "")
-	m.LaunchProgram("unshare", "--mount", "--pid", "--kill-child", "sh", "-ec", debianPostfix, address)
+	m.LaunchProgram("unshare", "--mount", "--pid", "--kill-child", "sh", "-ec", debianPostfix, address, strings.Join(settings, "\n"))
 	m.AwaitLog("daemon started")
 	return m
 }
@@ -55,6 +57,16 @@ func offerMail(address string) error {
 	}
 	defer func() { _ = client.Quit() }()
 	return client.Mail("sender@example.net")
+}
+
+// fillQueue fills the disk of the Postfix at address, and returns the file that does so.
+func fillQueue(t *testing.T, mx *harness.Machine, address string) (filler string) {
+	filler = fmt.Sprintf("/proc/%d/root%s", mx.Pid(), mx.Path("queue/filler"))
+	harness.Fill(t, filler)
+	if err := offerMail(address); err == nil || !strings.HasPrefix(err.Error(), "452") {
+		t.Fatalf("with a full queue, a sender got %v, want 452", err)
+	}
+	return filler
 }
 
 func TestFullMailQueue(t *testing.T) {
@@ -76,11 +88,7 @@ mx._steer TXT "v=steer2; policy=all; check=mx"
 	hasBoth := func(s *sighting) bool { return s.has(c.addr(10)) && s.has(c.addr(11)) }
 	c.finds("up", c.addr(10), c.addr(11))
 
-	filler := fmt.Sprintf("/proc/%d/root%s", mx.Pid(), mx.Path("queue/filler"))
-	harness.Fill(t, filler)
-	if err := offerMail(first); err == nil || !strings.HasPrefix(err.Error(), "452") {
-		t.Fatalf("with a full queue, a sender got %v, want 452", err)
-	}
+	filler := fillQueue(t, mx, first)
 	w.until("has only the other node", time.Now(), func(s *sighting) bool { return !s.has(c.addr(10)) && s.has(c.addr(11)) })
 	if err := os.Remove(filler); err != nil {
 		t.Fatal(err)
