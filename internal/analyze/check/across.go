@@ -20,17 +20,16 @@ import (
 
 // zoneSet holds all zones that are checked together, indexed by name.
 type zoneSet struct {
-	zones         map[wire.Domain]*checker
-	reverse       bool // at least one of the zones is a reverse zone
-	blank         *zone.Zone
-	mailChecked   map[netip.Addr]bool // mail exchanger addresses already checked
-	loneMailHosts map[string]bool     // the hosts that noteLoneMailHost has noted
+	zones       map[wire.Domain]*checker
+	reverse     bool // at least one of the zones is a reverse zone
+	blank       *zone.Zone
+	mailChecked map[netip.Addr]bool // mail exchanger addresses already checked
 	// served is set in a running server, where zones is filled on demand.
 	served ZoneFinder
 }
 
 func checkAcrossZones(checks []*checker, o *Options) {
-	zs := zoneSet{zones: map[wire.Domain]*checker{}, blank: blankZone(), mailChecked: map[netip.Addr]bool{}, loneMailHosts: map[string]bool{}}
+	zs := zoneSet{zones: map[wire.Domain]*checker{}, blank: blankZone(), mailChecked: map[netip.Addr]bool{}}
 	for _, c := range matchingFilesFirst(checks, o) {
 		if c.z.soa == 0 {
 			continue
