@@ -5,7 +5,7 @@
 //
 //	meta      layout, zones        the layout version; the number of zones
 //	verdicts  all                  every verdict
-//	verdicts  memory               steering memory, such as the active failover steps
+//	verdicts  memory               steering memory, such as the active failover steps and the checks on trial
 //	amendments snapshot, offset    changes to the two entries above (see AmendVerdicts)
 //	state     all                  every active command, and every mark (see Entry)
 //	zones     apex                 references to the zone's data (see head)

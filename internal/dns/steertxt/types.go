@@ -175,6 +175,8 @@ type Check struct {
 	Mail   bool   // smtp: the server must accept MAIL FROM:<>
 	// TriesTLS makes one smtp probe try STARTTLS, and pass even if that fails. No record sets it.
 	TriesTLS bool
+	// TriesMail makes one smtp probe send MAIL, and pass whatever the reply is. No record sets it.
+	TriesMail bool
 
 	// For dns.
 	Name    wire.Domain // query name; defaults to the apex

@@ -86,7 +86,10 @@ func (m *Monitor) acquire(p *steer.Program, b *binding, whole bool, arrivals fun
 		}
 		m.beginAll(req, arrival, slots, added)
 		if whole {
-			m.trials.begin(m.trials.editsOf(req.zone, added, slots))
+			m.trials.begin(m.trials.editsOf(req, added, slots))
+		}
+		for _, slot := range added {
+			m.trials.admit(m.targets.bySlot[slot])
 		}
 	}
 	for _, slot := range slots {

@@ -237,6 +237,7 @@ func TestPullAppliesAReplacedSecret(t *testing.T) {
 func TestPullJudgesTheChange(t *testing.T) {
 	term := newPullTerminal(t)
 	const warned = ` && pull 2>&1 | grep -c `
+	term.Expect(`push 'echo "risky-changes: warn" >> geodns.yaml' && pull && current`, "...")
 	term.Expect(`push 'printf "\$TTL 60\n@ SOA ns.example.org. h 1 3600 600 604800 60\n@ NS ns.example.org.\n@ MX 1 www.example.org.\n" > zones/brand.zone
 		seq -f "h%g A 192.0.2.9" 20 >> $zone' && pull && current`, "...")
 	term.Expect(`push 'sed -i s/^www/web/ $zone'`+warned+`'warning about commit.*/ns1/zones/brand.zone:4:.*www.example.org.' && current`, "1")
