@@ -311,7 +311,12 @@ func (s *signing) compare(x *steeredSketch, plain, signed *path, proofs map[stri
 			proofs["nothing live"]++
 		}
 	}
-	switch stored := len(zonegen.Only(records, dns.TypeMX))+len(zonegen.Only(records, dns.TypeSRV)) > dnssec.MaxGroup; {
+	isLarge := func(name string) bool {
+		owner := wireRR(s.t, &dns.NS{Hdr: dns.RR_Header{Name: name, Rrtype: dns.TypeNS, Class: dns.ClassINET}, Ns: "."}).Owner
+		return len(slices.Collect(wire.Records(s.plain.Zone().Set(owner, q.Qtype).Records))) > dnssec.MaxGroup
+	}
+	isMissing := func(line string) bool { return !slices.Contains(lines(records), line) }
+	switch {
 	case signed.resolver.TableMissing || signed.outcome == resolver.NoSignature:
 		return wrong("a table is missing")
 	case q.Qtype == dns.TypeANY:
@@ -324,7 +329,11 @@ func (s *signing) compare(x *steeredSketch, plain, signed *path, proofs map[stri
 		return strings.Contains(rr.String(), "HTTPS\t1") && !strings.Contains(rr.String(), "hint")
 	}):
 		proofs["no hints"]++
-	case stored, slices.Equal(lines(records), lines(unsigned.Answer)):
+	case slices.Equal(lines(records), lines(unsigned.Answer)):
+	case (q.Qtype == dns.TypeMX || q.Qtype == dns.TypeSRV) && isLarge(q.Name):
+		if slices.ContainsFunc(lines(unsigned.Answer), isMissing) {
+			return wrong("a chosen host is missing")
+		}
 	default:
 		got, want := zonegen.Only(records, q.Qtype), zonegen.Only(unsigned.Answer, q.Qtype)
 		if proofs["group"]++; len(got) == 0 || len(got) > min(len(want), dnssec.MaxGroup) || got[0].String() != want[0].String() {

@@ -33,6 +33,7 @@
 // Package sigtables lists every answer that a program can give, in groups of at most eight records, for the signer
 // to sign ahead. The signatures are records below _sigs, from which Compile, Revise and Signed build
 // Signatures: a group and a bit for each record, so that a choice finds its signature by its mask.
+// A larger MX or SRV set is signed without each of its machines and sites instead (signed_parts.go).
 //
 // # Errors
 //

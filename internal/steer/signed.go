@@ -25,7 +25,8 @@ type Signatures struct {
 type ruleTables struct {
 	own, denial [families]*SignedSet
 	resorts     [families][]*SignedSet
-	unfiltered  bool // see Signatures.Unfiltered
+	parts       []signedPart // of an MX or SRV set that exceeds a group
+	unfiltered  bool         // see Signatures.Unfiltered
 }
 
 // SignedSet is a set of records with a signature for each subset of a group.
@@ -124,7 +125,11 @@ func readSignatures(p *Program, changed []wire.RR) *Signatures {
 }
 
 func readRule(p *Program, r *Rule) *ruleTables {
-	t := &ruleTables{unfiltered: len(r.hosts) > groupSize(p.zone)}
+	t := &ruleTables{}
+	if len(r.hosts) > groupSize(p.zone) {
+		t.parts = p.readParts(r, p.zone)
+		t.unfiltered = t.parts == nil
+	}
 	for _, set := range AnswerSets(p, r) {
 		switch signed := set.read(p.zone, r.Owner); {
 		case signed == nil:
@@ -200,7 +205,8 @@ func (s *Signatures) Own(r *Rule, f Family, now uint32) *SignedSet {
 	return s.rules.At(r.Number).own[f].at(now)
 }
 
-// Unfiltered reports whether a rule has no table by design: it has more MX or SRV records than a group.
+// Unfiltered reports whether a rule has more MX or SRV records than a group, and no parts: it has too many machines,
+// or an earlier release signed it.
 func (s *Signatures) Unfiltered(r *Rule) bool { return s.rules.At(r.Number).unfiltered }
 
 // groupSize returns the most records in a group of a signed zone, which depends on its algorithm.

@@ -57,7 +57,12 @@ func checkCost(signatures int) error {
 		"steer fewer names, give them fewer addresses, or make them aliases of one steered name", signatures, MaxTableSignatures)
 }
 
-func (spec *TableSpec) signatures() int { return max(1, 1<<len(spec.Records)-1) }
+func (spec *TableSpec) signatures() int {
+	if spec.Joint {
+		return 1
+	}
+	return max(1, 1<<len(spec.Records)-1)
+}
 
 // verifyEvery is the share of new signatures that is verified, besides the first by each key and those of the key sets.
 const verifyEvery = 64
@@ -315,6 +320,9 @@ func isTable(rel []byte) bool {
 }
 
 func (spec *TableSpec) hashes() (list [][8]byte) {
+	if spec.Joint {
+		return [][8]byte{HashSet(spec.Type, spec.Records)}
+	}
 	for _, data := range spec.Records {
 		list = append(list, HashRecord(spec.Type, data))
 	}
@@ -341,6 +349,11 @@ func (s *signing) keptTable(spec *TableSpec, key *Key) []byte {
 // table signs every subset of a group, and returns the table's RDATA.
 func (s *signing) table(spec *TableSpec, key *Key) []byte {
 	t := Table{Head: s.head(key, spec.Name, spec.Owner, spec.Type, spec.TTL), Hashes: spec.hashes()}
+	if spec.Joint {
+		t.signatures = s.appendSignature(nil, key, t.Head, spec.Owner, canonicalSet(spec.Type, spec.Records))
+		t.size = len(t.signatures)
+		return t.encode()
+	}
 	var canonical, subset [][]byte
 	for _, data := range spec.Records {
 		canonical = append(canonical, wire.AppendDataKey(nil, spec.Type, data))

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"encoding/binary"
+	"slices"
 	"time"
 
 	"geodns/internal/dns/wire"
@@ -43,6 +44,8 @@ type TableSpec struct {
 	Records [][]byte
 	// Deny replaces TTL and Records by Owner's NSEC without Type (see WithoutType).
 	Deny bool
+	// Joint makes any number of Records count as one, so the table has one signature (see HashSet).
+	Joint bool
 }
 
 // Twin returns the name of the table that holds the signatures of Keys.Second, for the table at name.
@@ -96,6 +99,25 @@ func HashRecord(t wire.Type, data []byte) [8]byte {
 	var buf [2 * wire.MaxName]byte
 	sum := sha256.Sum256(wire.AppendDataKey(buf[:0], t, data))
 	return [8]byte(sum[:])
+}
+
+// HashSet is like HashRecord for records that count as one. Their order does not matter.
+func HashSet(t wire.Type, records [][]byte) [8]byte {
+	var packed []byte
+	for _, data := range canonicalSet(t, records) {
+		packed = wire.AppendRecord(packed, data)
+	}
+	sum := sha256.Sum256(packed)
+	return [8]byte(sum[:])
+}
+
+// canonicalSet returns records in canonical form and order (RFC 4034 6.3).
+func canonicalSet(t wire.Type, records [][]byte) (set [][]byte) {
+	for _, data := range records {
+		set = append(set, wire.AppendDataKey(nil, t, data))
+	}
+	slices.SortFunc(set, bytes.Compare)
+	return set
 }
 
 // Head is the RDATA of an RRSIG up to and including the signer's name (RFC 4034 3.1).

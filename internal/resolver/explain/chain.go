@@ -181,6 +181,8 @@ func (ch *chain) keptWhy(i int) string {
 		return widenings[ch.choice.Result.Widened].kept
 	case !candidate, m.At(ch.stage()) == steer.Eligible:
 		return ""
+	case ch.choice.Result.Unsignable:
+		return "a signed zone cannot filter this many records"
 	case m.At(steer.Reached) == steer.Eligible:
 		return "some clients can reach no better host"
 	}

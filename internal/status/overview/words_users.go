@@ -131,7 +131,7 @@ func stayingText(nodes []*node, hostsOf func(*name) []steer.Member) string {
 	used := namesUsing(nodes)
 	explain := func(unfiltered bool, reason string) string {
 		var hosts, names []string
-		for _, n := range where(used, func(n *name) bool { return n.unfiltered() == unfiltered }) {
+		for _, n := range where(used, func(n *name) bool { return (n.unfiltered() || n.census.Unsignable) == unfiltered }) {
 			for _, host := range hostsOn(nodes, hostsOf(n)) {
 				hosts = append(hosts, short(host.Host))
 				names = append(names, n.Name)

@@ -104,6 +104,8 @@ type Census struct {
 	// Queued is set if these are all that the best priority has, and backups keep the mail.
 	Kept   []string
 	Queued bool
+	// Unsignable is set if some of Kept stay because the zone has no signature for an answer without them.
+	Unsignable bool
 	// Sites lists the sites that have records. Records outside any site count only in the total.
 	Sites []SiteCount
 	// Step counts the records of the failover step that answers point to.
@@ -154,6 +156,7 @@ func CensusOf(b *steer.LiveProgram, r *steer.Rule, v *health.Verdicts, c *steer.
 		}
 		if r.Kind() == steer.Targets {
 			one.Unfiltered = m.Signatures != nil && m.Signatures.Unfiltered(r)
+			one.Unsignable = res.Unsignable
 			one.noteKept(r, members, trace.Candidates)
 		} else {
 			one.Writer = r.Traits().Writer

@@ -33,10 +33,15 @@ func Notes(p *steer.Program, size int) (list []steer.Problem) {
 			for _, t := range types {
 				n = max(n, len(p.AllUp().Members(r, t)))
 			}
-			if n > size && r.Kind() == steer.Targets {
-				note(fmt.Sprintf("in a signed zone, more than %d %s records are not filtered by health", size, wire.TypeString(types[0])),
+			switch {
+			case n <= size:
+			case r.Kind() == steer.Targets && steer.Parts(p, r, size) == nil:
+				note(fmt.Sprintf("in a signed zone, the %s records of this many machines are not filtered by health", wire.TypeString(types[0])),
 					"use fewer records")
-			} else if n > size && !answersOne(r) {
+			case r.Kind() == steer.Targets && r.Traits().Answers > 0:
+				note(fmt.Sprintf("in a signed zone, answers= has no effect on more than %d %s records", size, wire.TypeString(types[0])),
+					"remove answers=, or use fewer records")
+			case r.Kind() != steer.Targets && !answersOne(r):
 				text := fmt.Sprintf("in a signed zone, an answer has at most %d of these %d addresses, from the group of the first",
 					size, n)
 				if changes := changedShares(p, r, size, known); changes != "" {

@@ -1,7 +1,8 @@
 // Package sigtables owns which signature tables a signed zone needs: it divides the records of each
 // steer.AnswerSet into groups, for the signer to sign every subset of.
 //
-// Invariant: the tables cover every answer that the program can give, under any health.
+// Invariant: the tables cover every answer that the program can give, under any health. A large MX or SRV set
+// can give only the answers in steer.Parts.
 package sigtables
 
 import (
@@ -37,6 +38,7 @@ func Needed(p *steer.Program, previous *zone.Zone, changed []wire.RR, size int) 
 		}
 		for i := range sets {
 			s := &sets[i]
+			want = append(want, partTables(p, s, size)...)
 			for g, records := range groups(p, s, steer.ReadTables(previous, owner, s.Label), size) {
 				if name := steer.TableName(p.Zone(), owner, s.Label, g); name != nil {
 					want = append(want, dnssec.TableSpec{
@@ -55,6 +57,20 @@ func Needed(p *steer.Program, previous *zone.Zone, changed []wire.RR, size int) 
 	}
 	had := storedTables(previous, owners, changed == nil || p == nil)
 	return want, slices.DeleteFunc(had, func(name []byte) bool { return wanted[string(name)] })
+}
+
+// partTables returns the tables of an MX or SRV set that exceeds a group.
+func partTables(p *steer.Program, s *steer.AnswerSet, size int) (list []dnssec.TableSpec) {
+	if s.Rule == nil || !s.Whole {
+		return nil
+	}
+	owner := slices.Concat(s.Rule.Owner, p.Zone().Apex())
+	for i, records := range steer.Parts(p, s.Rule, size) {
+		if name := steer.TableName(p.Zone(), s.Rule.Owner, steer.PartLabel(s.Type), i); name != nil {
+			list = append(list, dnssec.TableSpec{Name: name, Owner: owner, Type: s.Type, TTL: s.TTL, Records: records, Joint: true})
+		}
+	}
+	return list
 }
 
 // storedTables returns the names of z's tables: all, or those of some owners.
@@ -87,6 +103,7 @@ func storedTables(z *zone.Zone, owners []string, all bool) (names [][]byte) {
 			wire.TypeA, wire.TypeAAAA, wire.TypeMX, wire.TypeSRV, wire.TypeCNAME, wire.TypeHTTPS, wire.TypeSVCB,
 		} {
 			list(steer.TypeLabel(t))
+			list(steer.PartLabel(t))
 			list("no-" + steer.TypeLabel(t))
 			for n := 1; list(steer.ResortLabel(t, n)); n++ {
 			}
