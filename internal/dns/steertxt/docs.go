@@ -297,8 +297,8 @@ var answerDocs = []TagDoc{
 		Record: steer, Tag: "empty", Values: "all|none|hold|ADDRESS[,ADDRESS]|NAME",
 		Default: "hold for policy=failover, all for other policies",
 		Text: "[What clients get if all nodes are down or drained](steering.md#when-nothing-is-live). empty=all answers as if all " +
-			"nodes were up. empty=none returns NODATA. empty=hold returns the nodes that were the last to fail. You can also give " +
-			"a fallback address or host name",
+			"nodes were up. empty=none returns NODATA, except for mail servers. empty=hold returns the nodes that were the last to fail. " +
+			"You can also give a fallback address or host name",
 		Example: "empty=192.0.2.99",
 	},
 	{

@@ -22,20 +22,6 @@ func (b *policy) adviseMX() {
 	if b.BackupMayBounce() {
 		b.Warn(steer.RuleBackup, "type", "", BackupText, BackupRemedy)
 	}
-	// Without MX records, mail goes to the name's own addresses (RFC 5321 5.1).
-	takesMail := b.Steers(wire.TypeMX) || (b.Kind() == steer.Addresses && b.probesSMTP() && b.set(wire.TypeMX).Records == nil)
-	if takesMail && b.Spec.Empty == steertxt.EmptyNone {
-		b.Warn(steer.RuleBounce, "empty", "",
-			"while no mail server is live, empty=none answers that there is none, so senders bounce mail that they would have kept",
-			"remove empty=none")
-	}
-}
-
-func (b *policy) probesSMTP() (found bool) {
-	b.EachTarget(func(local uint32) {
-		found = found || b.draft.Checks[b.draft.Targets[local].Check].Type == steertxt.CheckSMTP
-	})
-	return found
 }
 
 // adviseSpan warns about short answers that may have only one data centre, because no site is declared.

@@ -68,25 +68,22 @@ func TestMailEmptyAnswers(t *testing.T) {
 				"@ MX 10 mx2",
 				`_steer TXT "v=steer1; type=MX; check=smtp; empty=none"`,
 			)},
-			servers:  mailboxesEverywhere,
-			faults:   onlyMailFaults("kill all"),
-			warnedBy: "steer-bounce",
+			servers: mailboxesEverywhere,
+			faults:  onlyMailFaults("kill all"),
 		},
 		mailScenario{
 			scenario: scenario{name: "empty=none on an MX host", zones: mailZone(
 				"@ MX 10 mx1",
 				`mx1._steer TXT "v=steer1; check=smtp; empty=none"`,
 			)},
-			servers:  mailboxesEverywhere,
-			faults:   onlyMailFaults("kill 127.0.201.25"),
-			warnedBy: "steer-bounce",
+			servers: mailboxesEverywhere,
+			faults:  onlyMailFaults("kill 127.0.201.25"),
 		},
 		mailScenario{
 			scenario: scenario{name: "empty=none without MX", zones: mailZone(`mx1._steer TXT "v=steer1; check=smtp; empty=none"`)},
 			domain:   "mx1.shop.example",
 			servers:  mailboxesAt("mx1"),
 			faults:   onlyMailFaults("kill 127.0.201.25"),
-			warnedBy: "steer-bounce",
 		},
 		mailScenario{
 			scenario: scenario{
