@@ -20,16 +20,25 @@ type sender struct {
 	addr netip.Addr
 	// host is an SPF mechanism, such as a:mail.example.
 	host    string
-	steered bool // steering can leave it out of an answer
+	absence absence
 }
+
+// absence says when steering can leave a sender out of an answer.
+type absence uint8
+
+const (
+	neverAbsent  absence = iota
+	absentIfDown         // or drained
+	absentIfLive
+)
 
 // sendersOf returns the addresses that a name can answer with, apart from last resorts.
 func (zs *zoneSet) sendersOf(name []byte) []sender {
-	return zs.senders(name, false, false, map[string]bool{})
+	return zs.senders(name, false, neverAbsent, map[string]bool{})
 }
 
 // senders returns the addresses of a name or, if mx is set, of its mail exchangers.
-func (zs *zoneSet) senders(name []byte, mx, steered bool, seen map[string]bool) (list []sender) {
+func (zs *zoneSet) senders(name []byte, mx bool, absent absence, seen map[string]bool) (list []sender) {
 	c, k, n := zs.resolve(name)
 	mechanism := mechanismOf(name, mx)
 	if seen[mechanism] || len(seen) == maxChainWalk || k == missing || isRoot(name) {
@@ -38,21 +47,25 @@ func (zs *zoneSet) senders(name []byte, mx, steered bool, seen map[string]bool) 
 	seen[mechanism] = true
 	switch {
 	case !k.found():
-		return []sender{{host: mechanism, steered: steered}}
+		return []sender{{host: mechanism, absence: absent}}
 	case n.HasCNAME():
 		targets := c.aliasTargets(n)
-		steered = steered || differ(targets) || c.mayAnswerNothing(n, wire.TypeCNAME)
+		if differ(targets) {
+			absent = absentIfLive
+		} else if c.mayAnswerNothing(n, wire.TypeCNAME) {
+			absent = max(absent, absentIfDown)
+		}
 		for _, to := range targets {
-			list = append(list, zs.senders(to, mx, steered, seen)...)
+			list = append(list, zs.senders(to, mx, absent, seen)...)
 		}
 	case mx:
 		set, _ := n.Set(wire.TypeMX)
 		for i, data := range slices.Collect(wire.Records(set.Records)) {
-			varies := steered || c.mayLeaveOut(n, wire.TypeMX, i)
-			list = append(list, zs.senders(wire.Target(wire.TypeMX, data), false, varies, seen)...)
+			ofHost := max(absent, c.absenceOf(n, wire.TypeMX, i))
+			list = append(list, zs.senders(wire.Target(wire.TypeMX, data), false, ofHost, seen)...)
 		}
 	default:
-		list = c.addressSenders(n, steered)
+		list = c.addressSenders(n, absent)
 	}
 	return list
 }
@@ -70,7 +83,7 @@ func differ(names [][]byte) bool {
 }
 
 // addressSenders returns the addresses of a node, including those that its ALIAS records give.
-func (c *checker) addressSenders(n zone.Node, steered bool) (list []sender) {
+func (c *checker) addressSenders(n zone.Node, absent absence) (list []sender) {
 	var notes []steertxt.Found
 	if c.zone != nil {
 		n, _ = c.zone.Find(c.z.nameOf(n)) // only this version has the addresses of hosts in other zones
@@ -80,24 +93,34 @@ func (c *checker) addressSenders(n zone.Node, steered bool) (list []sender) {
 		set, _ := n.Set(t)
 		for i, data := range slices.Collect(wire.Records(set.Records)) {
 			if a, _ := netip.AddrFromSlice(data); notes == nil || !aliases.IsStandIn(a) {
-				list = append(list, sender{addr: a, steered: steered || c.mayLeaveOut(n, t, i)})
+				list = append(list, sender{addr: a, absence: max(absent, c.absenceOf(n, t, i))})
 			}
 		}
 	}
 	// An outside host may have any number of addresses, so every policy can leave some out.
-	hasPolicy := c.ruleAt(n, wire.TypeA) != nil || c.ruleAt(n, wire.TypeAAAA) != nil
+	for _, r := range c.addressRules(n) {
+		absent = max(absent, absentIfDown)
+		if r.Spec.AddressAnswers() > 0 || r.Spec.Policy.Sequence() != steertxt.Together {
+			absent = absentIfLive
+		}
+	}
 	for _, f := range notes {
 		if f.Outside {
-			list = append(list, sender{host: mechanismOf([]byte(f.Host()), false), steered: steered || hasPolicy})
+			list = append(list, sender{host: mechanismOf([]byte(f.Host()), false), absence: absent})
 		}
 	}
 	return list
 }
 
-// mayLeaveOut reports whether an answer can lack record i of a node's RRset.
-func (c *checker) mayLeaveOut(n zone.Node, t wire.Type, i int) bool {
-	r := c.ruleAt(n, t)
-	return r != nil && r.MayLeaveOut(t, i)
+// absenceOf returns when an answer can lack record i of a node's RRset.
+func (c *checker) absenceOf(n zone.Node, t wire.Type, i int) absence {
+	switch r := c.ruleAt(n, t); {
+	case r == nil || !r.MayLeaveOut(t, i):
+		return neverAbsent
+	case r.HidesLive(t, i):
+		return absentIfLive
+	}
+	return absentIfDown
 }
 
 // mayAnswerNothing reports whether a policy can answer without any of a node's records of a type.

@@ -1,90 +1,227 @@
 package check
 
 import (
+	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
 
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
+	"geodns/internal/base/riskychange"
+	"geodns/internal/dns/spf"
 	"geodns/internal/dns/wire"
-	"geodns/internal/dns/zonefile"
 	"geodns/internal/steer"
 )
 
-// isSPF reports whether a text is an SPF record: the version is followed by a space or the end of
-// the text (RFC 7208 4.5).
-func isSPF(text []byte) bool {
-	return wire.EqualFold(text, []byte("v=spf1")) || (len(text) > 6 && wire.EqualFold(text[:7], []byte("v=spf1 ")))
+// A receiver evaluates the SPF mechanisms a and mx with the steered answer that it gets, so mail from the
+// other servers fails the check (RFC 7208 5.3, 5.4).
+
+// maxSPFLookups is the most terms that may cause a query (RFC 7208 4.6.4).
+const maxSPFLookups = 10
+
+// spfRecord is an SPF record with all that it refers to in the checked zones.
+type spfRecord struct {
+	owner []byte
+	terms []spfTerm
 }
 
-// steeredSPF warns about the mechanisms a and mx if they refer to steered records. Receivers see
-// only the steered answer, so mail from the other hosts fails the check (RFC 7208 5.3, 5.4).
-func (zs *zoneSet) steeredSPF(c *checker) {
-	for r := range c.z.all(wire.TypeTXT) {
-		spf, _ := wire.JoinText(c.z.data(r))
-		if !isSPF(spf) {
-			continue
+type spfTerm struct {
+	spf.Term
+	senders  []sender   // of a or mx
+	included *spfRecord // of include or redirect, or nil if it is unknown
+}
+
+// readSPF returns the SPF record of a name, or nil if it is unknown. It uses up lookups.
+func (zs *zoneSet) readSPF(name []byte, lookups *int) *spfRecord {
+	terms := zs.findSPF(name)
+	if terms == nil {
+		return nil
+	}
+	rec := &spfRecord{owner: name}
+	for _, t := range terms {
+		term := spfTerm{Term: t}
+		target := t.Target
+		if target == nil {
+			target = name
 		}
-		terms := strings.Fields(string(lowered(spf)))[1:]
-		var allowed []netip.Prefix
-		senders := make([][]sender, len(terms))
-		for i, term := range terms {
-			var nets []netip.Prefix
-			senders[i], nets = zs.spfTerm(strings.TrimPrefix(term, "+"), c.z.owner(c.z.rec(r).owner))
-			allowed = append(allowed, nets...)
-			zs.steeredInclude(c, r, strings.TrimPrefix(term, "+"))
-		}
-		for i, list := range senders {
-			if slices.ContainsFunc(list, func(s sender) bool {
-				return s.steered && !slices.ContainsFunc(allowed, func(p netip.Prefix) bool { return p.Contains(s.addr) })
-			}) {
-				c.at("spf-steered", r, "the SPF mechanism "+terms[i]+
-					" refers to steered records, so mail fails the check whenever its sender is left out of the receiver's answer",
-					"replace "+terms[i]+" with "+spfTerms(list, terms[i]))
+		switch t.Kind {
+		case spf.A, spf.MX:
+			term.senders = zs.senders(target, t.Kind == spf.MX, neverAbsent, map[string]bool{})
+		case spf.Include, spf.Redirect:
+			if *lookups > 0 {
+				*lookups--
+				term.included = zs.readSPF(target, lookups)
 			}
 		}
+		rec.terms = append(rec.terms, term)
+	}
+	return rec
+}
+
+// findSPF returns the terms that all receivers find for a name, or nil.
+func (zs *zoneSet) findSPF(name []byte) (terms []spf.Term) {
+	for range steer.ResolverAliases {
+		c, k, n := zs.resolve(name)
+		if !k.found() {
+			return nil
+		}
+		if !n.HasCNAME() {
+			set, _ := n.Set(wire.TypeTXT)
+			for data := range wire.Records(set.Records) {
+				if terms = spf.Parse(data); terms != nil {
+					break
+				}
+			}
+			return terms
+		}
+		targets := c.aliasTargets(n)
+		if differ(targets) {
+			return nil
+		}
+		name = targets[0]
+	}
+	return nil
+}
+
+// judge returns a receiver's result for a sender. If worst is set, the receiver's answers lack all that they can lack.
+// A result other than a pass is not sure if a term that cannot be evaluated here may match first.
+func (rec *spfRecord) judge(s sender, worst bool) (result spf.Result, sure bool) {
+	if rec == nil {
+		return spf.Neutral, false
+	}
+	sure = true
+	for i := range rec.terms {
+		t := &rec.terms[i]
+		matches := t.Kind == spf.All
+		switch t.Kind {
+		case spf.Opaque:
+			sure = false
+		case spf.Network:
+			matches = t.Net.Contains(s.addr)
+		case spf.A, spf.MX:
+			matches = t.matches(s, worst)
+			// An outside name in a: may be another name of the sender. An outside MX host is another machine.
+			sure = sure && (t.Kind == spf.MX || !slices.ContainsFunc(t.senders, func(x sender) bool { return x.host != "" }))
+		case spf.Include, spf.Redirect:
+			inner, innerSure := t.included.judge(s, worst)
+			sure = sure && innerSure
+			if t.Kind == spf.Redirect {
+				return inner, sure
+			}
+			matches = inner == spf.Pass
+		}
+		if matches {
+			return t.Result, sure
+		}
+	}
+	return spf.Neutral, sure
+}
+
+// matches reports whether an a or mx matches a sender. worst is as for judge.
+func (t *spfTerm) matches(s sender, worst bool) bool {
+	matching, others := 0, 0
+	for _, x := range t.senders {
+		switch {
+		case x.host == s.host && (x.host != "" || t.Around(x.addr).Contains(s.addr)):
+			if !worst || x.absence != absentIfLive {
+				return true
+			}
+			matching++
+		case x.host != "" || x.addr.Is4() == s.addr.Is4():
+			others++
+		}
+	}
+	return matching > 1 && others == 0 // any of the addresses will do, as with mx/24
+}
+
+// lostSenders returns the live senders of a term that pass the record only if they are in the receiver's answer.
+func (rec *spfRecord) lostSenders(t *spfTerm) []sender {
+	return slices.DeleteFunc(slices.Clone(t.senders), func(s sender) bool {
+		if s.absence != absentIfLive {
+			return true
+		}
+		best, _ := rec.judge(s, false)
+		worst, _ := rec.judge(s, true)
+		return best != spf.Pass || worst == spf.Pass
+	})
+}
+
+// eachTerm calls f for the terms of a record, and of those that it includes. rec may be nil.
+func (rec *spfRecord) eachTerm(f func(in *spfRecord, t *spfTerm)) {
+	if rec == nil {
+		return
+	}
+	for i := range rec.terms {
+		f(rec, &rec.terms[i])
+		rec.terms[i].included.eachTerm(f)
 	}
 }
 
-// spfTerm returns the senders of an a or mx mechanism, and the networks that a term always allows.
-func (zs *zoneSet) spfTerm(term string, owner []byte) (senders []sender, always []netip.Prefix) {
-	spec, _, _ := strings.Cut(term, "/")
-	mechanism, arg, named := strings.Cut(spec, ":")
-	if a, err := netip.ParseAddr(arg); err == nil && (mechanism == "ip4" || mechanism == "ip6") {
-		if p, err := netip.ParsePrefix(term[len("ip4:"):]); err == nil {
-			return nil, []netip.Prefix{p}
+// spfFlaws returns a flaw if steering surely makes a live server fail the SPF record of a domain.
+func (zs *zoneSet) spfFlaws(domain []byte) []riskychange.Flaw {
+	if len(domain) > 1 && domain[1] == '_' {
+		return nil // no mail comes from a name such as _spf, so the records that include it decide
+	}
+	lookups := maxSPFLookups
+	rec := zs.readSPF(domain, &lookups)
+	var failing, remedies []string
+	mailServers := map[netip.Addr]bool{}
+	rec.eachTerm(func(in *spfRecord, t *spfTerm) {
+		for _, s := range rec.lostSenders(t) {
+			if result, sure := rec.judge(s, true); result != spf.Fail || !sure || !s.addr.IsValid() {
+				continue
+			}
+			failing = lists.AppendNew(failing, s.addr.String())
+			remedies = lists.AppendNew(remedies, t.Text+" in the SPF record of "+text(in.owner)+" with "+spfTerms(t.senders, t.Text))
+			if t.Kind == spf.MX {
+				mailServers[s.addr] = true
+			}
 		}
-		return nil, []netip.Prefix{netip.PrefixFrom(a, a.BitLen())}
+	})
+	if failing == nil {
+		return nil
 	}
-	if named {
-		owner, _ = zonefile.ParseName(arg, []byte{0})
-	}
-	if (mechanism != "a" && mechanism != "mx") || owner == nil || strings.Contains(arg, "%") {
-		return nil, nil
-	}
-	senders = zs.senders(owner, mechanism == "mx", false, map[string]bool{})
-	for _, s := range senders {
-		if !s.steered && s.addr.IsValid() {
-			always = append(always, netip.PrefixFrom(s.addr, s.addr.BitLen()))
+	return []riskychange.Flaw{{
+		Summary: "makes mail fail SPF", ID: text(domain) + ": SPF",
+		Text: fmt.Sprintf("%s: steering hides %s from some receivers; replace %s",
+			text(domain), humanize.List(failing, 2), strings.Join(remedies, ", and ")),
+		// The addresses in an a are often web servers, which come and go. One more of those is not worse.
+		Extent: len(mailServers), AcrossZones: true, RefusedFrom: riskychange.Strict, Confirmable: true,
+	}}
+}
+
+// steeredSPF warns about the terms of a zone's SPF records that miss live senders, even if the record may still let them pass.
+func (zs *zoneSet) steeredSPF(c *checker) {
+	for r := range c.z.all(wire.TypeTXT) {
+		if spf.Parse(c.z.data(r)) == nil {
+			continue
 		}
+		owner := c.z.owner(c.z.rec(r).owner)
+		c.mailFlaws = append(c.mailFlaws, zs.spfFlaws(owner)...)
+		lookups := maxSPFLookups
+		rec := zs.readSPF(owner, &lookups)
+		rec.eachTerm(func(in *spfRecord, t *spfTerm) {
+			switch {
+			case in != rec: // that record gets its own warning
+			case t.Kind == spf.Include || t.Kind == spf.Redirect:
+				zs.steeredInclude(c, r, t)
+			case len(rec.lostSenders(t)) > 0:
+				c.at("spf-steered", r, "the SPF mechanism "+t.Text+
+					" refers to steered records, so mail fails the check whenever its sender is left out of the receiver's answer",
+					"replace "+t.Text+" with "+spfTerms(t.senders, t.Text))
+			}
+		})
 	}
-	return senders, always
 }
 
 // steeredInclude warns if an include or redirect names a steered CNAME. Receivers then follow different
 // SPF records (RFC 7208 5.2, 6.1).
-func (zs *zoneSet) steeredInclude(c *checker, r recID, term string) {
-	arg, ok := strings.CutPrefix(term, "include:")
-	if !ok {
-		arg, ok = strings.CutPrefix(term, "redirect=")
-	}
-	name, _ := zonefile.ParseName(arg, []byte{0})
-	if !ok || name == nil {
-		return
-	}
+func (zs *zoneSet) steeredInclude(c *checker, r recID, t *spfTerm) {
+	name := t.Target
 	for range steer.ResolverAliases {
 		other, k, n := zs.resolve(name)
-		if !k.found() || !n.HasCNAME() {
+		if t.Result != spf.Pass || !k.found() || !n.HasCNAME() {
 			return
 		}
 		targets := other.aliasTargets(n)
@@ -94,8 +231,8 @@ func (zs *zoneSet) steeredInclude(c *checker, r recID, term string) {
 				terms = lists.AppendNew(terms, "include:"+strings.TrimSuffix(text(to), "."))
 			}
 			c.at("spf-steered", r,
-				"the SPF term "+term+" refers to a steered CNAME, so each receiver follows the SPF record of only one host",
-				"replace "+term+" with "+strings.Join(terms, " "))
+				"the SPF term "+t.Text+" refers to a steered CNAME, so each receiver follows the SPF record of only one host",
+				"replace "+t.Text+" with "+strings.Join(terms, " "))
 			return
 		}
 		name = targets[0]

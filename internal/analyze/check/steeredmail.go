@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"geodns/internal/base/riskychange"
 	aliases "geodns/internal/dns/alias"
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
@@ -38,7 +39,7 @@ func (zs *zoneSet) steersTo(name []byte, a netip.Addr) bool {
 	if home := zs.zoneOf(name); home == nil || home.zone == nil {
 		return false
 	}
-	return slices.ContainsFunc(zs.sendersOf(name), func(s sender) bool { return s.addr == a && s.steered })
+	return slices.ContainsFunc(zs.sendersOf(name), func(s sender) bool { return s.addr == a && s.absence != neverAbsent })
 }
 
 // suitsPTR reports whether a name may be advised as the target of an address's PTR record.
@@ -57,16 +58,38 @@ func (zs *zoneSet) steeredMailHosts(c *checker) {
 		}
 		zs.steeredBackup(c, r, other.addressRules(n))
 		zs.noteLoneMailHost(c, r, other, other.addressRules(n))
+		c.mailFlaws = append(c.mailFlaws, zs.bounceFlaws(c.z.owner(c.z.rec(r).owner), target)...)
 		if seen[string(target)] {
 			continue
 		}
 		seen[string(target)] = true
-		if rule := zs.emptiedBy(target, map[string]bool{}); rule != nil {
-			c.at(steer.RuleBounce, r, "while none of its nodes is live, the mail exchanger "+text(target)+
-				" has no address, so senders bounce mail that they would have kept", "remove empty=none from "+rule.SteerName)
+		if message, remedy := zs.findBounce(target); message != "" {
+			c.at(steer.RuleBounce, r, message, remedy)
 		}
 		zs.steeredTLSA(c, r, target, other, n)
 	}
+}
+
+// findBounce says why an outage of a mail host bounces mail, or returns "".
+func (zs *zoneSet) findBounce(host []byte) (message, remedy string) {
+	rule := zs.emptiedBy(host, map[string]bool{})
+	if rule == nil {
+		return "", ""
+	}
+	return "while none of its nodes is live, the mail exchanger " + text(host) +
+		" has no address, so senders bounce mail that they would have kept", "remove empty=none from " + rule.SteerName
+}
+
+// bounceFlaws returns what findBounce finds as a flaw of a domain that has the mail host.
+func (zs *zoneSet) bounceFlaws(domain, host []byte) []riskychange.Flaw {
+	message, remedy := zs.findBounce(host)
+	if message == "" {
+		return nil
+	}
+	id := text(domain) + ": " + message
+	return []riskychange.Flaw{{
+		Summary: "can bounce mail", ID: id, Text: id + "; " + remedy, AcrossZones: true, RefusedFrom: riskychange.Strict, Confirmable: true,
+	}}
 }
 
 // steeredBackup warns if the policies of an MX record's host confuse a backup MX, which recognises its own

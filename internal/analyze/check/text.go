@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"geodns/internal/base/humanize"
+	"geodns/internal/dns/spf"
 	"geodns/internal/dns/wire"
 	"geodns/internal/steer"
 )
@@ -23,7 +24,7 @@ func (c *checker) texts(n *node) {
 	if recs == nil {
 		return
 	}
-	spf, dmarc := 0, 0
+	spfs, dmarc := 0, 0
 	isDMARC := wire.EqualFold(labelAt(n.owner, 0), []byte("_dmarc"))
 	isDKIM := wire.EqualFold(labelAt(n.owner, 1), []byte("_domainkey"))
 	for _, r := range recs {
@@ -31,8 +32,8 @@ func (c *checker) texts(n *node) {
 		if !steer.HiddenRecord(c.z.zone.Relative(n.owner), wire.TypeTXT, c.z.data(r)) {
 			c.textSlips(r, t)
 		}
-		if isSPF(t) {
-			if spf++; spf == 2 {
+		if spf.Is(t) {
+			if spfs++; spfs == 2 {
 				c.at("spf-twice", r, text(n.owner)+" has a second SPF record, so every SPF check fails",
 					"merge the SPF records into one that begins with v=spf1 (RFC 7208 4.5)")
 			}
@@ -58,7 +59,7 @@ func (c *checker) textSlips(r recID, t []byte) {
 	notProse := bytes.Contains(first, []byte("=")) || oneToken
 	if ok && (odd.At == 0 || notProse) {
 		c.at("text-typography", r, "the text contains "+odd.Found+", which is served as part of it", odd.Remedy)
-	} else if len(t) > 6 && wire.EqualFold(t[:6], []byte("v=spf1")) && !isSPF(t) && !isNumber(t[6:7]) {
+	} else if len(t) > 6 && wire.EqualFold(t[:6], []byte("v=spf1")) && !spf.Is(t) && !isNumber(t[6:7]) {
 		c.at("spf-spaces", r, "receivers ignore this SPF record, because no space follows v=spf1",
 			"put the whole text in one pair of quotes: strings are joined without spaces (RFC 7208 3.3)")
 	}

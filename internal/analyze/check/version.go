@@ -6,6 +6,7 @@ import (
 	"geodns/internal/base/riskychange"
 	aliases "geodns/internal/dns/alias"
 	"geodns/internal/dns/dnssec"
+	"geodns/internal/dns/spf"
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -18,7 +19,7 @@ import (
 type ZoneFinder func(name []byte) *zone.Zone
 
 // Names returns the flaws in the records of some names in a compiled zone, which is served among others. The names
-// are in lower-case wire form. Only Signing, Fleet and Policy of the options are used.
+// are in lower-case wire form. Only Signing, Fleet, Listen and Policy of the options are used.
 func Names(z *zone.Zone, names []string, others ZoneFinder, o *Options) []riskychange.Flaw {
 	c := servedChecker(z, o)
 	zs := &zoneSet{zones: map[wire.Domain]*checker{z.Domain(): c}, served: others}
@@ -45,6 +46,41 @@ func Names(z *zone.Zone, names []string, others ZoneFinder, o *Options) []riskyc
 		zs.findMissingTargets(c, z, owner)
 	}
 	return c.flaws()
+}
+
+// SteeringFinder returns a served zone with the addresses of its aliases, and its steering or nil.
+type SteeringFinder func(apex wire.Domain) (*zone.Zone, *steer.Program)
+
+// Mail returns the harm that steering does to the mail of some names in served zones. It asks for a zone's steering
+// only if an MX or SPF record leads there.
+func Mail(names []string, zones ZoneFinder, steering SteeringFinder) (list []riskychange.Flaw) {
+	zs := &zoneSet{zones: map[wire.Domain]*checker{}}
+	zs.served = func(name []byte) *zone.Zone {
+		z := zones(name)
+		if z != nil && zs.zones[z.Domain()] == nil {
+			expanded, program := steering(z.Domain())
+			c := servedChecker(expanded, nil)
+			c.zone, c.steering.program = expanded, program
+			zs.zones[z.Domain()] = c
+		}
+		return z
+	}
+	for _, name := range names {
+		domain := []byte(name)
+		z := zones(domain)
+		if z == nil {
+			continue
+		}
+		for data := range wire.Records(z.Set(domain, wire.TypeMX).Records) {
+			list = append(list, zs.bounceFlaws(domain, lowered(wire.Target(wire.TypeMX, data)))...)
+		}
+		for data := range wire.Records(z.Set(domain, wire.TypeTXT).Records) {
+			if spf.NeedsLookups(data) {
+				list = append(list, zs.spfFlaws(domain)...)
+			}
+		}
+	}
+	return list
 }
 
 // aliasOwners returns the owners whose ALIAS records or notes are at one of the names. The notes also change

@@ -1,6 +1,7 @@
 package changeguard
 
 import (
+	"geodns/internal/dns/spf"
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -106,6 +107,7 @@ func (r *targetReader) each(owner []byte, s *zone.RRset, f func(target []byte)) 
 		}
 	case wire.TypeTXT:
 		if !steer.Hidden(r.z.Relative(owner)) {
+			eachSPFTarget(s, f)
 			return
 		}
 		for data := range wire.Records(s.Records) {
@@ -118,6 +120,16 @@ func (r *targetReader) each(owner []byte, s *zone.RRset, f func(target []byte)) 
 				if target != "" {
 					f(wire.AppendLower(nil, []byte(target)))
 				}
+			}
+		}
+	}
+}
+
+func eachSPFTarget(s *zone.RRset, f func(target []byte)) {
+	for data := range wire.Records(s.Records) {
+		for _, t := range spf.Parse(data) {
+			if t.Target != nil {
+				f(t.Target)
 			}
 		}
 	}

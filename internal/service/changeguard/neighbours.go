@@ -10,6 +10,7 @@ import (
 
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
+	"geodns/internal/steer"
 	"geodns/internal/steer/snapshot"
 )
 
@@ -75,6 +76,9 @@ func (n *neighbours) affected(zones *snapshot.Table, z *zone.Zone, s Scope, r re
 			case wire.TypeCNAME, wire.TypeDNAME:
 				other.Follows = true
 				targets = append(targets, p.owner) // a third zone may point there
+			case wire.TypeSPF:
+				other.Names = append(other.Names, p.owner)
+				targets = append(targets, p.owner) // a third zone may include it
 			case wire.TypeTXT: // a steering record
 				other.Follows = true
 				other.Borrows = other.Borrows || (target == declarations && r.declarations)
@@ -125,7 +129,7 @@ func (n *neighbours) eachPointer(zones *snapshot.Table, changed wire.Domain, tar
 				readTargets(s.Zone).each(owner, set, func(to []byte) {
 					if string(to) == target {
 						left--
-						f(p, set.Type)
+						f(p, kindOf(s.Zone, owner, set.Type))
 					}
 				})
 			})
@@ -134,6 +138,14 @@ func (n *neighbours) eachPointer(zones *snapshot.Table, changed wire.Domain, tar
 			return
 		}
 	}
+}
+
+// kindOf returns the type of a pointer's records, or the obsolete type SPF for a TXT record that is not a steering record.
+func kindOf(z *zone.Zone, owner []byte, t wire.Type) wire.Type {
+	if t == wire.TypeTXT && !steer.Hidden(z.Relative(owner)) {
+		return wire.TypeSPF
+	}
+	return t
 }
 
 // catchUp reads the zones that have changed since the last call.

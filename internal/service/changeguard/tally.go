@@ -10,6 +10,7 @@ import (
 	"geodns/internal/dns/acme"
 	"geodns/internal/dns/alias"
 	"geodns/internal/dns/dnssec"
+	"geodns/internal/dns/spf"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/steer"
@@ -36,6 +37,8 @@ type tally struct {
 	past []peak
 	// pointers holds the owners of the records that point to each name in the zone.
 	pointers links[string]
+	// mail holds the names that have MX records or SPF look-ups, or once did.
+	mail nameSet
 }
 
 type peak struct {
@@ -74,7 +77,7 @@ func (j *Judge) sizeOf(z *zone.Zone) int {
 
 // newTally reads a zone. If only is not nil, it may omit the pointers to other names.
 func newTally(z *zone.Zone, only nameSet) *tally {
-	t := &tally{}
+	t := &tally{mail: nameSet{}}
 	size := 0
 	aliases := alias.Present(z)
 	targets := readTargets(z)
@@ -122,12 +125,26 @@ func isChallenge(owner, text string) bool {
 }
 
 func (t *tally) link(r *targetReader, owner []byte, s *zone.RRset, only nameSet) {
+	if dependsOnMailHosts(s) {
+		t.mail[string(owner)] = true
+	}
 	r.each(owner, s, func(target []byte) {
 		wanted := only == nil || only[string(target)]
 		if wanted && r.z.Contains(target) {
 			t.pointers.add(target, string(owner))
 		}
 	})
+}
+
+func dependsOnMailHosts(s *zone.RRset) bool {
+	if s.Type == wire.TypeTXT {
+		for data := range wire.Records(s.Records) {
+			if spf.NeedsLookups(data) {
+				return true
+			}
+		}
+	}
+	return s.Type == wire.TypeMX
 }
 
 func changedNames(p *publish.Proposal) nameSet {
@@ -218,7 +235,8 @@ func (t *tally) advance(p *publish.Proposal, changed nameSet, size int) {
 	z := p.After.Zone
 	targets := readTargets(z)
 	changed.each(z, func(owner []byte, s *zone.RRset) { t.link(targets, owner, s, nil) })
-	if t.pointers.count > 2*z.Records() { // most of them are outdated
-		t.pointers = newTally(z, nil).pointers
+	if max(t.pointers.count, len(t.mail)) > 2*z.Records() { // most of them are outdated
+		fresh := newTally(z, nil)
+		t.pointers, t.mail = fresh.pointers, fresh.mail
 	}
 }
