@@ -324,6 +324,8 @@ type Name struct {
 	Unfiltered bool `json:"unfiltered,omitempty"`
 	// Kept lists the MX or SRV hosts that stay in the answer only because some clients have no better one.
 	Kept []string `json:"kept,omitempty"`
+	// Unsignable is set if some of Kept stay because a signed zone cannot leave out so many hosts at once.
+	Unsignable bool `json:"unsignable,omitempty"`
 }
 
 // FallbackText says why the name does not have its usual answers, or returns "".
@@ -349,7 +351,9 @@ func (n *Name) KeptText() string {
 		verb, pronoun = "stay", "them"
 	}
 	why := "some clients have no better host"
-	if n.Type == "MX" {
+	if n.Unsignable {
+		why = UnfilteredText
+	} else if n.Type == "MX" {
 		why = "mail could bounce without " + pronoun
 	}
 	return strings.Join(n.Kept, ", ") + " " + verb + " in the answer, because " + why

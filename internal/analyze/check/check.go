@@ -62,6 +62,8 @@ type Options struct {
 	InService *InService
 	// Fleet lists the entries of fleet.servers.
 	Fleet []Member
+	// Listen lists the addresses in listen, which include any anycast address.
+	Listen []netip.Addr
 	// Witnesses is nil if no configuration is checked.
 	Witnesses *Witnesses
 	// Policy turns the warnings that it would refuse into errors.
@@ -252,6 +254,8 @@ type checker struct {
 
 	// missingTargets are flaws whose findings stay warnings, so that an old one does not fail geodns check.
 	missingTargets []riskychange.Flaw
+	// mailFlaws are such flaws too, for the harm that steering does to mail.
+	mailFlaws []riskychange.Flaw
 	// sharedTLSA has the names to which CNAMEs lead queries for TLSA records. It is nil until needed.
 	sharedTLSA map[string]bool
 	notes      []string // see Report.Notes
@@ -385,6 +389,7 @@ func reportOf(checks []*checker) Report {
 		r.Notes = append(r.Notes, c.notes...)
 		r.Version.Flaws = append(r.Version.Flaws, c.fileFlaws()...)
 		r.Version.Sizes = append(r.Version.Sizes, zonedir.Sizes(text(c.z.apex), c.z.file, c.stats.Records, c.stats.Included)...)
+		r.Version.NameServers = append(r.Version.NameServers, NameServers(c.z.zone)...)
 		r.Probes = append(r.Probes, c.steering.probes...)
 	}
 	slices.SortStableFunc(r.Findings, byPosition)

@@ -13,6 +13,8 @@ type harm struct {
 	acrossZones bool
 	// owner is the name that has the flaw. It identifies the flaw when lines move.
 	owner string
+	// displaces is as in riskychange.Flaw.
+	displaces []string
 }
 
 type findingKey struct {
@@ -50,6 +52,7 @@ func (c *checker) flawOf(f *zonefile.Finding) (flaw riskychange.Flaw, ok bool) {
 	}
 	id := h.owner + ": " + f.Message
 	flaw = riskychange.Flaw{Summary: riskychange.FailsCheck, ID: id, Text: id, AcrossZones: h.acrossZones, RefusedFrom: h.refusedFrom}
+	flaw.Displaces = h.displaces
 	if f.Severity != zonefile.Error {
 		flaw.Summary = riskychange.CheckWarning
 	}
@@ -87,6 +90,10 @@ func (c *checker) fileFlaws() (list []riskychange.Flaw) {
 	}
 	for _, flaw := range c.missingTargets {
 		flaw.Text = c.z.file + ": " + flaw.Text + "; correct the ALIAS, or give its target an A or AAAA record"
+		list = append(list, flaw)
+	}
+	for _, flaw := range c.mailFlaws {
+		flaw.Text = c.z.file + ": this change " + flaw.Summary + ": " + flaw.Text
 		list = append(list, flaw)
 	}
 	return list

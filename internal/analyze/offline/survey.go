@@ -99,13 +99,15 @@ func (s Survey) FailsTest() bool {
 // Judge decides about a commit, and returns an error if it is rejected. before may be the zero value.
 //
 // Errors and failed expectations reject it even with risky-changes: warn. A loss only gets a warning, because it may be
-// intended, and only the server can be forced to accept it.
+// intended, and only the server can be forced to accept it. So does a Confirmable flaw.
 func (s Survey) Judge(before Survey) (warnings []string, err error) {
 	gate := riskychange.Policy{Level: max(s.Policy.Level, riskychange.Commits)} // without a shrink limit
 	change := riskychange.Change{Before: before.Version, After: s.Version}
 	change.Before.Sizes = zonedir.Guarded(before.Sizes)
-	if decision := riskychange.Decide(change, gate); decision.Refused {
-		return nil, errors.New(decision.Flaws[0].Text)
+	for _, flaw := range riskychange.Decide(change, gate).Flaws {
+		if gate.Refuses(flaw.RefusedFrom) && !flaw.Confirmable {
+			return nil, errors.New(flaw.Text)
+		}
 	}
 	decision := riskychange.Decide(change, s.Policy)
 	for _, loss := range s.recount(before, decision.Losses) {
@@ -120,6 +122,9 @@ func (s Survey) Judge(before Survey) (warnings []string, err error) {
 		warnings = append(warnings, fmt.Sprintf("%s loses %s, which exceeds shrink-limit; %s", loss.Name, loss, remedy))
 	}
 	for _, flaw := range decision.Flaws {
+		if flaw.Confirmable && s.Policy.Refuses(flaw.RefusedFrom) {
+			flaw.Text += "; the primary holds such an edit, and geodns status shows how to confirm it"
+		}
 		warnings = append(warnings, flaw.Text)
 	}
 	return warnings, nil

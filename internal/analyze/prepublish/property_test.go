@@ -187,13 +187,13 @@ func (e *edit) sparesUpdate() bool {
 }
 
 // agrees reports whether geodns pull and the server have the same verdict. Below strict, a pull rejects mistakes of
-// which the server only warns. It leaves a loss to the server, which can be forced.
+// which the server only warns. It leaves a loss or a confirmable flaw to the server, which can be forced.
 func (e *edit) agrees(pulled, served outcome) bool {
 	switch {
 	case pulled == refused && served == warned:
 		return e.level != "strict"
 	case pulled == warned && served == refused:
-		return e.loses()
+		return e.loses() || strings.Contains(e.after.only(e.before), "ns2 A 198.51.100.35")
 	}
 	return pulled == served
 }

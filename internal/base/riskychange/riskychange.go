@@ -68,6 +68,13 @@ type Flaw struct {
 	MissingTarget string
 	// AcrossZones is true if the flaw takes two zones, so that a change to either can end it.
 	AcrossZones bool
+	// Extent is how much the flaw affects. An old flaw counts again if it grows.
+	Extent int
+	// Confirmable is true if the operator may know better, so a commit must reach the server that can be forced.
+	Confirmable bool
+	// Displaces lists the entries that Version.NameServers would have if the zone agreed with fleet.servers. If the
+	// version before had one of them, the change has taken a name server away from its member.
+	Displaces []string
 	// RefusedFrom is Always if the version cannot be loaded. Such a flaw counts even if it is old.
 	RefusedFrom Level
 }
@@ -86,6 +93,8 @@ type Size struct {
 type Version struct {
 	Sizes []Size
 	Flaws []Flaw
+	// NameServers has an entry for each address that a zone gives to one of its own name servers.
+	NameServers []string
 }
 
 // Change is a version and its successor. Before is empty if there is nothing to compare with.
@@ -149,21 +158,24 @@ func losses(c Change, limit int) (list []Loss) {
 
 func newFlaws(c Change) (list []Flaw) {
 	key := func(f Flaw) string {
-		if c.NewExpectations {
+		if c.NewExpectations && !f.Confirmable { // the text of such a flaw lists what it affects
 			return f.Text
 		}
 		return f.ID
 	}
-	old := map[string]bool{}
+	old := map[string]int{} // the extents
 	for _, f := range c.Before.Flaws {
-		old[key(f)] = true
+		old[key(f)] = f.Extent
 	}
 	firstVersion := len(c.Before.Sizes) == 0 && len(c.After.Sizes) > 0
 	for _, f := range c.After.Flaws {
 		if firstVersion && f.MissingTarget != "" {
 			continue
 		}
-		if f.RefusedFrom == Always || !old[key(f)] {
+		if slices.ContainsFunc(f.Displaces, func(ns string) bool { return slices.Contains(c.Before.NameServers, ns) }) {
+			f.Summary, f.RefusedFrom, f.Confirmable = "contradicts fleet.servers", Strict, true
+		}
+		if extent, isOld := old[key(f)]; f.RefusedFrom == Always || !isOld || f.Extent > extent {
 			list = append(list, f)
 		}
 	}

@@ -25,6 +25,8 @@ import (
 type Inspector interface {
 	// Flaws is given the name of the zone's file, if it is being read.
 	Flaws(c publish.Candidate, file string, s Scope) []riskychange.Flaw
+	// NameServers returns riskychange.Version.NameServers.
+	NameServers(c publish.Candidate) []string
 }
 
 // Judge reviews changes. It is safe for concurrent use.
@@ -156,6 +158,7 @@ func (j *Judge) inspect(p *publish.Proposal, scope Scope) (c riskychange.Change)
 	c.After.Flaws = slices.DeleteFunc(c.After.Flaws, func(f riskychange.Flaw) bool { return j.awaitsTarget(p, f) })
 	if len(c.After.Flaws) > 0 { // otherwise the old flaws decide nothing
 		c.Before.Flaws = j.inspector.Flaws(p.Before, file, scope)
+		c.Before.NameServers = j.inspector.NameServers(p.Before)
 	}
 	return c
 }
@@ -176,9 +179,9 @@ func (j *Judge) flawHarm(p *publish.Proposal, scope Scope, flaws []riskychange.F
 	if len(flaws) > 1 {
 		h.text += fmt.Sprintf(" (and %d more)", len(flaws)-1)
 	}
-	added := map[string]bool{}
+	added := map[string]int{} // the extents
 	for _, f := range flaws {
-		added[f.ID] = true
+		added[f.ID] = f.Extent
 		h.broken = cmp.Or(h.broken, f.Broken)
 		h.acrossZones = h.acrossZones || f.AcrossZones
 	}
@@ -187,7 +190,10 @@ func (j *Judge) flawHarm(p *publish.Proposal, scope Scope, flaws []riskychange.F
 			return false
 		}
 		now := j.inspector.Flaws(j.Publisher.Candidate(s.Zone), "", scope)
-		return slices.ContainsFunc(now, func(f riskychange.Flaw) bool { return added[f.ID] })
+		return slices.ContainsFunc(now, func(f riskychange.Flaw) bool {
+			extent, isAdded := added[f.ID]
+			return isAdded && f.Extent >= extent
+		})
 	}
 	return h
 }

@@ -17,6 +17,8 @@ type Scope struct {
 	Names []string
 	// AllAnswers is true if the answers for the zone's other names must be tested too.
 	AllAnswers bool
+	// Mail has the zone's names with MX records or SPF look-ups, if AllAnswers is true.
+	Mail []string
 	// Empties is true if an update takes the last address from a name that an ALIAS or a pool may need.
 	Empties bool
 	// Neighbours lists the other zones that point to Names, sorted by apex.
@@ -26,7 +28,7 @@ type Scope struct {
 // Neighbour is another zone that a change can affect.
 type Neighbour struct {
 	Apex wire.Domain
-	// Names has the owners of its NS, MX and SRV records that point to the change.
+	// Names has the owners of its NS, MX, SRV and SPF records that point to the change.
 	Names []string
 	// Follows is true if its answers depend on the change. Borrows is true if they do so through with=.
 	Follows, Borrows bool
@@ -139,5 +141,8 @@ func (t *tally) scope(p *publish.Proposal, r reach) Scope {
 		}
 	}
 	slices.Sort(s.Names)
+	if s.AllAnswers {
+		s.Mail = slices.Collect(maps.Keys(t.mail))
+	}
 	return s
 }

@@ -217,7 +217,8 @@ func nameOf(zone, name, policy string, c *report.Census) control.Name {
 	out := control.Name{
 		Name: name, Zone: zone, Type: wire.TypeString(c.Type), Policy: policy, State: overview.StateOf(c),
 		Stage: c.Stage.String(), Writer: c.Writer, Records: overview.RecordsOf(c.Count), Sites: []control.SiteRecord{}, Stranded: c.Stranded,
-		Unfiltered: c.Unfiltered, Kept: c.Kept, Step: control.StepRecord{Name: c.Step.Name, Records: overview.RecordsOf(c.Step.Count)},
+		Unfiltered: c.Unfiltered, Unsignable: c.Unsignable,
+		Kept: c.Kept, Step: control.StepRecord{Name: c.Step.Name, Records: overview.RecordsOf(c.Step.Count)},
 	}
 	for i := range c.Sites {
 		out.Sites = append(out.Sites, control.SiteRecord{Site: c.Sites[i].Name, Records: overview.RecordsOf(c.Sites[i].Count)})
