@@ -29,3 +29,12 @@ func mapFile(*os.File, int) ([]byte, func())    { return nil, nil }
 
 // OpenWithoutLinks is not supported, because only the backup of a server needs it.
 func OpenWithoutLinks(string) (*os.File, error) { return nil, errors.ErrUnsupported }
+
+// Writers finds no writer, because that needs inotify.
+type Writers struct{}
+
+func OpenWriters() (*Writers, error)              { return nil, errors.ErrUnsupported }
+func (*Writers) Close()                           {}
+func (*Writers) Watch(string)                     {}
+func (*Writers) Writing(string, fs.FileInfo) bool { return false }
+func (*Writers) Poll() (finished, waiting bool)   { return false, false }

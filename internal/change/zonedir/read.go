@@ -30,7 +30,9 @@ type reading struct {
 	deps     []string // other paths that the file depends on; see depsOf
 	sum      uint64   // hash of the input and the findings
 	busy     bool     // a writer is active, so the read was skipped or is inconsistent
-	absent   bool     // the file vanished after it was listed
+	// unfinished means that a writer had a file open when the scan stopped waiting.
+	unfinished bool
+	absent     bool // the file vanished after it was listed
 }
 
 // loader reads zone files sequentially, reusing its builder and hash.
@@ -100,6 +102,7 @@ func (l *loader) load(name string, deadline time.Time) reading {
 // unsteady returns the result for a file that kept changing.
 func (a *attempt) unsteady(name string) reading {
 	r := reading{Result: Result{File: filepath.Join(a.path, name), Name: name, Apex: a.r.Apex, Took: a.r.Took}}
+	r.deps = a.r.deps // the next write to an include must start a scan
 	a.hash.Reset()
 	r.problem("being-written", "the file is still being written",
 		"wait for the write to finish; to update a file atomically, write to a temporary file and rename it")
@@ -167,14 +170,18 @@ func (a *attempt) fits(info fs.FileInfo) error {
 func (a *attempt) note(f *os.File, name string, info fs.FileInfo) {
 	s := stampOf(name, info).readAt(a.began)
 	a.r.stamps = append(a.r.stamps, s)
-	open, known := osfile.Writing(f)
+	open, known := a.isOpen(f, name, info)
 	switch age := s.age(a.began); {
 	case a.pastDeadline:
-		a.writer = a.writer || (open && a.quiet > 0 && age < openFileWait)
+		a.r.unfinished = a.r.unfinished || (open && age < openFileWait)
+		a.writer = a.r.unfinished && (a.quiet > 0 || a.hasVersion(a.r.Name))
 	case open, !known && age < a.quiet, a.quiet > 0 && age < partialLineWait && endsMidLine(f, info.Size()):
 		a.writer = true
 	}
 }
+
+// hasVersion reports whether a file's zone has an accepted version, from this run or the previous one.
+func (d *Dir) hasVersion(name string) bool { return d.files[name] != nil && d.files[name].loaded }
 
 // endsMidLine reports whether a file ends mid-line, as a partial copy usually does.
 func endsMidLine(f *os.File, size int64) bool {

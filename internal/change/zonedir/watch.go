@@ -54,6 +54,8 @@ type WatchOptions struct {
 	Log *slog.Logger
 	// Reached, if not nil, counts the limits that are reached.
 	Reached *limit.Counts
+	// Writers makes scans wait for the writers of files that allow no lease, in every Mode.
+	Writers bool
 
 	// open lets tests substitute the notifier.
 	open func() (notifier, error)
@@ -70,15 +72,16 @@ type Watcher struct {
 	how     atomic.Pointer[string]
 
 	// The remaining fields belong to the run goroutine.
-	set       *watchSet       // nil when only polling
-	pending   map[string]bool // files in the next batch
-	names     []string        // the keys of the pending map
-	all       bool            // the next batch covers all files
-	first     time.Time       // time of the first pending event
-	quiet     time.Time       // when the quiet period ends; zero until git is seen idle after the last event
-	index     stamp           // git's index file when git was last seen idle
-	settled   *time.Timer
-	pollTimer *time.Timer
+	set         *watchSet       // nil when only polling
+	pending     map[string]bool // files in the next batch
+	names       []string        // the keys of the pending map
+	all         bool            // the next batch covers all files
+	first       time.Time       // time of the first pending event
+	quiet       time.Time       // when the quiet period ends; zero until git is seen idle after the last event
+	index       stamp           // git's index file when git was last seen idle
+	settled     *time.Timer
+	pollTimer   *time.Timer
+	writerTimer *time.Timer
 }
 
 // Watch starts watching the directory until the Watcher is closed. Changes produce a batch, for
@@ -91,6 +94,9 @@ func (d *Dir) Watch(o WatchOptions) *Watcher {
 		close: make(chan struct{}), pending: map[string]bool{},
 	}
 	w.setHow("off")
+	if o.Writers {
+		w.watchWriters()
+	}
 	if o.Mode == Off {
 		return w
 	}
@@ -124,12 +130,15 @@ func (w *Watcher) setHow(how string) { w.how.Store(&how) }
 func (w *Watcher) Close() {
 	w.once.Do(func() { close(w.close) })
 	w.closed.Wait()
+	w.dir.writers.Close()
 }
 
 // start subscribes to file system events if they are available.
 func (w *Watcher) start() {
 	w.settled, w.pollTimer = time.NewTimer(time.Hour), time.NewTimer(time.Hour)
 	w.settled.Stop()
+	w.writerTimer = time.NewTimer(time.Hour)
+	w.writerTimer.Stop()
 	if w.o.Mode == Poll {
 		w.setHow(fmt.Sprintf("polling every %v", w.o.Interval))
 	} else if n, err := w.o.open(); err != nil {
@@ -163,6 +172,9 @@ func (w *Watcher) run() {
 			w.failed(err)
 		case <-w.dir.places.rescanned:
 			w.follow()
+			w.checkWriters()
+		case <-w.writerTimer.C:
+			w.checkWriters()
 		case <-w.pollTimer.C:
 			w.follow()
 			w.everything()

@@ -104,6 +104,8 @@ type Dir struct {
 	git       gitTree
 	states    states
 	places    places
+	writers   *osfile.Writers                   // nil unless a Watcher has set it
+	tryLease  func(*os.File) (open, known bool) // tests replace osfile.Writing
 }
 
 // file is the tracked state of one zone file.
@@ -145,7 +147,7 @@ func New(path string) *Dir {
 	return &Dir{
 		ShrinkLimit: DefaultShrinkLimit, MaxSize: DefaultMaxSize, Patience: DefaultPatience, Quiet: DefaultQuiet,
 		Finder: NewFinder(path, Layout{}), path: path, files: map[string]*file{}, owners: map[wire.Domain]string{}, waiting: map[string]wire.Domain{},
-		places: places{rescanned: due.NewSignal()},
+		places: places{rescanned: due.NewSignal()}, tryLease: osfile.Writing,
 	}
 }
 

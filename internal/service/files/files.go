@@ -112,7 +112,9 @@ func (ld *Loader) Unlock() { ld.reloading.Unlock() }
 
 // Watch begins to watch the zones directory. Call it before LoadAll, so that no change is missed.
 func (ld *Loader) Watch() *zonedir.Watcher {
-	ld.watcher = ld.Dir.Watch(zonedir.WatchOptions{Mode: zonedir.Mode(ld.Settings.Start.Watch), Log: ld.Log, Reached: ld.Reached})
+	ld.watcher = ld.Dir.Watch(zonedir.WatchOptions{
+		Mode: zonedir.Mode(ld.Settings.Start.Watch), Log: ld.Log, Reached: ld.Reached, Writers: true,
+	})
 	return ld.watcher
 }
 
