@@ -16,7 +16,6 @@ var runbooks = map[Code]string{
 	UpdatesUngranted:  "update.md#when-you-revoke-the-last-key",
 	RecordsKept:       ownRunbook + "a-zone-differs-from-its-file",
 	RecordsMissing:    ownRunbook + "a-zone-differs-from-its-file",
-	StandInServed:     ownRunbook + "a-zone-differs-from-its-file",
 	QueryAllowKept:    ownRunbook + "a-zone-stays-private",
 	ClientsHidden:     "geo.md#when-all-clients-have-one-address",
 	SecondaryAhead:    ownRunbook + "a-secondary-has-another-version",

@@ -114,7 +114,10 @@ func (p *Publisher) readContent(d *draft) (err error) {
 		d.source.Modified = true
 		var before *zone.Zone
 		if before, d.guessed, err = p.Storage.baselineFor(d.cur, d.file.Zone); err == nil {
-			d.zone, nextBaseline, d.conflicts, err = merge(before, d.cur, d.file.Zone)
+			var m merged
+			m, err = p.Storage.merge(before, d.cur, d.file.Zone)
+			d.zone, nextBaseline = m.next, m.baseline
+			d.conflicts, d.standIns = m.conflicts, m.standIns
 		}
 		if ungranted && err == nil && undoUpdates(d.zone, d.file.Zone).Empty() { // the file now has them all
 			d.source.Modified = false

@@ -71,6 +71,8 @@ type draft struct {
 	guessed bool
 	// conflicts lists the file's records that conflict with updates.
 	conflicts []error
+	// standIns lists the addresses from updates that the file replaces.
+	standIns []wire.RR
 	// staleSerial is set if the file's serial is too old but there is no earlier version to serve instead.
 	staleSerial error
 

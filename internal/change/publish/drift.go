@@ -19,12 +19,10 @@ type Drift struct {
 	Missing []wire.RR
 	// Replaced has those for which the name has another address, CNAME or ALIAS, as is normal for dynamic DNS.
 	Replaced []wire.RR
-	// StandIns has the addresses that replaced the file's, and stayed when the file got new ones.
-	StandIns []wire.RR
 }
 
 // Empty reports whether the file's records are served as they are.
-func (d Drift) Empty() bool { return len(d.Missing)+len(d.Replaced)+len(d.StandIns) == 0 }
+func (d Drift) Empty() bool { return len(d.Missing)+len(d.Replaced) == 0 }
 
 // comparison is a served version beside its baseline.
 type comparison struct {
@@ -32,8 +30,8 @@ type comparison struct {
 	inFile func(*wire.RR) bool
 }
 
-// drift sorts the file's records that are gone, and the noted stand-ins.
-func (c comparison) drift(gone, noted []wire.RR) (d Drift) {
+// drift sorts the file's records that are gone.
+func (c comparison) drift(gone []wire.RR) (d Drift) {
 	for _, rr := range content(c.served, gone, nil) {
 		if slices.ContainsFunc(c.inPlaceOf(&rr), c.leadsToHost) {
 			d.Replaced = append(d.Replaced, rr)
@@ -41,15 +39,8 @@ func (c comparison) drift(gone, noted []wire.RR) (d Drift) {
 			d.Missing = append(d.Missing, rr)
 		}
 	}
-	for _, rr := range asServed(c.served, noted) {
-		// If the file's new address has gone again, the stand-in merely replaces that one.
-		if slices.ContainsFunc(recordsAt(c.served, &rr), func(other wire.RR) bool { return c.inFile(&other) }) {
-			d.StandIns = append(d.StandIns, rr)
-		}
-	}
-	for _, list := range [][]wire.RR{d.Missing, d.Replaced, d.StandIns} {
-		sortRecords(list)
-	}
+	sortRecords(d.Missing)
+	sortRecords(d.Replaced)
 	return d
 }
 
@@ -126,7 +117,7 @@ var ErrNoBaseline = errors.New("the file that its updates were applied to is not
 // FileComparison is the whole difference between a version and its file.
 type FileComparison struct {
 	Drift
-	// Added has the records from updates, including those in place of Replaced, but not StandIns.
+	// Added has the records from updates, including those in place of Replaced.
 	Added []wire.RR
 
 	comparison
@@ -140,8 +131,8 @@ func (st *Storage) CompareWithFile(z *zone.Zone) (*FileComparison, error) {
 		return nil, err
 	}
 	c := &FileComparison{file: file, comparison: comparison{z, func(rr *wire.RR) bool { return has(file, rr) }}}
-	c.Drift = c.drift(Removed(file, z), notedStandIns(file))
-	c.Added = without(Removed(z, file), c.StandIns)
+	c.Drift = c.drift(Removed(file, z))
+	c.Added = Removed(z, file)
 	sortRecords(c.Added)
 	return c, nil
 }
@@ -152,14 +143,10 @@ func (st *Storage) CompareWithFile(z *zone.Zone) (*FileComparison, error) {
 func (c *FileComparison) Revert(owners [][]byte) (*zone.Zone, *zone.Changeset, error) {
 	changes := &zone.Changeset{Add: slices.Clone(c.Missing)}
 	if len(owners) > 0 {
-		changes.Del = c.onlyAt(owners, c.StandIns)
 		changes.Add = c.onlyAt(owners, append(changes.Add, c.Replaced...))
 	}
 	// The records from updates that conflict with a restored one must go, each only once.
 	deleted := map[string]bool{}
-	for i := range changes.Del {
-		deleted[zone.RecordKey(&changes.Del[i])] = true
-	}
 	for i := range changes.Add {
 		for _, rr := range c.inPlaceOf(&changes.Add[i]) {
 			if key := zone.RecordKey(&rr); !deleted[key] {

@@ -19,7 +19,7 @@ var driftRecords = []string{
 
 func driftText(d Drift) string {
 	var parts []string
-	for _, list := range [][]wire.RR{d.Missing, d.Replaced, d.StandIns} {
+	for _, list := range [][]wire.RR{d.Missing, d.Replaced} {
 		parts = append(parts, fmt.Sprint(zonefile.Lines(list, 99)))
 	}
 	return strings.Join(parts, " ")

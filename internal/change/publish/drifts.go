@@ -39,7 +39,6 @@ type trackedZone struct {
 	baseline storedBaseline
 	// records has the sorted hashes of the baseline's records, which take far less memory than the baseline.
 	records []uint64
-	noted   []wire.RR // see notedStandIns
 	// gone has the baseline's records that last lacks.
 	last *zone.Zone
 	gone []wire.RR
@@ -78,7 +77,7 @@ func (ds *Drifts) review(apex wire.Domain) {
 		if t == nil {
 			return
 		}
-		if d := (comparison{z, t.inFile}).drift(t.gone, t.noted); !d.Empty() {
+		if d := (comparison{z, t.inFile}).drift(t.gone); !d.Empty() {
 			ds.found[apex] = d
 		}
 	})
@@ -108,7 +107,7 @@ func (ds *Drifts) track(t *trackedZone, z *zone.Zone) *trackedZone {
 		if err != nil {
 			return nil // the store logs damage
 		}
-		t = &trackedZone{baseline: kept.baseline, records: hashesOf(file), noted: notedStandIns(file), last: file}
+		t = &trackedZone{baseline: kept.baseline, records: hashesOf(file), last: file}
 	}
 	t.advance(z)
 	return t

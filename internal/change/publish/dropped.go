@@ -31,7 +31,7 @@ func (p *Publisher) dropped(d *draft) (gone []wire.RR, before *zone.Zone) {
 	if before == nil || d.zone == before {
 		return nil, before
 	}
-	gone = Removed(before, d.zone)
+	gone = without(Removed(before, d.zone), d.standIns) // the edit is meant to replace those
 	// A member's merge baseline is a file that the former primary loaded, so it tells edits from updates.
 	merges := d.rules.Member && d.rules.Updates && (d.kept.baseline.stored || d.source.Modified)
 	if d.kept.source.Inherited() && !merges {

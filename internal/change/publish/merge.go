@@ -10,35 +10,43 @@ import (
 	"geodns/internal/dns/zone"
 )
 
-// merge applies the file's edits since the baseline before to a dynamic zone, preserving updates. next
-// has the newer of the two serials.
-//
-// If the file and updates have incompatible records for a name (such as a CNAME and other data),
-// the name is left unchanged and reported in conflicts. baseline is the file without the conflicting
-// edits, so that they are retried on the next read.
-func merge(before, cur, file *zone.Zone) (next, baseline *zone.Zone, conflicts []error, err error) {
+// merged is the result of a merge.
+type merged struct {
+	// next has the newer of the two serials.
+	next *zone.Zone
+	// conflicts lists the names that are left unchanged, because the file and updates have incompatible records for
+	// them, such as a CNAME and other data. baseline is the file without those edits, so that the next read retries them.
+	conflicts []error
+	baseline  *zone.Zone
+	// standIns lists the addresses from updates that the file's new ones replace.
+	standIns []wire.RR
+}
+
+// merge applies the file's edits since the baseline before to a dynamic zone, preserving updates.
+func (st *Storage) merge(before, cur, file *zone.Zone) (m merged, err error) {
 	if cur, err = alias.Bare(cur); err != nil {
-		return nil, nil, nil, err
+		return merged{}, err
 	}
 	if file, err = alias.Bare(file); err != nil {
-		return nil, nil, nil, err
+		return merged{}, err
 	}
 	// Ignore serials when merging, because the served serial may have been raised automatically.
 	if before, _, err = WithSerial(before, file.Serial()); err != nil {
-		return nil, nil, nil, err
+		return merged{}, err
 	}
 	edit := zone.Diff(before, file)
 	todo := remaining(cur, edit)
+	m.standIns = st.findStandIns(before, cur, file, edit)
+	todo.Del = append(todo.Del, m.standIns...)
 	if changed, err := applyEdit(cur, todo); err == nil {
-		next, baseline = changed, file
-	} else if next, baseline, conflicts, err = mergeByName(cur, file, edit, todo); err != nil {
-		return nil, nil, nil, err
+		m.next, m.baseline = changed, file
+	} else if m.next, m.baseline, m.conflicts, err = mergeByName(cur, file, edit, todo); err != nil {
+		return merged{}, err
 	}
-	baseline = noteStandIns(baseline, before, cur, edit)
-	if wire.NewerSerial(file.Serial(), next.Serial()) {
-		next, _, err = WithSerial(next, file.Serial())
+	if wire.NewerSerial(file.Serial(), m.next.Serial()) {
+		m.next, _, err = WithSerial(m.next, file.Serial())
 	}
-	return next, baseline, conflicts, err
+	return m, err
 }
 
 // applyEdit is like z.Apply, but also fails if c puts an ALIAS and records that exclude it at one name.

@@ -37,17 +37,17 @@ func (p *Publisher) CompareSalvaged(s Salvaged) (edits, rest *zone.Changeset, er
 	if s.File == nil {
 		return &zone.Changeset{}, &zone.Changeset{}, nil
 	}
-	merged := s.Zone
+	m := merged{next: s.Zone}
 	if b := p.survivor(s); b.stored && !b.transferred && b.rewound != s.FileHash {
 		before, _, err := p.o.Store.ContentZone(s.Zone.Domain(), zonestore.Seed)
 		if err == nil {
-			merged, _, _, err = merge(before, s.Zone, s.File)
+			m, err = p.Storage.merge(before, s.Zone, s.File)
 		}
 		if err != nil {
 			return nil, nil, err
 		}
 	}
-	return Difference(s.Zone, merged), Difference(merged, s.File), nil
+	return Difference(s.Zone, m.next), Difference(m.next, s.File), nil
 }
 
 // Reinstate serves a salvaged zone. The next Publish of its file merges the edits since the baseline, and

@@ -5,16 +5,11 @@ import (
 
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
+	"geodns/internal/zonestore"
 )
 
-// A stand-in is an address that an update has put in place of the file's. If the file then gets a new address for that
-// name, the merge keeps both. From then on, nothing in the records tells the stand-in from an address that was only added.
-// So the baseline notes it, in a record that is never served, and the note travels and is stored with the baseline.
-
-const (
-	standInLabels           = "\x09_stand-in"
-	typeStandIn   wire.Type = 65303 // for private use (RFC 6895 3.1); the RDATA is the stand-in's owner and address
-)
+// A stand-in is an address that an update has put in place of the file's. If an edit then changes that address of the
+// file, the later change wins, and the stand-in goes. An address that updates only added stays.
 
 func isAddress(t wire.Type) bool { return t == wire.TypeA || t == wire.TypeAAAA }
 
@@ -23,82 +18,99 @@ func recordsAt(z *zone.Zone, rr *wire.RR) []wire.RR {
 	return z.Set(rr.Owner, rr.Type).AppendTo(nil, rr.Owner)
 }
 
-// notedStandIns returns the stand-ins that a baseline notes. Their TTLs are 0.
-func notedStandIns(baseline *zone.Zone) (list []wire.RR) {
-	owner := stateOwner(baseline, []byte(standInLabels))
-	if len(owner) > wire.MaxName {
-		return nil
-	}
-	for data := range wire.Records(baseline.Set(owner, typeStandIn).Records) {
-		n := wire.NameLen(data)
-		if n <= 0 {
+func setKey(rr *wire.RR) string { return zone.RecordKey(&wire.RR{Owner: rr.Owner, Type: rr.Type}) }
+
+// standsFor says which of the file's addresses an address has replaced, directly or through earlier stand-ins.
+type standsFor uint8
+
+const (
+	forEdited standsFor = 1 << iota // one that the edit changes
+	forOther
+)
+
+// findStandIns returns the stand-ins in cur that the edit from before to file replaces.
+func (st *Storage) findStandIns(before, cur, file *zone.Zone, edit *zone.Changeset) (found []wire.RR) {
+	var unclear []wire.RR
+	ofFile := map[string]standsFor{}
+	for _, set := range findRenumbered(before, cur, file, edit) {
+		was, served := recordsAt(before, &set), recordsAt(cur, &set)
+		fromUpdates := slices.DeleteFunc(slices.Clone(served), func(rr wire.RR) bool { return has(before, &rr) || has(file, &rr) })
+		if len(was) == 1 && len(served) == 1 { // however many updates that took
+			found = append(found, fromUpdates...)
 			continue
 		}
-		rr := wire.RR{Owner: slices.Clone(data[:n]), Type: wire.TypeAAAA, Data: slices.Clone(data[n:])}
-		if len(rr.Data) == 4 {
-			rr.Type = wire.TypeA
-		}
-		list = append(list, rr)
-	}
-	return list
-}
-
-// noteStandIns returns baseline with the stand-ins in cur that an edit of the file before meets, or that an earlier one met.
-func noteStandIns(baseline, before, cur *zone.Zone, edit *zone.Changeset) *zone.Zone {
-	found := append(notedStandIns(before), newStandIns(before, cur, edit)...)
-	notes := &zone.Changeset{}
-	noted := map[string]bool{}
-	for _, rr := range found {
-		data := slices.Concat(rr.Owner, rr.Data)
-		// The file settles the matter by listing the address, or by leaving the name to updates.
-		settled := has(baseline, &rr) || len(recordsAt(baseline, &rr)) == 0
-		if !settled && has(cur, &rr) && !noted[string(data)] {
-			noted[string(data)] = true
-			notes.Add = append(notes.Add, wire.RR{Owner: stateOwner(baseline, []byte(standInLabels)), Type: typeStandIn, Data: data})
+		unclear = append(unclear, fromUpdates...)
+		for _, rr := range was {
+			ofFile[zone.RecordKey(&rr)] = forEdited
+			if has(file, &rr) {
+				ofFile[zone.RecordKey(&rr)] = forOther
+			}
 		}
 	}
-	if notes.Empty() {
-		return baseline
+	if len(unclear) == 0 {
+		return found
 	}
-	with, err := baseline.Apply(notes)
-	if err != nil {
-		return baseline // the zone's name is too long for the note, or there are thousands: only the warning is lost
-	}
-	return with
+	traced := st.traceReplacements(cur.Domain(), ofFile)
+	return append(found, slices.DeleteFunc(unclear, func(rr wire.RR) bool { return traced[zone.RecordKey(&rr)] != forEdited })...)
 }
 
-// newStandIns returns the addresses that updates have put in place of the file's, in the RRsets to which an edit adds an address.
-func newStandIns(before, cur *zone.Zone, edit *zone.Changeset) (found []wire.RR) {
-	removed := func(rr wire.RR) bool { return !has(cur, &rr) }
-	inFile := func(rr wire.RR) bool { return has(before, &rr) }
-	seen := map[string]bool{}
+// findRenumbered returns a record of each RRset in which an edit gives a new address for one that updates have removed.
+func findRenumbered(before, cur, file *zone.Zone, edit *zone.Changeset) (sets []wire.RR) {
+	vacated := map[string]bool{}
+	for _, rr := range edit.Del {
+		if isAddress(rr.Type) && !has(file, &rr) && !has(cur, &rr) {
+			vacated[setKey(&rr)] = true
+		}
+	}
 	for _, rr := range edit.Add {
-		set := zone.RecordKey(&wire.RR{Owner: rr.Owner, Type: rr.Type})
-		if !isAddress(rr.Type) || seen[set] || inFile(rr) {
-			continue
-		}
-		seen[set] = true
-		if slices.ContainsFunc(recordsAt(before, &rr), removed) {
-			found = append(found, slices.DeleteFunc(recordsAt(cur, &rr), inFile)...)
+		if len(vacated) > 0 && vacated[setKey(&rr)] && !has(before, &rr) && !has(cur, &rr) {
+			delete(vacated, setKey(&rr))
+			sets = append(sets, rr)
 		}
 	}
-	return found
+	return sets
 }
 
-// standIns returns the stand-ins that the draft's merge leaves beside the file's addresses.
-func (d *draft) standIns() []wire.RR {
-	if d.err != nil || d.baseline == nil {
+// traceReplacements follows the file's addresses through the journal, in which one version has removed an address and
+// added its replacement. Both maps are keyed by zone.RecordKey. What the journal does not show counts as only added.
+func (st *Storage) traceReplacements(apex wire.Domain, ofFile map[string]standsFor) map[string]standsFor {
+	if st.o.Store == nil {
 		return nil
 	}
-	return asServed(d.zone, notedStandIns(d.baseline.Zone))
+	info, err := st.o.Store.Zone(apex)
+	if err != nil {
+		return nil
+	}
+	traced := map[string]standsFor{}
+	err = st.o.Store.Journal(apex, info.Oldest, func(c *zonestore.Change) error {
+		removed, added := keyAddresses(c.Del), keyAddresses(c.Add)
+		replaced := map[string]standsFor{} // by RRset
+		for key, set := range removed {
+			if added[key] == "" { // otherwise only its TTL has changed
+				replaced[set] |= ofFile[key] | traced[key]
+				delete(traced, key)
+			}
+		}
+		for key, set := range added {
+			if removed[key] == "" && replaced[set] != 0 && ofFile[key] == 0 {
+				traced[key] = replaced[set]
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return nil
+	}
+	return traced
 }
 
-// asServed returns those records of list that z has, with its TTLs.
-func asServed(z *zone.Zone, list []wire.RR) (served []wire.RR) {
+// keyAddresses maps the key of each address record to that of its RRset.
+func keyAddresses(list []wire.RR) map[string]string {
+	keys := map[string]string{}
 	for i := range list {
-		if rr, ok := find(z, &list[i]); ok {
-			served = append(served, rr)
+		if rr := &list[i]; isAddress(rr.Type) {
+			keys[zone.RecordKey(rr)] = setKey(rr)
 		}
 	}
-	return served
+	return keys
 }

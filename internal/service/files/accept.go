@@ -26,7 +26,6 @@ import (
 const (
 	ruleDropped = "updates-dropped"
 	ruleKept    = "records-kept"
-	ruleStandIn = "stand-in-served"
 	ruleGivenUp = "uncommitted-edit"
 )
 
@@ -74,7 +73,6 @@ func (ld *Loader) acceptZones(list []*zonedir.Result) {
 			ld.RolledBack(own[i].Apex) // rollbackWarning then reports the updates
 		}
 		warnKept(own[i], c.Kept)
-		ld.warnStandIns(own[i], c.StandIns)
 		ld.refuseIneffective(own[i])
 		if r := own[i]; r.Zone != nil && c.Signed && dnssec.HasOwnRecords(r.Zone) {
 			r.Warn("dnssec-records-ignored",

@@ -8,7 +8,6 @@ import (
 	"geodns/internal/base/lists"
 	"geodns/internal/base/problem"
 	"geodns/internal/change/publish"
-	"geodns/internal/change/zonedir"
 	"geodns/internal/config"
 	"geodns/internal/control"
 	"geodns/internal/dns/alias"
@@ -56,20 +55,12 @@ func (ld *Loader) problemsOf(apex wire.Domain, d publish.Drift) (list []problem.
 			fmt.Sprintf("updates have deleted or changed %s of its file: %s", humanize.Count(n, "record"), firstOf(d.Missing)),
 			"if that is intended, delete them from the file too; otherwise, "+run, cli.CommandOn("zone revert", name))
 	}
-	if len(d.StandIns) > 0 {
-		add(problem.StandInServed, d.StandIns, standInText(d.StandIns),
-			"to serve only the file's address, "+run, revertName(d.StandIns[0]))
-	}
 	if n := len(d.Replaced); n > 0 {
 		add(problem.AddressReplaced, d.Replaced,
 			fmt.Sprintf("updates have replaced %s of its file: %s", humanize.Count(n, "record"), firstOf(d.Replaced)),
 			"if that is intended, delete them from the file; otherwise, "+run, revertName(d.Replaced[0]))
 	}
 	return list
-}
-
-func standInText(list []wire.RR) string {
-	return "the file has a new address where an update had replaced the old one, so clients also get " + firstOf(list)
 }
 
 // maxQuoted limits the text of a record in a message. A DKIM key would fill the screen.
@@ -81,14 +72,4 @@ func firstOf(list []wire.RR) string {
 		text += fmt.Sprintf(" (and %d more)", len(list)-1)
 	}
 	return text
-}
-
-// warnStandIns warns that the new addresses of a file will not be the only ones.
-func (ld *Loader) warnStandIns(r *zonedir.Result, list []wire.RR) {
-	if ld.ignoresDrift(r.Apex) {
-		return
-	}
-	for _, p := range ld.problemsOf(r.Apex, publish.Drift{StandIns: list}) {
-		r.Warn(ruleStandIn, standInText(list), p.Remedy)
-	}
 }

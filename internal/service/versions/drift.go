@@ -30,7 +30,7 @@ func (vs *Commands) Diff(name string) (control.ZoneDiff, error) {
 	}
 	d := control.ZoneDiff{
 		Zone: apex.String(), Serial: z.Serial(),
-		Missing: allOf(c.Missing), Replaced: allOf(c.Replaced), StandIns: allOf(c.StandIns), Added: allOf(c.Added),
+		Missing: allOf(c.Missing), Replaced: allOf(c.Replaced), Added: allOf(c.Added),
 	}
 	if state := vs.Dir.StateOf(d.Zone); !state.Broken.IsZero() {
 		d.Differs = "the file has been refused, so this compares with its last good version; see geodns zone status " + d.Zone
@@ -101,7 +101,7 @@ func (vs *Commands) reverted(cur *zone.Zone, owners [][]byte, dropAll bool, res 
 	if err != nil {
 		return v, err
 	}
-	res.Left = len(c.Replaced) + len(c.StandIns)
+	res.Left = len(c.Replaced)
 	revert := c.Revert
 	if dropAll {
 		revert = c.DropUpdates
@@ -113,7 +113,7 @@ func (vs *Commands) reverted(cur *zone.Zone, owners [][]byte, dropAll bool, res 
 	res.Added = allOf(publish.Authored(v.Zone, v.Changes.Add))
 	after, err := vs.compareWithFile(v.Zone)
 	if err == nil {
-		res.Left = len(after.Replaced) + len(after.StandIns)
+		res.Left = len(after.Replaced)
 	}
 	return v, err
 }

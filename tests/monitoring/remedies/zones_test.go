@@ -93,11 +93,6 @@ var zoneCases = []remedy{
 	{code: problem.AddressReplaced, play: func(l *lab) {
 		l.withReplacedAddress().reports().run("geodns zone revert")
 	}},
-	{code: problem.StandInServed, play: func(l *lab) {
-		s := l.withReplacedAddress()
-		s.edit("www A 192.0.2.3")
-		s.reports().run("geodns zone revert")
-	}},
 	{code: problem.RiskyChange, variant: "undone", quick: true, play: func(l *lab) {
 		s := l.server().zone(mailRoute, mailHost).start()
 		s.edit(mailRoute)

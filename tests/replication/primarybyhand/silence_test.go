@@ -46,7 +46,7 @@ func describeProblems(s *server, list []problem.Problem) (lines []string) {
 // explains reports whether the test's own record shows a problem's cause, which no pull repairs.
 func (h *history) explains(p problem.Problem) bool {
 	switch p.Code {
-	case problem.RecordsMissing, problem.AddressReplaced, problem.StandInServed, problem.UpdatesDropped:
+	case problem.RecordsMissing, problem.AddressReplaced, problem.UpdatesDropped:
 		return h.overridden[p.Zone]
 	case problem.FileDiffers:
 		lostItsGrant := h.overridden[p.Zone] && !h.head()[p.Zone].granted

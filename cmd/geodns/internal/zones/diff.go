@@ -32,9 +32,8 @@ func zoneDiffText(w *term.Printer, d *control.ZoneDiff) {
 	}
 	section("in the file, but deleted by updates", "-", d.Missing)
 	section("in the file, but replaced by updates", "-", d.Replaced)
-	section("put in place of the file's address, and now served beside its new one", "+", d.StandIns)
 	section("added by updates", "+", d.Added)
-	if d.Missing.All+d.Replaced.All+d.StandIns.All+d.Added.All == 0 {
+	if d.Missing.All+d.Replaced.All+d.Added.All == 0 {
 		w.Printf("%s: no update has changed its records\n", d.Zone)
 	}
 	if d.Differs != "" {
