@@ -42,7 +42,6 @@ func TestRetireDrainedNode(t *testing.T) {
 	}{
 		{"retired", "web1", head + policy, control.LevelNotice},
 		{"retired by address", "10.1.0.10", head + policy, control.LevelNotice},
-		{"renamed", "web1", head + policy + record + strings.Replace(node, "web1", "web9", 1), control.LevelWarning},
 		{"no longer steered", "web1", head + record, control.LevelWarning},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -54,7 +53,7 @@ func TestRetireDrainedNode(t *testing.T) {
 			s.status()
 			s.write("zones/d.example.zone", c.after)
 			_, out, _ := s.geodns("reload", "--force")
-			if warns := strings.Contains(out, "has an active drain"); warns != (c.want == control.LevelWarning) {
+			if warns := strings.Contains(out, "no longer covers its addresses"); warns != (c.want == control.LevelWarning) {
 				t.Errorf("reload printed %q, want a warning only if the node is back in service", out)
 			}
 			for _, when := range []string{"at first", "after a restart"} {
@@ -64,41 +63,6 @@ func TestRetireDrainedNode(t *testing.T) {
 					t.Errorf("%s: got %+v, want a drain of the level %s, and nothing worse", when, all, c.want)
 				}
 				s.restart()
-			}
-		})
-	}
-}
-
-// The second reload stands for a pull whose files the watcher has loaded already.
-func TestRenamePrintsDrainToRepeat(t *testing.T) {
-	const zone = mailZoneHead + `ns1 A 127.0.0.1
-www A 10.1.0.10
-www A 10.2.0.10
-www._steer TXT "v=steer2; check=none"
-lon._site TXT "v=site1; net=10.1.0.0/16"
-nyc._site TXT "v=site1; net=10.0.0.0/8"
-web1._node TXT "v=node2; addr=10.1.0.10"
-`
-	for _, c := range []struct{ drain, from, to, want string }{
-		{"web1 --for forever --reason disk", "web1.", "web9.", "web9 --for forever --reason disk"},
-		{"web1 --for forever", "web1.", "; web1.", "10.1.0.10 --for forever"},
-		{"lon --for forever", "lon.", "; lon.", "web1 --for forever"},
-		{"lon --at 2100-01-01T00:00:00Z --for 2h", "lon.", "lhr.", "lhr --at 2100-01-01T00:00:00Z --for 120m"},
-		{"lon --name www.d.example --for forever", "lon.", "lhr.", "lhr --zone d.example. --name www.d.example. --for forever"},
-	} {
-		t.Run(c.want, func(t *testing.T) {
-			t.Parallel()
-			s := startSiteWith(t, storeAndSocket+unwatched, [2]string{"zones/d.example.zone", zone})
-			s.geodns(strings.Fields("drain " + c.drain)...)
-			s.write("zones/d.example.zone", strings.Replace(zone, c.from, c.to, 1))
-			for range 2 {
-				if code, _, errs := s.geodns("reload"); code != cli.ExitOK || !strings.Contains(errs, "run: geodns drain "+c.want+"\n") {
-					t.Errorf("reload exits with %d and warns %q, want success and the drain of %s", code, errs, c.want)
-				}
-			}
-			s.geodns(strings.Fields("drain " + c.want)...)
-			if _, _, errs := s.geodns("reload"); errs != "" {
-				t.Errorf("after the drain was repeated, reload warns %q, want nothing", errs)
 			}
 		})
 	}

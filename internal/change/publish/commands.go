@@ -169,13 +169,15 @@ func (y *StateSync) changesFor(s *snapshot.Served) *zone.Changeset {
 	if s == nil || s.Zone == nil || s.Steering == nil || y.p.o.Rules.ZoneSettings(s.Domain()).Copy {
 		return &zone.Changeset{}
 	}
-	c, _ := y.stateChange(s.Zone, s.Steering.Program, y.Withheld(s.Domain()))
+	c, _ := y.stateChange(s.Zone, s.Steering.Program, y.Withheld(s.Domain()), nil)
 	return c
 }
 
 // stateChange returns the changes that bring the _state records of z up to date, and the resulting
-// records. If frozen is not nil, they are those of that version.
-func (y *StateSync) stateChange(z *zone.Zone, program *steer.Program, frozen *snapshot.Served) (c *zone.Changeset, want []wire.RR) {
+// records. If frozen is not nil, they are those of that version. renames leads to z, and may be nil.
+func (y *StateSync) stateChange(
+	z *zone.Zone, program *steer.Program, frozen *snapshot.Served, renames *steer.Renames,
+) (c *zone.Changeset, want []wire.RR) {
 	have := CommandsOf(z, program)
 	t := y.p.o.Rules.ZoneSettings(z.Domain())
 	switch {
@@ -189,6 +191,7 @@ func (y *StateSync) stateChange(z *zone.Zone, program *steer.Program, frozen *sn
 		want = CommandsOf(frozen.Zone, frozen.Program())
 	default:
 		local, _ := y.p.conditions.Drains()
+		local = renames.Apply(local)
 		want = append(StateRecords(z, program, local), y.p.conditions.ToPublish(program)...)
 		if inFleet := t.Standing.Term != 0; inFleet {
 			want = append(want, allZonesRecords(z, program, local)...)
@@ -203,7 +206,7 @@ func (y *StateSync) addTo(d *draft) error {
 	if s := y.p.conditions.Snapshot().Zones.Named(d.apex); y.steersLocally(s) && y.p.IsBehind(d.apex) {
 		frozen = s // new state alone must not make a file count as edited, which would pass the secondary
 	}
-	c, state := y.stateChange(d.zone, d.program, frozen)
+	c, state := y.stateChange(d.zone, d.program, frozen, y.findRenames(d))
 	if c.Empty() {
 		return nil
 	}
@@ -214,6 +217,17 @@ func (y *StateSync) addTo(d *draft) error {
 	d.zone = next
 	d.program = d.program.WithCommands(next, state)
 	return nil
+}
+
+// findRenames lets the version that renames a drained site or node carry the drain to the secondaries.
+func (y *StateSync) findRenames(d *draft) *steer.Renames {
+	old := d.cur
+	if editedWhileStopped := old == nil && d.kept.whole && d.kept.source.FileHash != d.file.FileHash; editedWhileStopped {
+		if local, _ := y.p.conditions.Drains(); len(local) > 0 {
+			old = y.p.Storage.loadNewest(d.apex)
+		}
+	}
+	return steer.FindRenames(old, d.zone)
 }
 
 // CommandsOf returns a zone's _state records.

@@ -1,7 +1,6 @@
 package publish
 
 import (
-	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -43,7 +42,7 @@ func selectPublished(z *zone.Zone, program *steer.Program, list health.Drains) (
 	list = drainsIn(wire.NameString(z.Apex()), list)
 	for i := range list {
 		d := &list[i]
-		if len(d.Name) > wire.MaxLabel || (!declares(z, d.Name) && !answers(program, d)) {
+		if len(d.Name) > wire.MaxLabel || (!steer.DeclaresName(z, d.Name) && !program.Answers(d)) {
 			continue
 		}
 		if covered(list, i) {
@@ -129,21 +128,6 @@ func FindDrainsOfAllZones(copies map[*snapshot.Served]health.Drains) (list healt
 }
 
 func label(s string) []byte { return append([]byte{byte(len(s))}, s...) }
-
-// declares reports whether z has a _site or _node record for name.
-func declares(z *zone.Zone, name string) bool {
-	return slices.ContainsFunc([]string{"\x05_site", "\x05_node"}, func(subtree string) bool {
-		return z.Set(slices.Concat(label(name), []byte(subtree), z.Apex()), wire.TypeTXT).Records != nil
-	})
-}
-
-// answers reports whether d drains an IP address that program can answer with.
-func answers(program *steer.Program, d *health.Drain) (found bool) {
-	if _, err := netip.ParseAddr(d.Name); err == nil && program != nil {
-		program.Covered(d, func(uint32) { found = true })
-	}
-	return found
-}
 
 // stateRecord encodes a command as a _state record with the given labels.
 func stateRecord(z *zone.Zone, what []byte, s *steertxt.State) wire.RR {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -16,10 +15,7 @@ import (
 	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/dns/dnssec"
-	"geodns/internal/dns/wire"
-	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
-	"geodns/internal/steer"
 )
 
 // The rules for files that delete records from dynamic updates, and for those that may fail to delete their own.
@@ -101,58 +97,6 @@ func (ld *Loader) refuseIneffective(r *zonedir.Result) {
 	if ld.Settings.Config().RefusesRisky() && len(r.Ineffective) > 0 && ld.zones.Get(r.Apex).ineffective == "" {
 		r.RiskIneffective(ld.Settings.Workflows().Zones)
 	}
-}
-
-// findUndrained warns about drained sites and nodes that are no longer in the file. Drains match by
-// name, so a rename puts the addresses back in service.
-func (ld *Loader) findUndrained(r *zonedir.Result) {
-	if r.Zone == nil || ld.zones.Get(r.Apex).held != notHeld {
-		return
-	}
-	served := ld.Snapshot.Load().Zones.Named(r.Apex)
-	if served == nil || served.Steering == nil || served.Steering.Program == nil {
-		return
-	}
-	old, zone := served.Steering, r.Apex.String()
-	warn := func(kind, name string) {
-		r.Warn("drained",
-			fmt.Sprintf(
-				"%s %s has an active drain, but no policy uses that name any more: if it was renamed, its addresses are back in service",
-				kind, name), "run geodns drain with the new name")
-	}
-	now := r.Steering
-	if now == nil {
-		now = &steer.Program{}
-	}
-	for i := range old.Sites {
-		if s := &old.Sites[i]; s.Zone == zone && old.DrainedByCommand(old.SiteUnit(i)) &&
-			!slices.ContainsFunc(now.Sites, func(n steer.Site) bool { return n.Name == s.Name && n.Zone == zone }) {
-			warn("site", s.Name)
-		}
-	}
-	for i := range old.Nodes {
-		if s := &old.Nodes[i]; s.Zone == zone && old.DrainedByCommand(old.NodeUnit(i)) &&
-			!slices.ContainsFunc(now.Nodes, func(n steer.Node) bool { return n.Name == s.Name && n.Zone == zone }) &&
-			!isRetired(s, r.Zone) {
-			warn("node", s.Name)
-		}
-	}
-}
-
-// isRetired reports whether a node has addresses, and no record of the zone has any of them.
-func isRetired(n *steer.Node, z *zone.Zone) bool {
-	found := false
-	z.Each(func(_ []byte, set *zone.RRset) bool {
-		if set.Type != wire.TypeA && set.Type != wire.TypeAAAA {
-			return true
-		}
-		for data := range wire.Records(set.Records) {
-			a, _ := netip.AddrFromSlice(data)
-			found = found || slices.Contains(n.Addrs, a)
-		}
-		return !found
-	})
-	return len(n.Addrs) > 0 && !found
 }
 
 // fresh returns a file's findings, except for warnings that were already logged.

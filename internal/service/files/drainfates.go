@@ -1,31 +1,30 @@
 package files
 
 import (
-	"cmp"
-	"fmt"
 	"iter"
 	"maps"
-	"math"
+	"net/netip"
 	"slices"
 	"strings"
-	"time"
 
-	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
 	"geodns/internal/base/storelayout"
+	"geodns/internal/change/zonedir"
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/health"
 	"geodns/internal/service/persist"
 	"geodns/internal/steer"
+	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/snapshot"
 )
 
-// Drains match by name, so an edit can take a site or node from its drain. This file records what became of it, because the
-// watcher may load the edit before geodns pull asks, and a restarted server has not seen the old version.
+// Drains follow a renaming as the zone is served: see steer.Renames. This file handles the other edits that take a site or node
+// from its drain. It records what became of it, because a restarted server has not seen the old version.
 
-// A fate is one of these two, or the name under which a drained address is back in the answers.
+// A fate says whether a drained address is gone, or may be back in the answers.
 const (
 	fateRetired     = "-"
 	fateUndrainable = "?"
@@ -52,24 +51,53 @@ func (ld *Loader) WasRetired(d *control.Drain) bool {
 	return slices.Equal(ld.fatesOf(d.Zone, d.Name, d.Owner), []string{fateRetired})
 }
 
-// noteDrainFates updates the marks after files were published, and forgets the drains that have ended.
-func (ld *Loader) noteDrainFates(before *snapshot.Table) {
-	drains, _ := ld.Conditions.Drains()
+// noteDrainFates updates the drains and their marks after files were published, and forgets the drains that have ended.
+// before and drains are from before the files.
+func (ld *Loader) noteDrainFates(results []zonedir.Result, before *snapshot.Table, drains health.Drains) {
 	var edits []steeringEdit
 	if len(drains) > 0 {
 		edits = findSteeringEdits(before, ld.Snapshot.Load().Zones)
 	}
 	words := map[wire.Domain][]string{}
+	var moves []conditions.Move
 	for _, d := range drains {
 		fates := ld.fatesOf(d.Zone, d.Name, d.Owner)
+		move := conditions.Move{From: d}
 		for _, e := range edits {
-			fates = append(fates, e.findFates(&d)...)
+			fate, heirs := e.findFate(&d)
+			move.To = append(move.To, heirs...)
+			switch {
+			case fate != "":
+				fates = append(fates, fate)
+			case heirs != nil:
+				move.Leaves = append(move.Leaves, e.next.Domain())
+			}
+			if fate == fateUndrainable {
+				warnUndrained(results, e.next.Domain(), &d)
+			}
+		}
+		if move.To != nil {
+			moves = append(moves, move)
 		}
 		apex := zonefile.Apex(d.Zone)
 		for _, fate := range fates {
 			words[apex] = lists.AppendNew(words[apex], fatePrefix(d.Name, d.Owner)+fate)
 		}
 	}
+	if moves != nil {
+		ld.Conditions.MoveDrains(moves)
+	}
+	ld.markFates(words)
+}
+
+func warnUndrained(results []zonedir.Result, apex wire.Domain, d *health.Drain) {
+	if i := slices.IndexFunc(results, func(r zonedir.Result) bool { return r.Apex == apex && r.Zone != nil }); i >= 0 {
+		results[i].Warn("drained", "the drain of "+d.Name+" no longer covers its addresses, which are still in the zone",
+			"if they must get no clients, undo the edit")
+	}
+}
+
+func (ld *Loader) markFates(words map[wire.Domain][]string) {
 	marks := ld.store.Marks(storelayout.DrainFates)
 	for zone := range marks.All() {
 		if words[zone] == nil {
@@ -86,43 +114,72 @@ func (ld *Loader) noteDrainFates(before *snapshot.Table) {
 }
 
 // steeringEdit is two versions of a zone, of which the first is steered.
-type steeringEdit struct{ old, next *snapshot.Served }
+type steeringEdit struct {
+	old, next *snapshot.Served
+	renames   []*steer.Renames // of the zone, and of those in its with=
+}
 
 func findSteeringEdits(before, after *snapshot.Table) (edits []steeringEdit) {
+	renames := map[wire.Domain]*steer.Renames{}
+	for old := range before.Each {
+		if next := after.Get(old.Apex()); next != nil && next.Zone != old.Zone {
+			renames[old.Domain()] = steer.FindRenames(old.Zone, next.Zone)
+		}
+	}
 	for old := range before.Each {
 		next := after.Get(old.Apex())
 		if old.Program() != nil && next != nil && next.Zone != nil && next.Program() != old.Program() {
-			edits = append(edits, steeringEdit{old, next})
+			e := steeringEdit{old, next, []*steer.Renames{renames[old.Domain()]}}
+			for _, apex := range old.Program().With() {
+				e.renames = append(e.renames, renames[apex])
+			}
+			edits = append(edits, e)
 		}
 	}
 	return edits
 }
 
-// findFates returns nil unless the edit has taken from a drain all that it covered in the zone.
-func (e steeringEdit) findFates(d *health.Drain) []string {
+// findFate returns nothing unless the edit has taken from a drain all that it covered in the zone. heirs keep the addresses
+// of a deleted site or node out of the answers. fate is "" if they cover all of them.
+func (e steeringEdit) findFate(d *health.Drain) (fate string, heirs health.Drains) {
 	units := coveredUnits(e.old, d)
-	if len(units) == 0 || len(coveredUnits(e.next, d)) > 0 {
-		return nil
+	if len(units) == 0 || len(coveredUnits(e.next, d)) > 0 || e.hasRenamed(d) {
+		return "", nil
 	}
 	drained := map[string]bool{}
-	fates := map[string]string{} // by address or host
+	serving := map[string]bool{} // the addresses and hosts that the drain did not cover
+	loose := map[string]bool{}   // the drained addresses and hosts that may get clients
 	for owner, x := range eachMember(e.old, d) {
 		if units[x.Unit] || units[x.Own] || (x.Site != nil && units[e.old.Program().SiteUnit(x.SiteIndex)]) {
 			drained[x.Name()] = true
-			if e.keepsRecord(owner, &x) {
-				fates[x.Name()] = fateUndrainable
-			}
+			loose[x.Name()] = loose[x.Name()] || e.keepsRecord(owner, &x)
+		} else {
+			serving[x.Name()] = true
 		}
 	}
 	for _, x := range eachMember(e.next, d) {
 		if drained[x.Name()] && !x.Stray() {
-			fates[x.Name()] = e.findNewName(&x, d)
+			heir, ok := e.findHeir(&x, d, serving)
+			loose[x.Name()] = !ok
+			if ok {
+				heirs = lists.AppendNew(heirs, heir)
+			}
 		}
 	}
-	if len(fates) == 0 {
-		return []string{fateRetired}
+	switch {
+	case slices.Contains(slices.Collect(maps.Values(loose)), true):
+		return fateUndrainable, heirs
+	case heirs == nil:
+		return fateRetired, nil
 	}
-	return slices.Compact(slices.Sorted(maps.Values(fates)))
+	return "", heirs
+}
+
+func (e steeringEdit) hasRenamed(d *health.Drain) bool {
+	return slices.ContainsFunc(e.renames, func(r *steer.Renames) bool {
+		heirs, _ := r.Follow(d)
+		return heirs != nil
+	})
 }
 
 // keepsRecord reports whether a name may still lead to a member, with or without a policy.
@@ -138,18 +195,30 @@ func (e steeringEdit) keepsRecord(owner []byte, x *steer.Member) bool {
 	return false
 }
 
-// findNewName returns what to drain in place of d. It never names a site that was in service already.
-func (e steeringEdit) findNewName(x *steer.Member, d *health.Drain) string {
-	wasSite := func(label string) bool {
-		return slices.ContainsFunc(e.old.Program().Sites, func(s steer.Site) bool { return s.Name == label })
-	}
+// findHeir returns the drain that keeps a member out of the answers in place of d. There is none if the operator has moved
+// the member out of a site or node that remains, or into a node that is in service.
+func (e steeringEdit) findHeir(x *steer.Member, d *health.Drain, serving map[string]bool) (heir health.Drain, ok bool) {
+	heir = *d
+	heir.Zone, heir.Name = e.next.Domain().String(), x.Name()
 	switch {
-	case x.Site != nil && wasSite(d.Name) && !wasSite(x.Site.Name):
-		return x.Site.Name
-	case x.Node != nil, x.Addr.IsValid():
-		return cmp.Or(x.NodeName(), x.Name())
+	case e.stillDeclares(d):
+		return heir, false
+	case x.Node == nil:
+		return heir, x.Addr.IsValid()
 	}
-	return fateUndrainable
+	heir.Zone, heir.Name = x.Node.Zone, x.Node.Name
+	return heir, !slices.ContainsFunc(x.Node.Addrs, func(a netip.Addr) bool { return serving[a.String()] })
+}
+
+// stillDeclares reports whether the zone, or one that it names in with=, has the site or node of a drain.
+func (e steeringEdit) stillDeclares(d *health.Drain) bool {
+	zones := []*zone.Zone{e.next.Zone}
+	for i := range e.next.Program().With() {
+		zones = append(zones, e.next.Program().CompiledWith(i))
+	}
+	return slices.ContainsFunc(zones, func(z *zone.Zone) bool {
+		return z != nil && d.Covers(z.Domain().String(), d.Name) && steer.DeclaresName(z, d.Name)
+	})
 }
 
 func coveredUnits(s *snapshot.Served, d *health.Drain) map[uint32]bool {
@@ -179,49 +248,4 @@ func eachMember(s *snapshot.Served, d *health.Drain) iter.Seq2[[]byte, steer.Mem
 			}
 		}
 	}
-}
-
-// RenameWarnings lists the drains that an edit has left behind, until they are repeated or have ended.
-func (ld *Loader) RenameWarnings() (list []string) {
-	drains, _ := ld.Conditions.Drains()
-	for _, d := range drains {
-		for _, fate := range ld.fatesOf(d.Zone, d.Name, d.Owner) {
-			again := d
-			again.Name = fate
-			repeated := slices.ContainsFunc(drains.Of("", fate), func(o health.Drain) bool {
-				return (o.Zone == "" || o.Zone == d.Zone) && (o.Owner == "" || o.Owner == d.Owner)
-			})
-			if fate == fateRetired || fate == fateUndrainable || repeated || ld.Conditions.MatchesNothing(again) {
-				continue
-			}
-			list = append(list, fmt.Sprintf("the drain of %s does not cover its new name %s, which gets clients; to keep it drained, run: %s",
-				d.Name, fate, repeatCommand(&again, time.Now())))
-		}
-	}
-	return humanize.Top(list)
-}
-
-// repeatCommand returns the command that sets what remains of a drain.
-func repeatCommand(d *health.Drain, now time.Time) string {
-	var flags []string
-	if d.Zone != "" {
-		flags = append(flags, "--zone", d.Zone)
-	}
-	if d.Owner != "" {
-		flags = append(flags, "--name", d.Owner)
-	}
-	start := now
-	if d.From.After(now) {
-		start = d.From
-		flags = append(flags, "--at", start.UTC().Format(time.RFC3339))
-	}
-	length := "forever"
-	if !d.Until.IsZero() {
-		length = fmt.Sprintf("%.0fm", max(1, math.Ceil(d.Until.Sub(start).Minutes())))
-	}
-	flags = append(flags, "--for", length)
-	if d.Reason != "" {
-		flags = append(flags, "--reason", d.Reason)
-	}
-	return control.OnPrimary().CommandOn("drain", d.Name, flags...)
 }

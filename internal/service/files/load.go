@@ -69,7 +69,6 @@ func (ld *Loader) Load(o Options) (results []zonedir.Result, err error) {
 	var removed []wire.Domain
 	for i := range results {
 		r := &results[i]
-		ld.findUndrained(r)
 		ld.report(r)
 		ld.noteMerge(r)
 		ld.noteAbsence(r)
@@ -87,12 +86,13 @@ func (ld *Loader) Load(o Options) (results []zonedir.Result, err error) {
 	}
 	_ = ld.store.SaveMarks() // files must be held after a crash too; it logs a failure
 	before := ld.Snapshot.Load().Zones
+	drains, _ := ld.Conditions.Drains()
 	ld.Publisher.Publish(changes)
 	ld.reportGivenUp(results, before)
 	if !o.Force {
 		ld.reportRisks(results, before)
 	}
-	ld.noteDrainFates(before)
+	ld.noteDrainFates(results, before, drains)
 	ld.forgetLosses(results)
 	ld.store.ZonesRemoved(removed, "its file was deleted", ld.Settings.Workflows().Zones.Revert("restore the file"))
 	if cfg := ld.Settings.Config(); cfg.Catalog.Produce != "" || len(cfg.Catalog.Consume) > 0 {

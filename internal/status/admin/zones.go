@@ -98,7 +98,6 @@ func (zc *zoneCommands) ReloadZone(name string, force bool) (control.Reload, err
 	r.Broken = []control.Zone{}
 	r.Warn(zc.Judge.RiskWarnings(zonefile.Apex(zones[0].Name))...)
 	r.Warn(zc.Files.PrivacyWarnings(zonefile.Apex(zones[0].Name))...)
-	r.Warnings = append(r.Warnings, zc.Files.RenameWarnings()...)
 	now, err := zc.zones.Zones([]string{name})
 	if err != nil && len(r.Gone) == 0 {
 		return r, err

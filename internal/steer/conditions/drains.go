@@ -50,11 +50,19 @@ func (d *drains) foreign(at time.Time) (list health.Drains) {
 // setDrains applies the given local drains together with the transferred ones. It leaves unaffected
 // zones untouched.
 func (n *change) setDrains(local health.Drains) {
+	n.indexDrains(local)
+	n.applyDrains()
+}
+
+func (n *change) indexDrains(local health.Drains) {
 	n.local = local
 	n.all = append(slices.Clone(local), n.foreign(n.clock)...)
 	n.at = n.clock
 	n.index = steer.IndexDrains(n.all, n.at)
 	n.next = n.all.Next(n.at)
+}
+
+func (n *change) applyDrains() {
 	for _, z := range n.k.zones {
 		b := n.served(z).Steering
 		bits, until := b.DrainedBy(n.index)
@@ -101,22 +109,30 @@ func (k *SnapshotKeeper) isolated() bool { return k.o.Health != nil && k.o.Healt
 // becomes unreachable.
 func (k *SnapshotKeeper) SetForeign(zone string, list health.Drains) {
 	k.replace(func(n *change) bool {
-		if slices.Equal(n.transferred[zone], list) {
+		if len(list) > 0 && slices.Equal(k.outdated[zone], list) {
 			return false
 		}
-		transferred := map[string]health.Drains{}
-		maps.Copy(transferred, n.transferred)
-		transferred[zone] = list
-		if len(list) == 0 {
-			delete(transferred, zone)
+		delete(k.outdated, zone)
+		if slices.Equal(n.transferred[zone], list) {
+			return false
 		}
 		names := lists.Map(list, func(d health.Drain) string { return d.Name })
 		k.o.Log.Info("drains updated by zone transfer", "event", "transferred-drains-changed", "zone", zone, "drains", len(list),
 			"names", humanize.List(names, 3))
-		n.transferred = transferred
+		n.setTransferred(zone, list)
 		n.setDrains(n.local)
 		return true
 	})
+}
+
+func (n *change) setTransferred(zone string, list health.Drains) {
+	transferred := map[string]health.Drains{}
+	maps.Copy(transferred, n.transferred)
+	transferred[zone] = list
+	if len(list) == 0 {
+		delete(transferred, zone)
+	}
+	n.transferred = transferred
 }
 
 // TakeOver converts a zone's transferred drains to local ones when this server becomes its primary.
@@ -127,8 +143,8 @@ func (k *SnapshotKeeper) TakeOver(zone string, ofAllZones health.Drains) {
 		if len(list) == 0 {
 			return false
 		}
-		n.transferred = maps.Clone(n.transferred)
-		delete(n.transferred, zone)
+		n.setTransferred(zone, nil)
+		delete(k.outdated, zone)
 		k.o.Log.Info("zone promoted to primary: its drains are now managed by this server",
 			"event", "drains-taken-over", "zone", zone, "drains", len(list))
 		local := n.local

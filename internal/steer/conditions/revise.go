@@ -22,7 +22,7 @@ func (n *change) revise(s *snapshot.Served) (*steered, *steer.Revision) {
 		return nil, nil
 	}
 	if old.States.Len() == 0 || len(v.Old)+len(v.New) == 0 {
-		b.Continue(old, nil, k.index)
+		b.Continue(old, nil, n.index)
 		return z, &steer.Revision{} // there is no rule state to update
 	}
 	var states []*steer.RuleState
@@ -32,7 +32,7 @@ func (n *change) revise(s *snapshot.Served) (*steered, *steer.Revision) {
 	}
 	states = append(states, k.awayState(z.apex).states...)
 	k.dropAway(z.apex)
-	n.carryOver(z.apex, states, b.Continue(old, states, k.index))
+	n.carryOver(z.apex, states, b.Continue(old, states, n.index))
 	n.own[z] = true
 	for _, r := range v.New {
 		k.watch(z, b, r)

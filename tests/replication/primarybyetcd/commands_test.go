@@ -289,9 +289,10 @@ func TestCommandSaysWhereItApplies(t *testing.T) {
 	primary.wantOutput("drain one --local", "the drain will reach all servers")
 	c.clone.Replace("zones/z0.example.zone", "one._site", "uno._site")
 	c.fleet.Push()
-	if out, err := primary.RunWithConfig("pull"); err != nil || !strings.Contains(out, "run: geodns drain uno --for") {
-		t.Errorf("the pull of a rename prints %q (%v), want the drain to repeat", out, err)
+	if out, err := primary.RunWithConfig("pull"); err != nil || strings.Contains(out, "drain") {
+		t.Errorf("the pull of a rename prints %q (%v), want no warning about the drain", out, err)
 	}
+	primary.wantOutput("undrain uno", "uno")
 	rollback := c.prepareOrder(primary, 0)
 
 	other.Signal(syscall.SIGSTOP)
