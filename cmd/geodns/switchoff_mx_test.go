@@ -59,7 +59,7 @@ func TestDrainWaitWithManyUnsteeredMX(t *testing.T) {
 func TestDrainOfDeletedNode(t *testing.T) {
 	s := startSiteWith(t, storeAndSocket+unwatched, [2]string{"zones/d.example.zone", mailZone + mailNode})
 	s.must("drain", "mx1")
-	s.write("zones/d.example.zone", mailZone)
+	s.write("zones/d.example.zone", strings.Replace(mailZone, "_steer", "; _steer", 1))
 	if code, _, errs := s.geodns("reload", "--force"); code != cli.ExitOK {
 		t.Fatalf("reload exits with %d, want success: %s", code, errs)
 	}

@@ -184,10 +184,24 @@ func (e steeringEdit) hasRenamed(d *health.Drain) bool {
 
 // keepsRecord reports whether a name may still lead to a member, with or without a policy.
 func (e steeringEdit) keepsRecord(owner []byte, x *steer.Member) bool {
-	for _, t := range []wire.Type{wire.TypeA, wire.TypeAAAA, wire.TypeCNAME, wire.TypeMX, wire.TypeSRV} {
+	for _, t := range []wire.Type{wire.TypeCNAME, wire.TypeMX, wire.TypeSRV} {
 		for data := range wire.Records(e.next.Zone.Set(owner, t).Records) {
 			isHost := x.Host != "" && strings.HasSuffix(string(data), string(x.WireHost()))
-			if isHost || slices.Equal(data, x.Addr.AsSlice()) {
+			if isHost || e.keepsAddress(wire.AppendLower(nil, wire.Target(t, data)), x.Addr) {
+				return true
+			}
+		}
+	}
+	return e.keepsAddress(owner, x.Addr)
+}
+
+func (e steeringEdit) keepsAddress(owner []byte, a netip.Addr) bool {
+	if !e.next.Zone.Contains(owner) {
+		return false
+	}
+	for _, t := range []wire.Type{wire.TypeA, wire.TypeAAAA} {
+		for data := range wire.Records(e.next.Zone.Set(owner, t).Records) {
+			if slices.Equal(data, a.AsSlice()) {
 				return true
 			}
 		}

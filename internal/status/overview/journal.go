@@ -53,6 +53,7 @@ var wordings = map[string]struct{ subject, text, by string }{
 	"failover-moved":             {"$name", "switched from $from to $to", "$by"},
 	"drain-set":                  {"$name", "drain set", "command"},
 	"drain-started":              {"$name", "drain started", "schedule"},
+	"drain-moved":                {"$name", "drain moved from $was", "geodns"},
 	"drain-cancelled":            {"$name", "drain cancelled", "command"},
 	"drain-ended":                {"$name", "drain ended", "schedule"},
 	"transferred-drains-changed": {"$zone", "drains changed", "primary"},
