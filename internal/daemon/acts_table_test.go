@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -48,6 +49,7 @@ func acts() []act {
 		{"map", edit(func(f *zoneFile, n int) { f.siteMap = (n + 1) % 4 })},
 		{"pool", edit(func(f *zoneFile, n int) { f.pool = (n + 1) % 3 })},
 		{"alias", edit(func(f *zoneFile, n int) { f.aliases = (n + 1) % 6 })},
+		{"nodename", edit(func(f *zoneFile, n int) { f.node = (n + 1) % 3 })},
 		{"break", edit(func(f *zoneFile, _ int) { f.broken = true })},
 		{"mend", edit(func(f *zoneFile, _ int) { f.broken = false })},
 		{"delete", edit(func(f *zoneFile, _ int) { f.deleted = true })},
@@ -87,6 +89,9 @@ func acts() []act {
 		{"address", (*stage).updateSteered},
 		{"drain", func(x *stage, z *actedZone, n int) {
 			_, _ = x.control().Drain(x.ctx, control.DrainRequest{Name: siteNamed(n), Zone: z.name, Owners: drainedNames(z, n), Force: true})
+		}},
+		{"drainnode", func(x *stage, z *actedZone, _ int) {
+			_, _ = x.control().Drain(x.ctx, control.DrainRequest{Name: "web" + strconv.Itoa(z.file.node), Zone: z.name, Force: true})
 		}},
 		{"undrain", func(x *stage, z *actedZone, n int) {
 			_, _ = x.control().Undrain(x.ctx, control.UndrainRequest{Name: siteNamed(n), Zone: z.name, Owners: drainedNames(z, n)})

@@ -22,6 +22,7 @@ type zoneFile struct {
 	serial, ttl, minimum, comments, hosts, policy int
 	siteMap, pool                                 int // variants of the map of www and of the pool of cdn; 0 for none
 	aliases                                       int // see aliasLines
+	node                                          int // the number in the name of a node of www; 0 for none
 	more                                          int // extra hosts, in batches of manyHosts
 	padding                                       int // hosts that no action touches
 	upper, failover, broken, deleted, unchecked   bool
@@ -66,6 +67,9 @@ db A 127.2.0.9
 	if f.pool > 0 {
 		b.WriteString("cdn CNAME www\none._node TXT \"v=node1; target=www; site=lon\"\ntwo._node TXT \"v=node1; target=db; site=nyc\"\n")
 		fmt.Fprintf(&b, "cdn._steer TXT \"v=steer1; pool=one,two; policy=%s%s\"\n", [...]string{"", "nearest", "failover; order=one,two; failback=manual"}[f.pool], check)
+	}
+	if f.node > 0 {
+		fmt.Fprintf(&b, "web%d._node TXT \"v=node1; addr=127.1.0.2\"\n", f.node)
 	}
 	b.WriteString(aliasLines(f.aliases))
 	if f.failover {
