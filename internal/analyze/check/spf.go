@@ -30,6 +30,8 @@ type spfTerm struct {
 	spf.Term
 	senders  []sender   // of a or mx
 	included *spfRecord // of include or redirect, or nil if it is unknown
+	// isOutside is true if the included record was looked for, and is not in the checked zones.
+	isOutside bool
 }
 
 // readSPF returns the SPF record of a name, or nil if it is unknown. It uses up lookups.
@@ -52,6 +54,7 @@ func (zs *zoneSet) readSPF(name []byte, lookups *int) *spfRecord {
 			if *lookups > 0 {
 				*lookups--
 				term.included = zs.readSPF(target, lookups)
+				term.isOutside = term.included == nil
 			}
 		}
 		rec.terms = append(rec.terms, term)
@@ -105,7 +108,9 @@ func (rec *spfRecord) judge(s sender, worst bool) (result spf.Result, sure bool)
 			sure = sure && (t.Kind == spf.MX || !slices.ContainsFunc(t.senders, func(x sender) bool { return x.host != "" }))
 		case spf.Include, spf.Redirect:
 			inner, innerSure := t.included.judge(s, worst)
-			sure = sure && innerSure
+			// An outside include lists a provider's servers, and a record that has mx relies on that for its own.
+			isProvider := t.Kind == spf.Include && t.isOutside
+			sure = sure && (innerSure || (isProvider && s.isMX))
 			if t.Kind == spf.Redirect {
 				return inner, sure
 			}
@@ -169,12 +174,13 @@ func (zs *zoneSet) spfFlaws(domain []byte) []riskychange.Flaw {
 	mailServers := map[netip.Addr]bool{}
 	rec.eachTerm(func(in *spfRecord, t *spfTerm) {
 		for _, s := range rec.lostSenders(t) {
+			s.isMX = t.Kind == spf.MX
 			if result, sure := rec.judge(s, true); result != spf.Fail || !sure || !s.addr.IsValid() {
 				continue
 			}
 			failing = lists.AppendNew(failing, s.addr.String())
 			remedies = lists.AppendNew(remedies, t.Text+" in the SPF record of "+text(in.owner)+" with "+spfTerms(t.senders, t.Text))
-			if t.Kind == spf.MX {
+			if s.isMX {
 				mailServers[s.addr] = true
 			}
 		}
