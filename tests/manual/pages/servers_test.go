@@ -72,13 +72,14 @@ func TestServers(t *testing.T) {
 	run("geodns status --peers"+ns1+" | grep 'in sync$' | cut -d' ' -f1", "ns2\nns3")
 	run("geodns status"+ns2+" | cut -d';' -f1", "primary ns1 (term 1)\nDNSSEC 1 zone signed by the primary\n...")
 	run("geodns status --peers"+ns2+" | tail -1", "only the primary monitors zone transfers; for those, run this command on ns1")
-	run("geodns dnssec status"+ns2, "example.org.: signed by the primary; for its keys and DS, run this command on ns1\n...")
+	run("geodns dnssec status"+ns2, "passed to the primary, ns1\n...")
+	run("geodns dnssec status --local"+ns2, "example.org.: signed by the primary; for its keys and DS, run this command on ns1\n...")
 	run("geodns drain a --force --for 1h"+ns1, "...")
 	run("geodns status"+ns2+" | grep -o 'a is drained' | uniq", "a is drained")
-	term.Refuses("geodns undrain a"+ns2, `on the primary \(ns1\)`)
-	term.Refuses("geodns zone rollback example.org 1"+ns2, `on the primary \(ns1\)`)
+	term.Refuses("geodns undrain a --local"+ns2, `on the primary \(ns1\)`)
+	term.Refuses("geodns zone rollback example.org 1 --local"+ns2, `on the primary \(ns1\)`)
 	term.Refuses("geodns zone reload example.org"+ns2, "on ns1")
-	run("geodns drain a --force --for 1h --dry-run"+ns2+" | grep -o 'on the primary (ns1)'", "on the primary (ns1)")
+	run("geodns drain a --force --for 1h --dry-run --local"+ns2+" | grep -o 'on the primary (ns1)'", "on the primary (ns1)")
 
 	// The keys travel apart from the zone, and may arrive later.
 	run("geodns status"+ns2+" >/dev/null; find ns2 -name '*.private' | wc -l", "1")

@@ -2,7 +2,7 @@ package remedies
 
 import "geodns/internal/base/problem"
 
-const refusesRisky = "risky-changes: strict"
+const servesRisky = "risky-changes: warn"
 
 // In these cases the operator ignores the remedy, and the problem ends because another change removes its cause.
 var mootCases = []remedy{
@@ -50,7 +50,7 @@ var mootCases = []remedy{
 		l.withRefusedUpdate().edit(mailRoute, mailHost)
 	}},
 	{code: problem.RiskyRefused, variant: "allowed", play: func(l *lab) {
-		l.withRefusedUpdate().reload("risky-changes: warn")
+		l.withRefusedUpdate().reload(servesRisky)
 	}},
 	{code: problem.RiskyRefused, variant: "key removed", play: func(l *lab) {
 		l.withRefusedUpdate().reload("zone:")
@@ -138,7 +138,7 @@ func (l *lab) rolledBack() *server {
 
 // withRefusedUpdate returns a server that reports its refusal of mailRoute.
 func (l *lab) withRefusedUpdate() *server {
-	s := l.server(acceptsUpdates, refusesRisky).start()
+	s := l.server(acceptsUpdates).start()
 	_ = s.add(mailRoute)
 	s.reports().ignore()
 	return s

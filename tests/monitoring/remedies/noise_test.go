@@ -51,7 +51,7 @@ func TestRemovalOfSignedZoneIsOneWarning(t *testing.T) {
 func TestReloadNamesAliasWithoutAddress(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, remedy{})
-	s := l.server(l.resolver("10.0.0.1")).start()
+	s := l.server(l.resolver("10.0.0.1"), servesRisky).start()
 	s.zone("www ALIAS "+outsideHost).reloadSays("", "ALIAS")
 	s.zone("www ALIAS "+outsideHost, "new ALIAS gone.example.")
 	s.eventually("geodns reload 2>&1 | grep 'ALIAS target gone.example. of new.shop.example.'")

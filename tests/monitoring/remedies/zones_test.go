@@ -94,18 +94,18 @@ var zoneCases = []remedy{
 		l.withReplacedAddress().reports().run("geodns zone revert")
 	}},
 	{code: problem.RiskyChange, variant: "undone", quick: true, play: func(l *lab) {
-		s := l.server().zone(mailRoute, mailHost).start()
+		s := l.server(servesRisky).zone(mailRoute, mailHost).start()
 		s.edit(mailRoute)
 		s.reports().run("geodns zone rollback")
 		s.reportsOther(problem.FileDiffers).run("geodns zone export")
 	}},
 	{code: problem.RiskyChange, variant: "intended", play: func(l *lab) {
-		s := l.server().zone(mailRoute, mailHost).start()
+		s := l.server(servesRisky).zone(mailRoute, mailHost).start()
 		s.edit(mailRoute)
 		s.reports().run("geodns zone reload")
 	}},
 	{code: problem.RiskyRefused, play: func(l *lab) {
-		s := l.server(acceptsUpdates, refusesRisky).start()
+		s := l.server(acceptsUpdates).start()
 		_ = s.add(mailRoute)
 		s.reload(s.reports().find(`set "(.*?)" in the configuration, apply it, and send the update again`))
 		l.must(s.add(mailRoute))
