@@ -181,7 +181,7 @@ func TestDrainOnReturningPrimaryWarns(t *testing.T) {
 	c.await("it is promoted", func(s *server) error { _, err := s.Run("promote"); return err }, ns2)
 	c.awaitPrimary(ns2, 2)
 	ns1.Launch()
-	ns1.warnsUntilDrainsAreLocal()
+	ns1.warnsUntilDrainsArePassed()
 }
 
 // A drain on a primary that hears no other may be overruled. TestMayBeReplaced has the moment after the partition.
@@ -198,14 +198,14 @@ func TestDrainOnCutOffPrimaryWarns(t *testing.T) {
 	}
 }
 
-// warnsUntilDrainsAreLocal tries drains on a former primary until it has stepped down.
-func (s *server) warnsUntilDrainsAreLocal() {
+// warnsUntilDrainsArePassed tries drains on a former primary until it has stepped down.
+func (s *server) warnsUntilDrainsArePassed() {
 	s.c.must(harness.Retry(patience, time.Millisecond, func() error {
 		out, err := s.Run("drain", "fra", "--dry-run")
-		local := strings.Contains(out, "this drain is local")
-		if err == nil && !local && !strings.Contains(out, "hears no other") && !strings.Contains(out, "may no longer be the primary") {
+		isPassed := err == nil && strings.Contains(out, "passed to the primary")
+		if err == nil && !isPassed && !strings.Contains(out, "hears no other") && !strings.Contains(out, "may no longer be the primary") {
 			s.c.Errorf("the command succeeded without a warning that this server may be cut off:\n%s", out)
 		}
-		return unless(local, out)
+		return unless(isPassed, out)
 	}))
 }

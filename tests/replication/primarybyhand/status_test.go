@@ -89,10 +89,10 @@ func TestKeysOfMembers(t *testing.T) {
 func TestPrimaryReportsLocalDrains(t *testing.T) {
 	c, ns1, _, ns3 := newCluster(t)
 	c.begin()
-	ns3.MustRun("drain", "fra")
+	ns3.MustRun("drain", "fra", "--local")
 	c.awaitOutput("it names ns3", func(s *server) error { return s.shows("status", "fra is drained by a local command on ns3") }, ns1)
 	c.note(ns3.shows("status", "fra is drained", "!local command"))
-	const remedy = "fra has a local drain on ns3; run geodns undrain fra there"
+	const remedy = "fra has a local drain on ns3; run geodns undrain fra --local there"
 	c.note(ns1.shows("undrain fra", remedy))
 	ns1.MustRun("drain", "fra")
 	c.note(ns1.shows("undrain fra", "no longer drained", remedy))

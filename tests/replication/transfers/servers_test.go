@@ -203,6 +203,7 @@ func (n *network) configure(host int, s setup) {
 	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "listen: [%q]\nzones: zones\nstore: store/geodns.db\ncontrol: control.sock\nhttp: \"%s:8053\"\n", n.at(host), n.addr(host))
+	b.WriteString("risky-changes: warn\n") // random changes delete mail hosts and zones
 	if !strings.Contains(s.more, "geo:") {
 		b.WriteString("geo: {database: world.mmdb}\n")
 	}
