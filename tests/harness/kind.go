@@ -118,11 +118,8 @@ func Main(m interface{ Run() int }, target *Target) int {
 	if needs.SkipsPackage() {
 		return 0
 	}
-	overXDP := suite.XDP.Chosen()
-	if overXDP {
-		if code, done := Isolate(0); done {
-			return code
-		}
+	if code, done := Confine(); done {
+		return code
 	}
 	dir, err := os.MkdirTemp("", "geodns-tests")
 	if err != nil {
@@ -134,7 +131,7 @@ func Main(m interface{ Run() int }, target *Target) int {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
-	target.XDP = overXDP
+	target.XDP = suite.XDP.Chosen()
 	target.urgent = !benchmarking()
 	return m.Run()
 }

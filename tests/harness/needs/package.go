@@ -27,11 +27,21 @@ func SkipsPackage() bool {
 	if what == "" {
 		return false
 	}
-	reason := "the whole package needs " + what + "; run make test as root, or choose tests with -run"
+	UnmetByPackage(what + "; run make test as root, or choose tests with -run")
+	return true
+}
+
+// UnmetByPackage is like Unmet for TestMain, which must then run no test. It returns the exit code.
+func UnmetByPackage(what string) int {
+	reason := "the whole package needs " + what
+	if strict() {
+		fmt.Printf("FAIL: %s, and %s forbids skipping it\n", reason, EnvStrict)
+		return 1
+	}
 	announce(reason)
 	// The second line makes go test add "[no tests to run]" to the package's result.
 	fmt.Printf("SKIP: %s\ntesting: warning: no tests to run\n", reason)
-	return true
+	return 0
 }
 
 // unmetByMachine returns the first thing that the black-box tests lack, or "".

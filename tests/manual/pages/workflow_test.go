@@ -21,11 +21,10 @@ func workflowCheck(t *testing.T, dir string) (string, error) {
 	return string(out), err
 }
 
-// The samples have one warning, which is true: their IPv6 addresses are private, and not probed.
 func TestSamplesPassTheWorkflow(t *testing.T) {
 	t.Parallel()
-	if out, _ := workflowCheck(t, project.Path("zones")); strings.Count(out, "\n") != 1 || !strings.Contains(out, `set probe-allow: ["fd00:`) {
-		t.Errorf("geodns check of the samples printed:\n%swant one warning, about probe-allow for their IPv6 addresses", out)
+	if out, _ := workflowCheck(t, project.Path("zones")); out != "" {
+		t.Errorf("geodns check of the samples printed:\n%swant no warning", out)
 	}
 }
 
