@@ -134,7 +134,7 @@ const (
 // scene is a steered name: a policy and its machines. The client is nearest to site 0.
 type scene struct {
 	kind     kind
-	version1 bool // the policy is of version 1, which does not know what backups do with mail
+	version1 bool // the policy is of version 1
 	nearest  bool
 	confined bool   // a map keeps the client at site 0
 	steps    string // "" unless the policy is a failover
@@ -155,7 +155,9 @@ var (
 )
 
 // forwards reports whether the backups forward mail, which is the default.
-func (s *scene) forwards() bool { return s.kind == mx && !s.delivers && !s.version1 }
+func (s *scene) forwards() bool {
+	return s.kind == mx && !s.delivers && !(s.version1 && s.empty == "none")
+}
 
 func (s *scene) sites() (sites []int) {
 	for _, m := range s.machines {

@@ -25,7 +25,8 @@ func TestVersion1Probes(t *testing.T) {
 		{web + `*._steer TXT "v=steer1; check=web"`, "192.0.2.1 http "},
 		{web + external + `cdn._steer TXT "v=steer1; pool=out; check=web"`, "cdn.test. http cdn.example"},
 		{web + external + "*.apps CNAME www\n" + `*.apps._steer TXT "v=steer1; pool=out; check=web"`, "cdn.test. http geodns-probe.apps.example"},
-		{web + apex + `a._node TXT "v=node1; addr=192.0.2.1; probe=10.0.0.1"`, "10.0.0.1 http "},
+		{web + apex + `a._node TXT "v=node1; addr=192.0.2.1; probe=10.0.0.1"`, "10.0.0.1 http , 192.0.2.1 http "},
+		{web + apex + `a._node TXT "v=node1; addr=192.0.2.1; probe=10.0.0.1; probe-addr=no"`, "10.0.0.1 http "},
 
 		// Each record has its own version.
 		{web + apex + `a._node TXT "v=node2; addr=192.0.2.1; probe=10.0.0.1"`, "10.0.0.1 http , 192.0.2.1 http "},

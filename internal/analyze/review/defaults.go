@@ -136,14 +136,22 @@ func parseVersioned(z *zone.Zone, rr *wire.RR) (name string, r versioned, ok boo
 		r = versionedCheck(check)
 	case "node":
 		node, _ := steertxt.ParseNode(text, origin)
-		r = versioned{version: node.Version, format: func(v steertxt.Version) string {
-			node.Version = v
-			return node.String()
-		}}
+		r = versionedNode(node)
 	default:
 		return "", r, false
 	}
 	return strings.TrimSuffix(wire.NameString(slices.Concat(relative, []byte{0})), "."), r, true
+}
+
+func versionedNode(n steertxt.Node) versioned {
+	r := versioned{version: n.Version, format: func(steertxt.Version) string { return n.String() }}
+	switch {
+	case n.TriesAddr:
+		r.untagged = []setting{{"probe-addr=", "yes, after it has once passed"}}
+	case n.ProbeAddr:
+		r.untagged = []setting{{"probe-addr=", "yes"}}
+	}
+	return r
 }
 
 func versionedPolicy(s steertxt.Steer) versioned {

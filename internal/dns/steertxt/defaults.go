@@ -4,7 +4,7 @@ import "time"
 
 // Version selects the defaults of a _steer, _check or _node record. All versions have the same tags.
 //
-// The parser turns a version into values, so other packages have no need to ask for it. Version 1 is frozen,
+// The parser turns a version into values, so other packages have no need to ask for it. Version 1 stays valid,
 // because stored zones have it. There will be no version 3: a bad default of version 2 is corrected in place.
 type Version uint8
 
@@ -21,12 +21,12 @@ type defaults struct {
 	builtinChecks bool
 	mailNeedsType bool
 	maxTTL        uint32
-	pickedAnswers int // applies with pick=weighted or sticky
-	backup        Backup
+	pickedAnswers int  // applies with pick=weighted or sticky
+	mayDenyMail   bool // empty=none is valid for MX records, and then no record is kept for backups
 	widens        bool
 
 	// _node
-	probeAddr bool
+	probeAddr bool // see Node.ProbeAddr; otherwise Node.TriesAddr applies
 
 	// _check. The fields of Check explain the others.
 	timings        [classes]timing
@@ -53,7 +53,8 @@ var (
 	// versions is the table of defaults. tests/bench/README.md has the measurements for http, smtp and icmp.
 	versions = [...]defaults{
 		Version1: {
-			timings: [classes]timing{firstTiming, firstTiming, firstTiming, firstTiming, firstTiming, firstTiming},
+			mayDenyMail: true,
+			timings:     [classes]timing{firstTiming, firstTiming, firstTiming, firstTiming, firstTiming, firstTiming},
 		},
 		Version2: {
 			needsCheck:    true,
@@ -61,7 +62,6 @@ var (
 			mailNeedsType: true,
 			maxTTL:        30,
 			pickedAnswers: 1,
-			backup:        BackupForwards,
 			widens:        true,
 
 			probeAddr: true,

@@ -21,11 +21,11 @@ func TestVersion2Defaults(t *testing.T) {
 	}
 	for _, c := range [][2]string{
 		{"v=steer2; check=none", "v=steer1"},
-		{"v=steer2; type=MX; check=smtp", "v=steer1; type=MX; check=smtp; backup=forwards"},
+		{"v=steer2; type=MX; check=smtp", "v=steer1; type=MX; check=smtp"},
 		{"v=steer2; type=MX; check=smtp; backup=delivers", "v=steer1; type=MX; check=smtp; backup=delivers"},
 		{"v=node2; addr=192.0.2.1", "v=node1; addr=192.0.2.1"},
 		{"v=node2; addr=192.0.2.1; probe=10.0.0.1", "v=node1; addr=192.0.2.1; probe=10.0.0.1; probe-addr=yes"},
-		{"v=node2; addr=192.0.2.1; probe=10.0.0.1; probe-addr=no", "v=node1; addr=192.0.2.1; probe=10.0.0.1"},
+		{"v=node2; addr=192.0.2.1; probe=10.0.0.1; probe-addr=no", "v=node1; addr=192.0.2.1; probe=10.0.0.1; probe-addr=no"},
 		{"v=check2; type=smtp", "v=check1; type=smtp; every=6s; timeout=6s; rise=5; flaky=out"},
 		{"v=check2; type=icmp; flaky=report", "v=check1; type=icmp; every=1s; fall=4; rise=30"},
 		{"v=check2; type=http; every=5s", "v=check1; type=http; every=5s; rise=30; flaky=out"},

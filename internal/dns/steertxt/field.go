@@ -59,15 +59,6 @@ func yesField(key string, v *bool) field {
 	return field{key, func(p *parser, t *Tag) { *v = p.yes(t) }, func() []string { return valueIf(*v, "yes") }}
 }
 
-// switchField is like yesField for a tag whose default varies.
-func switchField(key string, v *bool, standard bool) field {
-	text := "no"
-	if *v {
-		text = "yes"
-	}
-	return field{key, func(p *parser, t *Tag) { *v = p.yes(t) }, func() []string { return valueIf(*v != standard, text) }}
-}
-
 // eitherField declares a tag with two values. v is set for the one that is not the default.
 func eitherField(key string, v *bool, standard, other string) field {
 	return field{key, func(p *parser, t *Tag) {

@@ -15,6 +15,7 @@ func ParseNode(text []byte, o Origin) (Node, []Problem) {
 	p.read(n.fields())
 	if p.tag("probe-addr") == nil {
 		n.ProbeAddr = n.defaultProbeAddr()
+		n.TriesAddr = len(n.Probes) > 0 && !n.ProbeAddr
 	}
 	n.validate(p)
 	p.need(&n, p.tag("need"))
@@ -31,7 +32,7 @@ func (n *Node) fields() []field {
 		{"target", func(p *parser, t *Tag) { n.Target = readTarget(p, t) }, func() []string { return nameValue(n.Target) }},
 		eachField("probe", &n.Probes, (*parser).addrTag, netip.Addr.String),
 		{"need", nil, func() []string { return valueIf(n.Need > 1, strconv.Itoa(n.Need)) }}, // parsed after all probe= tags
-		switchField("probe-addr", &n.ProbeAddr, n.defaultProbeAddr()),
+		{"probe-addr", func(p *parser, t *Tag) { n.ProbeAddr = p.yes(t) }, n.probeAddrText},
 		numberField("weight", &n.Weight, 0, maxWeight, 1),
 		labelField("site", &n.Site, (*parser).label),
 		yesField("drain", &n.Drain),
@@ -41,6 +42,14 @@ func (n *Node) fields() []field {
 }
 
 func (n *Node) defaultProbeAddr() bool { return len(n.Probes) > 0 && n.Version.defaults().probeAddr }
+
+// probeAddrText formats probe-addr=, omitting the default. No value stands for TriesAddr.
+func (n *Node) probeAddrText() []string {
+	if n.ProbeAddr {
+		return valueIf(!n.defaultProbeAddr(), "yes")
+	}
+	return valueIf(len(n.Probes) > 0 && !n.TriesAddr, "no")
+}
 
 func (p *parser) addrTag(t *Tag) (netip.Addr, bool) { return p.addr(t.Key, item{t.Value, t.ValueAt}) }
 

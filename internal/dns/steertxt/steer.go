@@ -63,10 +63,10 @@ func (s *Steer) AnswerTTL(zone uint32, unsteady bool) uint32 {
 }
 
 func (s *Steer) defaultBackup() Backup {
-	if !s.Steers(wire.TypeMX) {
-		return BackupUnknown
+	if !s.Steers(wire.TypeMX) || (s.Empty == EmptyNone && s.Version.defaults().mayDenyMail) {
+		return BackupUnset
 	}
-	return s.Version.defaults().backup
+	return BackupForwards
 }
 
 // noCheck is the value of check= for a policy that is meant to probe nothing.
@@ -171,7 +171,7 @@ func (s *Steer) backupText() []string {
 	if !s.Steers(wire.TypeMX) || s.Backup == s.defaultBackup() || int(s.Backup) >= len(backupWords) {
 		return nil
 	}
-	return valueIf(s.Backup != BackupUnknown, backupWords[s.Backup])
+	return valueIf(s.Backup != BackupUnset, backupWords[s.Backup])
 }
 
 // pair parses a value of the form LEFT:RIGHT.

@@ -93,6 +93,9 @@ type Node struct {
 	Need int
 	// ProbeAddr is set if each of Addrs, or Target, must pass the checks too, besides Probes.
 	ProbeAddr bool
+	// TriesAddr replaces ProbeAddr where the record does not say that the name servers can reach those addresses.
+	// Their failures then count only after they have once passed.
+	TriesAddr bool
 	// Weight is the share for pick=weighted, 0 to 65535, default 1. A node with weight 0 is used
 	// only when nothing with a higher weight is left.
 	Weight        int
@@ -219,11 +222,11 @@ const (
 // Backup says what the hosts of an MX set's worse priorities do with mail.
 type Backup uint8
 
-// Values of Backup. A policy of version 1 without the tag is filtered like BackupDelivers.
+// Values of Backup.
 const (
-	BackupUnknown  Backup = iota
-	BackupForwards        // they look up the MX records, and pass the mail to a better priority
-	BackupDelivers        // they need no other MX record
+	BackupUnset    Backup = iota // the policy is not for MX records, or may answer that there are none
+	BackupForwards               // they look up the MX records, and pass the mail to a better priority
+	BackupDelivers               // they need no other MX record
 )
 
 // FailbackMode determines when a failover switches back to a preferred step.

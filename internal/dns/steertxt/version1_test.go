@@ -13,12 +13,12 @@ var version1Rows = map[string]func(version string) bool{
 	"mailNeedsType": steerRow("check=mail", func(s *Steer) bool { return !s.MailNeedsType }),
 	"maxTTL":        steerRow("check=web", func(s *Steer) bool { return s.AnswerTTL(86400, false) == 86400 }),
 	"pickedAnswers": steerRow("check=web; pick=sticky", func(s *Steer) bool { return s.AddressAnswers() == 0 }),
-	"backup":        steerRow("check=mail; type=MX", func(s *Steer) bool { return s.Backup == BackupUnknown }),
+	"mayDenyMail":   steerRow("check=mail; type=MX; empty=none", func(s *Steer) bool { return s.Backup == BackupUnset }),
 	"widens":        steerRow("check=web", func(s *Steer) bool { return !s.Widens }),
 
 	"probeAddr": func(version string) bool {
 		n, problems := ParseNode([]byte("v=node"+version+"; addr=192.0.2.1; probe=10.0.0.1"), Origin{Apex: apex})
-		return !Failed(problems) && !n.ProbeAddr
+		return !Failed(problems) && n.TriesAddr
 	},
 
 	"timings": func(version string) bool {

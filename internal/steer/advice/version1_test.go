@@ -7,13 +7,13 @@ import (
 	"geodns/internal/steer"
 )
 
-// Version 1 is spared the warnings about checks that do not fit, but must say what its mail backups do.
+// Version 1 is spared the warnings about checks that do not fit.
 func TestVersion1Warnings(t *testing.T) {
 	const hosts = "www A 192.0.2.1\nwww MX 10 mx1\nwww MX 20 mx2\nmx1 A 192.0.2.25\nmx2 A 192.0.2.26\n"
 	for _, tt := range []struct{ policy, check, first, second string }{
 		{"type=A", "type=http; port=443", "", steer.RuleCheckFit},
 		{"type=A,MX; backup=forwards", "type=smtp", "", steer.RuleCheckFit},
-		{"type=MX", "type=smtp", steer.RuleBackup, ""},
+		{"type=MX", "type=smtp", "", ""},
 	} {
 		for digit, want := range map[string]string{"1": tt.first, "2": tt.second} {
 			records := `www._steer TXT "v=steer` + digit + "; check=c; " + tt.policy + "\"\n" +

@@ -124,15 +124,5 @@ func TestMailBackup(t *testing.T) {
 			servers:  mailFaultsAtBest,
 			faults:   onlyMailFaults("kill " + mailPrimary),
 		},
-		mailScenario{
-			scenario: scenario{name: "kind of backup not stated", zones: mailZone(
-				"@ MX 10 mx1",
-				"@ MX 20 mx2",
-				`_steer TXT "v=steer1; type=MX; check=smtp"`,
-			)},
-			servers:  mailFaultsAtBest,
-			faults:   onlyMailFaults("kill 127.0.201.25"),
-			warnedBy: "steer-backup",
-		},
 	)
 }

@@ -68,8 +68,7 @@ func TestDiffOfVersions(t *testing.T) {
 	second := strings.NewReplacer("steer1", "steer2", "check1", "check2", "node1", "node2").Replace(first)
 	before, after := clitest.ReviewDir(t, "zones/a.example.zone", first), clitest.ReviewDir(t, "zones/a.example.zone", second)
 	geodns.Expect(t, "diff "+before+" "+after, cli.ExitFailure,
-		`AFTER\n +_steer +backup= +not set +forwards\n`,
-		`\n +api._steer, www._steer +TTL +the records' own +at most 30s\n +lb._node +probe-addr= +no +yes\n`,
+		`AFTER\n +api._steer, www._steer +TTL +the records' own +at most 30s\n +lb._node +probe-addr= +yes, after it has once passed +yes\n`,
 		`\n +www._steer +addresses in an answer +all +1\n`,
 		`\n +mail._check, web._check +flaky= +report +out\n`,
 		`\n +mail._check +timeout= +2s +6s\n`,
