@@ -140,7 +140,7 @@ func TestNodesLive(t *testing.T) {
 ns1 A 192.0.2.53
 www A 127.0.0.1
 www A 127.0.0.99
-www A 127.9.9.9
+www A 192.0.2.9
 here._site TXT "v=site1; net=127.0.0.0/24"
 port._check TXT "v=check2; type=tcp; port=%s; every=30s; timeout=20s"
 www._steer TXT "v=steer2; check=port"
@@ -171,7 +171,7 @@ www._steer TXT "v=steer2; check=port"
 	for _, want := range []string{
 		"targets: 1 up, 1 down, 0 unknown, 1 not probed\n", "! here is drained by command until ",
 		"www.s.example.  A     all     1/3   here 0/2 drained, no site 1/1\n", "by command\n",
-		"not probed: 127.9.9.9 is a loopback address",
+		"not probed: 192.0.2.9 is a documentation address",
 	} {
 		if !strings.Contains(out, want) {
 			t.Errorf("status lacks %q:\n%s", want, out)

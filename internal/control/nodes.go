@@ -211,6 +211,8 @@ type Target struct {
 	// Held is set if marking the target down is deferred because this server is isolated.
 	Held    bool   `json:"held"`
 	Refused string `json:"refused"` // reason for not probing, if any
+	// NeverPassed is set if the target fails, but counts as live, because no server has seen it pass.
+	NeverPassed bool `json:"never-passed,omitempty"`
 	// Local is set if the last probe failed on this machine, and no other server checks the target in its place.
 	Local bool `json:"local,omitempty"`
 	// FromPeers is set if this server cannot probe the target, and takes the verdict of the others.

@@ -49,7 +49,7 @@ func TestRestoredZoneIsCounted(t *testing.T) {
 // Regression: targets that are not probed pushed the healthy ones out of geodns status.
 func TestUnprobedTargetsComeLast(t *testing.T) {
 	node := serveZone(t, "", "").d.server.Addrs()[0]
-	p := serveZone(t, "probe-allow: [127.0.0.1]", fmt.Sprintf("x A 127.0.0.1\nx A 10.0.0.1\nc._check TXT \"v=check2; type=tcp; port=%d\"\nx._steer TXT \"v=steer2; check=c\"\n", node.Port()))
+	p := serveZone(t, "probe-allow: [127.0.0.1]", fmt.Sprintf("x A 127.0.0.1\nx A 192.0.2.1\nc._check TXT \"v=check2; type=tcp; port=%d\"\nx._steer TXT \"v=steer2; check=c\"\n", node.Port()))
 	if list := p.d.admin.Commands.Status(false).Nodes.Targets; len(list) != 2 || list[1].Refused == "" {
 		t.Errorf("targets = %+v, want two, with the refused one last", list)
 	}

@@ -63,6 +63,7 @@ func NewFleetOf(t testing.TB, target Target, zone string, members int, flags str
 	}
 	f.Clone.MustShell("git init -qb main --template= --bare " + f.Origin + "\n" + f.prepareCheckout() + command)
 	f.Clone.Set(f.Clone.LocalSettings()...)
+	f.Clone.Set(`probe-allow: ["` + strings.Join(f.Web, `", "`) + `"]`) // so that they are down without ever having passed
 	return f
 }
 

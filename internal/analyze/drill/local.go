@@ -102,6 +102,8 @@ func ParseWeighting(weight string) (forecast.Weighting, error) {
 type Setup struct {
 	// Deployment may be set before the first plan.
 	Deployment func() *Deployment
+	// Unlisted, which may be set too, returns the addresses whose failure is noticed although probe-allow lacks them.
+	Unlisted func() map[netip.Addr]bool
 }
 
 // Plan forecasts the effect of a run that starts now. A run fails the site's probes, but not its name servers.
@@ -118,6 +120,10 @@ func (r *Runner) makePlan(o *Options) (*Plan, error) {
 	o.Snapshot = r.server.Snapshot()
 	o.Table = r.server.Table()
 	o.Refused = r.server.Refused
+	if r.Unlisted != nil {
+		unlisted := r.Unlisted()
+		o.Refused = func(a netip.Addr, own bool) bool { return !unlisted[a] && r.server.Refused(a, own) }
+	}
 	o.Now = time.Now()
 	o.PerSecond = r.server.PerSecond()
 	if r.Deployment != nil {

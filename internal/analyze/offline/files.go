@@ -34,11 +34,12 @@ type Files struct {
 	// Results holds the outcome for each file.
 	Results []zonedir.Result
 
-	gaps     humanize.Gaps
-	config   *config.Config
-	snapshot *snapshot.Current
-	rankings *steer.Rankings
-	ownTable bool // the rankings use Source.table
+	gaps       humanize.Gaps
+	config     *config.Config
+	configFile string
+	snapshot   *snapshot.Current
+	rankings   *steer.Rankings
+	ownTable   bool // the rankings use Source.table
 }
 
 // Machine is what the caller knows of the machine that it runs on.
@@ -158,7 +159,7 @@ func fileIdentity(name string) string {
 }
 
 func (s Source) read(cfg *config.Config) (f *Files, err error) {
-	f = &Files{config: cfg, snapshot: snapshot.NewCurrent(), ownTable: s.table != nil}
+	f = &Files{config: cfg, configFile: s.Path, snapshot: snapshot.NewCurrent(), ownTable: s.table != nil}
 	if s.table != nil {
 		f.rankings = steer.NewRankings(func() *geo.Table { return s.table })
 	} else if s.Like != nil && !s.Like.ownTable && geoIdentity(&s.Like.config.Geo) == geoIdentity(&cfg.Geo) {
@@ -240,6 +241,7 @@ func (f *Files) Summarise(r answersummary.Request) (*answersummary.Summary, erro
 func (f *Files) Plan(q control.DrillPlanRequest, log *querylog.Log) (*drill.Plan, error) {
 	drills := drill.Local(new(drill.Loss), f.snapshot, egress.New(f.config.ProbeAllow), f.rankings,
 		slog.New(slog.DiscardHandler), func() float64 { return 0 })
+	drills.Unlisted = f.unlistedAddresses
 	drills.Deployment = func() *drill.Deployment { return &drill.Deployment{Config: f.config} }
 	p, err := drills.PlanSite(q.Site, q.Zone, q.Weight, q.Names, log)
 	if err == nil {

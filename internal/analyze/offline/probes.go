@@ -4,17 +4,43 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"sync"
 
 	"geodns/internal/analyze/check"
 	"geodns/internal/base/egress"
 	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
+	"geodns/internal/base/problem"
+	"geodns/internal/change/gitdir"
 	"geodns/internal/change/update"
 	"geodns/internal/config"
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
+	"geodns/internal/service/ownnodes"
 )
+
+// ownNodes returns the rules of a server that has a configuration file. All zones that have files are its own.
+func ownNodes(cfg *config.Config, file string) ownnodes.Rules {
+	workflows := sync.OnceValue(func() problem.Workflows { return gitdir.FindWorkflows(file, cfg.Zones) })
+	return ownnodes.Rules{Config: cfg, Workflows: workflows}
+}
+
+// unlistedAddresses returns the addresses that a server probes although probe-allow lacks them.
+func (f *Files) unlistedAddresses() map[netip.Addr]bool {
+	rules := ownNodes(f.config, f.configFile)
+	all := map[netip.Addr]bool{}
+	for s := range f.Snapshot().Zones.Each {
+		if s.Steering == nil {
+			continue
+		}
+		unlisted := rules.Unlisted(s.Program())
+		for _, t := range s.Steering.UsedTargets {
+			all[t.Addr] = all[t.Addr] || unlisted(t)
+		}
+	}
+	return all
+}
 
 // unprobed warns about the addresses that this configuration keeps from being probed. Loopback and
 // documentation addresses are usually examples, so it returns a note about them instead.
@@ -26,7 +52,7 @@ func (c *configCheck) unprobed(cfg *config.Config, probes []check.Probe) (notes 
 		switch refusal := g.Check(p.Addr); {
 		case refusal != nil && egress.IsExample(p.Addr):
 			examples = append(examples, p.Addr)
-		case refusal != nil && !refusal.Own && !egress.IsInternal(p.Addr):
+		case refusal != nil && ownnodes.Guard.Check(p.Addr) != nil:
 			special = append(special, p.Addr)
 		case !p.Own && g.MayProbe(p.Addr, p.Own) != "":
 			realServers = append(realServers, p.Addr)
@@ -51,7 +77,7 @@ func (c *configCheck) unprobed(cfg *config.Config, probes []check.Probe) (notes 
 		c.warn(0, 0, fmt.Sprintf("addresses in probe-allow are not probed with send=%s, and count as live; add %[1]q to probe-send", line))
 	}
 	if examples != nil {
-		notes = append(notes, "loopback and documentation addresses are not probed and count as live: "+listOf(examples)+
+		notes = append(notes, "these loopback or documentation addresses are not probed and count as live: "+listOf(examples)+
 			"; to probe them, add them to probe-allow")
 	}
 	return notes

@@ -16,21 +16,32 @@ func TestCheckReportsWhatIsNotProbed(t *testing.T) {
 		policy = "www._steer TXT \"v=steer2; check=web\"\n"
 		plain  = "web._check TXT \"v=check2; type=http; fall=3\"\n"
 		vip    = "www A 45.10.1.10\nvip._node TXT \"v=node2; addr=45.10.1.10; probe=45.10.1.11; probe-addr=yes\"\n"
+		ping   = "www A 10.0.0.1\nweb._check TXT \"v=check2; type=tcp; port=6379; send=PING; expect=+PONG; fall=3\"\n"
+		mail   = "@ MX 10 mx\n@ MX 10 mx.test.\nmx A 10.0.0.25\n_steer TXT \"v=steer2; type=MX; check=smtp\"\n"
 		key    = "keys: [{name: a., algorithm: hmac-sha256, secret: MDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDE=}]\n"
 	)
 	grant := func(rest string) string { return key + "zone: {example: {updates: [{key: a." + rest + "}]}}\n" }
 	for _, tt := range []struct{ name, config, zone, want string }{
 		{"a public node", "", plain + "www A 45.10.1.10\n", ""},
-		{"a real server", "", plain + vip, "set probe-allow: [45.10.1.11]"},
-		{"a real server with a record", "", plain + vip + "real A 45.10.1.11\n", "set probe-allow: [45.10.1.11]"},
-		{"a real server and a private node", "", plain + vip + "www A 10.0.0.1\n", "set probe-allow: [10.0.0.1, 45.10.1.11]"},
+		{"a real server and a private node", "", plain + vip + "www A 10.0.0.1\nwww A 127.0.0.1\nwww AAAA fd00::1\n", ""},
+		{"a list of other addresses", "probe-allow: [10.9.0.0/16]\n", plain + "www A 10.0.0.1\n", ""},
+		{"a key for challenges", grant(", acme: true"), plain + "www A 10.0.0.1\n", ""},
+		{"a key for other machines", grant(`, names: ["*.dhcp"]`), plain + "www A 10.0.0.1\n", ""},
+		{"a key that can add the node", grant(""), plain + vip + "www A 10.0.0.1\n", "set probe-allow: [10.0.0.1]"},
+		{"a declared node", grant(""), plain + "www A 10.0.0.1\na._node TXT \"v=node2; addr=10.0.0.1\"\n", ""},
+		{"a key for steering", grant(", steering: true"), plain + vip + "www A 10.0.0.1\n", "set probe-allow: [10.0.0.1, 45.10.1.11]"},
+		{"an ALIAS", grant(", names: [api]"), plain + "www ALIAS pool\npool A 10.0.0.1\n", ""},
+		{"a key for the target of an ALIAS", grant(", names: [pool]"), plain + "www ALIAS pool\npool A 10.0.0.1\n", "set probe-allow: [10.0.0.1]"},
+		{"a mail host", grant(", names: [api]"), plain + "www A 45.10.1.10\n" + mail, ""},
+		{"a key for a mail host", grant(", names: [mx]"), plain + "www A 45.10.1.10\n" + mail, "set probe-allow: [10.0.0.25]"},
+		{"a metadata service", "", plain + "www AAAA fd00:ec2::254\n", "count as live: fd00:ec2::254; correct"},
+		{"a link-local address", "", plain + "www A 169.254.1.1\n", "count as live: 169.254.1.1; correct"},
+		{"a line for an unlisted node", "", ping, "set probe-allow: [10.0.0.1]"},
+		{"a listed line for an unlisted node", "probe-send: [PING]\n", ping, ""},
 		{"a listed real server", "probe-allow: [45.10.1.0/24]\n", plain + vip, ""},
 		{"a special-purpose address", "", plain + "www A 198.18.0.1\n", "count as live: 198.18.0.1; correct"},
 		{"an example", "", plain + "www A 192.0.2.1\n", "count as live: 192.0.2.1; to probe them, add them to probe-allow"},
-		{
-			"a line that may not be sent", "probe-allow: [10.0.0.1]\n",
-			"www A 10.0.0.1\nweb._check TXT \"v=check2; type=tcp; port=6379; send=PING; expect=+PONG; fall=3\"\n", `add "PING" to probe-send`,
-		},
+		{"a line that may not be sent", "probe-allow: [10.0.0.1]\n", ping, `add "PING" to probe-send`},
 		{"machines that register", grant(", names: [www]"), plain + "www A 45.10.1.10\n", "any server passes its checks"},
 		{"a key for another name", grant(", names: [api]"), plain + "www A 45.10.1.10\n", ""},
 		{"a key for another type", grant(", names: [www], types: [TXT]"), plain + "www A 45.10.1.10\n", ""},

@@ -2,8 +2,8 @@
 // with probes, NOTIFY or queries to secondaries.
 //
 // Invariant: a zone's author cannot use this server to reach a non-public address or the server
-// itself, unless the configuration allows it. IPv4 addresses embedded in IPv6 addresses are checked
-// too, so notation cannot bypass the rules.
+// itself, unless the configuration allows it, or the author is the operator: see ForOwnNodes. IPv4 addresses
+// embedded in IPv6 addresses are checked too, so notation cannot bypass the rules.
 package egress
 
 import (
@@ -19,6 +19,7 @@ import (
 type Guard struct {
 	allowed atomic.Pointer[[]netip.Prefix]
 	own     func(netip.Addr) bool
+	inside  bool // see ForOwnNodes
 }
 
 // New returns a Guard that refuses special-purpose and local addresses unless they are in the
@@ -26,6 +27,14 @@ type Guard struct {
 func New(allowed []netip.Prefix) *Guard {
 	g := &Guard{own: isOwn}
 	g.Allow(allowed)
+	return g
+}
+
+// ForOwnNodes returns the Guard for probes of the nodes in the operator's own zone files. It also allows private
+// addresses and this machine, but no other special-purpose address.
+func ForOwnNodes() *Guard {
+	g := &Guard{own: func(netip.Addr) bool { return false }, inside: true}
+	g.Allow(nil)
 	return g
 }
 
@@ -73,7 +82,7 @@ func (g *Guard) judge(a netip.Addr, own func(netip.Addr) bool) *Refusal {
 			return &Refusal{Addr: a, what: " maps to " + inner.String() + ", which" + r.what}
 		}
 	}
-	if what := special(a); what != "" {
+	if what := special(a); what != "" && !(g.inside && mayBeNode(a)) {
 		return &Refusal{Addr: a, what: " is " + what}
 	}
 	if own(a) {

@@ -102,3 +102,19 @@ var sharedSpace = netip.MustParsePrefix("100.64.0.0/10")
 
 // IsInternal reports whether an address is one that machines in internal networks have.
 func IsInternal(a netip.Addr) bool { return a.IsPrivate() || sharedSpace.Contains(a.Unmap()) }
+
+// metadata lists the clouds' metadata services that have internal addresses, and so look like nodes.
+var metadata = [...]netip.Prefix{
+	netip.MustParsePrefix("100.100.100.200/32"),     // Alibaba
+	netip.MustParsePrefix("fd00:42::42/128"),        // Scaleway
+	netip.MustParsePrefix("fd00:c1::a9fe:a9fe/128"), // Oracle
+	netip.MustParsePrefix("fd00:ec2::/64"),          // AWS
+	netip.MustParsePrefix("fd00:a9fe:a9fe::1/128"),  // Akamai
+	netip.MustParsePrefix("fd20:ce::254/128"),       // Google
+}
+
+// mayBeNode reports whether a special-purpose address is one that operators give to their machines.
+func mayBeNode(a netip.Addr) bool {
+	isMetadata := slices.ContainsFunc(metadata[:], func(p netip.Prefix) bool { return p.Contains(a) })
+	return (IsInternal(a) || a.IsLoopback()) && !isMetadata
+}

@@ -185,6 +185,12 @@ func (g Grants) NameAddressesOf(z *zone.Zone, name []byte) bool {
 	return listed.cover(z, name, wire.TypeA) || listed.cover(z, name, wire.TypeAAAA)
 }
 
+// MayRedirect reports whether a grant covers a type that decides which machines a name leads to.
+func (g Grants) MayRedirect(z *zone.Zone, name []byte) bool {
+	types := []wire.Type{wire.TypeA, wire.TypeAAAA, wire.TypeCNAME, wire.TypeMX, wire.TypeSRV}
+	return slices.ContainsFunc(types, func(t wire.Type) bool { return g.cover(z, name, t) })
+}
+
 // CoversNoName reports whether the grant's other limits exclude all of its Names in a zone.
 func (g *Grant) CoversNoName(apex []byte) bool {
 	for _, p := range g.Names {

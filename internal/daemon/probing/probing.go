@@ -21,7 +21,9 @@ import (
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/health/probe"
+	"geodns/internal/service/ownnodes"
 	"geodns/internal/service/settings"
+	"geodns/internal/steer"
 	"geodns/internal/steer/monitor"
 	"geodns/internal/steer/snapshot"
 )
@@ -81,9 +83,13 @@ func New(uses Uses) *Probes {
 }
 
 func (p *Probes) target(k monitor.Key, check *steertxt.Check) probe.Target {
+	guard := p.uses.Settings.Guard
+	if k.Unlisted {
+		guard = ownnodes.Guard
+	}
 	return probe.Target{
 		Addr: k.Addr, Check: check, Entry: (*p.entries.Load())[check.Use], Sendable: p.uses.Settings.Config().ProbeSend,
-		Guard: p.uses.Settings.Guard, Reached: p.uses.Reached, Source: p.source(k.Addr), Subjects: &p.Subjects,
+		Guard: guard, Reached: p.uses.Reached, Source: p.source(k.Addr), Subjects: &p.Subjects,
 		Serves: func(host string) bool { return p.hosts.Serves(host, k.Addr) },
 	}
 }
@@ -135,6 +141,13 @@ func (p *Probes) Hold(ctx context.Context, k monitor.Key, check *steertxt.Check,
 // Allowed implements monitor.Prober.
 func (p *Probes) Allowed(a netip.Addr, own bool) string {
 	return p.uses.Settings.Guard.MayProbe(a, own)
+}
+
+// Unlisted implements monitor.Prober.
+func (p *Probes) Unlisted(program *steer.Program) func(steer.Target) bool {
+	s := p.uses.Settings
+	foreign := func(apex wire.Domain) bool { return s.IsUnwanted(apex) || (s.Secondary(apex) && !s.FromMembers(apex)) }
+	return ownnodes.Rules{Config: s.Config(), Workflows: s.Workflows, Foreign: foreign}.Unlisted(program)
 }
 
 // Allowlisted implements monitor.Prober.

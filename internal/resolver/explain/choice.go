@@ -30,7 +30,7 @@ func (e *explainer) choice(c *resolver.Choice) Choice {
 		out.manualStep = report.ActiveName(&c.Moment, r)
 	}
 	e.rank(c, &out)
-	ch := chain{choice: c, m: &c.Moment, r: r, failure: e.asked.Failure, flaky: e.asked.Flaky}
+	ch := chain{choice: c, m: &c.Moment, r: r, failure: e.asked.Failure, flaky: e.asked.Flaky, unpassed: e.asked.NeverPassed}
 	ch.f, _ = steer.FamilyOf(c.Type)
 	ch.only = out.Map != nil && out.Map.Only
 	if r.Kind() == steer.Targets {

@@ -32,6 +32,8 @@ type Query struct {
 	Sample bool
 	// Failure, if set, returns why the last probe of a verdict slot failed, or "".
 	Failure func(slot uint32) string
+	// NeverPassed, if set, says why a verdict slot counts as live although its probes fail, or returns "".
+	NeverPassed func(slot uint32) string
 	// Flaky, if set, describes the scattered failures of a verdict slot, or returns "" if it is steady.
 	Flaky func(slot uint32) string
 	// Vote, if set, describes the fleet's vote on a verdict slot, or returns "" if it is not voted on.

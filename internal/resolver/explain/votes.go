@@ -47,7 +47,7 @@ func (ch *chain) votes(of func(slot uint32) (text string, disputed bool)) (list 
 type probe struct {
 	Check, Target string
 	State         health.State
-	Slot          uint32 // valid if State is known
+	Slot          uint32 // valid if there is health data
 }
 
 // probesOf returns the probes of a record, or of the addresses of its host.
@@ -61,4 +61,17 @@ func (ch *chain) probesOf(m *steer.Member) (list []probe) {
 		list = lists.AppendNew(list, p)
 	}
 	return list
+}
+
+// neverPassedWhy describes the first probe of a live record whose failures do not count yet, or returns "".
+func (ch *chain) neverPassedWhy(m *steer.Member) string {
+	if ch.unpassed == nil || ch.m.Slots == nil {
+		return ""
+	}
+	for _, p := range ch.probesOf(m) {
+		if why := ch.unpassed(p.Slot); why != "" {
+			return "check " + p.Check + " of " + p.Target + " " + why
+		}
+	}
+	return ""
 }

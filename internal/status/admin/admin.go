@@ -112,6 +112,7 @@ func Start(ctx context.Context, work *sync.WaitGroup, o Services) *Admin {
 		perSecond, _ := ad.meter.Rate()
 		return perSecond
 	})
+	ad.Drills.Unlisted = o.Monitor.JudgedUnlisted
 	ad.Drills.Deployment = func() *drill.Deployment { return describeDeployment(&o) }
 	ad.Drills.ResumeProbes = o.Monitor.ProbeDrilled
 	ad.connectReaders(&o)

@@ -72,6 +72,12 @@ func (ex *Explainer) explainIn(snap *snapshot.Snapshot, asked *explain.Query, dr
 		}
 		return ""
 	}
+	asked.NeverPassed = func(slot uint32) string {
+		if t := TargetOf(new(ex.Monitor.Target(slot))); t.NeverPassed {
+			return t.Reason
+		}
+		return ""
+	}
 	asked.Flaky = func(slot uint32) string {
 		if f := ex.Monitor.Target(slot).Flaky; f != nil {
 			return explainFlaky((*control.Flaky)(f))

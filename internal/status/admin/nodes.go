@@ -141,6 +141,10 @@ func TargetOf(t *monitor.Target) control.Target {
 		out.Since = t.VotedSince
 		out.Local = false
 		out.Reason = "as the other name servers report; " + describeBlindness(t)
+	} else if t.NeverPassed {
+		out.NeverPassed = true
+		out.Local = false
+		out.Reason = "has never passed, so it counts as live: " + t.Last.Reason
 	} else if t.ID != 0 && t.Voted != t.Judged.State {
 		out.Own = out.Verdict
 		out.Verdict = t.Voted.String()
@@ -153,6 +157,9 @@ func TargetOf(t *monitor.Target) control.Target {
 func describeBlindness(t *monitor.Target) string {
 	if t.Why != "" {
 		return "not probed from here: " + t.Why
+	}
+	if t.NeverPassed {
+		return "has never passed from here: " + t.Last.Reason
 	}
 	return cmp.Or(t.Last.Reason, "no probe result yet")
 }

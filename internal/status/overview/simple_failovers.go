@@ -71,7 +71,7 @@ func isFailedOver(n *name) bool { return movedByItself(n) && !n.inputs.ActiveSte
 
 // mayReturn reports whether a failover could return to a preferred step that is known to work.
 func mayReturn(n *name) bool {
-	isUnknown := func(x *node) bool { return x.Health == control.HealthUnknown }
+	isUnknown := func(x *node) bool { return x.Health == control.HealthUnknown && x.unknown }
 	return isFailedOver(n) && !n.dead() && !n.atBestStep() && !slices.ContainsFunc(n.nodes, isUnknown)
 }
 

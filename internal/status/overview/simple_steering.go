@@ -22,8 +22,12 @@ func describeHealthy(s *survey) control.Incident {
 	switch up := count[control.HealthUp]; {
 	case len(s.names) == 0:
 		x.Headline, x.Detail = "Serving "+humanize.Count(zoneCount(s.Input), "zone")+".", "No name is steered."
-	case count[control.HealthUnknown] > 0:
+	case slices.ContainsFunc(s.nodes, func(n *node) bool { return n.Health == control.HealthUnknown && n.unknown }):
 		x.Headline, x.Detail = "No node is known to be down.", "Waiting for probe results."
+	case count[control.HealthUnknown] > 0 && up == 0:
+		x.Headline, x.Detail = "No node is known to be down.", "Nodes count as live until they have once passed a probe."
+	case count[control.HealthUnknown] > 0:
+		x.Headline, x.Detail = "All nodes that have ever passed a probe are up.", "The others count as live."
 	case up == 0:
 		x.Headline, x.Detail = "No node is probed.", "geodns cannot notice a failure."
 	case count[control.HealthDrained] > 0:
@@ -68,7 +72,7 @@ func findUnprobed(s *survey) []control.Incident {
 		Kind: kindUnprobed, Headline: clause(nodes, "is", "are") + " not being probed.", Detail: detail,
 		Advice: []control.Advice{
 			users("Unknown.", "A failure there would go unnoticed."),
-			done("It treats unprobed nodes as up.", "Private and local addresses are probed only with permission."),
+			done("It treats unprobed nodes as up.", "It probes these addresses only with permission."),
 			s.adviser.addSteps(s.Status.Workflows.Config, todo("Add the addresses to probe-allow.", "It is a list in geodns.yaml.")),
 		},
 	}

@@ -224,7 +224,7 @@ func (bd *builder) addUse(of *name, n *node, u *steer.Member) {
 			of.uncheckedWhy = t.Reason
 		}
 		noteStanding(t, standing)
-		n.troubled = n.troubled || (t != nil && !t.Joining)
+		n.troubled = n.troubled || (t != nil && !t.Joining && !t.NeverPassed)
 		n.struggles = n.struggles || (busy && t != nil && !passes(t))
 		flaky := t != nil && t.Flaky != nil && !isDead(t)
 		if flaky && !drained && !busy {
@@ -234,6 +234,9 @@ func (bd *builder) addUse(of *name, n *node, u *steer.Member) {
 		case t == nil:
 		case t.Refused != "" && !t.FromPeers:
 			n.refused, of.refused = true, true
+			continue
+		case t.NeverPassed:
+			n.neverPassed = t.Reason
 			continue
 		case t.Verdict == "down" && down:
 			of.noteFault(fault{n, t, local, standing})

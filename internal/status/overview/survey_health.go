@@ -92,6 +92,8 @@ func (bd *builder) judgeNode(n *node) {
 		n.Since = n.flaky.Flaky.Since
 	case n.probed:
 		n.Health, n.Reason = control.HealthUp, ""
+	case n.neverPassed != "":
+		n.Health, n.Reason = control.HealthUnknown, n.neverPassed
 	case n.refused:
 		n.Health, n.Reason = control.HealthUnprobed, "not probed: its address is not in probe-allow"
 	default:

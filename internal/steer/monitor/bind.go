@@ -34,7 +34,7 @@ func (m *Monitor) Extend(bound []uint32, p *steer.Program, arrivals func() []ste
 
 	part := *p
 	part.Targets = p.Targets[len(bound):]
-	slots := append(bound, m.acquire(&part, &b, whole, arrivals)...)
+	slots := append(bound, m.acquire(newBindRequest(&part, m.o.Prober, m.o.Unlisted(p)), &b, whole, arrivals)...)
 
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -51,7 +51,7 @@ type bindRequest struct {
 }
 
 // newBindRequest works out the keys of a program's targets, except for Key.Near.
-func newBindRequest(p *steer.Program, prober Prober) *bindRequest {
+func newBindRequest(p *steer.Program, prober Prober, unlisted func(steer.Target) bool) *bindRequest {
 	req := &bindRequest{program: p, keys: make([]Key, len(p.Targets)), refusals: make([]string, len(p.Targets))}
 	if z := p.Zone(); z != nil {
 		req.zone = string(z.Apex())
@@ -61,20 +61,26 @@ func newBindRequest(p *steer.Program, prober Prober) *bindRequest {
 		texts[i] = p.Checks[i].Check.String()
 	}
 	for i, t := range p.Targets {
-		if t.Host != "" { // a host's addresses are checked when they are probed
-			req.keys[i] = hostKey(t.Host, texts[t.Check])
-			continue
+		key := Key{Addr: t.Addr, Check: texts[t.Check]}
+		switch {
+		case t.Host != "": // a host's addresses are checked when they are probed
+			key = hostKey(t.Host, key.Check)
+		case unlisted(t):
+			key.Unlisted = true
+		default:
+			req.refusals[i] = prober.Allowed(t.Addr, t.Own)
+			key.Refused = req.refusals[i] != ""
 		}
-		req.refusals[i] = prober.Allowed(t.Addr, t.Own)
-		req.keys[i] = Key{Addr: t.Addr, Check: texts[t.Check], Refused: req.refusals[i] != ""}
+		key.Tentative = (key.Unlisted || t.Tentative) && !key.Refused
+		req.keys[i] = key
 	}
 	return req
 }
 
 // acquire adds a reference to each of a program's targets and returns their slots. whole is false for a
 // revision, which edits no check.
-func (m *Monitor) acquire(p *steer.Program, b *binding, whole bool, arrivals func() []steer.Arrival) []uint32 {
-	req := newBindRequest(p, m.o.Prober)
+func (m *Monitor) acquire(req *bindRequest, b *binding, whole bool, arrivals func() []steer.Arrival) []uint32 {
+	p := req.program
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.bindings.markNear(p, req.keys)

@@ -29,7 +29,7 @@ func (t *target) needsQuickProbes() bool {
 	}
 	awaited := !t.turn.probed || !t.waitOver || t.turn.asked
 	busy := t.outHere() && t.symptoms.strained
-	undecided := t.failsItself() && t.judged.Fails < t.rule.Fall && !busy
+	undecided := t.failsItself() && t.judged.Fails < t.rule.Fall && !busy && !t.neverPassed()
 	return awaited || undecided || t == t.seat.machine.examined
 }
 

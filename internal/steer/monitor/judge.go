@@ -29,6 +29,9 @@ type judge struct {
 
 // apply updates a target with a result of the check that decides.
 func (j *judge) apply(t *target, r probe.Result, began, now time.Time) {
+	if t.ignoresDrill(&r) {
+		return
+	}
 	j.comparisons.failIfInferior(t, &r)
 	t.last, t.lastAt = r, now
 	wrongRole := t.check.Role != steertxt.RoleAny && r.Role != steertxt.RoleAny && r.Role != t.check.Role
@@ -36,6 +39,10 @@ func (j *judge) apply(t *target, r probe.Result, began, now time.Time) {
 	j.followDrill(t, &r, responded, now)
 	j.updateRefusal(t, &r)
 	if r.Refused || (r.OK && t.awaitsComparison(now)) {
+		return
+	}
+	if t.failsExcused() && !responded && !r.Simulated {
+		j.excuse(t)
 		return
 	}
 	// The failure is, or may be, on our side, so it doesn't count against the target.

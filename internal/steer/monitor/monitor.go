@@ -25,6 +25,7 @@ import (
 	"geodns/internal/base/limit"
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/health/probe"
+	"geodns/internal/steer"
 )
 
 const (
@@ -45,6 +46,10 @@ type Key struct {
 	// Near is true if the zone places the address at this server's site. Zones that disagree get
 	// separate targets.
 	Near bool
+	// Unlisted is true if the target is probed only because it is in the operator's own zone file: see Prober.Unlisted.
+	Unlisted bool
+	// Tentative is true if the target's failures count only after it has once passed: see tentative.go.
+	Tentative bool
 }
 
 // Prober sends the probes, and knows what the configuration allows.
@@ -56,6 +61,9 @@ type Prober interface {
 	Hold(ctx context.Context, k Key, check *steertxt.Check, died func(reason string)) (Held, probe.Result)
 	// Allowed returns why an address may not be probed, or "" if it may.
 	Allowed(a netip.Addr, own bool) (why string)
+	// Unlisted returns a function that reports whether one of a program's targets may be probed as the operator's own,
+	// although the configuration does not allow its address.
+	Unlisted(*steer.Program) func(steer.Target) bool
 	// Allowlisted reports whether the configuration lists an address, which exempts it from rate limits.
 	Allowlisted(a netip.Addr) bool
 	// Closed reports whether a check probes one of this server's own ports while the server is starting

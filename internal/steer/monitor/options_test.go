@@ -6,6 +6,7 @@ import (
 
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/health/probe"
+	"geodns/internal/steer"
 )
 
 // options is Options with a Prober whose methods a test can replace one by one.
@@ -14,6 +15,7 @@ type options struct {
 	Probe       func(context.Context, Key, *steertxt.Check) probe.Result
 	Hold        func(context.Context, Key, *steertxt.Check, func(string)) (Held, probe.Result)
 	Allowed     func(netip.Addr, bool) string
+	unlisted    func(netip.Addr) bool
 	rateLimited bool
 }
 
@@ -40,6 +42,10 @@ func (p fakeProber) Allowed(a netip.Addr, own bool) string {
 		return ""
 	}
 	return p.o.Allowed(a, own)
+}
+
+func (p fakeProber) Unlisted(*steer.Program) func(steer.Target) bool {
+	return func(t steer.Target) bool { return p.o.unlisted != nil && p.o.unlisted(t.Addr) }
 }
 
 func (p fakeProber) Allowlisted(netip.Addr) bool           { return !p.o.rateLimited }

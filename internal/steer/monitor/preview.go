@@ -7,7 +7,7 @@ import (
 
 // Preview returns the verdicts that a program's targets would have just after Bind, indexed like its Targets. It probes nothing.
 func (m *Monitor) Preview(p *steer.Program, arrivals []steer.Arrival) *health.Verdicts {
-	req := newBindRequest(p, m.o.Prober)
+	req := newBindRequest(p, m.o.Prober, m.o.Unlisted(p))
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.bindings.markNear(p, req.keys)

@@ -39,6 +39,8 @@ type Target struct {
 	Held bool
 	// Drilled is true if the target fails only in a drill: it was not down before.
 	Drilled bool
+	// NeverPassed is true if the target fails, but that does not count, because it has never passed a probe from here.
+	NeverPassed bool
 	// Why is the reason the target is not probed, if any.
 	Why string
 	// ID identifies the target in the fleet. It is zero if the target is not voted on.
@@ -193,7 +195,7 @@ func (t *target) snapshot(s schedules, now time.Time) Target {
 	out := Target{
 		Key: t.key, Name: t.name, Zone: t.zone, Type: t.check.Type, Rule: t.rule,
 		Judged: t.judged, Troubled: t.judged.Troubled(now), SuccessesNeeded: t.successesNeeded(now),
-		Last: t.last, LastAt: t.lastAt, Joining: t.joining.After(now), Why: t.refused,
+		Last: t.last, LastAt: t.lastAt, Joining: t.joining.After(now), Why: t.refused, NeverPassed: t.failsExcused(),
 		Held: !t.deferredSince.IsZero(), ID: t.poll.id, Voted: t.voted(), Disputed: t.poll.disputed, Flaky: t.snapshotFlaky(),
 		Ballot: t.poll.ballot, FromPeers: t.leftToPeers(), AwaitsPeers: t.awaitsPeers(now), VotedSince: t.poll.changedAt,
 		Drilled: t.isDrilled() && t.undrilled.judged.State != health.Down,

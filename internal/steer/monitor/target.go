@@ -40,6 +40,7 @@ type target struct {
 	lastBegan time.Time      // start of the last probe whose result counted
 	outcome   health.Outcome // outcome of that probe
 	refused   string         // if set, why the target is not probed
+	excused   bool           // a failure has been ignored, because the target had never passed
 	askedAt   time.Time      // when Ask requested a probe, or zero if no request is pending
 	evidence  evidence
 	flaky     flakiness
@@ -94,8 +95,10 @@ func (t *target) probed() bool { return t != nil && t.task != nil && t.refused =
 func (t *target) watched() bool { return t != nil && (t.probed() || t.leftToPeers()) }
 
 // cannotProbe reports whether a target's health is unknown because this machine cannot probe it (no IPv6,
-// for example).
-func (t *target) cannotProbe() bool { return t.last.Local && t.judged.State == health.Unknown }
+// for example), or has never reached it.
+func (t *target) cannotProbe() bool {
+	return (t.last.Local && t.judged.State == health.Unknown) || t.failsExcused()
+}
 
 // inherit copies the verdict from the previous version of an edited check and reports whether it
 // did, so that nodes stay in answers while awaiting their next probe. It does not copy a verdict if

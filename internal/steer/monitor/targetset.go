@@ -42,13 +42,18 @@ func (s *targetSet) all(yield func(*target) bool) {
 	}
 }
 
-// find returns the target with a key, or nil.
+// find returns the target with a key, or nil. A saved key lacks Tentative and Unlisted, so it also finds such a target.
 func (s *targetSet) find(k Key) *target {
-	slot, ok := s.registry.Slot(k)
-	if !ok {
-		return nil
+	tentative := k
+	tentative.Tentative = true
+	unlisted := tentative
+	unlisted.Unlisted = true
+	for _, key := range [...]Key{k, tentative, unlisted} {
+		if slot, ok := s.registry.Slot(key); ok {
+			return s.bySlot[slot]
+		}
 	}
-	return s.bySlot[slot]
+	return nil
 }
 
 // has reports whether t is still in use. A probe in flight can outlive its target.

@@ -10,10 +10,10 @@ import (
 // A server without IPv4 or without IPv6 can never probe the nodes' addresses of that family. And a zone can arrive
 // before the settings that its probes need. Such a server takes the peers' verdict, or it would answer with dead nodes.
 
-// isBlind reports whether this server lacks the route, the permission or the settings to probe a target. Once it has
-// them, the peers' verdict still stands in until its own is ready.
+// isBlind reports whether this server lacks the route, the permission or the settings to probe a target, or has never
+// reached it. Once that changes, the peers' verdict still stands in until its own is ready.
 func (t *target) isBlind() bool {
-	lacksMeans := t.refused != "" || t.last.NoRoute || t.last.Unconfigured
+	lacksMeans := t.refused != "" || t.last.NoRoute || t.last.Unconfigured || t.failsExcused()
 	return (lacksMeans || t.poll.borrowed) && t.judged.State == health.Unknown
 }
 

@@ -18,6 +18,7 @@ import (
 	"text/template"
 
 	"geodns/internal/base/atomicfile"
+	"geodns/internal/base/egress"
 	"geodns/internal/base/localaddr"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/config"
@@ -125,6 +126,12 @@ func (s *Setup) setDefaults() {
 	if len(s.Web) == 0 {
 		s.Web = []netip.Addr{s.Address()}
 	}
+}
+
+// SpecialWeb returns the web servers that need an entry in probe-allow, such as those of the manual's examples.
+func (s *Setup) SpecialWeb() []netip.Addr {
+	guard := egress.ForOwnNodes()
+	return slices.DeleteFunc(slices.Clone(s.Web), func(a netip.Addr) bool { return guard.Check(a) == nil })
 }
 
 // expectWeb expects the steered name to keep each address family that it has.

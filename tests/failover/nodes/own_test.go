@@ -13,7 +13,7 @@ import (
 	"geodns/tests/harness"
 )
 
-// TestOwnAddress puts a node on a public address of the name server's host. Zone data could use
+// TestOwnAddress puts a node on a public address of the name server's host. An update key could use
 // probes to read services that trust local connections, so the address must be allowed explicitly;
 // status and check show the line to add. If the address moves to another host, probing starts
 // without a restart.
@@ -49,7 +49,9 @@ www._steer TXT "v=steer2; policy=all; check=tcp"
 	defer os.RemoveAll(dir)
 	s, err := target.Start(harness.Spec{Dir: c.dir, Probes: 1, Config: `listen: ["127.0.0.1:@PORT@"]
 zones: zones
-store: ""
+store: geodns.db
+keys: [{name: a., algorithm: hmac-sha256, secret: MDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDE=}]
+zone: {"*": {updates: [{key: a.}]}}
 control: ` + filepath.Join(dir, "socket") + `
 http: ""
 probe-allow: [127.0.0.0/8]

@@ -21,6 +21,7 @@ func TestMemberThatMayNotProbeFollowsTheVote(t *testing.T) {
 			name+`._check TXT "v=check2; type=http; rise=2`+tags+`"`, name+`._steer TXT "v=steer2; policy=all; check=`+name+`"`)
 	}
 	allow(live, dead)
+	f.Clone.Set("zone: {example.org: {updates: [{key: " + updateKey + "}]}}") // so that private nodes need probe-allow
 	steer("old", "", dead)
 	f.start()
 	primary, others := f.primary(), f.secondaries()

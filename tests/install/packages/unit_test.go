@@ -9,8 +9,8 @@ cat >>/etc/geodns/geodns.yaml <<END
 tls: {listen: ["127.0.0.1:853"], certificate: cert.pem, key: key.pem}
 checks: {app: {command: [/bin/sh, -ec, 'grep -q "CapPrm:.0*$" /proc/self/status || touch /var/lib/geodns/privileged; mktemp; test ! -w /srv/open']}}
 geo: {feeds: [{file: /var/lib/geodns/feed.csv, url: "http://127.0.0.1:8000/feed.csv"}]}
+probe-allow: [127.0.0.0/8]
 END
-sed -i 's|^probe-allow:.*|probe-allow: [127.0.0.0/8]|' /etc/geodns/geodns.yaml
 install -d -m 777 /srv/open
 echo 81.2.69.0/24,GB,, >/srv/feed.csv
 install -o geodns -g geodns /srv/feed.csv /var/lib/geodns

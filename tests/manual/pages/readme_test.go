@@ -52,7 +52,7 @@ func TestReadme(t *testing.T) {
 
 	first = terminal.Open(t, dir, env...)
 	startDemo(first, "make samples")
-	// The samples are not probed, and must not greet a new user with an alarm.
+	// The nodes of the samples do not exist, and must not greet a new user with an alarm.
 	status, _ := second.Start("bin/geodns status --socket run/control.sock", terminal.ExitMark)
 	if headline, _, _ := strings.Cut(status, "\n"); !strings.Contains(headline, "are up") {
 		t.Fatalf("the status must begin by saying that the nodes are up:\n%s", status)

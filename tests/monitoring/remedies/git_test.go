@@ -138,6 +138,7 @@ func (g guideFleet) awaitZone(zone, rcode string) {
 func (g guideFleet) allowProbes() {
 	node := g.fleet.Address(3, 1)
 	g.fleet.ServeWeb(node)
+	g.fleet.AllowUpdates("deploy.", strings.Repeat("A", 43)+"=") // the key could add any address, so www needs permission
 	g.addRecords("www 30 A " + node)
 	_, s := g.findRoles()
 	details := s.prints("geodns status --long", "to probe them.*")

@@ -96,8 +96,10 @@ func TestRemovedConfigurationIsAGap(t *testing.T) {
 	geodns.Expect(t, "diff HEAD . --max-move 10%", cli.ExitOK)
 }
 
-func TestCheckWarnsOfUnprobedSharedAddresses(t *testing.T) {
+func TestSharedAddressesNeedNoPermission(t *testing.T) {
 	dir := clitest.ReviewDir(t, "zones/a.example.zone",
 		clitest.ReviewZone+"vpn A 100.64.0.1\nvpn A 100.64.0.2\nvpn._steer TXT \"v=steer2; check=web\"\n")
-	geodns.Expect(t, "check --config "+dir+"/geodns.yaml", cli.ExitOK, `probe-allow: \[100.64.0.1, 100.64.0.2\]`)
+	if out := geodns.Expect(t, "check --config "+dir+"/geodns.yaml", cli.ExitOK); strings.Contains(out, "100.64.0.") {
+		t.Errorf("geodns check has printed\n%s\nwant no warning about the nodes of vpn", out)
+	}
 }

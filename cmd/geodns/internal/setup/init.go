@@ -242,7 +242,7 @@ func printSingleServerSteps(w *term.Printer, s *starter.Setup) {
 	}
 	if s.Configured {
 		w.Printf("wrote %s, and left %s unchanged\n", s.ZoneFile(), s.ConfigFile())
-		w.Printf("in that file, add your public addresses to \"listen\", and any private web servers to \"probe-allow\"\n")
+		w.Printf("in that file, add your public addresses to \"listen\"\n")
 		if s.Sign {
 			w.Printf("to sign the zone, also add this entry under \"zone\": %s\n", s.SigningEntry())
 		}

@@ -71,7 +71,7 @@ func printDomainSteps(out io.Writer, s *starter.Setup, d starter.Domain) error {
 	if len(s.Aliases) > 0 {
 		step("web servers", "those of "+d.Shared)
 	} else {
-		step("web servers", strings.Join(lists.Map(s.Web, netip.Addr.String), ", ")+`; add any private ones to "probe-allow"`)
+		step("web servers", strings.Join(lists.Map(s.Web, netip.Addr.String), ", "))
 	}
 	if d.Unsigned {
 		step("to sign the zone", `under "zone" in `+s.ConfigFile()+", add "+s.SigningEntry())

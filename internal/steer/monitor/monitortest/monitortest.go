@@ -7,6 +7,7 @@ import (
 
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/health/probe"
+	"geodns/internal/steer"
 	"geodns/internal/steer/monitor"
 )
 
@@ -25,6 +26,11 @@ func (p Prober) Hold(ctx context.Context, k monitor.Key, c *steertxt.Check, _ fu
 
 // Allowed allows every address.
 func (Prober) Allowed(netip.Addr, bool) string { return "" }
+
+// Unlisted reports false for every target.
+func (Prober) Unlisted(*steer.Program) func(steer.Target) bool {
+	return func(steer.Target) bool { return false }
+}
 
 // Allowlisted exempts every address from rate limits.
 func (Prober) Allowlisted(netip.Addr) bool { return true }

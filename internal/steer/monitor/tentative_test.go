@@ -1,0 +1,124 @@
+package monitor
+
+import (
+	"net/netip"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"geodns/internal/base/egress"
+	"geodns/internal/health"
+	"geodns/internal/steer"
+)
+
+// runOwn returns a bench whose zones are the operator's own, and that has no allowlist.
+func runOwn(t *testing.T) *bench {
+	return run(t, egress.New(nil).MayProbe, func(_ *bench, o *options) { o.unlisted = netip.Addr.IsPrivate })
+}
+
+func (b *bench) wantNeverPassed(slot uint32, when string) {
+	b.t.Helper()
+	b.want(slot, health.Unknown, when)
+	if _, outcome := b.m.LastProbe(slot); outcome != health.Passed {
+		b.t.Errorf("%s: a failover gets the outcome %v, want a pass", when, outcome)
+	}
+	if got, want := b.m.NeverPassed(), b.m.Target(slot).Node(); !slices.Contains(got, want) {
+		b.t.Errorf("%s: NeverPassed() = %v, want %s", when, got, want)
+	}
+}
+
+func TestFailuresCountAfterAPass(t *testing.T) {
+	balancer := program(t, webCheck, netip.MustParseAddr("2600::1"))
+	balancer.Targets[0].Tentative = true
+	for name, p := range map[string]*steer.Program{"unlisted": program(t, webCheck, privateNode), "balancer": balancer} {
+		synctest.Test(t, func(t *testing.T) {
+			b := runOwn(t)
+			a := p.Targets[0].Addr
+			b.set(true, a)
+			slot := b.m.Bind(p, nil)[0]
+			if late := b.serve(); late != 0 {
+				t.Errorf("%s: the start has waited in vain for %d verdicts, want none", name, late)
+			}
+			sleep(time.Minute)
+			b.wantNeverPassed(slot, name+", behind a firewall")
+			if !b.m.Verdicts().Quiet() {
+				t.Errorf("%s: the verdicts are troubled, want the usual TTL", name)
+			}
+			b.set(false, a)
+			sleep(2 * time.Second)
+			b.want(slot, health.Up, name+", without the firewall")
+			b.set(true, a)
+			sleep(5 * time.Second)
+			b.want(slot, health.Down, name+", dead")
+		})
+	}
+}
+
+func TestPassIsRemembered(t *testing.T) {
+	const edited = "v=check2; type=tcp; port=80; every=1s; timeout=400ms; fall=3; rise=2"
+	walled := privateNode.Next()
+	for name, check := range map[string]string{"a restart": webCheck, "an edit while stopped": edited} {
+		var saved []SavedVerdict
+		synctest.Test(t, func(t *testing.T) {
+			b := runOwn(t)
+			b.set(true, walled)
+			b.m.Export()
+			b.m.Bind(program(t, webCheck, privateNode, walled), nil)
+			b.serve()
+			saved = b.m.ExportChanged()
+		})
+		synctest.Test(t, func(t *testing.T) {
+			time.Sleep(24 * time.Hour)
+			b := runOwn(t)
+			b.set(true, privateNode, walled)
+			b.m.Restore(saved)
+			slots := b.m.Bind(program(t, check, privateNode, walled), nil)
+			b.m.resumeTrials()
+			b.serve()
+			sleep(10 * time.Second)
+			b.want(slots[0], health.Down, "dead after "+name)
+			b.wantNeverPassed(slots[1], "after "+name)
+		})
+	}
+}
+
+func TestServerBehindAFirewallFollowsTheVote(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := runOwn(t)
+		b.m.EnableVoting(false)
+		b.set(true, privateNode)
+		slot := b.m.Bind(program(t, webCheck, privateNode), nil)[0]
+		b.serve()
+		for _, peers := range []health.State{health.Up, health.Down, health.Up, health.Unknown} {
+			b.tell(slot, peers)
+			sleep(10 * time.Second)
+			b.wantVote(slot, peers, health.Unknown, "the peers report "+peers.String())
+			if _, disputes := b.m.Disputes(1); disputes > 0 {
+				t.Errorf("the peers report %v: the servers disagree, want an abstention", peers)
+			}
+		}
+	})
+}
+
+func TestDrillIsNoPass(t *testing.T) {
+	for _, peers := range []health.State{health.Unknown, health.Up} {
+		synctest.Test(t, func(t *testing.T) {
+			b := runOwn(t)
+			b.m.EnableVoting(false)
+			b.set(true, privateNode)
+			slot := b.m.Bind(program(t, webCheck, privateNode), nil)[0]
+			b.serve()
+			b.tell(slot, peers)
+			b.drilled.Store(true)
+			sleep(10 * time.Second)
+			if got, want := b.m.Verdicts().State(slot) == health.Down, peers == health.Up; got != want {
+				t.Errorf("the peers report %v: the drill moves clients: %t, want %t as in an outage", peers, got, want)
+			}
+			b.drilled.Store(false)
+			b.tell(slot, health.Unknown)
+			sleep(10 * time.Second)
+			b.wantNeverPassed(slot, "after the drill")
+		})
+	}
+}
