@@ -189,7 +189,7 @@ www._steer TXT "v=steer2; check=port"
 			t.Errorf("metrics lack %s", want)
 		}
 	}
-	if strings.Contains(body, `address="127.9.9.9"`) {
+	if strings.Contains(body, `address="192.0.2.9"`) {
 		t.Error("a target that is not probed has series")
 	}
 }

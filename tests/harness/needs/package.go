@@ -33,6 +33,7 @@ func SkipsPackage() bool {
 
 // UnmetByPackage is like Unmet for TestMain, which must then run no test. It returns the exit code.
 func UnmetByPackage(what string) int {
+	flag.Parse()
 	reason := "the whole package needs " + what
 	if strict() {
 		fmt.Printf("FAIL: %s, and %s forbids skipping it\n", reason, EnvStrict)
