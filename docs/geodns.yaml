@@ -419,18 +419,18 @@ dnssec:
 # line.
 checks: {}
 
-# This list permits health checks to probe addresses that are forbidden by default. You can list
-# whole networks, as in "probe-allow: [10.0.0.0/8]".
+# The nodes in your own zone files need no entry here, even if they are private. You can list whole
+# networks, as in "probe-allow: [10.0.0.0/8]".
 #
-# Private addresses and this machine's own addresses need this permission.
+# A listed address counts as down even if it has never passed a probe.
 #
-# A probe= tag in a _node record gives the address of a server behind a load balancer. That address
-# also needs this permission, even if it is public.
+# Private addresses, this machine's own and those in probe= tags need an entry if someone else can
+# choose them, such as a primary outside the fleet or an update key (health.md).
 #
 # The limits on the probe rate (limits.md) do not apply to the listed addresses.
 probe-allow: []
 
-# A tcp check can send a text to a node, as in send=PING. If the node's address is in probe-allow,
+# A tcp check can send a text to a node, as in send=PING. If the node is internal or in probe-allow,
 # you must list that text here, as in [PING]. This rule stops zone authors from sending other
 # commands to your internal services.
 probe-send: []

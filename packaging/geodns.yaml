@@ -14,9 +14,6 @@ zones: zones
 # The status page and metrics. They have no login, so keep this address private.
 http: 127.0.0.1:8053
 
-# Nodes at private addresses or on this machine are probed only if they are listed here.
-probe-allow: []
-
 # For several name servers, follow /usr/share/doc/geodns/docs/guide/servers.md, which replaces this file.
 
 log:

@@ -214,7 +214,7 @@ func (d *instance) applyProbing(cfg *config.Config, changed []string) {
 		d.Aliases.Refresh()
 		d.primary.RefreshNameServers()
 	}
-	if slices.ContainsFunc([]string{"probe-allow", "site", "zone", "transfer.allow", "secondary", "catalog.produce"}, has) {
+	if slices.ContainsFunc([]string{"probe-allow", "probe-send", "site", "zone", "transfer.allow", "secondary", "catalog.produce"}, has) {
 		// Targets and with= permissions are resolved when steering is compiled, so recompile it.
 		d.Publisher.Programs.SetRankings(d.Publisher.Programs.Rankings())
 	}

@@ -31,7 +31,7 @@
 //
 // # Layouts
 //
-// The version is MAJOR.MINOR, currently 1.19. A release opens any file whose major version it
+// The version is MAJOR.MINOR, currently 1.20. A release opens any file whose major version it
 // knows. These rules make it always possible to downgrade by one release:
 //
 //   - Additions that can be ignored raise the minor version: a new bucket, a new key, or fields at
@@ -65,4 +65,6 @@
 //   - Before 1.19, there are no copies of geolocation files. No mark says which zones are kept from outside secondaries, or
 //     that the removal of a secondary zone is held. Privacy.Switched does not say when a public zone closed.
 //     The mark of the peers never says that their copies are free of hidden records, and the file of sent versions never says so either.
+//   - Before 1.20, the steering memory has no checks on trial, and no table signs parts of a large MX or SRV set.
+//     A baseline can have records of type 65303, which are ignored.
 package zonestore

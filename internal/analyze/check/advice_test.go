@@ -112,7 +112,6 @@ func adviceTable() []slip {
 		{"steer-no-effect", policy("ttl=30-300"), `use (\S+)`, "ttl=30-300", "$1"},
 		{"steer-no-effect", policy("policy=nearest; pick=weighted; weight=3@lon; answers=1"), `use (policy=\w+)`, "policy=nearest", "$1"},
 		{"steer-no-effect", twoSites + "www._steer TXT \"v=steer1; pick=sticky\"\n", `set (\S+),`, "sticky", "sticky; $1"},
-		{"steer-backup", "@ MX 1 www\n@ MX 2 mx.test.\nwww A 192.0.2.1\n_steer TXT \"v=steer1; type=MX\"\n", `add (\S+),`, "=MX", "=MX; $1"},
 		{"steer-no-effect", policy("policy=failover; order=lon,nyc; ramp=5m"), "remove the tag", "ramp=5m", ""},
 		{"steer-no-effect", strings.Replace(policy("answers=1"), "-0.13", "-0.13; country=GB", 1), `set (\S+),`, "answers", "$1; answers"},
 		{"steer-no-effect", policy("answers=1") + strings.Replace(node, "10", "10; weight=3", 1), `set (\S+),`, "answers", "$1; answers"},

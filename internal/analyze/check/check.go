@@ -56,6 +56,8 @@ type Options struct {
 	Dynamic func(zone string) bool
 	// Registers, if not nil, reports whether machines add their own addresses to a name, by updates.
 	Registers func(z *zone.Zone, name []byte) bool
+	// Unlisted, if not nil, tells the targets that need no entry in probe-allow. Report.Probes omits them.
+	Unlisted func(*steer.Program) func(steer.Target) bool
 	// Private, if not nil, reports whether a zone refuses clients that may query another.
 	Private func(apex wire.Domain, other []byte) bool
 	// InService is nil if no configuration is checked.

@@ -124,7 +124,7 @@ var checkDocs = []TagDoc{
 	},
 	{
 		Record: check, Tag: "send", Values: "TEXT of at most 255 bytes",
-		Text: "The probe sends this line, followed by CR LF. To send the line to an internal address (one that is in " +
+		Text: "The probe sends this line, followed by CR LF. To send the line to an internal address (one that is private, or in " +
 			"[probe-allow](configuration.md#probe-allow)), also list the line under [probe-send](configuration.md#probe-send) in " +
 			"geodns.yaml",
 		Example: "send=PING",

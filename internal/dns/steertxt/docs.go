@@ -138,7 +138,7 @@ var placeDocs = []TagDoc{
 	{
 		Record: node, Tag: "probe", Values: "ADDRESS", Repeats: true, Default: "every addr= is probed",
 		Text: "If addr= is a [load balancer](steering.md#nodes-that-are-load-balancers), write one probe= for each server behind " +
-			"it. geodns probes those servers as well as the balancer. Also list them under probe-allow in geodns.yaml",
+			"it. geodns probes those servers as well as the balancer",
 		Example: "probe=192.0.2.201",
 	},
 	{

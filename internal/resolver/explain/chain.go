@@ -29,6 +29,7 @@ type chain struct {
 	only      bool                     // the client's map record has only=yes
 	failure   func(slot uint32) string // see Query.Failure
 	flaky     func(slot uint32) string // see Query.Flaky
+	unpassed  func(slot uint32) string // see Query.NeverPassed
 }
 
 func (ch *chain) stage() steer.Stage { return ch.choice.Result.Stage }
@@ -240,7 +241,7 @@ func (ch *chain) liveWhy(m *steer.Member) string {
 	}
 	standing := m.Standing(ch.nameStage)
 	if m.Health() == steer.Eligible {
-		return ch.flakyWhy(m, standing)
+		return cmp.Or(ch.flakyWhy(m, standing), ch.neverPassedWhy(m))
 	}
 	why := standing.String()
 	switch standing {

@@ -15,7 +15,7 @@ import (
 // SOA, but unbound passes on the TTL of the SOA that it already has.
 func (b *policy) adviseNegativeTTL() {
 	if b.Spec.Empty != steertxt.EmptyNone || b.Steers(wire.TypeMX) {
-		return // see adviseMX
+		return // an MX answer is never empty
 	}
 	negative := b.draft.Zone().NegativeTTL()
 	ttl := b.TTL(b.set(b.TypeList()[0]).TTL, false)

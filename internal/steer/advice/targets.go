@@ -10,20 +10,6 @@ import (
 	"geodns/internal/steer"
 )
 
-// BackupText and BackupRemedy are the warning for steer.Rule.BackupMayBounce. The status and drains give it too.
-const (
-	BackupText = "the policy can leave out all MX records of a better priority, " +
-		"and a backup MX that forwards to them would then bounce the mail"
-	BackupRemedy = "add backup=forwards, or backup=delivers if no MX host needs the MX records to pass mail on"
-)
-
-// adviseMX warns about MX policies that can lose mail.
-func (b *policy) adviseMX() {
-	if b.BackupMayBounce() {
-		b.Warn(steer.RuleBackup, "type", "", BackupText, BackupRemedy)
-	}
-}
-
 // adviseSpan warns about short answers that may have only one data centre, because no site is declared.
 func (b *policy) adviseSpan() {
 	answers := b.Traits().Answers

@@ -94,6 +94,7 @@ func (m *Monitor) report(t *target, r probe.Result, began time.Time) {
 
 // newFallbackTask returns the task that probes a target on trial with its previous check.
 func (m *Monitor) newFallbackTask(t *target, f *fallback) *probe.Task {
+	f.key.Unlisted = t.key.Unlisted // a saved key lacks it, and the permission may have changed with the edit
 	task := &probe.Task{
 		Every: f.check.Every, Timeout: f.check.Timeout, Zone: t.task.Zone, Addr: t.task.Addr,
 		Probe:  func(ctx context.Context) probe.Result { return m.o.Probe(ctx, f.key, &f.check) },

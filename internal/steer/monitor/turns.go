@@ -74,6 +74,9 @@ func (rs *probeGroups) join(t *target) {
 		return
 	}
 	key := t.key.Node() + " " + t.check.Nameless()
+	if t.key.Unlisted {
+		key += " unlisted" // another zone's refusal must not be lent to it
+	}
 	if rs.byKey[key] == nil {
 		rs.byKey[key] = &probeGroup{targets: map[*target]bool{}}
 	}
