@@ -26,7 +26,7 @@ const (
 // emptyCases has the ways in which a name loses its last address. Each must cause one message, and one about its end.
 var emptyCases = []remedy{
 	{code: problem.PolicyIdle, variant: "emptied by an update", quick: true, play: func(l *lab) {
-		s := l.paged(acceptsUpdates, "risky-changes: strict").zone(farmPolicy, `prepared._steer TXT "v=steer2; check=none; answers=1"`).start()
+		s := l.paged(acceptsUpdates).zone(farmPolicy, `prepared._steer TXT "v=steer2; check=none; answers=1"`).start()
 		l.must(s.add(wwwAddress))
 		s.awaitEmpty()
 		l.must(s.remove(wwwAddress))
@@ -76,7 +76,7 @@ var emptyCases = []remedy{
 		s.awaitOver()
 	}},
 	{code: problem.AliasEmpty, variant: "emptied by an update", play: func(l *lab) {
-		s := l.paged(acceptsUpdates).zone("@ ALIAS web", webAddress).start()
+		s := l.paged(acceptsUpdates, servesRisky).zone("@ ALIAS web", webAddress).start()
 		l.must(s.remove(webAddress))
 		s.awaitEmpty("shop.example")
 		s.awaitMessages("started name-down")
@@ -98,7 +98,7 @@ var emptyCases = []remedy{
 		s.awaitOver()
 	}},
 	{code: problem.AliasEmpty, variant: "emptied in a fleet", play: func(l *lab) {
-		primary, _, _ := l.members(acceptsUpdates)
+		primary, _, _ := l.members(acceptsUpdates, servesRisky)
 		for _, s := range l.servers {
 			s.zone("@ ALIAS www", farmPolicy, wwwAddress).Set(s.pager("5s")...)
 		}
@@ -120,7 +120,7 @@ var emptyCases = []remedy{
 		emptyPool(l, strings.Replace(poolOfWeb, "check=none", "check=web", 1)+"\n"+quickCheck)
 	}},
 	{code: problem.RiskyRefused, variant: "would empty an ALIAS", play: func(l *lab) {
-		s := l.paged(acceptsUpdates, "risky-changes: strict").zone("@ ALIAS web", webAddress).start()
+		s := l.paged(acceptsUpdates).zone("@ ALIAS web", webAddress).start()
 		if s.remove(webAddress) == nil {
 			l.Fatal("the update that deletes the target was accepted, want a refusal")
 		}
@@ -133,7 +133,7 @@ var emptyCases = []remedy{
 
 func emptyPool(l *lab, pool string) {
 	address := "web A " + l.node(1)
-	s := l.paged(acceptsUpdates).zone(pool, address).start()
+	s := l.paged(acceptsUpdates, servesRisky).zone(pool, address).start()
 	l.must(s.remove(address))
 	s.awaitEmpty("www.shop.example")
 	s.awaitMessages("started name-down")
@@ -167,7 +167,7 @@ func TestCheckTakesEmptyHostOut(t *testing.T) {
 	l := newLab(t, remedy{})
 	l.listen(l.node(1)+":80", "")
 	l.listen(l.node(2)+":80", "")
-	s := l.server(acceptsUpdates, "risky-changes: strict").zone(
+	s := l.server(acceptsUpdates).zone(
 		tcpCheck, "www CNAME us", "eu A "+l.node(1), "us A "+l.node(2),
 		`eu._node TXT "v=node2; target=eu"`, `us._node TXT "v=node2; target=us"`,
 		`www._steer TXT "v=steer2; policy=failover; pool=eu,us; order=eu,us; check=web"`).start()

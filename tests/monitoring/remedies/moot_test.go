@@ -104,7 +104,7 @@ var mootCases = []remedy{
 		former, _ := l.forked(func(ns1 *server) { ns1.sh("geodns drain site1") })
 		former.reports().ignore()
 		for _, s := range l.servers {
-			s.zone().sh("geodns reload --force")
+			s.zone().sh("geodns reload --force --local")
 		}
 	}},
 	{code: problem.TakeoverConfig, variant: "former primary agrees", play: func(l *lab) {
