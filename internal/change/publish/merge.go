@@ -36,7 +36,9 @@ func (st *Storage) merge(before, cur, file *zone.Zone) (m merged, err error) {
 	}
 	edit := zone.Diff(before, file)
 	todo := remaining(cur, edit)
-	m.standIns = st.findStandIns(before, cur, file, edit)
+	standIns, overtaken := st.findStandIns(before, cur, file, edit)
+	m.standIns = standIns
+	todo.Add = without(todo.Add, overtaken)
 	todo.Del = append(todo.Del, m.standIns...)
 	if changed, err := applyEdit(cur, todo); err == nil {
 		m.next, m.baseline = changed, file

@@ -1,6 +1,7 @@
 package publish
 
 import (
+	"maps"
 	"slices"
 
 	"geodns/internal/dns/wire"
@@ -10,6 +11,7 @@ import (
 
 // A stand-in is an address that an update has put in place of the file's. If an edit then changes that address of the
 // file, the later change wins, and the stand-in goes. An address that updates only added stays.
+// So does the stand-in if the file merely records an earlier update, as an export does that is committed late.
 
 func isAddress(t wire.Type) bool { return t == wire.TypeA || t == wire.TypeAAAA }
 
@@ -28,30 +30,38 @@ const (
 	forOther
 )
 
-// findStandIns returns the stand-ins in cur that the edit from before to file replaces.
-func (st *Storage) findStandIns(before, cur, file *zone.Zone, edit *zone.Changeset) (found []wire.RR) {
-	var unclear []wire.RR
+// findStandIns returns the stand-ins in cur that the edit from before to file replaces, and the edit's addresses
+// that updates have already added and removed again.
+func (st *Storage) findStandIns(before, cur, file *zone.Zone, edit *zone.Changeset) (found, overtaken []wire.RR) {
+	sets := findRenumbered(before, cur, file, edit)
+	if len(sets) == 0 {
+		return nil, nil
+	}
 	ofFile := map[string]standsFor{}
-	for _, set := range findRenumbered(before, cur, file, edit) {
-		was, served := recordsAt(before, &set), recordsAt(cur, &set)
-		fromUpdates := slices.DeleteFunc(slices.Clone(served), func(rr wire.RR) bool { return has(before, &rr) || has(file, &rr) })
-		if len(was) == 1 && len(served) == 1 { // however many updates that took
-			found = append(found, fromUpdates...)
-			continue
-		}
-		unclear = append(unclear, fromUpdates...)
-		for _, rr := range was {
+	for _, set := range sets {
+		for _, rr := range recordsAt(before, &set) {
 			ofFile[zone.RecordKey(&rr)] = forEdited
 			if has(file, &rr) {
 				ofFile[zone.RecordKey(&rr)] = forOther
 			}
 		}
 	}
-	if len(unclear) == 0 {
-		return found
+	t := st.traceReplacements(cur.Domain(), ofFile)
+	for _, set := range sets {
+		isCurrent := func(rr wire.RR) bool { return has(cur, &rr) || t.addedSince[zone.RecordKey(&rr)] == "" }
+		if past := slices.DeleteFunc(recordsAt(file, &set), isCurrent); len(past) > 0 {
+			overtaken = append(overtaken, past...)
+			continue
+		}
+		served := recordsAt(cur, &set)
+		isOnlyAddress := len(recordsAt(before, &set)) == 1 && len(served) == 1 // however many updates that took
+		for _, rr := range served {
+			if !has(before, &rr) && !has(file, &rr) && (isOnlyAddress || t.standsFor[zone.RecordKey(&rr)] == forEdited) {
+				found = append(found, rr)
+			}
+		}
 	}
-	traced := st.traceReplacements(cur.Domain(), ofFile)
-	return append(found, slices.DeleteFunc(unclear, func(rr wire.RR) bool { return traced[zone.RecordKey(&rr)] != forEdited })...)
+	return found, overtaken
 }
 
 // findRenumbered returns a record of each RRset in which an edit gives a new address for one that updates have removed.
@@ -71,37 +81,56 @@ func findRenumbered(before, cur, file *zone.Zone, edit *zone.Changeset) (sets []
 	return sets
 }
 
+// trace is what the journal shows of some addresses of a file. Its maps are keyed by zone.RecordKey.
+type trace struct {
+	standsFor map[string]standsFor
+	// addedSince has the RRset of each address that was added while the file's edited address was gone.
+	addedSince map[string]string
+}
+
 // traceReplacements follows the file's addresses through the journal, in which one version has removed an address and
-// added its replacement. Both maps are keyed by zone.RecordKey. What the journal does not show counts as only added.
-func (st *Storage) traceReplacements(apex wire.Domain, ofFile map[string]standsFor) map[string]standsFor {
+// added its replacement. What the journal does not show counts as only added.
+func (st *Storage) traceReplacements(apex wire.Domain, ofFile map[string]standsFor) trace {
 	if st.o.Store == nil {
-		return nil
+		return trace{}
 	}
 	info, err := st.o.Store.Zone(apex)
 	if err != nil {
-		return nil
+		return trace{}
 	}
-	traced := map[string]standsFor{}
+	t := trace{standsFor: map[string]standsFor{}, addedSince: map[string]string{}}
 	err = st.o.Store.Journal(apex, info.Oldest, func(c *zonestore.Change) error {
-		removed, added := keyAddresses(c.Del), keyAddresses(c.Add)
-		replaced := map[string]standsFor{} // by RRset
-		for key, set := range removed {
-			if added[key] == "" { // otherwise only its TTL has changed
-				replaced[set] |= ofFile[key] | traced[key]
-				delete(traced, key)
-			}
-		}
-		for key, set := range added {
-			if removed[key] == "" && replaced[set] != 0 && ofFile[key] == 0 {
-				traced[key] = replaced[set]
-			}
-		}
+		t.follow(keyAddresses(c.Del), keyAddresses(c.Add), ofFile)
 		return nil
 	})
 	if err != nil {
-		return nil
+		return trace{}
 	}
-	return traced
+	return t
+}
+
+// follow adds one version to the trace.
+func (t *trace) follow(removed, added map[string]string, ofFile map[string]standsFor) {
+	replaced := map[string]standsFor{} // by RRset
+	for key, set := range removed {
+		if added[key] != "" { // only its TTL has changed
+			continue
+		}
+		replaced[set] |= ofFile[key] | t.standsFor[key]
+		delete(t.standsFor, key)
+		if ofFile[key] == forEdited {
+			maps.DeleteFunc(t.addedSince, func(_, in string) bool { return in == set })
+		}
+	}
+	for key, set := range added {
+		if removed[key] != "" || ofFile[key] != 0 {
+			continue
+		}
+		t.addedSince[key] = set
+		if replaced[set] != 0 {
+			t.standsFor[key] = replaced[set]
+		}
+	}
 }
 
 // keyAddresses maps the key of each address record to that of its RRset.
