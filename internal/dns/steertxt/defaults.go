@@ -22,7 +22,7 @@ type defaults struct {
 	mailNeedsType bool
 	maxTTL        uint32
 	pickedAnswers int  // applies with pick=weighted or sticky
-	mayDenyMail   bool // empty=none is valid for MX records, and then no record is kept for backups
+	ignoresNoMail bool // empty=none is no error for MX records, and has no effect
 	widens        bool
 
 	// _node
@@ -53,8 +53,8 @@ var (
 	// versions is the table of defaults. tests/bench/README.md has the measurements for http, smtp and icmp.
 	versions = [...]defaults{
 		Version1: {
-			mayDenyMail: true,
-			timings:     [classes]timing{firstTiming, firstTiming, firstTiming, firstTiming, firstTiming, firstTiming},
+			ignoresNoMail: true,
+			timings:       [classes]timing{firstTiming, firstTiming, firstTiming, firstTiming, firstTiming, firstTiming},
 		},
 		Version2: {
 			needsCheck:    true,

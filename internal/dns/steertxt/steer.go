@@ -63,7 +63,7 @@ func (s *Steer) AnswerTTL(zone uint32, unsteady bool) uint32 {
 }
 
 func (s *Steer) defaultBackup() Backup {
-	if !s.Steers(wire.TypeMX) || (s.Empty == EmptyNone && s.Version.defaults().mayDenyMail) {
+	if !s.Steers(wire.TypeMX) {
 		return BackupUnset
 	}
 	return BackupForwards

@@ -44,7 +44,7 @@ func (p *parser) validateBackup(s *Steer) {
 	case p.errors > 0:
 	case t != nil && !s.Steers(wire.TypeMX):
 		p.clash(t.At, t.Key, "backup= applies only to MX records", "set type=MX, or remove backup=")
-	case s.Backup == BackupForwards && s.Empty == EmptyNone:
+	case s.Backup == BackupForwards && s.Empty == EmptyNone && (t != nil || !s.Version.defaults().ignoresNoMail):
 		p.clash(p.tag("empty").ValueAt, "empty", "empty=none would remove the records that backup=forwards keeps", "remove empty=none")
 	}
 }

@@ -13,7 +13,7 @@ var version1Rows = map[string]func(version string) bool{
 	"mailNeedsType": steerRow("check=mail", func(s *Steer) bool { return !s.MailNeedsType }),
 	"maxTTL":        steerRow("check=web", func(s *Steer) bool { return s.AnswerTTL(86400, false) == 86400 }),
 	"pickedAnswers": steerRow("check=web; pick=sticky", func(s *Steer) bool { return s.AddressAnswers() == 0 }),
-	"mayDenyMail":   steerRow("check=mail; type=MX; empty=none", func(s *Steer) bool { return s.Backup == BackupUnset }),
+	"ignoresNoMail": steerRow("check=mail; type=MX; empty=none", func(s *Steer) bool { return s.Backup == BackupForwards }),
 	"widens":        steerRow("check=web", func(s *Steer) bool { return !s.Widens }),
 
 	"probeAddr": func(version string) bool {
