@@ -114,8 +114,10 @@ func repeatsRecords(file, old *zone.Zone) (found bool) {
 	return found
 }
 
-// maxTypos is how many characters of a mistyped name may be wrong.
-const maxTypos = 2
+// IsMistyped reports whether a name is that of a zone, but for one or two characters.
+func IsMistyped(name string, apex wire.Domain) bool {
+	return humanize.Distance(name, apex.String()) <= 2
+}
 
 // findMistypedEntry returns the private entry that seems meant for a new zone that would be public, or "".
 func (p *Publisher) findMistypedEntry(d *draft, strayLists func() []string) string {
@@ -123,7 +125,7 @@ func (p *Publisher) findMistypedEntry(d *draft, strayLists func() []string) stri
 		return ""
 	}
 	for _, name := range strayLists() {
-		if humanize.Distance(name, d.apex.String()) <= maxTypos {
+		if IsMistyped(name, d.apex) {
 			return name
 		}
 	}

@@ -48,7 +48,7 @@ func (ld *Loader) applyAwaitedAccess(list []*zonedir.Result) (accepted []*zonedi
 	if !bytes.Contains(bulkinput.Decode(text), []byte("query-allow")) && !slices.ContainsFunc(list, returnsPrivate) {
 		return list
 	}
-	next := parseSettings(ld.config.Path, text)
+	next, entries := parseSettings(ld.config.Path, text)
 	for _, r := range list {
 		s := ld.Snapshot.Load().Zones.Named(r.Apex)
 		isNew := s == nil || s.Zone == nil
@@ -67,6 +67,9 @@ func (ld *Loader) applyAwaitedAccess(list []*zonedir.Result) (accepted []*zonedi
 		case isNew && next.Zone(r.Apex).Access.IsOpen() && !ld.Settings.Zones().Zone(r.Apex).Access.IsOpen():
 			// It would be private now, and the reload would have to hold its opening.
 			r.Refuse(zonedir.RuleVersion, "the settings that make this new zone public are not in force yet", reloadRemedy)
+			continue
+		case isNew && next.Zone(r.Apex).Access.IsPublic() && slices.ContainsFunc(entries, mayBeMeantFor(r.Apex)):
+			r.Refuse(zonedir.RuleVersion, "a query-allow that may be meant for this new zone is not in force yet", reloadRemedy)
 			continue
 		case isNew && losesTrusted(ld.Settings.Zones().Zone(r.Apex), next.Zone(r.Apex)):
 			r.Refuse(zonedir.RuleVersion, "this new zone would go to secondaries that its entry, which is not in force yet, leaves out", reloadRemedy)
@@ -90,14 +93,18 @@ func losesTrusted(now, next *settings.Zone) bool {
 
 const reloadRemedy = "run geodns reload"
 
-// parseSettings returns nil for an invalid configuration.
-func parseSettings(path string, text []byte) *settings.Zones {
+func mayBeMeantFor(apex wire.Domain) func(config.Zone) bool {
+	return func(entry config.Zone) bool { return entry.Private && publish.IsMistyped(entry.Name, apex) }
+}
+
+// parseSettings also returns the entries of the section "zone". It returns nil for an invalid configuration.
+func parseSettings(path string, text []byte) (*settings.Zones, []config.Zone) {
 	cfg, err := config.Parse(path, text)
 	if err != nil {
-		return nil
+		return nil, nil
 	}
 	zones, _ := settings.NewZones(cfg, nil)
-	return zones
+	return zones, cfg.ZoneList
 }
 
 // noteAbsence remembers a held removal, so that a file that reuses the zone's name does not count as an edit.

@@ -190,6 +190,16 @@ func TestActsThatOpenNothing(t *testing.T) {
 		s.geodns("reload")
 		shows(t, "after a confirmation", s.ask(stranger, "shoe.example.", dns.TypeNS), "NOERROR")
 	})
+	t.Run("mistyped entry before the reload", func(t *testing.T) {
+		s := start(t, "", map[string]string{"shop.example.": head})
+		typo := "zone: {" + strings.Replace(corp, "corp", "crop", 1) + "}\n"
+		s.configure(typo)
+		s.write("zones/corp.example.zone", head)
+		s.eventually("the file is read", func() bool { return strings.Contains(s.Log(), "corp.example") })
+		shows(t, "before the reload", s.ask(stranger, "corp.example.", dns.TypeNS), "!NOERROR")
+		s.reloadHeld(typo)
+		shows(t, "after the reload", s.ask(stranger, "corp.example.", dns.TypeNS), "!NOERROR")
+	})
 	t.Run("typo on the first day", func(t *testing.T) {
 		s := start(t, "", map[string]string{"corp.example.": head})
 		s.configure("zone: {" + corp + "}\n")
