@@ -163,13 +163,51 @@ func (rec *spfRecord) eachTerm(f func(in *spfRecord, t *spfTerm)) {
 	}
 }
 
-// spfFlaws returns a flaw if steering surely makes a live server fail the SPF record of a domain.
+// spfFlaws returns the ways in which live servers fail the SPF record of a domain.
 func (zs *zoneSet) spfFlaws(domain []byte) []riskychange.Flaw {
 	if len(domain) > 1 && domain[1] == '_' {
 		return nil // no mail comes from a name such as _spf, so the records that include it decide
 	}
 	lookups := maxSPFLookups
 	rec := zs.readSPF(domain, &lookups)
+	return append(rec.findHiddenSenders(domain), zs.judgeMailHosts(domain, rec)...)
+}
+
+// judgeMailHosts notes for each MX host whether it passes. Only a host that has passed is known to send the domain's mail.
+func (zs *zoneSet) judgeMailHosts(domain []byte, rec *spfRecord) (list []riskychange.Flaw) {
+	_, k, n := zs.resolve(domain)
+	if !k.found() {
+		return nil
+	}
+	set, _ := n.Set(wire.TypeMX)
+	for data := range wire.Records(set.Records) {
+		host := lowered(wire.Target(wire.TypeMX, data))
+		var passing, failing []sender
+		senders := zs.sendersOf(host)
+		for _, s := range senders {
+			s.isMX = true
+			if result, sure := rec.judge(s, false); result == spf.Pass {
+				passing = append(passing, s)
+			} else if result == spf.Fail && sure && s.addr.IsValid() {
+				failing = append(failing, s)
+			}
+		}
+		if len(failing) == 0 && (len(passing) == 0 || len(passing) < len(senders)) {
+			continue
+		}
+		list = append(list, riskychange.Flaw{
+			Summary: failsSPF, ID: text(domain) + ": SPF for " + text(host),
+			Text:   fmt.Sprintf("%s: its SPF record no longer allows all addresses of %s; add %s", text(domain), text(host), spfTerms(failing, "")),
+			Extent: min(len(failing), 1), OnlyGrowth: true, AcrossZones: true, RefusedFrom: riskychange.Strict, Confirmable: true,
+		})
+	}
+	return list
+}
+
+const failsSPF = "makes mail fail SPF"
+
+// findHiddenSenders returns a flaw if steering surely makes a live server fail the record.
+func (rec *spfRecord) findHiddenSenders(domain []byte) []riskychange.Flaw {
 	var failing, remedies []string
 	mailServers := map[netip.Addr]bool{}
 	rec.eachTerm(func(in *spfRecord, t *spfTerm) {
@@ -179,17 +217,20 @@ func (zs *zoneSet) spfFlaws(domain []byte) []riskychange.Flaw {
 				continue
 			}
 			failing = lists.AppendNew(failing, s.addr.String())
-			remedies = lists.AppendNew(remedies, t.Text+" in the SPF record of "+text(in.owner)+" with "+spfTerms(t.senders, t.Text))
+			remedy := t.Text + " in the SPF record of " + text(in.owner) + " with " + spfTerms(t.senders, t.Text)
 			if s.isMX {
 				mailServers[s.addr] = true
+			} else {
+				remedy += " (or remove it, if those servers send no mail)"
 			}
+			remedies = lists.AppendNew(remedies, remedy)
 		}
 	})
 	if failing == nil {
 		return nil
 	}
 	return []riskychange.Flaw{{
-		Summary: "makes mail fail SPF", ID: text(domain) + ": SPF",
+		Summary: failsSPF, ID: text(domain) + ": SPF",
 		Text: fmt.Sprintf("%s: steering hides %s from some receivers; replace %s",
 			text(domain), humanize.List(failing, 2), strings.Join(remedies, ", and ")),
 		// The addresses in an a are often web servers, which come and go. One more of those is not worse.

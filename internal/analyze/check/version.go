@@ -75,7 +75,7 @@ func Mail(names []string, zones ZoneFinder, steering SteeringFinder) (list []ris
 			list = append(list, zs.bounceFlaws(domain, lowered(wire.Target(wire.TypeMX, data)))...)
 		}
 		for data := range wire.Records(z.Set(domain, wire.TypeTXT).Records) {
-			if spf.NeedsLookups(data) {
+			if spf.Parse(data) != nil {
 				list = append(list, zs.spfFlaws(domain)...)
 			}
 		}

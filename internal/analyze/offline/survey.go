@@ -123,7 +123,7 @@ func (s Survey) Judge(before Survey) (warnings []string, err error) {
 	}
 	for _, flaw := range decision.Flaws {
 		if flaw.Confirmable && s.Policy.Refuses(flaw.RefusedFrom) {
-			flaw.Text += "; the primary holds such an edit, and geodns status shows how to confirm it"
+			flaw.Text += "; unless the zone is new, the primary holds the edit, and geodns status shows how to confirm it"
 		}
 		warnings = append(warnings, flaw.Text)
 	}

@@ -14,6 +14,9 @@ import (
 func (v *view) checkMail() []riskychange.Flaw {
 	names := slices.Concat(v.scope.Names, v.scope.Mail)
 	for _, n := range v.scope.Neighbours {
+		if rules := v.Settings.ZoneSettings(n.Apex); rules.Copy && !rules.FromMembers {
+			continue // its records are someone else's to correct
+		}
 		// The index of other zones has no pointers within a zone, such as that from the apex to its _spf.
 		names = append(append(names, n.Names...), string(n.Apex))
 	}

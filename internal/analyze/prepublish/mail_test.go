@@ -116,7 +116,6 @@ func TestEditThatFailsSPF(t *testing.T) {
 		{name: "a stricter default", kept: twoMailServers + nearest, from: spfAt("@", "mx ?all"), to: mx, held: true},
 		{name: "a second site", kept: oneMailServer + nearest + mx, to: "mail A 198.51.100.25", held: true},
 		{name: "an unlisted third server", kept: twoMailServers + nearest + listed, to: "mail A 198.51.100.26", held: true},
-		{name: "one more failing server", kept: twoMailServers + nearest + mx, to: "mail A 198.51.100.26", held: true},
 		{
 			name: "a second site two names away", kept: oneMailServer + nearest + spfAt("_spf", "mx:example") + spfAt("news", "include:_spf.example -all"),
 			to: "mail A 198.51.100.25", held: true,
@@ -160,6 +159,41 @@ func TestEditThatFailsSPF(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			kept := twoSites + tt.kept
 			acrossEdit(t, tree{"brand.zone": brandHead + tt.brand}, kept+tt.from, kept+tt.to).checkHold(tt.held)
+		})
+	}
+}
+
+// An update cannot be forced, and refusing these would keep a working mail server out of the answers.
+func TestOnlyFileIsHeldForSPF(t *testing.T) {
+	suite.Slow(t)
+	const old, renumbered = "mail A 198.51.100.25\n", "mail A 198.51.100.26\n"
+	listed := spfAt("@", "ip4:192.0.2.25 ip4:198.51.100.25 include:_spf.provider.invalid -all")
+	steered := oneMailServer + steerAt("mail._steer", "policy=nearest") + spfAt("@", "mx -all")
+	for _, tt := range []struct {
+		name, kept, from, to string
+		held                 bool
+	}{
+		{"one more hidden server", steered + old, "", renumbered, true},
+		{"a renumbered server", oneMailServer + listed, old, renumbered, true},
+		{"an added address", twoMailServers + listed, "", "mail AAAA 2001:db8::25", true},
+		{"a mistyped term", twoMailServers, listed, strings.Replace(listed, ".100.25", ".100.52", 1), true},
+		{"renumbered in both records", oneMailServer, old + listed, renumbered + strings.Replace(listed, ".100.25", ".100.26", 1), false},
+		{"a host that only receives", twoMailServers + listed, "", "@ MX 20 backup\nbackup A 203.0.113.25", false},
+		{"a host that has never passed", oneMailServer + spfAt("@", "ip4:203.0.113.9 -all"), old, renumbered, false},
+		{"a first record", twoMailServers, "", spfAt("@", "include:_spf.provider.invalid -all"), false},
+		{"a neutral record", oneMailServer + strings.Replace(listed, "-all", "?all", 1), old, renumbered, false},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			kept := twoSites + tt.kept
+			e := acrossEdit(t, tree{"brand.zone": brandHead}, kept+tt.from, kept+tt.to)
+			before, after := e.install(e.before), e.install(e.after)
+			file, diff, pull := e.byFile(false) == refused, e.byDiff(before, after) == refused, e.pullAnnouncesHold(before, after)
+			if file != tt.held || diff != tt.held || pull != tt.held {
+				t.Errorf("held = %t as a file, %t by geodns diff and %t by geodns pull, want %t", file, diff, pull, tt.held)
+			}
+			if got := e.byUpdate(false); got != accepted {
+				t.Errorf("the update is %s, want %s", got, accepted)
+			}
 		})
 	}
 }

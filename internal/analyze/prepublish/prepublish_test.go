@@ -124,7 +124,8 @@ func TestSamplesHaveNoFlaws(t *testing.T) {
 	for s := range r.Snapshot.Load().Zones.Each {
 		all := changeguard.Scope{AllAnswers: true}
 		zone.EachChanged(nil, s.Zone, func(rel []byte) { all.Names = append(all.Names, string(rel)+string(s.Apex())) })
-		if flaws := r.Flaws(r.Publisher.Candidate(s.Zone), "", all); len(flaws) > 0 {
+		found := riskychange.Version{Flaws: r.Flaws(r.Publisher.Candidate(s.Zone), "", all)}
+		if flaws := riskychange.Decide(riskychange.Change{After: found}, cfg.Mistakes()).Flaws; len(flaws) > 0 {
 			t.Errorf("%s has the flaws %v, want none", wire.NameString(s.Apex()), flaws)
 		}
 		if r.files.Get(s.Domain()) != nil {

@@ -70,6 +70,8 @@ type Flaw struct {
 	AcrossZones bool
 	// Extent is how much the flaw affects. An old flaw counts again if it grows.
 	Extent int
+	// OnlyGrowth is true if nothing but that counts. With an Extent of 0, the entry then records that all is well.
+	OnlyGrowth bool
 	// Confirmable is true if the operator may know better, so a commit must reach the server that can be forced.
 	Confirmable bool
 	// Displaces lists the entries that Version.NameServers would have if the zone agreed with fleet.servers. If the
@@ -78,6 +80,9 @@ type Flaw struct {
 	// RefusedFrom is Always if the version cannot be loaded. Such a flaw counts even if it is old.
 	RefusedFrom Level
 }
+
+// Exists reports whether f is more than a record that all is well.
+func (f Flaw) Exists() bool { return !f.OnlyGrowth || f.Extent > 0 }
 
 // Size is how much a zone or a file holds.
 type Size struct {
@@ -175,7 +180,9 @@ func newFlaws(c Change) (list []Flaw) {
 		if slices.ContainsFunc(f.Displaces, func(ns string) bool { return slices.Contains(c.Before.NameServers, ns) }) {
 			f.Summary, f.RefusedFrom, f.Confirmable = "contradicts fleet.servers", Strict, true
 		}
-		if extent, isOld := old[key(f)]; f.RefusedFrom == Always || !isOld || f.Extent > extent {
+		extent, isOld := old[key(f)]
+		isNew := !isOld && !f.OnlyGrowth
+		if f.RefusedFrom == Always || isNew || (isOld && f.Extent > extent) {
 			list = append(list, f)
 		}
 	}

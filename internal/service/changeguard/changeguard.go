@@ -156,7 +156,12 @@ func (j *Judge) inspect(p *publish.Proposal, scope Scope) (c riskychange.Change)
 	c.NewExpectations = p.Kind == publish.KindFile // they often come with a file, and the old ones are not stored
 	c.After.Flaws = j.inspector.Flaws(p.After, file, scope)
 	c.After.Flaws = slices.DeleteFunc(c.After.Flaws, func(f riskychange.Flaw) bool { return j.awaitsTarget(p, f) })
-	if len(c.After.Flaws) > 0 { // otherwise the old flaws decide nothing
+	if p.Kind == publish.KindUpdate { // it cannot be forced, and a mail server must be able to register its address
+		for i := range c.After.Flaws {
+			c.After.Flaws[i].Extent = 0
+		}
+	}
+	if slices.ContainsFunc(c.After.Flaws, riskychange.Flaw.Exists) { // otherwise the old flaws decide nothing
 		c.Before.Flaws = j.inspector.Flaws(p.Before, file, scope)
 		c.Before.NameServers = j.inspector.NameServers(p.Before)
 	}
