@@ -57,6 +57,9 @@ func (g *Guard) Allowed(a netip.Addr) bool {
 	return slices.ContainsFunc(*g.allowed.Load(), func(p netip.Prefix) bool { return p.Contains(a) })
 }
 
+// TreatsAsInternal reports whether an address is on the allowlist, or the guard is that for the operator's own nodes.
+func (g *Guard) TreatsAsInternal(a netip.Addr) bool { return g.inside || g.Allowed(a) }
+
 // Check returns the reason an address must not be contacted, or nil if it is allowed. This
 // machine's addresses can change, so they are looked up on every call.
 func (g *Guard) Check(a netip.Addr) *Refusal {

@@ -34,7 +34,7 @@ type Target struct {
 	// Roots are the CAs used to verify certificates, unless Entry has some. If nil, the system roots
 	// are used.
 	Roots *x509.CertPool
-	// Sendable lists the lines that send= may send to an address on Guard's allowlist.
+	// Sendable lists the lines that send= may send to an address that Guard treats as internal.
 	Sendable []string
 	// Guard validates Addr before every connection. It is nil if Addr comes from the configuration.
 	Guard *egress.Guard

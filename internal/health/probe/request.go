@@ -39,9 +39,9 @@ func (t *Target) unknownCARemedy() string {
 // send.
 func (t *Target) permitted() error {
 	c := t.Check
-	// probe-allow opens internal ports to zone authors, and there any line may be a command.
-	if c.Send != "" && t.Guard != nil && t.Guard.Allowed(t.Addr) && !slices.Contains(t.Sendable, c.Send) {
-		return unconfigured("send= is not allowed for an address in probe-allow: add %q to probe-send in geodns.yaml", c.Send)
+	// At an internal port, any line may be a command.
+	if c.Send != "" && t.Guard != nil && t.Guard.TreatsAsInternal(t.Addr) && !slices.Contains(t.Sendable, c.Send) {
+		return unconfigured("send= is not allowed for an address that is internal or in probe-allow: add %q to probe-send in geodns.yaml", c.Send)
 	}
 	if c.Use == "" || c.Type.NeedsEntry() {
 		return nil

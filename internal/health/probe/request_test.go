@@ -19,9 +19,10 @@ func TestSend(t *testing.T) {
 	})
 	to := target(t, ap, "type=tcp; send=PING; expect=+PONG")
 	wantOK(t, ask(t, to, plenty), "+PONG")
-	to.Guard = egress.New(home)
-	if res := ask(t, to, plenty); !res.Local || !strings.Contains(res.Reason, `add "PING" to probe-send`) {
-		t.Errorf("send= to an internal address gives %+v, want a local failure that advises probe-send", res)
+	for _, to.Guard = range []*egress.Guard{egress.New(home), egress.ForOwnNodes()} {
+		if res := ask(t, to, plenty); !res.Local || !strings.Contains(res.Reason, `add "PING" to probe-send`) {
+			t.Errorf("send= to an internal address gives %+v, want a local failure that advises probe-send", res)
+		}
 	}
 	to.Sendable = []string{"PING"}
 	wantOK(t, ask(t, to, plenty), "+PONG")
