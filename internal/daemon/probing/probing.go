@@ -145,9 +145,20 @@ func (p *Probes) Allowed(a netip.Addr, own bool) string {
 
 // Unlisted implements monitor.Prober.
 func (p *Probes) Unlisted(program *steer.Program) func(steer.Target) bool {
+	return p.ownNodes().Unlisted(program)
+}
+
+// UnlistedWithoutKeys implements monitor.Prober.
+func (p *Probes) UnlistedWithoutKeys(program *steer.Program) func(steer.Target) bool {
+	rules := p.ownNodes()
+	rules.IgnoreGrants = true
+	return rules.Unlisted(program)
+}
+
+func (p *Probes) ownNodes() ownnodes.Rules {
 	s := p.uses.Settings
 	foreign := func(apex wire.Domain) bool { return s.IsUnwanted(apex) || (s.Secondary(apex) && !s.FromMembers(apex)) }
-	return ownnodes.Rules{Config: s.Config(), Workflows: s.Workflows, Foreign: foreign}.Unlisted(program)
+	return ownnodes.Rules{Config: s.Config(), Workflows: s.Workflows, Foreign: foreign}
 }
 
 // Allowlisted implements monitor.Prober.

@@ -31,6 +31,8 @@ type Rules struct {
 	Workflows func() problem.Workflows
 	// Foreign, if not nil, reports whether a zone comes from a primary outside the fleet.
 	Foreign func(apex wire.Domain) bool
+	// IgnoreGrants decides as if there were no update keys. It shows whether they are why a target is not probed.
+	IgnoreGrants bool
 }
 
 // Unlisted returns a function that reports whether one of a program's targets is probed only because it is the
@@ -92,6 +94,9 @@ func (r Rules) sources(p *steer.Program) (list sources, ok bool) {
 	for _, z := range zones {
 		entry := r.Config.SettingsOf(wire.NameString(z.Apex()))
 		byKey, err := update.GrantsOf(&entry, z.Domain())
+		if r.IgnoreGrants {
+			byKey = nil
+		}
 		grants := slices.Concat(slices.Collect(maps.Values(byKey))...)
 		steers := slices.ContainsFunc(grants, func(g update.Grant) bool { return g.Steering })
 		if err != nil || steers || (r.Foreign != nil && r.Foreign(z.Domain())) {

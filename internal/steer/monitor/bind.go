@@ -34,7 +34,9 @@ func (m *Monitor) Extend(bound []uint32, p *steer.Program, arrivals func() []ste
 
 	part := *p
 	part.Targets = p.Targets[len(bound):]
-	slots := append(bound, m.acquire(newBindRequest(&part, m.o.Prober, m.o.Unlisted(p)), &b, whole, arrivals)...)
+	req := newBindRequest(&part, m.o.Prober, m.o.Unlisted(p))
+	req.blameKeys(m.o.UnlistedWithoutKeys(p))
+	slots := append(bound, m.acquire(req, &b, whole, arrivals)...)
 
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -48,6 +50,7 @@ type bindRequest struct {
 	zone     string // the apex in wire form, or "" if the program has no zone
 	keys     []Key
 	refusals []string // why each target may not be probed, or ""
+	byKey    []bool   // whether an update key is the only cause of that
 }
 
 // newBindRequest works out the keys of a program's targets, except for Key.Near.
@@ -77,6 +80,14 @@ func newBindRequest(p *steer.Program, prober Prober, unlisted func(steer.Target)
 	return req
 }
 
+// blameKeys sets byKey.
+func (req *bindRequest) blameKeys(unlistedWithoutKeys func(steer.Target) bool) {
+	req.byKey = make([]bool, len(req.keys))
+	for i, t := range req.program.Targets {
+		req.byKey[i] = req.keys[i].Refused && unlistedWithoutKeys(t)
+	}
+}
+
 // acquire adds a reference to each of a program's targets and returns their slots. whole is false for a
 // revision, which edits no check.
 func (m *Monitor) acquire(req *bindRequest, b *binding, whole bool, arrivals func() []steer.Arrival) []uint32 {
@@ -98,11 +109,14 @@ func (m *Monitor) acquire(req *bindRequest, b *binding, whole bool, arrivals fun
 			m.trials.admit(m.targets.bySlot[slot])
 		}
 	}
-	for _, slot := range slots {
-		if t := m.targets.bySlot[slot]; t.task != nil {
+	for i, slot := range slots {
+		t := m.targets.bySlot[slot]
+		t.refusedByKey = req.byKey[i]
+		if t.task != nil {
 			m.schedules.of(&t.check).Share(t.task, req.zone)
 		}
 	}
+	m.trials.acceptRenamed(p, slots)
 	b.noteWritten(p, slots, m.targets)
 	m.machines.seatAll(p, slots, m.targets)
 	// This comes last, because new targets find their predecessors under the same names.

@@ -29,7 +29,7 @@ func (j *judge) followDrill(t *target, r *probe.Result, responded bool, now time
 	if r.Simulated || was == nil {
 		return
 	}
-	couldNeverProbe := (r.Local && was.judged.State == health.Unknown) || (t.key.Tentative && isUnjudged(&was.judged))
+	couldNeverProbe := (r.Local && was.judged.State == health.Unknown) || t.awaitsPass(&was.judged)
 	switch {
 	case responded, couldNeverProbe:
 		t.undrilled = nil

@@ -25,10 +25,12 @@ type judge struct {
 	isolation *isolationGuard
 
 	comparisons *comparisons
+	passes      passes
 }
 
 // apply updates a target with a result of the check that decides.
 func (j *judge) apply(t *target, r probe.Result, began, now time.Time) {
+	j.passes.lend(t)
 	if t.ignoresDrill(&r) {
 		return
 	}

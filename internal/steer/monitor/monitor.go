@@ -64,6 +64,8 @@ type Prober interface {
 	// Unlisted returns a function that reports whether one of a program's targets may be probed as the operator's own,
 	// although the configuration does not allow its address.
 	Unlisted(*steer.Program) func(steer.Target) bool
+	// UnlistedWithoutKeys is like Unlisted, as if the zones had no update keys.
+	UnlistedWithoutKeys(*steer.Program) func(steer.Target) bool
 	// Allowlisted reports whether the configuration lists an address, which exempts it from rate limits.
 	Allowlisted(a netip.Addr) bool
 	// Closed reports whether a check probes one of this server's own ports while the server is starting
@@ -116,6 +118,7 @@ type Monitor struct {
 	startup     *startup        // the wait for first results
 	pauses      *pauseDetector  // when this process was last unable to probe
 	kept        *keptVerdicts   // verdicts for targets that are bound later
+	passes      passes          // the addresses and ports that no firewall blocks
 	unsaved     *unsavedKeys    // verdicts that have changed since the last export
 	agents      *agents         // the drains and weights that agents request
 	election    *election       // the fleet's vote
@@ -138,6 +141,7 @@ func New(o Options) *Monitor {
 		bindings:  newBindings(o.Site),
 		startup:   newStartup(),
 		pauses:    &pauseDetector{},
+		passes:    passes{},
 		unsaved:   &unsavedKeys{},
 	}
 	m.kept = newKeptVerdicts(m.startup)
@@ -155,7 +159,7 @@ func New(o Options) *Monitor {
 	}
 	m.comparisons = newComparisons(o.Hosts, &tours{schedules: m.schedules, newTask: m.newTourTask, byKey: map[string]*tour{}})
 	m.judge = &judge{
-		log: o.Log, dirty: m.dirty, comparisons: m.comparisons,
+		log: o.Log, dirty: m.dirty, comparisons: m.comparisons, passes: m.passes,
 		schedules: m.schedules, pauses: m.pauses, agents: m.agents, recorder: m.recorder, isolation: m.isolation,
 	}
 	m.trials = &trials{

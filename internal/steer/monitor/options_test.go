@@ -48,6 +48,10 @@ func (p fakeProber) Unlisted(*steer.Program) func(steer.Target) bool {
 	return func(t steer.Target) bool { return p.o.unlisted != nil && p.o.unlisted(t.Addr) }
 }
 
+func (p fakeProber) UnlistedWithoutKeys(program *steer.Program) func(steer.Target) bool {
+	return p.Unlisted(program)
+}
+
 func (p fakeProber) Allowlisted(netip.Addr) bool           { return !p.o.rateLimited }
 func (fakeProber) Closed(netip.Addr, *steertxt.Check) bool { return false }
 func (fakeProber) Primary(string) netip.AddrPort           { return netip.AddrPort{} }

@@ -122,6 +122,19 @@ func (m *Monitor) Unprobed() (list []netip.Addr) {
 	return slices.Compact(list)
 }
 
+// UnprobedForKeys returns those of Unprobed that would be probed if no update key could change their records.
+func (m *Monitor) UnprobedForKeys() (list []netip.Addr) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for t := range m.targets.all {
+		if t.refusedByKey && !t.leftToPeers() {
+			list = append(list, t.key.Addr)
+		}
+	}
+	slices.SortFunc(list, netip.Addr.Compare)
+	return slices.Compact(list)
+}
+
 // Counts returns the number of targets in each state.
 func (m *Monitor) Counts() (all Counts) {
 	now := time.Now()

@@ -40,13 +40,15 @@ func (m *Monitor) Run(ctx context.Context) {
 }
 
 // resumeTrials begins the trials of checks that were edited while the server was stopped, or that were
-// on trial when it stopped.
+// on trial when it stopped. It also finds the passes that the saved verdicts stand for.
 func (m *Monitor) resumeTrials() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	m.passes.noteSaved(m.kept.verdicts, m.targets, time.Now())
 	m.trials.begin(m.trials.editsSince(m.kept))
 	m.kept.trials = nil
 	for t := range m.targets.all {
+		m.passes.note(t, time.Now())
 		m.trials.admit(t)
 	}
 	for t := range m.trials.members {
@@ -66,12 +68,14 @@ func (m *Monitor) sweep() {
 	before := m.pauses.noteSweep(now)
 	m.agents.publishShares()
 	m.kept.expire(now)
+	m.passes.expire(now)
 	if m.trials.review(now) {
 		m.dirty.Wake() // has the trial saved, although no verdict has changed
 	}
 	m.machines.review(now)
 	for t := range m.targets.all {
 		m.machines.reseat(t)
+		m.passes.note(t, now)
 		m.judge.age(t, before, now)
 		m.comparisons.hurryVerdict(t, now)
 		m.recorder.record(t, now)

@@ -24,7 +24,8 @@ type target struct {
 	host     *hostProbe  // nil for an address
 	task     *probe.Task // nil if the target was refused from the start
 
-	written writtenCount // bindings
+	written      writtenCount // bindings
+	refusedByKey bool         // Monitor.acquire: the target would be probed if no update key could change its records
 
 	// The probes' callbacks
 	addr       netip.Addr // the address that gave the last result
@@ -46,6 +47,9 @@ type target struct {
 	flaky     flakiness
 	symptoms  symptoms
 	undrilled *undrilled // nil outside a drill
+
+	// passes
+	endpointPassed bool // another target with the same address and port has passed
 
 	// comparisons
 	standing standing

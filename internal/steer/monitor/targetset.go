@@ -56,6 +56,11 @@ func (s *targetSet) find(k Key) *target {
 	return nil
 }
 
+// hasSaved reports whether a saved key belongs to some target.
+func (s *targetSet) hasSaved(k Key) bool {
+	return s.find(k) != nil || s.find(Key{Addr: k.Addr, Check: k.Check, Near: true}) != nil
+}
+
 // has reports whether t is still in use. A probe in flight can outlive its target.
 func (s *targetSet) has(t *target) bool { return s.bySlot[t.slot] == t }
 

@@ -122,3 +122,64 @@ func TestDrillIsNoPass(t *testing.T) {
 		})
 	}
 }
+
+// renamed gives a program's check another name, so that its targets have no predecessors.
+func renamed(p *steer.Program) *steer.Program {
+	p.Checks[0].Name += "2"
+	return p
+}
+
+func TestPassCountsForTheAddressAndPort(t *testing.T) {
+	const page = "v=check2; type=http; every=1s; rise=2"
+	for _, when := range []string{"beside", "instead", "while stopped", "after a restart", "after a pause"} {
+		synctest.Test(t, func(t *testing.T) {
+			b := runOwn(t)
+			walled := privateNode.Next()
+			live := walled.Next()
+			b.set(true, walled)
+			first := func() *steer.Program { return forName(program(t, page, privateNode, walled, live), "app.example") }
+			old := b.m.Bind(first(), nil)
+			b.serve()
+			b.set(true, privateNode, walled)
+			sleep(10 * time.Second)
+			restart := func(programs ...*steer.Program) (slots [][]uint32) {
+				saved := b.m.Export()
+				for i := range saved {
+					saved[i].Key = saved[i].stored()
+				}
+				b = b.successor()
+				b.m.Restore(saved)
+				for _, p := range programs {
+					slots = append(slots, b.m.Bind(p, nil))
+				}
+				go b.m.Run(t.Context())
+				b.serve()
+				return slots
+			}
+			same := renamed(forName(program(t, page, privateNode, walled, live), "api.example"))
+			var slots []uint32
+			switch when {
+			case "while stopped":
+				slots = restart(same)[0]
+			case "after a restart":
+				slots = restart(same, first())[0]
+			case "after a pause":
+				b.m.Unbind(old)
+				sleep(time.Minute)
+				fallthrough
+			default:
+				slots = b.m.Bind(same, nil)
+			}
+			if when == "instead" {
+				b.m.Unbind(old)
+			}
+			other := program(t, onPort("81"), privateNode)
+			other.Checks[0].Name = "other"
+			otherPort := b.m.Bind(other, nil)[0]
+			sleep(10 * time.Second)
+			b.want(slots[0], health.Down, "another name, "+when)
+			b.wantNeverPassed(slots[1], "another address, "+when)
+			b.wantNeverPassed(otherPort, "another port, "+when)
+		})
+	}
+}

@@ -134,6 +134,24 @@ func (ts *trials) acceptEdits(passed *target) {
 	}
 }
 
+// acceptRenamed ends the trial of the targets whose check a program has renamed. Call it before targetSet.name.
+func (ts *trials) acceptRenamed(p *steer.Program, slots []uint32) {
+	if len(ts.byCheck) == 0 {
+		return
+	}
+	used := map[checkName]bool{}
+	for _, c := range p.Checks {
+		used[checkName{c.Zone, c.Name}] = true
+	}
+	for i, slot := range slots {
+		t, c := ts.targets.bySlot[slot], &p.Checks[p.Targets[i].Check]
+		isNewName := !slices.ContainsFunc(t.names, func(k nameKey) bool { return k.zone == c.Zone && k.check == c.Name })
+		if t.fallback != nil && t.zone == c.Zone && isNewName && !used[t.checkName()] {
+			ts.leave(t)
+		}
+	}
+}
+
 // startFallback starts probing a target with its previous check.
 func (ts *trials) startFallback(t *target, f *fallback) {
 	t.turn.countFallback(1)

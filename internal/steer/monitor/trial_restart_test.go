@@ -91,6 +91,12 @@ func TestTrialSurvivesRestarts(t *testing.T) {
 				next.expect("after the undo", up, up, "edited check web")
 			}
 		},
+		"the check is renamed": func(e *edited) {
+			e.edit(onPort("81"))
+			e.restart(renamed(both(e, onPort("81")))).expect("renamed while stopped", down, down, "")
+			e.bind(renamed(both(e, onPort("81"))))
+			e.expect("renamed", down, down, "")
+		},
 		"all nodes are down": func(e *edited) {
 			e.edit(onPort("81"))
 			e.set(true, addr(1), addr(2))

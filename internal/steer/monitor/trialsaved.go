@@ -46,7 +46,7 @@ func (m *Monitor) RestoreTrials(list []SavedTrial) {
 // editsSince finds the edits at startup. Only a target without a saved verdict of its own can be edited.
 func (ts *trials) editsSince(kept *keptVerdicts) (list []edit) {
 	onTrial := indexTrials(kept)
-	unused := ts.indexUnused(kept.verdicts)
+	unused := ts.indexUnused(kept)
 	for t := range ts.targets.all {
 		if t.judged.State != health.Unknown {
 			continue
@@ -111,12 +111,16 @@ func (s savedKeys) find(t *target) []Key {
 	return nil
 }
 
-// indexUnused returns the keys of the saved verdicts that no target has.
-func (ts *trials) indexUnused(saved map[Key]health.Target) savedKeys {
+// indexUnused returns the keys of the saved verdicts that no target has. It omits those of the saved trials, which
+// belong to a check's name and end with a renaming.
+func (ts *trials) indexUnused(kept *keptVerdicts) savedKeys {
+	onTrial := map[string]bool{}
+	for _, tr := range kept.trials {
+		onTrial[tr.Previous] = true
+	}
 	index := savedKeys{}
-	for k := range saved {
-		near := Key{Addr: k.Addr, Check: k.Check, Near: true}
-		if ts.targets.find(k) != nil || ts.targets.find(near) != nil {
+	for k := range kept.verdicts {
+		if ts.targets.hasSaved(k) || onTrial[k.Check] {
 			continue
 		}
 		subject := savedSubject{node: k.Node()}

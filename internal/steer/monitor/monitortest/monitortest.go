@@ -32,6 +32,11 @@ func (Prober) Unlisted(*steer.Program) func(steer.Target) bool {
 	return func(steer.Target) bool { return false }
 }
 
+// UnlistedWithoutKeys reports false for every target.
+func (p Prober) UnlistedWithoutKeys(program *steer.Program) func(steer.Target) bool {
+	return p.Unlisted(program)
+}
+
 // Allowlisted exempts every address from rate limits.
 func (Prober) Allowlisted(netip.Addr) bool { return true }
 
