@@ -12,10 +12,16 @@ import (
 	"geodns/internal/steer"
 )
 
+// zoneAddrs returns the addresses of www, whichever type is steered.
+func (c *cluster) zoneAddrs() []netip.Addr {
+	node, _ := c.zone.Find(slices.Concat(relative("www"), c.zone.Apex()))
+	return node.Addresses()
+}
+
 // halfFail sets the verdicts of eightNodes from one letter for each node: up, flaky or down.
 func (c *cluster) halfFail(t *testing.T, letters string) {
 	c.down()
-	addrs := c.addrs(t, "www", steer.V4)
+	addrs := c.zoneAddrs()
 	var table health.Table
 	for local, target := range c.program.Targets {
 		slot, letter := c.moment.Slots[local], letters[slices.Index(addrs, target.Addr)]

@@ -10,9 +10,12 @@ import (
 // next address. So an answer that has only such servers also gets the best ones that receive mail. The former stay in the
 // answer, because they may defer only the probe's mail.
 
-// CanAddAddresses reports whether a rule's answers can lack live addresses that its clients may also use. Clients of a
-// shared failover may not.
+// CanAddAddresses reports whether a rule's answers can lack live addresses or hosts that its clients may also use.
+// Clients of a shared failover may not.
 func (r *Rule) CanAddAddresses() bool {
+	if r.Kind() == Targets {
+		return r.answers > 0
+	}
 	choosesSite := (r.ranking != nil || r.def != NoSite) && len(r.sites) > 1
 	leavesOut := choosesSite || len(r.steps) > 1 || r.answers > 0
 	return leavesOut && r.Kind() == Addresses && !r.Shared() && !r.Spec.ByHand
@@ -74,4 +77,38 @@ func (c *Chooser) collectReceivers(in *Inputs, r *Rule, f Family, order []SiteID
 		}
 	}
 	return false
+}
+
+// addReceivingHosts adds to a short MX or SRV answer, wherever all hosts that it has for a priority or a need defer mail.
+// All subsets of such hosts are signed.
+func (c *Chooser) addReceivingHosts(in *Inputs, r *Rule, answer []uint16, res *Result) []uint16 {
+	if !in.someDefers(r) {
+		return answer
+	}
+	for _, needs := range [...][]need{r.tiers, r.needs} {
+		for i := range needs {
+			if spare := c.spareReceivers(in, r, &needs[i]); len(spare) > 0 {
+				drawn := below(mix(in.Draw), uint64(len(spare)))
+				answer = append(answer, c.promote(spare[drawn:drawn+1], inAnswer)...)
+				res.Widened = Receiving
+			}
+		}
+	}
+	return answer
+}
+
+// spareReceivers returns the candidates for a need that receive mail, or nil if the answer has such a host. The result uses
+// c.candidates.
+func (c *Chooser) spareReceivers(in *Inputs, r *Rule, n *need) []uint16 {
+	spare := c.candidates[:0]
+	for _, i := range n.hosts {
+		if c.graded[i].place == leftOut || r.worksIn(in, &r.hosts[i], Receiving)&n.over == 0 {
+			continue
+		}
+		if c.graded[i].place == inAnswer {
+			return nil
+		}
+		spare = append(spare, i)
+	}
+	return spare
 }

@@ -3,6 +3,7 @@ package steer_test
 import (
 	"net/netip"
 	"slices"
+	"strings"
 	"testing"
 
 	"geodns/internal/dns/wire"
@@ -44,7 +45,7 @@ func TestSendersGetASecondAddress(t *testing.T) {
 // fillQueues is like halfFail, with the letter q.
 func (c *cluster) fillQueues(t *testing.T, letters string) {
 	c.halfFail(t, letters)
-	addrs := c.addrs(t, "www", steer.V4)
+	addrs := c.zoneAddrs()
 	var table health.Table
 	for local, target := range c.program.Targets {
 		slot := c.moment.Slots[local]
@@ -52,4 +53,20 @@ func (c *cluster) fillQueues(t *testing.T, letters string) {
 		table.SetMark(health.Deferring, slot, letters[slices.Index(addrs, target.Addr)] == 'q')
 	}
 	c.moment.Verdicts = table.Verdicts()
+}
+
+func TestSendersGetASecondHost(t *testing.T) {
+	for nodes, sizes := range map[string][]int{"quuuuuuu": {1, 2}, "qqqqqqqu": {1, 2}, "qqqqqqqq": {1}, "qqdddddd": {1}, "uuuuuuuu": {1}} {
+		c := serve(t, eightNodes()+`www._steer TXT "v=steer2; type=MX; check=web; answers=1"`, noWorld(t))
+		c.fillQueues(t, nodes)
+		r := c.rule(t, "www", wire.TypeMX)
+		for n := range 100 {
+			answer := c.answerOf(r, n)
+			receivers := slices.DeleteFunc(slices.Clone(answer), func(i uint16) bool { return nodes[i] != 'u' })
+			if len(receivers) != min(1, strings.Count(nodes, "u")) || !slices.Contains(sizes, len(answer)) {
+				t.Fatalf("with the nodes %s: got the hosts %v, want %v hosts, and one that receives mail if there is any", nodes, answer, sizes)
+			}
+		}
+		none(t, nodes, func() { c.answerOf(r, 1) })
+	}
 }

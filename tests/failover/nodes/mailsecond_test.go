@@ -68,6 +68,22 @@ func TestFullQueueGivesSendersASecondAddress(t *testing.T) {
 	expectNoBan(t, london)
 }
 
+// askSigned returns the records of an answer, and their signature.
+func (c *cluster) askSigned(name string, qtype uint16) (records []dns.RR, sig *dns.RRSIG) {
+	r, err := dns.Exchange(new(dns.Msg).SetQuestion(name, qtype).SetEdns0(4096, true), c.server.Addr())
+	if err != nil {
+		return nil, nil
+	}
+	for _, rr := range r.Answer {
+		if s, ok := rr.(*dns.RRSIG); ok {
+			sig = s
+		} else {
+			records = append(records, rr)
+		}
+	}
+	return records, sig
+}
+
 // A signed answer has both sites if they are signed together. A failover between addresses signs each alone.
 func TestFullQueueInASignedZone(t *testing.T) {
 	t.Parallel()
@@ -80,25 +96,11 @@ one 30 A ADDR.130
 one._steer TXT "v=steer2; policy=failover; order=ADDR.10,ADDR.130; check=mx"
 `)
 	c.serve()
-	ask := func(name string, qtype uint16) (records []dns.RR, sig *dns.RRSIG) {
-		r, err := dns.Exchange(new(dns.Msg).SetQuestion(name, qtype).SetEdns0(4096, true), c.server.Addr())
-		if err != nil {
-			return nil, nil
-		}
-		for _, rr := range r.Answer {
-			if s, ok := rr.(*dns.RRSIG); ok {
-				sig = s
-			} else {
-				records = append(records, rr)
-			}
-		}
-		return records, sig
-	}
 	fillQueue(t, london, address)
 	for label, want := range map[string]int{"mx.": 2, "one.": 1} {
 		c.eventually(label+" has a valid answer with New York", func() bool {
-			keys, _ := ask(origin, dns.TypeDNSKEY)
-			records, sig := ask(label+origin, dns.TypeA)
+			keys, _ := c.askSigned(origin, dns.TypeDNSKEY)
+			records, sig := c.askSigned(label+origin, dns.TypeA)
 			verifies := func(key dns.RR) bool { return sig.Verify(key.(*dns.DNSKEY), records) == nil }
 			hasNewYork := strings.Contains(fmt.Sprint(records), c.addr(130).String())
 			return len(records) == want && hasNewYork && sig != nil && slices.ContainsFunc(keys, verifies)
@@ -131,5 +133,34 @@ func TestMailServerThatRefusesProbesKeepsItsSenders(t *testing.T) {
 			w.named(c.addr(10))
 			expectNoBan(t, london)
 		})
+	}
+}
+
+func TestFullQueueGivesSendersASecondHost(t *testing.T) {
+	t.Parallel()
+	c, london, address := mailSites(t)
+	c.store = filepath.Join(c.dir, "store.db")
+	c.config = "dnssec: {resolver: off}\nzone: {" + origin + ": {dnssec: on}}\n"
+	c.zone(`
+@ MX 10 lon
+@ MX 10 nyc
+lon A ADDR.10
+nyc A ADDR.130
+mx._check TXT "v=check2; type=smtp; port=PORT; every=200ms; timeout=5s"
+_steer TXT "v=steer2; type=MX; answers=1; check=mx"
+`)
+	fillQueue(t, london, address)
+	c.serve()
+	c.eventually("an answer has both hosts", func() bool {
+		records, _ := c.askSigned(origin, dns.TypeMX)
+		return len(records) == 2
+	})
+	keys, _ := c.askSigned(origin, dns.TypeDNSKEY)
+	for range 50 {
+		records, sig := c.askSigned(origin, dns.TypeMX)
+		verifies := func(key dns.RR) bool { return sig.Verify(key.(*dns.DNSKEY), records) == nil }
+		if !strings.Contains(fmt.Sprint(records), "nyc.") || sig == nil || !slices.ContainsFunc(keys, verifies) {
+			t.Fatalf("got %v with the signature %v, want a valid answer with New York", records, sig)
+		}
 	}
 }
