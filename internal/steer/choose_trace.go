@@ -54,13 +54,14 @@ const ServedOverIPv4 = "served over IPv4"
 const Serves = "is active but has no live record of this address family"
 
 const (
-	whyNoRecord = "has no record of this address family"
-	whyNothing  = "has no eligible record"
-	whyFloor    = "has too few live nodes"
-	whyOther    = "is not live in the other address family"
-	whyFamily   = "has too few live %s records; A and AAAA must use the same site"
-	whyNodes    = "all of its nodes were skipped for this client"
-	whyOverflow = "all live sites or nodes were skipped for this client; using one anyway"
+	whyNoRecord    = "has no record of this address family"
+	whyNothing     = "has no eligible record"
+	whyNeverPassed = "has never passed a probe, and another site is up"
+	whyFloor       = "has too few live nodes"
+	whyOther       = "is not live in the other address family"
+	whyFamily      = "has too few live %s records; A and AAAA must use the same site"
+	whyNodes       = "all of its nodes were skipped for this client"
+	whyOverflow    = "all live sites or nodes were skipped for this client; using one anyway"
 )
 
 func (t *Trace) on() bool { return t != nil }

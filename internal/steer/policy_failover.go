@@ -144,7 +144,7 @@ func (c *Chooser) inSteps(in *Inputs, r *Rule, f Family, p pass, res *Result, t 
 		steps = steps[:1]
 	}
 	for i := range steps {
-		if c.step(in, r, f, &r.steps[i], p, res, t) {
+		if !r.under(in).skips(i, p) && c.step(in, r, f, &r.steps[i], p, res, t) {
 			c.chosenStep = i
 			return true
 		}

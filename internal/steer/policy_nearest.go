@@ -145,8 +145,8 @@ func (c *Chooser) siteOrder(in *Inputs, r *Rule, res *Result, t *Trace) (order [
 
 // byPlace selects the highest-ranked site that is up.
 func (c *Chooser) byPlace(in *Inputs, r *Rule, f Family, p pass, order []SiteID, res *Result, t *Trace) bool {
-	for _, s := range order {
-		if c.take(in, r, f, s, p, res, t) {
+	for at := range order {
+		if c.takeOrSkip(in, r, f, order, at, p, res, t) {
 			return true
 		}
 	}
@@ -157,8 +157,8 @@ func (c *Chooser) byPlace(in *Inputs, r *Rule, f Family, p pass, order []SiteID,
 			c.beyond = c.allSites(in, c.ranking, res)
 		}
 		t.ranked(c.beyond, res.Scope)
-		for _, s := range c.beyond[near:] {
-			if c.take(in, r, f, s, p, res, t) {
+		for at := near; at < len(c.beyond); at++ {
+			if c.takeOrSkip(in, r, f, c.beyond, at, p, res, t) {
 				return true
 			}
 		}

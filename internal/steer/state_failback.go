@@ -75,7 +75,7 @@ func (fo failover) refuseStep(step int) *Refusal {
 		}
 		return &Refusal{Text: text, Forcible: true}
 	}
-	if first := fo.firstUp(); first != step && fo.Spec.Failback.Mode == steertxt.FailbackAuto {
+	if first := fo.firstUp(); first < step && fo.Spec.Failback.Mode == steertxt.FailbackAuto {
 		return &Refusal{
 			Text: fmt.Sprintf("%s is up and is preferred over %s, so failback=auto would switch back immediately; "+
 				"drain the preferred choice, or set failback=manual in the zone", fo.steps[first].name, name),

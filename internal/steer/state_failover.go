@@ -242,12 +242,12 @@ func (fo failover) selectStep(
 	if old < 0 {
 		old = fo.firstHopeful(p) // if it is only joining, the wait for its verdict begins below
 	}
-	if fo.stepEligible(&fo.steps[old], p) {
+	if fo.stepEligible(&fo.steps[old], p) && (x.By == ByCommand || !fo.skips(old, p)) {
 		x.DownSince, x.rivalSince = time.Time{}, time.Time{}
 		return fo.failBack(old, p, was, at)
 	}
 
-	// The active step is down, and another one works.
+	// The active step is down or has never passed, and another one works.
 	x.Observe(false, at)
 	step, again = fo.proveMove(x, old, p, at)
 	if step == old {
@@ -266,7 +266,7 @@ func (fo failover) failBack(
 ) (step int, up map[string]time.Time, again time.Time) {
 	for i := range fo.steps[:from] {
 		s := &fo.steps[i]
-		if !fo.stepEligible(s, p) {
+		if !fo.mayMoveTo(i, p) {
 			continue
 		}
 		since, wasUp := was[s.name]
@@ -323,10 +323,10 @@ func (fo failover) isUp(step int) bool {
 	return fo.stepEligible(&fo.steps[step], p)
 }
 
-// firstIn returns the first step that is eligible in a pass, or -1.
+// firstIn returns the first step that is eligible in a pass and is not skipped, or -1.
 func (fo failover) firstIn(p pass) int {
 	for i := range fo.steps {
-		if fo.stepEligible(&fo.steps[i], p) {
+		if fo.mayMoveTo(i, p) {
 			return i
 		}
 	}

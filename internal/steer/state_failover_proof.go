@@ -148,7 +148,12 @@ func (fo failover) splits(s *step, p pass) bool {
 // firstHopeful returns the first step that is up in a pass or is joining, or -1. Queries skip a step that is
 // joining, but a failover that passed it over might never return to it.
 func (fo failover) firstHopeful(p pass) int {
-	return slices.IndexFunc(fo.steps, func(s step) bool { return fo.stepEligible(&s, p) || fo.joining(&s, p) })
+	for i := range fo.steps {
+		if fo.mayMoveTo(i, p) || fo.joining(&fo.steps[i], p) {
+			return i
+		}
+	}
+	return -1
 }
 
 // joining reports whether a step that is not up in a pass has a record that awaits its first verdict.
@@ -189,6 +194,10 @@ func (fo failover) stepHealths(active int, p pass, since time.Time) []failoversy
 	steps := make([]failoversync.Step, len(fo.steps))
 	for i := range fo.steps {
 		steps[i] = failoversync.Step{Name: fo.steps[i].name, Health: fo.stepHealth(&fo.steps[i], p, whole, since)}
+		// A shared failover leaves its active step only if that is down.
+		if stays := i == active && fo.Shared(); !stays && fo.skips(i, p) {
+			steps[i].Health = failoversync.Down
+		}
 	}
 	return steps
 }

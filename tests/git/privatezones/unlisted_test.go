@@ -157,3 +157,37 @@ func TestVersion1DropsABalancerThatHasPassed(t *testing.T) {
 	kill()
 	f.AwaitAnswer("lb", hidden)
 }
+
+func TestDeadNodeStaysOutUnderAnotherName(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t, 1)
+	m, dying, hidden, live := f.Members[0], f.Address(1, 1), f.Address(2, 1), f.Address(3, 1)
+	kill := f.ServeWeb(dying)
+	f.ServeWeb(live)
+	f.Clone.Set("probe-allow:")
+	f.Clone.Append(f.ZoneFile, "db 30 A "+dying, "db 30 A "+hidden, "db 30 A "+live, `db._check TXT "v=check2; type=http; every=1s"`,
+		`db._steer TXT "v=steer2; policy=failover; order=`+dying+","+hidden+","+live+`; check=db"`)
+	f.start()
+	f.awaitVerdict(m, dying, "up")
+	f.awaitText(m, "never passed a probe: "+hidden, "status")
+
+	t.Log("the failover skips the node that has never passed")
+	kill()
+	f.AwaitAnswer("db", live)
+
+	t.Log("a new name with another check does not get the dead node")
+	f.steerBoth("api", dying, live)
+	f.Push()
+	f.Pull()
+	f.AwaitAnswer("api", live)
+}
+
+func TestStatusBlamesAnUpdateKey(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t, 1)
+	node := f.Address(1, 1)
+	f.Clone.Set("probe-allow:", "zone: {example.org: {updates: [{key: "+updateKey+"}]}}")
+	f.steerBoth("intra", node, f.Address(2, 1))
+	f.start()
+	f.awaitText(f.Members[0], "an update key may change the records of these nodes, so they are not probed: "+node, "status", "--short")
+}
