@@ -9,6 +9,8 @@ const (
 	Reached Mark = iota
 	// Flaky means that the target fails so many probes that answers should avoid it.
 	Flaky
+	// NeverPassed means that the target fails its probes, but counts as live, because no server has seen it pass.
+	NeverPassed
 	// Serving means that the target is out, but has recently given a right reply, even a late one.
 	Serving
 	// Busy means that the target is Serving, and has failed as nodes do under load: with late replies, or now and then.
