@@ -22,6 +22,8 @@ const (
 	JustStopped
 	// Deferring means that the target is a mail server that passes its check, but defers mail, as with a full queue.
 	Deferring
+	// Contested means that the target is down for this server, and up for as many other sites.
+	Contested
 	// Marks is the number of marks.
 	Marks
 )

@@ -88,7 +88,7 @@ func (l zoneList) lacks(name wire.Domain) bool {
 	}
 }
 
-func (zoneList) Services() alias.Services { return nil }
+func (zoneList) Services() alias.Services { return alias.Modelled(alias.KeepAll) }
 
 func (zoneList) Answer(wire.Domain) (alias.Answer, bool) {
 	return alias.Answer{Addrs: []netip.Addr{netip.MustParseAddr(outsideA)}}, true

@@ -99,7 +99,7 @@ func (h *hinter) searchHint(r *Resolver, target, one []byte) *search {
 // _8443._https.www (RFC 9460 2.3) rarely has addresses, so hints that list one of www follow www.
 func (r *Resolver) hostOf(owner zone.Node, t wire.Type, hint []byte) zone.Node {
 	rel := owner.Rel()
-	if _, ok := owner.Set(t); ok {
+	if _, ok := r.allAddresses(owner, t); ok {
 		return owner
 	}
 	for len(rel) > 1 && rel[1] == '_' {
@@ -107,7 +107,7 @@ func (r *Resolver) hostOf(owner zone.Node, t wire.Type, hint []byte) zone.Node {
 	}
 	var name [wire.MaxName]byte
 	n, _ := r.z.Find(append(append(name[:0], rel...), r.z.Apex()...)) // an ancestor always exists
-	s, _ := n.Set(t)
+	s, _ := r.allAddresses(n, t)
 	for a, rest, ok := wire.NextRecord(s.Records); ok && r.chargeEffort(1); a, rest, ok = wire.NextRecord(rest) {
 		for at := 0; at+len(a) <= len(hint); at += len(a) {
 			if string(hint[at:at+len(a)]) == string(a) {
@@ -116,6 +116,11 @@ func (r *Resolver) hostOf(owner zone.Node, t wire.Type, hint []byte) zone.Node {
 		}
 	}
 	return owner
+}
+
+// allAddresses returns a node's addresses of one type, with those that an ALIAS has out of service.
+func (r *Resolver) allAddresses(n zone.Node, t wire.Type) (zone.RRset, bool) {
+	return r.steering.Find(r.z.Hash(n.Rel()), n.Rel(), t).SetAt(n, t)
 }
 
 // appendHint appends, in place of the hint was, as many of the addresses found as fit. It reports

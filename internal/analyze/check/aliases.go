@@ -36,7 +36,10 @@ func (aliasSources) Answer(host wire.Domain) (aliases.Answer, bool) {
 
 // Services implements aliases.Sources.
 func (s aliasSources) Services() aliases.Services {
-	return aliases.ModelledIf(s.reader != nil && s.reader.isInService())
+	if s.reader == nil {
+		return aliases.Modelled(aliases.KeepAll)
+	}
+	return aliases.Modelled(s.reader.aliasMode())
 }
 
 // standInAliases gives a zone's aliases addresses, so that the rules for one zone see them as hosts.

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"geodns/internal/base/riskychange"
+	aliases "geodns/internal/dns/alias"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 )
@@ -96,7 +97,7 @@ func NameServers(z *zone.Zone) (list []string) {
 			continue
 		}
 		if n, ok := z.Find(host); ok {
-			for _, a := range n.Addresses() {
+			for _, a := range aliases.AllAddresses(z, n) {
 				list = append(list, nameServerKey(text(host), a))
 			}
 		}

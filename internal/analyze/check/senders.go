@@ -92,7 +92,7 @@ func (c *checker) addressSenders(n zone.Node, absent absence) (list []sender) {
 		notes, _ = aliases.Notes(c.zone, n.Rel())
 	}
 	for _, t := range [...]wire.Type{wire.TypeA, wire.TypeAAAA} {
-		set, _ := n.Set(t)
+		set, _ := c.ruleAt(n, t).SetAt(n, t)
 		for i, data := range slices.Collect(wire.Records(set.Records)) {
 			if a, _ := netip.AddrFromSlice(data); notes == nil || !aliases.IsStandIn(a) {
 				list = append(list, sender{addr: a, absence: max(absent, c.absenceOf(n, t, i))})

@@ -25,7 +25,8 @@ func noteUnwitnessedFailovers(c *checker) {
 	var rules []*steer.Rule
 	for _, r := range c.steering.program.Rules() {
 		// A database says itself whether it is the writer.
-		if r.Shared() && r.Probed() && !r.Spec.ByHand && !r.Traits().Writer && !r.Traits().InService {
+		leader, _ := r.Leader()
+		if r.Shared() && r.Probed() && !r.Spec.ByHand && !r.Traits().Writer && leader == "" {
 			rules = append(rules, r)
 		}
 	}

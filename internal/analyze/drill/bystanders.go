@@ -27,9 +27,6 @@ func (l *lookout) listNeedy(snap *snapshot.Snapshot) iter.Seq[string] {
 				continue
 			}
 			for _, r := range in.Rules() {
-				if l.scene.defersToTarget(z, r) {
-					continue
-				}
 				for _, t := range r.TypeList() {
 					name := formatName(slices.Concat(r.Owner, z.Apex()), t)
 					if !l.known[name] && l.needsSite(in, r, t, drilled) && !yield(name) {

@@ -44,7 +44,7 @@ func newLookout(s *scene, outage *lost) *lookout {
 	for _, st := range s.zones {
 		for _, r := range st.Before.Rules() {
 			for _, t := range r.TypeList() {
-				if x := newSubject(st, r, t); x.usesSite() && !s.defersToTarget(st.Zone, r) {
+				if x := newSubject(st, r, t); x.usesSite() {
 					l.names = append(l.names, dependent{x, l.countSupply(x.After, r, t)})
 					l.known[formatName(x.owner, t)] = true
 				}

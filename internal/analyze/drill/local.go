@@ -67,10 +67,13 @@ func Undrained(snap *snapshot.Snapshot, site string, from []string) (notes []str
 	return notes
 }
 
-// listFollowingTargets returns the targets that only aliases with "alias: in-service" use. A drain reaches those through
+// listFollowingTargets returns the targets that only aliases of steered names use. A drain reaches those through
 // the names that they follow.
 func listFollowingTargets(snap *snapshot.Snapshot, s *snapshot.Served) map[uint32]bool {
-	follows := func(r *steer.Rule) bool { return r.Traits().InService }
+	follows := func(r *steer.Rule) bool {
+		leader, _ := r.Leader()
+		return leader != ""
+	}
 	if !slices.ContainsFunc(s.Steering.Rules(), follows) {
 		return nil
 	}

@@ -4,7 +4,6 @@ import (
 	"net/netip"
 	"slices"
 
-	"geodns/internal/dns/alias"
 	"geodns/internal/dns/wire"
 	"geodns/internal/steer"
 	"geodns/internal/steer/report"
@@ -12,7 +11,7 @@ import (
 )
 
 // This file measures the Followers. If the primary takes part in a drill, it changes their records on every secondary.
-// Their policy then comes and goes, or loses the site's addresses, so the sampler goes by the names that they follow.
+// Those records depend on the names that they follow, so the sampler goes by these names.
 
 // participants says which name servers see an outage. The zero value is for a server that is the primary of all zones.
 type participants struct {
@@ -130,16 +129,6 @@ func (p *Plan) listPublished() (names []string) {
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
-}
-
-// defersToTarget reports whether a rule is that of an alias whose clients fare like those of its target. The rule
-// lacks the withheld addresses, so it can run out of nodes for a moment although the target has some.
-func (s *scene) defersToTarget(z *snapshot.Served, r *steer.Rule) bool {
-	if !r.Traits().InService || !s.publishes(z) {
-		return false
-	}
-	_, inherited := alias.Notes(z.Zone, r.Owner)
-	return inherited != nil
 }
 
 // failIfFrozen makes a drill fail if the real outage would freeze a name. The members' own results stay as they are.

@@ -78,7 +78,7 @@ func (v *view) settle(apex wire.Domain) *settled {
 	}
 	s := &settled{Zone: v.withoutOrphans(v.version(apex))}
 	if bare, err := alias.Bare(s.Zone); err == nil && alias.Present(bare) {
-		from := sources{v, v.access(apex), v.Settings.Zones().Zone(apex).InService}
+		from := sources{v, v.access(apex), v.Settings.Zones().Zone(apex).Aliases}
 		if z, _ := steer.Expanded(bare, alias.Expand(bare, nil, alias.Owners(bare), from)); z != nil {
 			s = &settled{Zone: z, expanded: true}
 		}
@@ -189,9 +189,9 @@ func (v *view) model() *forecast.Model {
 
 // sources implements alias.Sources for a zone with the given access.
 type sources struct {
-	view      *view
-	access    *snapshot.Access
-	inService bool
+	view   *view
+	access *snapshot.Access
+	mode   alias.Mode
 }
 
 func (s sources) Zone(apex wire.Domain) (alias.Source, bool) {
@@ -203,4 +203,4 @@ func (s sources) Zone(apex wire.Domain) (alias.Source, bool) {
 
 func (sources) Answer(host wire.Domain) (alias.Answer, bool) { return alias.StandIns(host), true }
 
-func (s sources) Services() alias.Services { return alias.ModelledIf(s.inService) }
+func (s sources) Services() alias.Services { return alias.Modelled(s.mode) }

@@ -32,7 +32,7 @@ type Diff struct {
 	Log     *querylog.Summary `json:"log"`
 	// Unresolved lists the outside targets of the added ALIAS records. Their addresses are unknown offline.
 	Unresolved []string `json:"unresolved,omitempty"`
-	// InService lists the aliases to which "alias: in-service" begins or ceases to apply.
+	// InService lists the aliases whose plain records begin or cease to have only the addresses in service.
 	InService []InServiceChange `json:"in-service,omitempty"`
 	// Notes describes those, and says what the files cannot show about the changed names that have failover=manual.
 	Notes []string `json:"notes,omitempty"`

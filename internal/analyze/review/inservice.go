@@ -9,7 +9,7 @@ import (
 	"geodns/internal/steer/snapshot"
 )
 
-// compareFollowers notes the aliases to which "alias: in-service" begins or ceases to apply. The rest of the comparison
+// compareFollowers notes the aliases whose plain records begin or cease to be narrowed. The rest of the comparison
 // cannot show that, because it is about the answers of geodns, and those stay the same.
 func (d *Diff) compareFollowers(before, after *snapshot.Snapshot) {
 	for now := range after.Zones.Each {
@@ -26,7 +26,7 @@ func (d *Diff) compareFollowers(before, after *snapshot.Snapshot) {
 	}
 }
 
-// InServiceChange is an ALIAS to which "alias: in-service" begins or ceases to apply.
+// InServiceChange is an ALIAS whose plain records begin or cease to have only the addresses in service.
 type InServiceChange struct {
 	Name   string `json:"name"`
 	Begins bool   `json:"begins"`
@@ -35,9 +35,9 @@ type InServiceChange struct {
 // String describes the effect.
 func (c InServiceChange) String() string {
 	if c.Begins {
-		return `with "alias: in-service", secondaries without steering get only the addresses in service for ` + c.Name
+		return "secondaries without steering get only the addresses in service for " + c.Name
 	}
-	return `without "alias: in-service", secondaries without steering get all addresses for ` + c.Name + ", also those of dead nodes and standbys"
+	return "secondaries without steering get all addresses for " + c.Name + ", also those of dead nodes and standbys"
 }
 
 // listSwitched returns the aliases that follow a service only in with, although both versions have them and their steered name.

@@ -114,7 +114,7 @@ func (p *Publisher) CompileFile(z, last *zone.Zone, others map[wire.Domain]*zone
 func (p *Publisher) expandEdited(d *draft, editions []Version) error {
 	last := &editions[len(editions)-1]
 	d.aliases = last.aliases
-	mayChange := d.edited || (d.rules.InService && d.aliases == nil)
+	mayChange := d.edited || (d.rules.Aliases != alias.KeepAll && d.aliases == nil)
 	if !mayChange || (!alias.Present(d.cur) && !alias.Present(last.Zone)) {
 		return nil
 	}

@@ -19,7 +19,7 @@ func (sources) Zone(apex wire.Domain) (Source, bool) {
 	return Source{Private: name == "private.test."}, name == "private.test." || name == "unloaded.test."
 }
 
-func (sources) Services() Services { return nil }
+func (sources) Services() Services { return Modelled(KeepAll) }
 
 func (sources) Answer(host wire.Domain) (Answer, bool) {
 	return Answer{Addrs: []netip.Addr{netip.MustParseAddr("198.51.100.1")}}, host.String() == "cdn.test."

@@ -34,7 +34,7 @@ type AliasHost struct {
 	Error     string    `json:"error,omitempty"`
 	// Note says where the addresses come from, and how old they are.
 	Note string `json:"note"`
-	// InServiceOf is the steered name whose addresses in service these are, or empty. Service says why it has others.
+	// InServiceOf is the steered name whose addresses in service other software gets, or empty. Service says why it lacks some.
 	InServiceOf string   `json:"in-service-of,omitempty"`
 	Service     []string `json:"service,omitempty"`
 }
@@ -55,14 +55,14 @@ func (e *explainer) aliases() (list []Alias) {
 			a.PolicyFrom = copies[0].From.String()
 		}
 		for i := range found {
-			a.Hosts = append(a.Hosts, e.aliasHost(&found[i]))
+			a.Hosts = append(a.Hosts, e.aliasHost(&found[i], alias.IsNarrowed(e.trace.Zone.Zone, step.Node.Rel())))
 		}
 		list = append(list, a)
 	}
 	return list
 }
 
-func (e *explainer) aliasHost(f *steertxt.Found) AliasHost {
+func (e *explainer) aliasHost(f *steertxt.Found, isNarrowed bool) AliasHost {
 	h := AliasHost{Addresses: []string{}, Outside: f.Outside, Kept: f.Pending && f.Addrs != nil}
 	for _, name := range f.Path {
 		h.Path = append(h.Path, name.String())
@@ -72,7 +72,11 @@ func (e *explainer) aliasHost(f *steertxt.Found) AliasHost {
 		h.Note = "only a running server looks it up"
 		return h
 	}
-	for _, a := range f.Published() {
+	addrs := f.Published()
+	if isNarrowed {
+		addrs = f.Addrs
+	}
+	for _, a := range addrs {
 		h.Addresses = append(h.Addresses, a.String())
 	}
 	here := false

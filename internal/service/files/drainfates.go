@@ -11,6 +11,7 @@ import (
 	"geodns/internal/base/storelayout"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/control"
+	"geodns/internal/dns/alias"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
@@ -199,14 +200,8 @@ func (e steeringEdit) keepsAddress(owner []byte, a netip.Addr) bool {
 	if !e.next.Zone.Contains(owner) {
 		return false
 	}
-	for _, t := range []wire.Type{wire.TypeA, wire.TypeAAAA} {
-		for data := range wire.Records(e.next.Zone.Set(owner, t).Records) {
-			if slices.Equal(data, a.AsSlice()) {
-				return true
-			}
-		}
-	}
-	return false
+	node, _ := e.next.Zone.Find(owner)
+	return slices.Contains(alias.AllAddresses(e.next.Zone, node), a)
 }
 
 // findHeir returns the drain that keeps a member out of the answers in place of d. There is none if the operator has moved

@@ -80,6 +80,11 @@ func (vs *Commands) Export(name string, o control.ExportRequest) (func(io.Writer
 			return nil, fmt.Errorf("the stored history of %s does not go back to serial %d: %w", apex.String(), *o.Serial, err)
 		}
 	}
+	if o.Stripped {
+		if z, err = alias.Widened(z); err != nil {
+			return nil, fmt.Errorf("cannot add the addresses of the aliases in %s: %w", apex.String(), err)
+		}
+	}
 	return func(w io.Writer) error {
 		_, err := export(w, z, exportFilter{stripped: o.Stripped, all: o.All})
 		return err

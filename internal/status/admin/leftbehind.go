@@ -17,7 +17,7 @@ func leftBehindWarnings(list []conditions.LeftBehind) (warnings []string) {
 	var companions []string
 	for i := range list {
 		x := &list[i]
-		if isCompanion := x.TargetStep != "" && !x.IsAlias; isCompanion {
+		if isCompanion := x.TargetStep != ""; isCompanion {
 			companions = append(companions, describeLeftBehind(x))
 		} else {
 			warnings = lists.AppendNew(warnings, describeLeftBehind(x))
@@ -39,8 +39,5 @@ func describeLeftBehind(x *conditions.LeftBehind) string {
 	}
 	cli := control.CLI{Program: "geodns", Local: x.Link == failoversync.Lost}
 	command := cli.CommandOn("failback", strings.TrimSuffix(x.Owner, "."), "--to", x.TargetStep)
-	if x.IsAlias {
-		return fmt.Sprintf("the ALIAS %s stays at %s; to move it too, run: %s", x.Owner, x.Step, command)
-	}
 	return fmt.Sprintf("%s also has failover=manual, and stays at %s; if it uses the same data, run: %s", x.Owner, x.Step, command)
 }

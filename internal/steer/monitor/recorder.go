@@ -107,8 +107,11 @@ func (r *recorder) recordFlaky(t *target, now time.Time) {
 	}
 }
 
-// recordReached updates Verdicts.Reached for a target, given the outcome of the vote.
+// recordReached updates the marks of a target that is down, although some server reaches it. voted is the outcome of the vote.
 func (r *recorder) recordReached(t *target, voted health.State, now time.Time) {
+	if r.table.SetMark(health.Contested, t.slot, voted == health.Down && t.poll.tally.Tied(health.Down)) {
+		r.dirty.Wake()
+	}
 	reached := t.weighEvidence(voted, r.startup.serving, now)
 	if reached != t.evidence.reached {
 		t.evidence.reached = reached

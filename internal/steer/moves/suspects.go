@@ -3,7 +3,6 @@ package moves
 import (
 	"slices"
 
-	aliases "geodns/internal/dns/alias"
 	"geodns/internal/dns/wire"
 	"geodns/internal/steer"
 	"geodns/internal/steer/snapshot"
@@ -23,20 +22,31 @@ func ListSuspects(before, after *snapshot.Served, changed []string) []string {
 	return slices.Compact(names)
 }
 
-func isFollower(s *snapshot.Served, name []byte) (follows bool) {
-	if s.Zone.Contains(name) {
-		_, follows = aliases.FollowerAt(s.Zone, s.Zone.Relative(name))
+func isFollower(s *snapshot.Served, name []byte) bool {
+	follows := func(f steer.Family) bool {
+		_, ok := findFollowed(s, s.Zone.Relative(name), f)
+		return ok
 	}
-	return follows
+	return s.Zone.Contains(name) && (follows(steer.V4) || follows(steer.V6))
 }
 
 // gainsFamily reports whether a steered name gets its first addresses of a family, which its policy may not cover.
 func gainsFamily(before, after *snapshot.Served, name []byte) bool {
 	gains := func(t wire.Type, other steer.Family) bool {
 		isSteered := findRule(before.Program(), before.Zone.Relative(name), other) != nil
-		return isSteered && before.Zone.Set(name, t).Records == nil && after.Zone.Set(name, t).Records != nil
+		return isSteered && !hasAddresses(before, name, t) && hasAddresses(after, name, t)
 	}
 	return gains(wire.TypeAAAA, steer.V4) || gains(wire.TypeA, steer.V6)
+}
+
+// hasAddresses reports whether a name has addresses of a type, in service or not.
+func hasAddresses(s *snapshot.Served, name []byte, t wire.Type) bool {
+	node, ok := s.Zone.Find(name)
+	if ok {
+		f, _ := steer.FamilyOf(t)
+		_, ok = findRule(s.Program(), node.Rel(), f).SetAt(node, t)
+	}
+	return ok
 }
 
 // listUnmatched returns the failovers of p that other lacks, or may route differently. Either may be nil.

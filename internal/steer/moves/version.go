@@ -4,7 +4,6 @@ import (
 	"slices"
 	"sync"
 
-	aliases "geodns/internal/dns/alias"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/steer"
@@ -89,14 +88,14 @@ func (v *Version) follow(owner string, f steer.Family) route {
 	return route{}
 }
 
-// findFollowed returns the steered name whose choice an ALIAS has, as a CNAME would, because of "alias: in-service".
+// findFollowed returns the steered name whose active choice an ALIAS has, as a CNAME would.
 func findFollowed(s *snapshot.Served, owner []byte, f steer.Family) (target wire.Domain, ok bool) {
-	follower, ok := aliases.FollowerAt(s.Zone, owner)
-	if !ok || len(follower.Steered) > 1 {
+	r := findRule(s.Program(), owner, f)
+	if r == nil || !r.FailsOver() {
 		return "", false
 	}
-	r := findRule(s.Program(), owner, f)
-	return follower.Steered[0], r == nil || r.FailsOver() // a follower has a failover only in aliases.Modelled
+	target, _ = r.Leader()
+	return target, target != ""
 }
 
 // readNode returns the route of a node, without its ordinary CNAME.

@@ -3,6 +3,7 @@ package snapshot
 import (
 	"net/netip"
 
+	"geodns/internal/dns/alias"
 	"geodns/internal/dns/wire"
 	"geodns/internal/steer"
 )
@@ -16,12 +17,9 @@ func (snap *Snapshot) Addresses(host []byte) (list []netip.Addr, z *Served) {
 	if z, _ = snap.Zones.Find(&name, false); z == nil || z.Zone == nil {
 		return nil, nil
 	}
-	for _, t := range [...]wire.Type{wire.TypeA, wire.TypeAAAA} {
-		for data := range wire.Records(z.Zone.Set(host, t).Records) {
-			if a, ok := netip.AddrFromSlice(data); ok {
-				list = append(list, a.Unmap())
-			}
-		}
+	node, _ := z.Zone.Find(host)
+	for _, a := range alias.AllAddresses(z.Zone, node) {
+		list = append(list, a.Unmap())
 	}
 	return list, z
 }

@@ -127,7 +127,7 @@ func changeSummary(d *review.Diff) string {
 		text += fmt.Sprintf(" Clients of %s get another address.", humanize.Count(len(readdressed), "name"))
 	}
 	if len(d.InService) > 0 {
-		text += fmt.Sprintf(` The setting "alias" changes %s on secondaries without steering.`, humanize.Count(len(d.InService), "name"))
+		text += fmt.Sprintf(" The addresses of %s change on secondaries without steering.", humanize.Count(len(d.InService), "name"))
 	}
 	if len(d.MayMove) > 0 {
 		text += fmt.Sprintf(" Clients of %s may move, because a removed choice may be active (%s).",

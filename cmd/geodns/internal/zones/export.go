@@ -37,7 +37,7 @@ change.`,
 	flags := cmd.Flags()
 	flags.StringVar(&x.serial, "serial", "", "export the version with this `SERIAL`; default: the current version")
 	flags.BoolVar(&x.order.Stripped, "stripped", false,
-		"export for other DNS software: omit the steering records, and replace each ALIAS with its current addresses")
+		"export for other DNS software: omit the steering records, and replace each ALIAS with its addresses")
 	flags.BoolVar(&x.order.All, "all", false, "include the _state records, in which geodns stores drains and failovers")
 	flags.BoolVar(&x.write, "write", false, "overwrite the zone file instead of printing")
 	return cmd
