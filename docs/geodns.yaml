@@ -106,9 +106,9 @@ risky-changes: strict
 # critical: With "false", the zone's own faults, such as a broken application or an expired domain,
 # are warnings at most. Faults of nodes and name servers stay critical. See incidents.md.
 #
-# alias: With "in-service", an ALIAS to a steered name gets only the addresses that the name has in
-# service, so secondaries that do not run geodns leave out dead nodes too. With "inherit", the
-# default, it gets all addresses, and only geodns steers it. See alias.md.
+# alias: Which addresses a secondary that does not run geodns gets for an ALIAS to a steered name.
+# With "auto", the default, it gets only the addresses in service if the zone notifies it. With
+# "in-service", that applies to every zone. With "inherit", it gets all addresses. See alias.md.
 #
 # zonemd: With "make", geodns adds a ZONEMD digest to the zone (RFC 8976).
 #

@@ -42,6 +42,8 @@ func (primary) Zone(wire.Domain) (alias.Source, bool)   { return alias.Source{},
 func (primary) Answer(wire.Domain) (alias.Answer, bool) { return alias.Answer{}, false }
 func (p primary) Services() alias.Services              { return p }
 
+func (primary) Mode() alias.Mode { return alias.NarrowAll }
+
 func (p primary) Service(z *zone.Zone, owner []byte, _ []netip.Addr) (alias.Service, bool) {
 	if p.snap == nil {
 		return alias.Service{}, false
@@ -118,11 +120,12 @@ func TestPlanOfFollowers(t *testing.T) {
 		{"www", "outside takeover", drops, Freeze{}, 27, true},
 		{"www", "outside unknown", drops, Freeze{Where: AtOutside, Until: UntilPromote, Uncertain: true}, 2.95, true},
 		{"www", "outside lone", drops, Freeze{Where: AtOutside, Until: UntilReturn}, 0, true},
-		{"order", "", moves, Freeze{Where: Everywhere, Until: UntilPromote}, 0, false},
-		{"order", "elsewhere", moves, Freeze{}, 3.1, false},
-		{"spare", "", "[192.0.2.10] [198.51.100.10 198.51.100.11]", Freeze{Where: Everywhere, Until: UntilPromote}, 0, false},
-		{"held", "", "[192.0.2.10] [192.0.2.10]", Freeze{Where: Everywhere, Until: UntilPromote}, 0, false},
-		{"backup", "outside", "[198.51.100.10] [198.51.100.10]", Freeze{}, 0, false},
+		{"order", "outside", moves, Freeze{Where: AtOutside, Until: UntilPromote}, 0, true},
+		{"order", "", moves, Freeze{}, 1.1, true},
+		{"order", "outside elsewhere", moves, Freeze{}, 3.1, true},
+		{"spare", "outside", "[192.0.2.10] [198.51.100.10 198.51.100.11]", Freeze{Where: AtOutside, Until: UntilPromote}, 0, true},
+		{"held", "outside", "[192.0.2.10] [192.0.2.10]", Freeze{Where: AtOutside, Until: UntilPromote}, 0, true},
+		{"backup", "outside", "[198.51.100.10] [198.51.100.10]", Freeze{}, 0, true},
 		{
 			"www far", "", "[192.0.2.10 198.51.100.10 198.51.100.80] [198.51.100.10 198.51.100.80]",
 			Freeze{Where: Everywhere, Until: UntilPromote},
@@ -173,7 +176,8 @@ func TestRunMeasuresFollowers(t *testing.T) {
 		{"www", "outside elsewhere", true},
 		{"www", "outside takeover", true},
 		{"www", "outside unknown", true},
-		{"order", "", false},
+		{"order", "", true},
+		{"order", "outside", false},
 		{"order", "outside elsewhere", true},
 		{"spare", "outside elsewhere", true},
 	} {
@@ -236,13 +240,12 @@ func TestDrillOfOneSecondaryPublishesNothing(t *testing.T) {
 		th := openFollower(t, "order", "elsewhere secondary")
 		th.down = primary{th.up}.publish(t, "order", inLondon)
 		events, _ := th.play(t.Context(), Order{For: 10 * time.Second})
-		if r := reportOf(t, events); !r.OK() || r.Published != nil || of(t, r, "shop").Result != NotJudged {
-			t.Errorf("got %+v, want a pass that neither moves nor judges the ALIAS", r)
+		if r := reportOf(t, events); !r.OK() || r.Published != nil || of(t, r, "shop").Result != Held {
+			t.Errorf("got %+v, want a pass in which this server moves the ALIAS, and publishes nothing", r)
 		}
-		// The secondary would answer with all addresses, whatever their health.
 		events, _ = openFollower(t, "spare", "elsewhere secondary").play(t.Context(), Order{For: 10 * time.Second})
-		if !events[0].Refused {
-			t.Errorf("with only the site's address published, got %+v, want a refusal", events[0])
+		if events[0].Refused {
+			t.Errorf("with only the site's address published, got %+v, want a drill, because this server has the spares too", events[0])
 		}
 	})
 }

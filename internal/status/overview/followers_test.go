@@ -16,7 +16,6 @@ import (
 	"geodns/internal/dns/alias"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
-	"geodns/internal/health"
 	"geodns/internal/status/cacheexpiry"
 	"geodns/internal/steer"
 	"geodns/internal/steer/snapshot"
@@ -41,6 +40,8 @@ func (publisher) Answer(wire.Domain) (alias.Answer, bool) { return alias.Answer{
 
 func (p publisher) Services() alias.Services { return p }
 
+func (publisher) Mode() alias.Mode { return alias.NarrowAll }
+
 func (p publisher) Service(*zone.Zone, []byte, []netip.Addr) (alias.Service, bool) {
 	return alias.Service{Addrs: lists.Map(strings.Fields(p.inService), netip.MustParseAddr)}, true
 }
@@ -59,16 +60,23 @@ func following(t *testing.T, apex, target string, versions ...string) func(*Inpu
 				t.Fatalf("the ALIAS cannot be expanded: %v", problems)
 			}
 			served := compileZone(t, z, home.Zone)
-			shareVerdicts(served, home)
+			shareConditions(served.Steering, home.Steering)
 			serve(in, served)
 		}
 	}
 }
 
-func shareVerdicts(to, from *snapshot.Served) {
-	for _, target := range to.Steering.Targets {
-		same := slices.IndexFunc(from.Steering.Targets, func(x steer.Target) bool { return x.Addr == target.Addr })
-		to.Steering.Slots = append(to.Steering.Slots, uint32(same))
+// shareConditions gives the zone of an ALIAS the verdicts and the drained sites of its target's zone, as a server does.
+func shareConditions(to, from *steer.LiveProgram) {
+	for _, target := range to.Targets {
+		isSame := func(x steer.Target) bool { return x.Addr == target.Addr && from.Checks[x.Check].Name != "db" }
+		to.Slots = append(to.Slots, from.Slots[slices.IndexFunc(from.Targets, isSame)])
+	}
+	for i, site := range to.Sites {
+		theirs := from.SiteUnit(slices.IndexFunc(from.Sites, func(x steer.Site) bool { return x.Name == site.Name }))
+		if from.Drained != nil && from.Drained[0]&(1<<theirs) != 0 {
+			to.Drained = []uint64{1 << to.SiteUnit(i)}
+		}
 	}
 }
 
@@ -142,8 +150,8 @@ func followerCases(t *testing.T) []followerCase {
 	return []followerCase{
 		{lost("followed", time.Hour, withProvider, moved), warning, "Not any more.", "shop"},
 		{lost("failover followed", time.Hour, withProvider, switched), warning, "Not any more.", "shop"},
-		{lost("about to follow", time.Second, unswitched), warning, "shop follows app.example through the primary", "promote"},
-		{lost("not followed", time.Hour, unswitched), critical, "Yes, some. shop follows app.example through the primary", "promote"},
+		{lost("about to follow", time.Second, withProvider, unswitched), warning, "shop follows app.example through the primary", "promote"},
+		{lost("not followed", time.Hour, withProvider, unswitched), critical, "Yes, some. shop follows app.example through the primary", "promote"},
 		{lost("provider about to follow", time.Second, withLateProvider, moved), warning, "Yes, some. The secondary " + providerAt, "promote"},
 		{lost("provider behind", time.Hour, withLateProvider, moved), critical, "lacks the latest changes, and still points shop there.", "promote"},
 		{
@@ -152,13 +160,13 @@ func followerCases(t *testing.T) []followerCase {
 		},
 		{lost("primary lost, no provider", time.Hour, frozen, withoutPrimary), critical, "Not by itself", "shop"},
 		{
-			lost("primary lost, failover", 15*time.Second, unswitched, withoutPrimary), critical,
-			"Yes, some. shop waits for geodns promote, and until then points there on all name servers.", "Not by itself",
+			lost("primary lost, failover", 15*time.Second, withProvider, unswitched, withoutPrimary), critical,
+			"Yes, some. shop waits for geodns promote, and until then points there at secondaries outside the fleet.", "Not by itself",
 		},
-		{lost("takeover is near", 15*time.Second, unswitched, withoutPrimary, takesOver), critical, "through the primary", "waits for geodns"},
+		{lost("takeover is near", 15*time.Second, withProvider, unswitched, withoutPrimary, takesOver), critical, "through the primary", "waits for geodns"},
 		{
 			lost("primary lost, other site withheld", time.Hour, following(t, "shop", "www", london), withoutPrimary), critical,
-			"all addresses of www.example", "empty=",
+			"Not by itself", "shop",
 		},
 		{drained("followed", withProvider, moved), planned, "Yes, since", "shop"},
 		{drained("provider behind", withLateProvider, moved), planned, "Not yet. The secondary " + providerAt, "Yes, since"},
@@ -187,91 +195,14 @@ func TestManyFollowersAreNamed(t *testing.T) {
 	for i := range 9 {
 		edits = append(edits, following(t, fmt.Sprint("shop", i), "app", "10.0.1.1"))
 	}
-	sc := scene{records: appFailover, down: "10.0.1.", after: time.Hour, edit: editAll(append(edits, withoutPrimary)...)}
+	sc := scene{records: appFailover, down: "10.0.1.", after: time.Hour, edit: editAll(append(edits, withProvider, withoutPrimary)...)}
 	const want = "shop0, shop1 and 7 more wait for geodns promote"
 	if got := fmt.Sprint(sc.overview(t).Incidents); !strings.Contains(got, want) {
 		t.Errorf("got %s, want %q", got, want)
 	}
 }
 
-// Regression: while the primary was stopped, the remedy was to bring back a node, although another node worked.
-func TestDeadFollowerNeedsAPrimary(t *testing.T) {
-	const lastResort = "wiki A 10.0.1.1\nwiki A 10.0.1.2\nwiki._steer TXT \"v=steer2; check=web; empty=10.0.9.9\"\n"
-	passProbes := func(in *Input) {
-		in.Target = func(uint32) control.Target { return control.Target{Verdict: "down", Since: onset(), OK: true, Rise: 2} }
-	}
-	web1, wiki := following(t, "shop", "www", "10.0.1.1"), following(t, "shop", "wiki", london)
-	for _, c := range []struct {
-		scene
-		want string
-	}{
-		{scene{name: "the other nodes work", down: "10.0.1.1", edit: web1}, "Get a primary."},
-		{scene{name: "the other site works", down: "10.0.1.", edit: following(t, "shop", "www", london)}, "Get a primary."},
-		{scene{name: "all nodes are down", down: "10.0.", edit: following(t, "shop", "www", bothSites)}, "Bring back a node."},
-		{scene{name: "empty= is left", records: lastResort, down: "10.0.1.", edit: wiki}, "Bring back a node."},
-		{scene{name: "the node is recovering", down: "10.0.1.1", edit: editAll(web1, passProbes)}, "Wait."},
-	} {
-		sc := c.scene
-		sc.after, sc.edit = time.Minute, withoutPrimaryOfPair(sc.edit, true)
-		outages := where(sc.overview(t).Incidents, func(x control.Incident) bool { return x.Level == control.LevelCritical })
-		if len(outages) == 0 {
-			t.Errorf("%s: got no critical incident, want one about shop", c.name)
-		}
-		for _, x := range outages {
-			if got := x.Answer(control.TodoQuestion); got.Short != c.want {
-				t.Errorf("%s: %q has the remedy %q (%s), want %q", c.name, x.Headline, got.Short, got.Long, c.want)
-			}
-		}
-	}
-}
-
-// The page must give both remedies, whichever name comes first.
-func TestDeadFollowerBesideOtherDeadName(t *testing.T) {
-	for _, other := range []string{"app", "wiki"} {
-		records := other + " A 10.0.1.1\n" + other + `._steer TXT "v=steer2; check=web"` + "\n"
-		lose := func(down, published string) control.Overview {
-			edit := withoutPrimaryOfPair(following(t, "shop", "www", published), true)
-			return scene{records: records, down: down, after: time.Minute, edit: edit}.overview(t)
-		}
-		const getPrimary = "Get a primary for shop. The primary ns1 was stopped. Start ns1, or run geodns promote on ns2."
-		want := getPrimary + " For " + other + ".example: bring back a node."
-		expectFirstMessage(t, lose("10.0.1.1", "10.0.1.1"), want)
-		site := lose("10.0.1.", london)
-		if got := receiveFirstMessages(t, site.Server, site.Incidents); len(got) != 1 || !strings.Contains(got[0], want) {
-			t.Errorf("after the loss of a site, got the messages %q, want one with %q", got, want)
-		}
-	}
-}
-
-// A primary would also publish a node that passes its probes again, although it has yet to count as up.
-func TestDeadFollowerBesideRecoveringNode(t *testing.T) {
-	recoverNewYork := func(in *Input) {
-		targets := in.Snapshot.Zones.Get([]byte(simApex)).Steering.Targets
-		passes := func(slot uint32) bool { return strings.HasPrefix(targets[slot].Name(), "10.0.2.") }
-		var table health.Table
-		for slot := range uint32(len(targets)) {
-			isSpare := targets[slot].Name() == "10.0.3.1"
-			table.Set(health.StateOf(isSpare), false, health.AgentRequest{Slot: slot, Share: health.WholeShare})
-			table.SetMark(health.Reached, slot, passes(slot))
-		}
-		in.Snapshot.Verdicts = table.Verdicts()
-		in.Target = func(slot uint32) control.Target {
-			return control.Target{Verdict: "down", Since: onset(), At: in.Now, Reason: "connection refused", OK: passes(slot), Rise: 30}
-		}
-	}
-	const spare = "www A 10.0.3.1\nfra._site TXT \"v=site1; net=10.0.3.0/24; at=50,9\"\n" // its drain can stay
-	sc := scene{records: spare, drained: "fra", after: time.Minute}
-	sc.edit = withoutPrimaryOfPair(editAll(following(t, "shop", "www", london), recoverNewYork), true)
-	o := sc.overview(t)
-	got := receiveFirstMessages(t, o.Server, o.Incidents)
-	for _, want := range []string{"Are users affected? Yes, some.", "Get a primary for shop."} {
-		if len(got) != 1 || !strings.Contains(got[0], want) {
-			t.Errorf("got the messages %q, want one with %q", got, want)
-		}
-	}
-}
-
-// A follower lacks the drained nodes of its target, and its name may come first.
+// The name of a follower may come first.
 func TestDeadFollowerOfDrainedName(t *testing.T) {
 	sc := scene{down: "10.0.1.", drained: "nyc", after: time.Minute, edit: following(t, "shop", "www", london)}
 	expectFirstMessage(t, sc.overview(t), "Cancel a drain, if that is safe.", "geodns undrain nyc")
@@ -282,23 +213,22 @@ func TestDeadFollowerOfDrainedName(t *testing.T) {
 	}
 }
 
-// Neither another name's drain nor a node that works only in part may hide the remedy.
-func TestRemedyFitsTheFirstName(t *testing.T) {
-	const wiki = "wiki A 10.0.2.1\nwiki._steer TXT \"v=steer2; check=web\"\n"
-	const app = "app A 10.0.1.1\napp._steer TXT \"v=steer2; check=web\"\n"
-	const partly = app + "app A 10.0.3.1\nbig._node TXT \"v=node2; addr=10.0.3.1; probe=10.0.3.2; probe=10.0.1.19; need=2\"\n"
-	stopped := func(target string) func(*Input) {
-		return withoutPrimaryOfPair(following(t, "shop", target, "10.0.1.1"), true)
-	}
-	for _, c := range []followerCase{
-		{scene: scene{name: "no ALIAS", records: app + wiki, drained: "nyc"}, want: "Bring back a node.", not: "Cancel a drain"},
-		{scene: scene{name: "an ALIAS", records: wiki, drained: "nyc", edit: stopped("www")}, want: "Get a primary.", not: "bring back"},
-		{scene: scene{name: "a partly live target", records: partly, edit: stopped("app")}, want: "Get a primary.", not: "Cancel a drain"},
-	} {
-		c.down, c.after = "10.0.1.1", time.Minute
-		if got := fmt.Sprint(c.overview(t).Incidents[0].Next); !strings.Contains(got, c.want) || strings.Contains(got, c.not) {
-			t.Errorf("%s: got the remedy %s, want %q and not %q", c.name, got, c.want, c.not)
+// This server has all addresses of the target, so the lack of a primary is no outage.
+func TestFollowerNeedsNoPrimary(t *testing.T) {
+	for down, published := range map[string]string{"10.0.1.1": "10.0.1.1", "10.0.1.": london} {
+		sc := scene{down: down, after: time.Minute, edit: withoutPrimaryOfPair(following(t, "shop", "www", published), true)}
+		if got := fmt.Sprint(sc.overview(t).Incidents); strings.Contains(got, "shop") {
+			t.Errorf("with %s down and only %s published, got %s, want nothing about shop", down, published, got)
 		}
+	}
+}
+
+// Another name's drain must not hide the remedy.
+func TestRemedyFitsTheFirstName(t *testing.T) {
+	const records = "app A 10.0.1.1\napp._steer TXT \"v=steer2; check=web\"\nwiki A 10.0.2.1\nwiki._steer TXT \"v=steer2; check=web\"\n"
+	sc := scene{records: records, drained: "nyc", down: "10.0.1.1", after: time.Minute}
+	if got := fmt.Sprint(sc.overview(t).Incidents[0].Next); !strings.Contains(got, "Bring back a node.") || strings.Contains(got, "Cancel a drain") {
+		t.Errorf("got the remedy %s, want to bring back a node, and to cancel no drain", got)
 	}
 }
 
@@ -335,11 +265,7 @@ func TestFollowerIgnoresOtherNames(t *testing.T) {
 // geodns servers withdraw a drained node at once, but a provider has it until the next version.
 func TestSwitchOffWaitsForTheVersion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		drainShop := func(in *Input) {
-			b := in.Snapshot.Zones.Get([]byte("\x04shop\x00")).Steering
-			b.Drained = []uint64{1 << b.SiteUnit(slices.IndexFunc(b.Sites, func(x steer.Site) bool { return x.Name == "lon" }))}
-		}
-		in := scene{drained: "lon", after: time.Hour, edit: editAll(withProvider, following(t, "shop", "www", bothSites), drainShop)}.input(t)
+		in := scene{drained: "lon", after: time.Hour, edit: editAll(withProvider, following(t, "shop", "www", bothSites))}.input(t)
 		expect := func(when, want string) {
 			in.Now = time.Now()
 			if got := SwitchOff(in, "", "lon").Why; !strings.HasPrefix(got, want) {

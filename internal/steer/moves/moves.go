@@ -240,7 +240,7 @@ func isLeftAtStandby(name string, was, is routes, f int) bool {
 func describeStart(name string, was, is route, found Move) Move {
 	if found.Kind == StartsApart {
 		found.Kind = StartsElsewhere
-		return found // it names the cause, and its remedy also suits an ALIAS, which has no order=
+		return found // it names the cause
 	}
 	former := formatDestination(was.Given[0])
 	if is.isSwitched() {

@@ -298,7 +298,7 @@ func (e *estate) watchVersions(m *harness.Machine, zones ...string) (forbid func
 
 func (e *estate) readVersion(m *harness.Machine, zone string, serial uint32, name string) (addresses []string) {
 	e.t.Helper()
-	parser := dns.NewZoneParser(strings.NewReader(m.MustRun("zone", "export", zone, "--stripped", "--serial", fmt.Sprint(serial))), zone+".", "")
+	parser := dns.NewZoneParser(strings.NewReader(m.MustRun("zone", "export", zone, "--all", "--serial", fmt.Sprint(serial))), zone+".", "")
 	for rr, ok := parser.Next(); ok; rr, ok = parser.Next() {
 		if a, isAddress := rr.(*dns.A); isAddress && a.Hdr.Name == name {
 			addresses = append(addresses, a.A.String())

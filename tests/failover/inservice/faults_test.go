@@ -42,7 +42,8 @@ func TestPairLosesItsPrimary(t *testing.T) {
 	e.awaitAll("canary.", e.lon)
 	e.loseLondon()
 	e.awaitOn(e.Running(), "", e.nyc)
-	e.awaitOn(e.Running(), "canary.", e.lon, e.spare)
+	e.awaitOn(e.Running(), "canary.", e.spare)
+	e.awaitOn(e.Running(), "app.", e.nyc)
 	e.awaitWorking(e.outside, "")
 	requireText(t, "explain", survivor.MustRun("explain", signed), e.lon+" is out of service, but only the primary can withdraw it")
 	for _, zone := range []string{subzone, unsigned} {

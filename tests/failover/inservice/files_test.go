@@ -53,12 +53,8 @@ func TestCheckFindsTheLimits(t *testing.T) {
 			config: elsewhere + withSetting + "checks: {db: {user: probe, networks: [192.0.2.0/24, 198.51.100.0/24]}}\n", fails: true, want: "would ignore its role=writable",
 			records: `www._steer TXT "v=steer2; policy=failover; order=lon,nyc; check=db"` + "\n" + `db._check TXT "v=check2; type=mysql; use=db; role=writable"` + "\n",
 		},
-		"a failover of its own": {
-			config: elsewhere + withSetting, records: nearest + strings.TrimPrefix(manual, "www."), fails: true, want: "a name with its own failover",
-		},
-		"a policy of its own over a manual failover": {
-			config: elsewhere + withSetting, records: manual + strings.TrimPrefix(nearest, "www."), fails: true, want: "a name with its own policy",
-		},
+		"a failover of its own":                      {config: elsewhere + withSetting, records: nearest + strings.TrimPrefix(manual, "www."), unwanted: "cannot apply"},
+		"a policy of its own over a manual failover": {config: elsewhere + withSetting, records: manual + strings.TrimPrefix(nearest, "www."), unwanted: "cannot apply"},
 		"only=yes of its own": {
 			config: elsewhere + withSetting, fails: true, want: "would ignore its only=yes", records: nearest +
 				`_steer TXT "v=steer2; policy=nearest; map=eu; check=http"` + "\n" + `eu._map TXT "v=map1; order=lon; only=yes; net=10.0.0.0/8"` + "\n",
@@ -90,7 +86,7 @@ func TestDiffAndTestKnowTheSetting(t *testing.T) {
 	m.MustShell("git init -q; git add .; git commit -qm first")
 	m.Append("geodns.yaml", withSetting)
 	out := describeResult(m.Shell("geodns diff"))
-	requireText(t, "diff", out, `with "alias: in-service"`, "in service for example.org.", `The setting "alias" changes 1 name`)
+	requireText(t, "diff", out, "only the addresses in service for example.org.", "The addresses of 1 name change")
 	if strings.Contains(out, "allbacks change") {
 		t.Errorf("diff printed:\n%s\nwant the same fallbacks on geodns servers", out)
 	}
@@ -98,5 +94,5 @@ func TestDiffAndTestKnowTheSetting(t *testing.T) {
 	requireText(t, "explain", m.MustShell("geodns explain example.org --config geodns.yaml"), "that www.example.org has in service")
 	m.MustShell("git commit -qam second")
 	m.Write("geodns.yaml", strings.Replace(m.Read("geodns.yaml"), "in-service", "inherit", 1))
-	requireText(t, "diff", describeResult(m.Shell("geodns diff")), `without "alias: in-service"`)
+	requireText(t, "diff", describeResult(m.Shell("geodns diff")), "get all addresses for example.org.")
 }

@@ -21,11 +21,13 @@ func TestSecondariesFollow(t *testing.T) {
 
 	e.switchMailboxes(primary, "nyc")
 	e.awaitAll("imap.", e.nyc)
-	requireText(t, "failback", describeResult(primary.Run("failback", "imap."+signed, "--to", "lon")), "follows box."+subzone)
+	primary.MustRun("failback", "imap."+signed, "--to", "lon")
+	e.await(func() error { return primary.Expect("box."+subzone, e.lon) })
+	e.switchMailboxes(primary, "nyc")
 
 	primary.MustRun("drain", "nyc", "--force")
 	e.awaitAll("", e.lon)
-	requireText(t, "explain", primary.MustRun("explain", signed), e.nyc+" is left out: it is drained")
+	requireText(t, "explain", primary.MustRun("explain", signed), e.nyc+" is left out of those: it is drained")
 	primary.MustRun("undrain", "nyc")
 	e.awaitAll("", e.lon, e.nyc)
 
@@ -39,7 +41,7 @@ func TestSecondariesFollow(t *testing.T) {
 	e.awaitAll("", e.nyc)
 	e.awaitAll("app.", e.nyc)
 	e.awaitAll("canary.", e.spare)
-	requireText(t, "explain", primary.MustRun("explain", signed), e.lon+" is left out: it is down (", "refused")
+	requireText(t, "explain", primary.MustRun("explain", signed), e.lon+" is left out of those: it is down (", "refused")
 
 	e.stop(e.nyc)
 	for _, zone := range e.domains { // which of the dead nodes depends on how long ago each has stopped
@@ -109,9 +111,10 @@ func TestSettingMovesNoMailboxes(t *testing.T) {
 		apply()
 	}
 	reload := func() { primary.MustRun("reload") }
-	isSteered := func() bool {
-		_, err := primary.Run("failback", "imap."+signed, "--to", "nyc", "--dry-run")
-		return err == nil
+	awaitPlain := func(count int) {
+		harness.Await(t, fmt.Sprint("imap has ", count, " plain records"), func() bool {
+			return len(e.readVersion(primary, signed, e.listSerials(primary, signed)[0], "imap."+signed+".")) == count
+		})
 	}
 	for _, step := range []struct {
 		site, node string
@@ -120,25 +123,12 @@ func TestSettingMovesNoMailboxes(t *testing.T) {
 		e.switchMailboxes(primary, step.site)
 		e.awaitAll("imap.", step.node)
 		setAlias("in-service", "inherit", step.apply)
-		harness.Await(t, "imap has a failover of its own", isSteered)
+		awaitPlain(2)
 		e.awaitAll("imap.", step.node)
 		setAlias("inherit", "in-service", step.apply)
-		harness.Await(t, "imap follows box", func() bool { return !isSteered() })
+		awaitPlain(1)
 		e.awaitAll("imap.", step.node)
 	}
-
-	setAlias("in-service", "inherit", reload)
-	harness.Await(t, "imap has a failover of its own", isSteered)
-	e.switchMailboxes(primary, "lon")
-	setAlias("inherit", "in-service", reload)
-	harness.Await(t, "the status says that the setting waits", func() bool {
-		return strings.Contains(describeResult(primary.Run("status", "-o", "json")), "does not apply yet")
-	})
-	primary.Restart()
-	e.awaitAll("imap.", e.nyc)
-	e.switchMailboxes(primary, "nyc")
-	harness.Await(t, "imap follows box", func() bool { return !isSteered() })
-	e.awaitAll("imap.", e.nyc)
 }
 
 // The ALIAS gets what the clients of its target get, whatever the policy.
@@ -176,11 +166,14 @@ func TestKindsOfTarget(t *testing.T) {
 	}
 
 	e.stop(e.lon, e.spare)
-	e.awaitAll("to-host.", sorry)
-	e.awaitAll("to-addr.", sorry)
-	e.awaitAll("to-none.", e.lon, e.nyc, e.spare)
+	e.awaitOn(e.Members, "to-host.", sorry)
+	e.awaitOn(e.Members, "to-addr.", sorry)
+	e.awaitOn(e.Members, "to-none.")
+	for _, label := range []string{"to-host.", "to-addr.", "to-none."} {
+		e.awaitOn(e.outside, label, e.lon, e.nyc, e.spare)
+	}
 	e.Members[0].Restart()
-	e.awaitAll("to-host.", sorry)
+	e.awaitOn(e.Members, "to-host.", sorry)
 	e.start(e.lon)
 	e.awaitAll("to-host.", e.lon)
 }

@@ -58,7 +58,7 @@ func TestOwnPolicy(t *testing.T) {
 		"two ALIAS auto", "two ALIAS pool", `two._steer TXT "v=steer2; check=web"`)
 	e.launch()
 	primary := e.Members[0]
-	e.awaitUnsigned("two.", e.lon)
+	e.awaitUnsigned("two.", e.lon, e.nyc, e.spare)
 	primary.MustRun("drain", "lon")
 	e.awaitUnsigned("two.", e.nyc, e.spare)
 	e.awaitUnsigned("top.", e.nyc)
@@ -106,25 +106,56 @@ func TestRampAndTTLAreInherited(t *testing.T) {
 	}
 }
 
-// The setting waits for a wildcard's failover as for any other.
-func TestWildcardChoosesApart(t *testing.T) {
+// An ALIAS has the active choice of a wildcard's failover as of any other.
+func TestWildcardSharesItsChoice(t *testing.T) {
 	t.Parallel()
 	e := newEstate(t, 1, quickCheck)
 	e.addPolicy("*.mail", manualPolicy+`"`)
 	e.Clone.Append(fileOf(unsigned), "wild ALIAS x.mail")
-	e.Clone.Replace("geodns.yaml", "{dnssec: off}", "{dnssec: off, alias: inherit}")
 	e.launch()
-	primary := e.Members[0]
-	primary.MustRun("failback", "wild."+unsigned, "--to", "nyc")
-	primary.Replace("geodns.yaml", "off, alias: inherit", "off")
-	primary.MustRun("reload")
-	harness.Await(t, "the status says that the setting waits", func() bool {
-		return strings.Contains(describeResult(primary.Run("status", "-o", "json")), "does not apply yet")
-	})
+	e.Members[0].MustRun("failback", "wild."+unsigned, "--to", "nyc")
 	e.awaitUnsigned("wild.", e.nyc)
+	e.awaitUnsigned("y.mail.", e.nyc)
 }
 
-// While the primary runs, geodns gives the ALIAS the same failed nodes as its target, and no others.
+// Without the key, a notified secondary gets no dead node, also for an ALIAS with its own policy. An export has all nodes.
+func TestDefaultNarrowsOwnPolicy(t *testing.T) {
+	t.Parallel()
+	e := newEstate(t, 1, quickCheck)
+	e.Clone.Replace("geodns.yaml", "alias: in-service, ", "")
+	e.Clone.Append(fileOf(unsigned), "first A "+e.lon, "second A "+e.nyc, "own ALIAS first", "own ALIAS second", `own._steer TXT "v=steer2; check=web"`)
+	e.launch(harness.Knot)
+	primary, knot := e.Members[0], e.outside[0]
+	e.awaitAll("imap.", e.lon)
+	e.awaitOn(e.outside, "app.", e.lon, e.nyc) // this primary may be lost with London
+	e.stop(e.nyc)
+	e.awaitAll("", e.lon)
+	e.awaitAll("app.", e.lon)
+	e.await(func() error { return expect(knot, "own."+unsigned, e.lon) })
+	if got := primary.MustRun("zone", "export", signed, "--stripped"); !strings.Contains(got, e.nyc) {
+		t.Errorf("the export is\n%s\nwant %s too, because the copy gets no further version", got, e.nyc)
+	}
+	e.start(e.nyc)
+	e.await(func() error { return expect(knot, "own."+unsigned, e.lon, e.nyc) })
+
+	for _, command := range []string{"drain", "undrain"} {
+		got := primary.MustRun(command, "nyc", "-o", "json")
+		requireText(t, command, got, `"`+signed+`."`)
+	}
+}
+
+// A drain of only the ALIAS takes its clients from the node, and leaves those of its target there.
+func TestDrainOfOnlyTheAlias(t *testing.T) {
+	t.Parallel()
+	e := newEstate(t, 1, quickCheck)
+	e.launch()
+	e.awaitUnsigned("app.", e.lon)
+	e.Members[0].MustRun("drain", "lon", "--name", "app."+unsigned)
+	e.awaitUnsigned("app.", e.nyc)
+	e.awaitUnsigned("auto.", e.lon)
+}
+
+// geodns gives the ALIAS the same failed nodes as its target, and no others.
 func TestBestOfTheFailedNodes(t *testing.T) {
 	t.Parallel()
 	e := newEstate(t, 1, quickCheck)
@@ -179,18 +210,18 @@ func TestNoVersionWithoutAChange(t *testing.T) {
 	}
 }
 
-// geodns check refuses this edit. If it reaches a server anyway, the clients stay where they are.
+// With "alias: in-service", a policy of its own gives an ALIAS no standby of a manual failover.
 func TestOwnPolicyOverAManualFailover(t *testing.T) {
 	t.Parallel()
 	e := newEstate(t, 1, quickCheck)
 	e.Clone.Append(fileOf(unsigned), "own ALIAS auto", `own._steer TXT "v=steer2; check=web"`, "top ALIAS own")
 	e.launch()
 	primary := e.Members[0]
-	e.awaitUnsigned("own.", e.lon)
+	e.awaitUnsigned("own.", e.lon, e.nyc)
 	forbid := e.watchVersions(primary, unsigned)
 	primary.Replace(fileOf(unsigned), `auto._steer TXT "v=steer2;`, `auto._steer TXT "v=steer2; failover=manual;`)
 	primary.MustRun("reload")
-	requireText(t, "status", describeResult(primary.Run("status", "-o", "json")), "could give clients a standby of auto.")
+	e.awaitUnsigned("own.", e.lon)
 	e.stop(e.lon)
 	e.awaitUnsigned("", e.nyc) // the version that would have the standby
 	forbid("own.", e.nyc)
@@ -205,7 +236,7 @@ func TestDrainOfANestedAlias(t *testing.T) {
 	e := newEstate(t, 1, quickCheck)
 	e.Clone.Append(fileOf(unsigned), "own ALIAS auto", `own._steer TXT "v=steer2; check=web"`, "top ALIAS own")
 	e.launch()
-	e.awaitUnsigned("top.", e.lon)
+	e.awaitUnsigned("top.", e.lon, e.nyc)
 	e.Members[0].MustRun("drain", "lon")
 	e.awaitUnsigned("top.", e.nyc)
 }

@@ -97,7 +97,7 @@ func TestDrainWaitsForProvider(t *testing.T) {
 	}
 }
 
-// The loss of the primary's site freezes the names with "alias: in-service" until a promotion.
+// The loss of the primary's site freezes the aliases at an outside secondary until a promotion.
 func TestFollowersWaitForPromotion(t *testing.T) {
 	t.Parallel()
 	needs.Programs(t, "knotd")
@@ -114,20 +114,17 @@ func TestFollowersWaitForPromotion(t *testing.T) {
 	p.awaitAnswer(p.nyc.Machine, "example.net", p.bothNodes())
 
 	p.lose(p.lon)
-	const atProvider = "example.net waits for geodns promote, and until then points there at secondaries outside the fleet."
-	const everywhere = "mail.example.net waits for geodns promote, and until then points there on all name servers."
+	const atProvider = "for geodns promote, and until then point there at secondaries outside the fleet."
 	p.await("a message has the waiting names", func() error {
-		if got, _ := os.ReadFile(messages); !strings.Contains(string(got), everywhere) || !strings.Contains(string(got), atProvider) {
+		if got, _ := os.ReadFile(messages); !strings.Contains(string(got), "mail.example.net") || !strings.Contains(string(got), atProvider) {
 			return fmt.Errorf("the messages are\n%s", got)
 		}
 		return nil
 	})
-	p.awaitStatus(p.nyc, everywhere)
-	const stays = "the ALIAS mail.example.net. stays at the old choice until you run geodns promote"
-	if got := p.switchTo(p.nyc, p.nyc); !strings.Contains(got, stays) {
-		t.Errorf("failback prints\n%s\nwant %q", got, stays)
-	}
-	p.awaitAnswer(p.nyc.Machine, "mail.example.net", p.lon.mailboxes())
+	p.awaitStatus(p.nyc, atProvider)
+	p.switchTo(p.nyc, p.nyc)
+	p.awaitAnswer(p.nyc.Machine, "mail.example.net", p.nyc.mailboxes())
+	p.awaitAnswer(provider, "mail.example.net", p.lon.mailboxes())
 	p.awaitAnswer(provider, "example.net", p.bothNodes())
 
 	p.promote(p.nyc)
