@@ -214,11 +214,11 @@ func TestFailoverEditsAcrossZones(t *testing.T) {
 	}{
 		{"lent site mistyped", borrower, sites, swap(sites, "198.51.100.0", "198.51.101.0"), refused},
 		{"lent site widened", borrower, sites, swap(sites, "/25", "/24"), accepted},
-		{"ALIAS at another choice emptied", "imap ALIAS imap.example.", sites + mailboxes, sites + swap(mailboxes, "HERE.1", "HERE.200"), refused},
+		{"active choice of an ALIAS emptied", "imap ALIAS imap.example.", sites + mailboxes, sites + swap(mailboxes, "HERE.1", "HERE.200"), refused},
 		{"target of an ALIAS renumbered", "imap ALIAS imap.example.", sites + mailboxes, sites + swap(mailboxes, "HERE.1", "HERE.2"), accepted},
 		{"addresses of hosts swapped", byHost, hosts, swap(hosts, "HERE", "SPARE", "SPARE", "HERE"), refused},
 		{"host renumbered", byHost, hosts, swap(hosts, ".1", ".2"), accepted},
-		{"new ALIAS", sites + mailboxes, "", "pop ALIAS imap.other.", refused},
+		{"new ALIAS", sites + mailboxes, "", "pop ALIAS imap.other.", accepted},
 		{"new CNAME", sites + mailboxes, "", "pop CNAME imap.other.", accepted},
 		{"CNAME replaced by both addresses", sites + mailboxes, "imap CNAME imap.other.", addresses, refused},
 	} {

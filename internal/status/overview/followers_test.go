@@ -18,7 +18,6 @@ import (
 	"geodns/internal/dns/zone"
 	"geodns/internal/status/cacheexpiry"
 	"geodns/internal/steer"
-	"geodns/internal/steer/snapshot"
 )
 
 const (

@@ -60,7 +60,7 @@ func TestCheckFindsTheLimits(t *testing.T) {
 				`_steer TXT "v=steer2; policy=nearest; map=eu; check=http"` + "\n" + `eu._map TXT "v=map1; order=lon; only=yes; net=10.0.0.0/8"` + "\n",
 		},
 		"a primary away from the nodes": {config: elsewhere + withSetting, records: nearest, unwanted: waits},
-		"a failover":                    {config: elsewhere + withSetting, records: manual, unwanted: "each name has its own"},
+		"a failover":                    {config: elsewhere + withSetting, records: manual, unwanted: "warning"},
 		"a primary beside the nodes":    {config: "listen: [\"192.0.2.53:53\"]\n" + withSetting, records: nearest, want: waits},
 		"a primary at an unknown place": {config: withSetting, records: nearest, want: waits},
 		"a pair":                        {config: pair + withSetting, records: nearest, want: "as the primary, ns1 may be lost together with those nodes, and the change then waits for geodns promote"},

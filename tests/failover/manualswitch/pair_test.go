@@ -201,7 +201,8 @@ func (p *pair) awaitLatest(s *site) {
 		if err != nil {
 			return err
 		}
-		if got := status.Nodes.Sides; len(got) != 1 || got[0].Reason != want.reason {
+		differs := func(x control.FailoverState) bool { return x.Reason != want.reason } // an ALIAS has the same choice
+		if got := status.Nodes.Sides; got == nil || slices.ContainsFunc(got, differs) {
 			return fmt.Errorf("the failover is %+v, want %q", got, want.reason)
 		}
 		return s.Expect(name, want.to.mailboxes())
