@@ -67,7 +67,7 @@ func expectShop(t *testing.T, what string, z *zone.Zone, plain, all string) {
 
 func TestPlainRecords(t *testing.T) {
 	const own = "\nshop._steer TXT \"v=steer2; check=http\""
-	services := map[string]Service{"www": {Addrs: hosts("1 2")}, "box": {Addrs: hosts("1")}, "shop": {Addrs: hosts("2 3")}}
+	services := map[string]Service{"www": {Addrs: hosts("1 2")}, "box": {Addrs: hosts("1")}, "own": {Addrs: hosts("1")}, "shop": {Addrs: hosts("2 3")}}
 	for _, c := range []struct {
 		records              string
 		mode                 Mode
@@ -78,6 +78,7 @@ func TestPlainRecords(t *testing.T) {
 		{"shop ALIAS box", NarrowSteered, "1", "1 2", "1"},
 		{"shop ALIAS www" + own, NarrowSteered, "2", "1 2 3", "1 2 3"},
 		{"shop ALIAS box" + own, NarrowAll, "1", "1", "1"},
+		{"shop ALIAS own\nown ALIAS box\nown._steer TXT \"v=steer2; check=http\"", NarrowAll, "1", "1", "1"},
 		{"shop ALIAS www\nshop ALIAS cloud", NarrowSteered, "1 2 3 4", "1 2 3 4", "1 2 3 4"},
 		{"shop ALIAS www\nshop ALIAS cloud", NarrowAll, "1 2 4", "1 2 4", "1 2 4"},
 	} {

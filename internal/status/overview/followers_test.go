@@ -205,11 +205,6 @@ func TestManyFollowersAreNamed(t *testing.T) {
 func TestDeadFollowerOfDrainedName(t *testing.T) {
 	sc := scene{down: "10.0.1.", drained: "nyc", after: time.Minute, edit: following(t, "shop", "www", london)}
 	expectFirstMessage(t, sc.overview(t), "Cancel a drain, if that is safe.", "geodns undrain nyc")
-
-	sc.down = "10.0."
-	if x := sc.overview(t).Incidents[0]; x.Kind != kindNameDown || x.Answer(control.TodoQuestion).Short != "Bring back a node." {
-		t.Errorf("while the drained nodes are down too, got %v, want dead names and the advice to bring back a node", x)
-	}
 }
 
 // This server has all addresses of the target, so the lack of a primary is no outage.

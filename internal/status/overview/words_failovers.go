@@ -65,7 +65,11 @@ func adviseOnSwitch(s *survey, names []*name) (did, fix control.Advice) {
 		fix.Short = "Repair " + n.failed[0].Name + ", or switch to " + to + "."
 	}
 	moving := s.adviser.switchedAlike(slices.Concat(names, findStuckAlike(s, n)))
-	for _, x := range first(moving, humanize.MaxListed) {
+	needsOwnCommand := func(x *name) bool { // an ALIAS moves with its target
+		leader, _ := x.rule.Leader()
+		return leader == "" || !slices.ContainsFunc(moving, func(o *name) bool { return o.Name == short(leader.String()) })
+	}
+	for _, x := range first(where(moving, needsOwnCommand), humanize.MaxListed) {
 		fix.Commands = lists.AppendNew(fix.Commands, cli.CommandOn("failback", x.Name, "--to", x.bestStep()))
 	}
 	if s.adviser.mayOnlySeemLost(n) {

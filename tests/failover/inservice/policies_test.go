@@ -71,16 +71,24 @@ func TestOwnPolicy(t *testing.T) {
 	e.awaitUnsigned("own.", sorry)
 }
 
-// On geodns, the ALIAS has the short TTL and the ramp of its target.
+// On geodns, the ALIAS has the TTL and the ramp of its target.
 func TestRampAndTTLAreInherited(t *testing.T) {
 	t.Parallel()
 	e := newEstate(t, 1, quickCheck)
-	e.addPolicy("slow", `TXT "v=steer2; ramp=10h; ttl=10-300; check=web"`)
+	e.addPolicy("slow", `TXT "v=steer2; ramp=10h; ttl=10-20; check=web"`)
 	e.Clone.Append(fileOf(unsigned), "to-slow ALIAS slow")
 	e.launch()
 	primary := e.Members[0]
 	primary.MustRun("drain", "lon")
-	e.awaitUnsigned("to-slow.", e.nyc) // lookUp also checks the TTL
+	e.awaitUnsigned("to-slow.", e.nyc)
+	e.await(func() error {
+		own, _ := ask(primary, "to-slow."+unsigned, dns.TypeA)
+		theirs, _ := ask(primary, "slow."+unsigned, dns.TypeA)
+		if own == nil || theirs == nil || own[0].Header().Ttl != theirs[0].Header().Ttl {
+			return fmt.Errorf("the ALIAS has %v, want the TTL of %v", own, theirs)
+		}
+		return nil
+	})
 	primary.MustRun("undrain", "lon")
 	e.awaitUnsigned("", e.lon, e.nyc)
 	// Until its first probe, the returning address is out of the answers, which would prove nothing.
@@ -218,10 +226,11 @@ func TestOwnPolicyOverAManualFailover(t *testing.T) {
 	e.launch()
 	primary := e.Members[0]
 	e.awaitUnsigned("own.", e.lon, e.nyc)
-	forbid := e.watchVersions(primary, unsigned)
 	primary.Replace(fileOf(unsigned), `auto._steer TXT "v=steer2;`, `auto._steer TXT "v=steer2; failover=manual;`)
 	primary.MustRun("reload")
 	e.awaitUnsigned("own.", e.lon)
+	e.awaitUnsigned("top.", e.lon)
+	forbid := e.watchVersions(primary, unsigned)
 	e.stop(e.lon)
 	e.awaitUnsigned("", e.nyc) // the version that would have the standby
 	forbid("own.", e.nyc)
@@ -241,17 +250,18 @@ func TestDrainOfANestedAlias(t *testing.T) {
 	e.awaitUnsigned("top.", e.nyc)
 }
 
-// Regression: the note said that such an ALIAS is not drained, if only the zone of its target has the site.
+// An ALIAS with its own policy needs with= for the sites of its target's zone, and a drain says so.
 func TestDrainReachesAnOwnPolicyInAnotherZone(t *testing.T) {
 	t.Parallel()
 	e := newEstate(t, 1, quickCheck)
-	const zone = "shop.example"
-	e.addDomain(zone, "@ ALIAS www."+subzone+".", `_steer TXT "v=steer2; check=http"`)
+	const zone, other = "shop.example", "blog.example"
+	e.addDomain(zone, "@ ALIAS www."+subzone+".", `_steer TXT "v=steer2; check=http; with=`+subzone+`."`)
+	e.addDomain(other, "@ ALIAS www."+subzone+".", `_steer TXT "v=steer2; check=http"`)
 	e.launch()
 	primary := e.Members[0]
-	e.await(func() error { return expect(primary, zone, e.lon, e.nyc) })
-	if got := primary.MustRun("drain", "lon"); strings.Contains(got, "not drained with it") {
-		t.Errorf("the drain printed %q, want no note about the ALIAS", got)
+	got := primary.MustRun("drain", "lon")
+	if strings.Contains(got, " in "+zone) || !strings.Contains(got, " in "+other+". belongs to site lon but is not drained with it") {
+		t.Errorf("the drain printed %q, want a note only about %s", got, other)
 	}
 	e.await(func() error { return expect(primary, zone, e.nyc) })
 }
