@@ -58,7 +58,7 @@ func TestOwnPolicy(t *testing.T) {
 		"two ALIAS auto", "two ALIAS pool", `two._steer TXT "v=steer2; check=web"`)
 	e.launch()
 	primary := e.Members[0]
-	e.awaitUnsigned("two.", e.lon)
+	e.awaitUnsigned("two.", e.lon, e.nyc, e.spare)
 	primary.MustRun("drain", "lon")
 	e.awaitUnsigned("two.", e.nyc, e.spare)
 	e.awaitUnsigned("top.", e.nyc)
@@ -71,16 +71,24 @@ func TestOwnPolicy(t *testing.T) {
 	e.awaitUnsigned("own.", sorry)
 }
 
-// On geodns, the ALIAS has the short TTL and the ramp of its target.
+// On geodns, the ALIAS has the TTL and the ramp of its target.
 func TestRampAndTTLAreInherited(t *testing.T) {
 	t.Parallel()
 	e := newEstate(t, 1, quickCheck)
-	e.addPolicy("slow", `TXT "v=steer2; ramp=10h; ttl=10-300; check=web"`)
+	e.addPolicy("slow", `TXT "v=steer2; ramp=10h; ttl=10-20; check=web"`)
 	e.Clone.Append(fileOf(unsigned), "to-slow ALIAS slow")
 	e.launch()
 	primary := e.Members[0]
 	primary.MustRun("drain", "lon")
-	e.awaitUnsigned("to-slow.", e.nyc) // lookUp also checks the TTL
+	e.awaitUnsigned("to-slow.", e.nyc)
+	e.await(func() error {
+		own, _ := ask(primary, "to-slow."+unsigned, dns.TypeA)
+		theirs, _ := ask(primary, "slow."+unsigned, dns.TypeA)
+		if own == nil || theirs == nil || own[0].Header().Ttl != theirs[0].Header().Ttl {
+			return fmt.Errorf("the ALIAS has %v, want the TTL of %v", own, theirs)
+		}
+		return nil
+	})
 	primary.MustRun("undrain", "lon")
 	e.awaitUnsigned("", e.lon, e.nyc)
 	// Until its first probe, the returning address is out of the answers, which would prove nothing.
@@ -106,25 +114,56 @@ func TestRampAndTTLAreInherited(t *testing.T) {
 	}
 }
 
-// The setting waits for a wildcard's failover as for any other.
-func TestWildcardChoosesApart(t *testing.T) {
+// An ALIAS has the active choice of a wildcard's failover as of any other.
+func TestWildcardSharesItsChoice(t *testing.T) {
 	t.Parallel()
 	e := newEstate(t, 1, quickCheck)
 	e.addPolicy("*.mail", manualPolicy+`"`)
 	e.Clone.Append(fileOf(unsigned), "wild ALIAS x.mail")
-	e.Clone.Replace("geodns.yaml", "{dnssec: off}", "{dnssec: off, alias: inherit}")
 	e.launch()
-	primary := e.Members[0]
-	primary.MustRun("failback", "wild."+unsigned, "--to", "nyc")
-	primary.Replace("geodns.yaml", "off, alias: inherit", "off")
-	primary.MustRun("reload")
-	harness.Await(t, "the status says that the setting waits", func() bool {
-		return strings.Contains(describeResult(primary.Run("status", "-o", "json")), "does not apply yet")
-	})
+	e.Members[0].MustRun("failback", "wild."+unsigned, "--to", "nyc")
 	e.awaitUnsigned("wild.", e.nyc)
+	e.awaitUnsigned("y.mail.", e.nyc)
 }
 
-// While the primary runs, geodns gives the ALIAS the same failed nodes as its target, and no others.
+// Without the key, a notified secondary gets no dead node, also for an ALIAS with its own policy. An export has all nodes.
+func TestDefaultNarrowsOwnPolicy(t *testing.T) {
+	t.Parallel()
+	e := newEstate(t, 1, quickCheck)
+	e.Clone.Replace("geodns.yaml", "alias: in-service, ", "")
+	e.Clone.Append(fileOf(unsigned), "first A "+e.lon, "second A "+e.nyc, "own ALIAS first", "own ALIAS second", `own._steer TXT "v=steer2; check=web"`)
+	e.launch(harness.Knot)
+	primary, knot := e.Members[0], e.outside[0]
+	e.awaitAll("imap.", e.lon)
+	e.awaitOn(e.outside, "app.", e.lon, e.nyc) // this primary may be lost with London
+	e.stop(e.nyc)
+	e.awaitAll("", e.lon)
+	e.awaitAll("app.", e.lon)
+	e.await(func() error { return expect(knot, "own."+unsigned, e.lon) })
+	if got := primary.MustRun("zone", "export", signed, "--stripped"); !strings.Contains(got, e.nyc) {
+		t.Errorf("the export is\n%s\nwant %s too, because the copy gets no further version", got, e.nyc)
+	}
+	e.start(e.nyc)
+	e.await(func() error { return expect(knot, "own."+unsigned, e.lon, e.nyc) })
+
+	for _, command := range []string{"drain", "undrain"} {
+		got := primary.MustRun(command, "nyc", "-o", "json")
+		requireText(t, command, got, `"`+signed+`."`)
+	}
+}
+
+// A drain of only the ALIAS takes its clients from the node, and leaves those of its target there.
+func TestDrainOfOnlyTheAlias(t *testing.T) {
+	t.Parallel()
+	e := newEstate(t, 1, quickCheck)
+	e.launch()
+	e.awaitUnsigned("app.", e.lon)
+	e.Members[0].MustRun("drain", "lon", "--name", "app."+unsigned)
+	e.awaitUnsigned("app.", e.nyc)
+	e.awaitUnsigned("auto.", e.lon)
+}
+
+// geodns gives the ALIAS the same failed nodes as its target, and no others.
 func TestBestOfTheFailedNodes(t *testing.T) {
 	t.Parallel()
 	e := newEstate(t, 1, quickCheck)
@@ -179,18 +218,19 @@ func TestNoVersionWithoutAChange(t *testing.T) {
 	}
 }
 
-// geodns check refuses this edit. If it reaches a server anyway, the clients stay where they are.
+// With "alias: in-service", a policy of its own gives an ALIAS no standby of a manual failover.
 func TestOwnPolicyOverAManualFailover(t *testing.T) {
 	t.Parallel()
 	e := newEstate(t, 1, quickCheck)
 	e.Clone.Append(fileOf(unsigned), "own ALIAS auto", `own._steer TXT "v=steer2; check=web"`, "top ALIAS own")
 	e.launch()
 	primary := e.Members[0]
-	e.awaitUnsigned("own.", e.lon)
-	forbid := e.watchVersions(primary, unsigned)
+	e.awaitUnsigned("own.", e.lon, e.nyc)
 	primary.Replace(fileOf(unsigned), `auto._steer TXT "v=steer2;`, `auto._steer TXT "v=steer2; failover=manual;`)
 	primary.MustRun("reload")
-	requireText(t, "status", describeResult(primary.Run("status", "-o", "json")), "could give clients a standby of auto.")
+	e.awaitUnsigned("own.", e.lon)
+	e.awaitUnsigned("top.", e.lon)
+	forbid := e.watchVersions(primary, unsigned)
 	e.stop(e.lon)
 	e.awaitUnsigned("", e.nyc) // the version that would have the standby
 	forbid("own.", e.nyc)
@@ -205,22 +245,23 @@ func TestDrainOfANestedAlias(t *testing.T) {
 	e := newEstate(t, 1, quickCheck)
 	e.Clone.Append(fileOf(unsigned), "own ALIAS auto", `own._steer TXT "v=steer2; check=web"`, "top ALIAS own")
 	e.launch()
-	e.awaitUnsigned("top.", e.lon)
+	e.awaitUnsigned("top.", e.lon, e.nyc)
 	e.Members[0].MustRun("drain", "lon")
 	e.awaitUnsigned("top.", e.nyc)
 }
 
-// Regression: the note said that such an ALIAS is not drained, if only the zone of its target has the site.
+// An ALIAS with its own policy needs with= for the sites of its target's zone, and a drain says so.
 func TestDrainReachesAnOwnPolicyInAnotherZone(t *testing.T) {
 	t.Parallel()
 	e := newEstate(t, 1, quickCheck)
-	const zone = "shop.example"
-	e.addDomain(zone, "@ ALIAS www."+subzone+".", `_steer TXT "v=steer2; check=http"`)
+	const zone, other = "shop.example", "blog.example"
+	e.addDomain(zone, "@ ALIAS www."+subzone+".", `_steer TXT "v=steer2; check=http; with=`+subzone+`."`)
+	e.addDomain(other, "@ ALIAS www."+subzone+".", `_steer TXT "v=steer2; check=http"`)
 	e.launch()
 	primary := e.Members[0]
-	e.await(func() error { return expect(primary, zone, e.lon, e.nyc) })
-	if got := primary.MustRun("drain", "lon"); strings.Contains(got, "not drained with it") {
-		t.Errorf("the drain printed %q, want no note about the ALIAS", got)
+	got := primary.MustRun("drain", "lon")
+	if strings.Contains(got, " in "+zone) || !strings.Contains(got, " in "+other+". belongs to site lon but is not drained with it") {
+		t.Errorf("the drain printed %q, want a note only about %s", got, other)
 	}
 	e.await(func() error { return expect(primary, zone, e.nyc) })
 }
