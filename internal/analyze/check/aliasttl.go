@@ -10,12 +10,8 @@ import (
 	"geodns/internal/steer"
 )
 
-const (
-	// outsideTTL is the longest TTL, in seconds, for a copy of a host whose own TTL is unknown.
-	outsideTTL = 3600
-	// ttlFactor is how many times longer than a local target its copy may be cached.
-	ttlFactor = 10
-)
+// ttlFactor is how many times longer than a local target its copy may be cached.
+const ttlFactor = 10
 
 // aliasTTL warns if an expanded alias is cached far longer than what it copies.
 func (zs *zoneSet) aliasTTL(c *checker, owner []byte) {
@@ -47,9 +43,6 @@ func (zs *zoneSet) advisedTTL(c *checker, owner []byte, ttl uint32) (advised uin
 		return 0, "" // they set or cap the TTL
 	}
 	for _, f := range found {
-		if f.Outside && ttl > outsideTTL {
-			return steer.MaxTTL, f.Host().String() + " may move at any time"
-		}
 		for _, host := range f.Path {
 			_, _, n := zs.resolve([]byte(host))
 			if !n.Valid() {

@@ -15,7 +15,7 @@ import (
 // This file finds when a name leaves the site, and what can keep it there.
 
 const (
-	// followWithin is how long secondaries may take to get the primary's decision.
+	// followWithin is how long secondaries may take to get the primary's decision, unless they were seen to need longer.
 	followWithin = 2 * time.Second
 	// takeoverWithin allows for the slowest takeover in docs/performance.md, between continents.
 	takeoverWithin = 25 * time.Second

@@ -20,6 +20,8 @@ type Deployment struct {
 	Primaries map[wire.Domain][]config.Primary
 	// LookedUp, if not nil, returns the addresses of a name server outside the served zones.
 	LookedUp func(host []byte) []netip.Addr
+	// Secondaries, if not nil, returns the secondaries that this server monitors for a zone.
+	Secondaries func(apex wire.Domain) []Secondary
 	// Unprotected is set if no member is ready to take over at the moment.
 	Unprotected bool
 }

@@ -69,7 +69,7 @@ func readReply(m *dns.Msg, host string, t uint16) (r Reply, err error) {
 	case !m.Response || m.Truncated || !sameQuestion:
 		return r, errors.New("the response does not match the query")
 	}
-	name, ttl := host, uint32(maxInterval/time.Second)
+	name, ttl := host, uint32(maxTTL)
 	for range m.Answer { // a chain is no longer than the section
 		at := slices.IndexFunc(m.Answer, func(rr dns.RR) bool {
 			return rr.Header().Rrtype == dns.TypeCNAME && strings.EqualFold(rr.Header().Name, name)

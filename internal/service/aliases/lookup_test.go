@@ -35,7 +35,7 @@ func TestReadReply(t *testing.T) {
 		want      string
 	}{
 		{0, true, []string{"c.x. 60 A 192.0.2.1", "B.x. 90 CNAME c.x.", "a.x. 20 CNAME b.x.", "stray.x. 5 A 192.0.2.9"}, "{[192.0.2.1] 20s false}"},
-		{0, false, []string{"a.x. 9999 A 192.0.2.1"}, "{[192.0.2.1] 5m0s false}"},
+		{0, false, []string{"a.x. 9999 A 192.0.2.1"}, "{[192.0.2.1] 1h0m0s false}"},
 		{0, true, []string{soa}, "{[] 45s false}"},
 		{dns.RcodeNameError, true, []string{"a.x. 60 CNAME b.x.", soa}, "{[] 45s true}"},
 		{0, true, []string{"a.x. 60 CNAME a.x."}, "{[] 0s false}"},

@@ -44,6 +44,7 @@ type target struct {
 	unrest    int
 	published time.Time
 	held      bool
+	ttl       ttlEstimate
 }
 
 // lookup is the outcome of asking for both families, IPv4 first.
@@ -64,9 +65,14 @@ type rules struct {
 
 // take returns the answer that replaces cur after a look-up, and the time until the next one.
 func (t *target) take(l *lookup, cur alias.Answer, now time.Time, r rules) (next alias.Answer, wait time.Duration) {
+	if l.isComplete() && l.hasAddresses() {
+		t.ttl.observe(l.ttl(), cur.Pending)
+	}
+	cur.TTL = t.ttl.TTLRange // it is not held back with the addresses
 	usable := cur
 	usable.Addrs = slices.DeleteFunc(slices.Clone(cur.Addrs), func(a netip.Addr) bool { return r.refusal(a) != "" })
 	next = t.read(l, usable, now, r)
+	next.TTL = cur.TTL
 	expired := !next.Gone.IsZero() && now.Sub(next.Gone) >= Grace
 	if expired {
 		next.Addrs, next.Pending = nil, false
@@ -150,16 +156,23 @@ func (t *target) refutes(l *lookup, now time.Time) bool {
 // maxKept bounds the addresses of a family in memory. It is above alias.MaxAddresses, so that the cut is reported.
 const maxKept = 2 * alias.MaxAddresses
 
-// interval returns how long the outcome holds. The negative TTL counts only if there is no address at all.
+// interval returns the time until the next look-up.
 func (l *lookup) interval() time.Duration {
-	if l.errs[0] != nil || l.errs[1] != nil {
+	if !l.isComplete() {
 		return minInterval
 	}
-	wait, some := maxInterval, l.hasAddresses()
+	return min(max(l.ttl(), minInterval), maxInterval)
+}
+
+func (l *lookup) isComplete() bool { return l.errs[0] == nil && l.errs[1] == nil }
+
+// ttl returns how long a complete outcome holds. The negative TTL counts only if there is no address at all.
+func (l *lookup) ttl() time.Duration {
+	ttl, some := maxTTL*time.Second, l.hasAddresses()
 	for _, reply := range l.replies {
 		if reply.Addrs != nil || !some {
-			wait = min(wait, reply.TTL)
+			ttl = min(ttl, reply.TTL)
 		}
 	}
-	return max(wait, minInterval)
+	return ttl
 }

@@ -35,9 +35,23 @@ func secondaryHosts(z *zone.Zone) (hosts []string) {
 	return hosts
 }
 
-// followedHosts implements hostSources.wanted.
+// listedPrimary returns the SOA's MNAME if it has an NS record. Beside a hidden primary, it is a secondary too.
+func listedPrimary(z *zone.Zone) []string {
+	set, _ := z.ApexNode().Set(wire.TypeNS)
+	mname := wire.Target(wire.TypeSOA, z.SOA().Data)
+	for data := range wire.Records(set.Records) {
+		if host := string(wire.AppendLower(nil, data)); wire.EqualFold(data, mname) && host != catalogHost {
+			return []string{host}
+		}
+	}
+	return nil
+}
+
+// followedHosts implements hostSources.wanted. Without "ns", the addresses show which name server an outside secondary is.
 func (pr *Primary) followedHosts(apex wire.Domain) []string {
-	if !pr.Settings.Zones().Zone(apex).NotifyNS {
+	rules := pr.Settings.Zones().Zone(apex)
+	isOutside := func(p notify.Peer) bool { return !pr.Settings.Config().Fleet.IsMember(p.Addr) }
+	if !rules.NotifyNS && !slices.ContainsFunc(rules.Notify, isOutside) {
 		return nil
 	}
 	z := pr.Publisher.Serving(apex)
@@ -45,7 +59,8 @@ func (pr *Primary) followedHosts(apex wire.Domain) []string {
 		return nil
 	}
 	hosts := secondaryHosts(z)
-	return slices.DeleteFunc(hosts[:min(len(hosts), maxNameServers)], func(host string) bool {
+	hosts = append(hosts[:min(len(hosts), maxNameServers)], listedPrimary(z)...)
+	return slices.DeleteFunc(hosts, func(host string) bool {
 		addrs, home := pr.Snapshot.Load().Addresses([]byte(host))
 		return len(addrs) > 0 && home.Domain() == apex
 	})
@@ -61,8 +76,8 @@ func (pr *Primary) localAddresses(host string) (addrs []netip.Addr, outside stri
 	return slices.Concat(families[:]...), outside
 }
 
-// LookedUp returns the addresses that a name server was last found to have, if "ns" needs them and they are
-// not in its own zone. host is in lower-case wire form.
+// LookedUp returns the addresses that a name server was last found to have, if its zone notifies an outside
+// secondary, and does not have them itself. host is in lower-case wire form.
 func (pr *Primary) LookedUp(host []byte) []netip.Addr { return pr.hosts.Get(string(host)).addrs }
 
 // OnlyFromNS reports whether a watched secondary, given with its port, is known only from NS records.

@@ -1,12 +1,31 @@
 package admin
 
-import "geodns/internal/analyze/drill"
+import (
+	"slices"
+
+	"geodns/internal/analyze/drill"
+	"geodns/internal/control"
+	"geodns/internal/dns/wire"
+	"geodns/internal/service/primary"
+)
 
 // describeDeployment returns what a plan needs to know of the name servers.
 func describeDeployment(o *Services) *drill.Deployment {
 	d := &drill.Deployment{Config: o.Settings.Config(), Primaries: o.Settings.Zones().Primaries, LookedUp: o.Primary.LookedUp}
+	d.Secondaries = func(apex wire.Domain) []drill.Secondary { return describeSecondaries(o.Primary, apex) }
 	if r := o.Member.Role(); r != nil && r.Takeover != nil {
 		d.Unprotected = !r.Takeover.Protected
 	}
 	return d
+}
+
+func describeSecondaries(pr *primary.Primary, apex wire.Domain) (list []drill.Secondary) {
+	notified := pr.NotifyStatus(apex)
+	for _, delay := range pr.Watcher().Delays(apex) {
+		hasFailed := func(n control.NotifyStatus) bool {
+			return n.Server == delay.Peer.String() && (n.Error != "" || (n.Pending && n.Attempts > 1))
+		}
+		list = append(list, drill.Secondary{Delay: delay, RefusesNotify: slices.ContainsFunc(notified, hasFailed)})
+	}
+	return list
 }

@@ -101,6 +101,10 @@ func covers(s *survey, cause, effect *finding) bool {
 	if effect.Kind == kindSecondary && diverged(s, effect.Subjects[0]) {
 		return false
 	}
+	isOfSite := cause.Kind == kindSiteDown || cause.Kind == kindDrain
+	if effect.Kind == kindSecondary && isOfSite && !isSilentOutsider(s, effect.Subjects[0]) {
+		return false // a member's silence in the fleet comes between
+	}
 	if cause.Kind == kindNameDown && (effect.Kind == kindRisky || effect.Kind == kindZoneDiffers) {
 		return emptiedBy(s, &cause.Incident, s.kinds[effect.Kind].explains)
 	}
@@ -113,7 +117,7 @@ func covers(s *survey, cause, effect *finding) bool {
 		home, _ := cutOff(s.Status)
 		hit = func(p part) bool { return p.node == nil || p.node.site.Label != home }
 	case kindDrain:
-		sites := serverSites(s.Status)
+		sites := placeServers(s)
 		hit = func(p part) bool {
 			return failed[p] || (slices.Equal(cause.Subjects, []string{sites[p.server]}) && s.drains.underMaintenance(sites[p.server]))
 		}
@@ -158,7 +162,7 @@ func (k kind) parts(s *survey, subjects []string) []part {
 	case ofSite:
 		// A site whose nodes still run explains nothing.
 		nodes = where(s.nodes, func(n *node) bool { return has(n.site.ID) && n.failure != nil })
-		for name, label := range serverSites(s.Status) {
+		for name, label := range placeServers(s) {
 			if len(nodes) > 0 && nodes[0].site.Label == label {
 				servers = append(servers, name)
 			}

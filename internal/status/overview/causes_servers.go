@@ -69,6 +69,23 @@ func failsWith(s *survey, x *control.RoleServer, host string) bool {
 	return at != nil && at.dark() && slices.ContainsFunc(at.nets, func(p netip.Prefix) bool { return p.Contains(addr) })
 }
 
+// placeServers is like serverSites, but adds the silent secondaries outside the fleet whose addresses are in a site.
+func placeServers(s *survey) map[string]string {
+	sites := serverSites(s.Status)
+	for _, a := range s.fleet.silentSecondaries() {
+		i := slices.IndexFunc(s.sites, func(x *site) bool { return s.inside(x, a.at.Addr()) })
+		if a.name == "" && i >= 0 {
+			sites[a.at.String()] = s.sites[i].Label
+		}
+	}
+	return sites
+}
+
+// isSilentOutsider reports whether the subject of an incident is a secondary outside the fleet that does not respond.
+func isSilentOutsider(s *survey, subject string) bool {
+	return slices.ContainsFunc(s.fleet.silentSecondaries(), func(a absentee) bool { return a.name == "" && a.at.String() == subject })
+}
+
 // diverged reports whether a secondary answers with a newer or different version, which no network fault explains.
 func diverged(s *survey, name string) bool {
 	return slices.ContainsFunc(s.Peers.Peers, func(p control.Peer) bool {

@@ -103,6 +103,7 @@ func (o obstacle) forbidsSwitchOff() bool { return o >= onlyForOneName }
 func judgeSwitchOff(s *survey, d *control.Drain) drainState {
 	nodes, sites := s.drains.drained(d)
 	e := s.tracer.exposure(withDrainedAddress(d, nodes), sites...)
+	s.tracer.askProviders(&e, nodes, sites)
 	inFleet := s.poll.askFleet(&e, &e.spareExpires, drainKey(d, nodes),
 		"has not confirmed the drain. It may not have it yet, or serve other zones")
 	return drainState{nodes: nodes, exposure: &e, obstacle: findObstacle(s, d, &e, inFleet)}

@@ -20,6 +20,8 @@ type finding struct {
 	staysStuck bool
 	// namesStoppedPrimary is set if the first line of a lost site's message says that the primary was stopped.
 	namesStoppedPrimary bool
+	// namesWaitingFollowers is set if the first line of the message has the names that wait for geodns promote.
+	namesWaitingFollowers bool
 	// impact is set for a lost site and for failed nodes.
 	impact *impact
 	// describe adds the words. It is nil if the incident came with them: see withoutFacts.

@@ -248,7 +248,7 @@ func declareKinds() map[string]kind {
 		},
 		kindSecondary: {
 			level: warning, runbook: general + "#a-secondary-is-behind", about: ofServers,
-			causes:   networkOr(kindSilent, kindStopped, kindAddress, kindRelayed, kindDeaf, kindCopySaved),
+			causes:   networkOr(kindSilent, kindStopped, kindAddress, kindRelayed, kindDeaf, kindCopySaved, kindSiteDown, kindDrain),
 			patience: usualLag,
 		},
 		kindLacksZone: {level: notice, runbook: general + "#a-secondary-is-behind", about: ofServers},

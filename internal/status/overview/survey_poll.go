@@ -11,6 +11,7 @@ import (
 
 	"geodns/internal/base/due"
 	"geodns/internal/control"
+	"geodns/internal/dns/alias"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/status/cacheexpiry"
@@ -123,12 +124,19 @@ func (sp *serverPoll) askSecondaries(e *exposure, names []*name, addrs map[netip
 		host, _, _ := wire.NextRecord(n.zoneSet().Records)
 		return hosts[strings.ToLower(wire.NameString(host))]
 	}
+	// A follower is right even on a secondary that does not steer, so its answer proves nothing about other names.
+	needsSteering := func(n *name) bool {
+		_, follows := alias.FollowerAt(n.served.Zone, n.rule.Owner)
+		return !follows
+	}
+	followers := where(names, func(n *name) bool { return !needsSteering(n) })
+	names = where(names, needsSteering)
 	slices.SortStableFunc(names, func(a, b *name) int {
 		return cmp.Or(trueFirst(ordinary(a), ordinary(b)), trueFirst(a.addresses(), b.addresses()))
 	})
 	ctx, cancel := sp.limitQueries()
 	defer cancel()
-	servers, about := sp.secondariesFor(names)
+	servers, about := sp.secondariesFor(append(names, followers...))
 	replies, errs := make([]cacheexpiry.Reply, len(servers)), make([]error, len(servers))
 	var queries sync.WaitGroup
 	for i, server := range servers {
@@ -202,10 +210,7 @@ func (sp *serverPoll) unmonitored(z *snapshot.Served) (hosts []string) {
 	listed := false
 	for host := range wire.Records(set.Records) {
 		host = wire.AppendLower(nil, host)
-		addrs, _ := sp.Snapshot.Addresses(host)
-		if len(addrs) == 0 && sp.LookedUp != nil {
-			addrs = sp.LookedUp(host)
-		}
+		addrs := sp.addressesOf(host)
 		switch {
 		case slices.ContainsFunc(addrs, sp.Own):
 			listed = true
@@ -223,6 +228,15 @@ func (sp *serverPoll) unmonitored(z *snapshot.Served) (hosts []string) {
 	}
 	mname := short(wire.NameString(wire.AppendLower(nil, wire.Target(wire.TypeSOA, z.Zone.SOA().Data))))
 	return where(hosts, func(host string) bool { return host != mname })
+}
+
+// addressesOf returns the known addresses of a name server, which is in lower-case wire form.
+func (sp *serverPoll) addressesOf(host []byte) []netip.Addr {
+	addrs, _ := sp.Snapshot.Addresses(host)
+	if len(addrs) == 0 && sp.LookedUp != nil {
+		return sp.LookedUp(host)
+	}
+	return addrs
 }
 
 // clientAt returns a client next to the given nodes, since those near this server may never be sent there.

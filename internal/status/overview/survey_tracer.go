@@ -106,14 +106,20 @@ func (tr *tracer) exposure(nodes []*node, sites ...*site) (e exposure) {
 		e.unmonitored = append(e.unmonitored, tr.poll.unmonitored(tr.byName[zone])...)
 	}
 	slices.Sort(e.unmonitored)
-	if len(e.unmonitored) > 0 {
-		e.doubts.add(serverUnmonitored, "The name "+notMonitored(e.unmonitored)+".")
-	}
+	e.noteUnmonitored()
 	if tr.problems.delegatesElsewhere(zones) {
 		e.doubts.add(serverForeign, "The delegation is wrong, so another name server may still send users there.")
 	}
 	e.zones = zones
 	return e
+}
+
+// noteUnmonitored makes the doubts match e.unmonitored.
+func (e *exposure) noteUnmonitored() {
+	e.doubts = where(e.doubts, func(d doubt) bool { return d.rank != serverUnmonitored })
+	if len(e.unmonitored) > 0 {
+		e.doubts.add(serverUnmonitored, "The name "+notMonitored(e.unmonitored)+".")
+	}
 }
 
 func (tr *tracer) readOffers() {

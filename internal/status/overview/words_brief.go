@@ -26,10 +26,11 @@ func briefLostSite(s *survey, x *control.Incident, at *site, m *impact) (b contr
 	switch {
 	case len(m.dead) > 0:
 		b = briefDeadNames(s, at.Name+" is down", m.dead)
-		b.Headline += notes
-		b.Detail = sentences(describeMove("Other traffic"), describeUnchecked(s, m, toSite), describeFollowers(m.trailing, toSite),
+		others := where(m.trailing, func(f follower) bool { return !f.awaitsPromotion })
+		b.Headline = sentences(b.Headline+notes, describeFollowers(m.listAwaitingPromotion(), "there"))
+		b.Detail = sentences(describeMove("Other traffic"), describeUnchecked(s, m, toSite), describeFollowers(others, toSite),
 			describeSideEffects(m, toSite))
-	case m.isOngoing(), m.lacksHosts(), m.keepsHosts: // the answer about users says it all
+	case m.needsLongAnswer():
 	case m.byOthers(), len(m.trailing) > 0:
 		b.Headline = sentences(at.Name+" is down."+notes, describeFollowers(m.trailing, "there"), m.elsewhere)
 		b.Detail = sentences(describeMove("Other traffic"), describeSideEffects(m, toSite))
@@ -43,6 +44,15 @@ func briefLostSite(s *survey, x *control.Incident, at *site, m *impact) (b contr
 		b.Detail = describeMove("Traffic")
 	}
 	return b
+}
+
+// needsLongAnswer reports whether a message has the whole answer about users, in place of a first line of its own.
+func (m *impact) needsLongAnswer() bool {
+	return len(m.dead) == 0 && (m.isOngoing() || m.lacksHosts() || m.keepsHosts)
+}
+
+func (m *impact) listAwaitingPromotion() []follower {
+	return where(m.trailing, func(f follower) bool { return f.awaitsPromotion })
 }
 
 // describeUnchecked is like uncheckedText, but leaves out the names that stay at the nodes for lack of live ones.
@@ -116,6 +126,7 @@ func shortenOutages(s *survey, list []finding) {
 			return len(x.Failed) > 0 && !namesAllParts(x)
 		})
 		absorbEffects(s, root, effects)
+		offerPromotion(s, root, effects)
 	}
 }
 
@@ -175,6 +186,7 @@ func absorbEffects(s *survey, root *finding, effects []*finding) {
 			x.Brief.RestatesCause = true
 		case leadsToPromotion:
 			root.extendBrief(x.Brief.Headline)
+			root.namesWaitingFollowers = true
 			x.Brief.RestatesCause = true
 		case x.Kind == kindStopped && root.namesStoppedPrimary && len(x.Subjects) == 1:
 			x.Brief.Effect = "Zones cannot change."

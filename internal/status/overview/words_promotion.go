@@ -45,6 +45,63 @@ func promoteAdvice(s *survey) control.Advice {
 	return s.adviser.checkOtherHalf(fix)
 }
 
+// offerPromotion makes the first message about an outage name the aliases that wait for geodns promote, and give that
+// command beside any other. A person who runs only the first step would otherwise leave them at failed nodes.
+func offerPromotion(s *survey, root *finding, effects []*finding) {
+	keepsFailedNodes := func(x *finding) bool { return x.impact != nil && len(x.impact.listAwaitingPromotion()) > 0 }
+	isAboutPrimary := func(x *finding) bool { return x.Kind == kindPrimary }
+	all := append([]*finding{root}, effects...)
+	// The silence of a primary has an incident, which gives the command. A planned stop has none.
+	isConcerned := slices.ContainsFunc(all, isAboutPrimary) || (s.fleet.isPrimaryStopped() && slices.ContainsFunc(all, keepsFailedNodes))
+	if !isConcerned || root.Kind == kindPrimary || comesFirst(root) || root.Next == nil {
+		return
+	}
+	waiting := findWaitingFollowers(s)
+	if waiting == nil {
+		return
+	}
+	hasOwnWords := root.Kind == kindSiteDown && keepsFailedNodes(root) && !root.impact.needsLongAnswer()
+	if !hasOwnWords && !root.namesWaitingFollowers {
+		root.extendBrief(clause(waiting, "waits", "wait") + " for geodns promote.")
+	}
+	_, cli := s.adviser.nextPrimary()
+	if !slices.Contains(root.Next.Commands, cli.Command("promote")) {
+		root.Next = new(addPromotion(s, *root.Next, waiting))
+		for _, x := range where(effects, isAboutPrimary) {
+			x.Brief.RestatesCause = true
+		}
+	}
+}
+
+// addPromotion returns another step with geodns promote as its last command.
+func addPromotion(s *survey, fix control.Advice, waiting []follower) control.Advice {
+	r := s.Status.Role
+	next, cli := s.adviser.nextPrimary()
+	condition := "Check from outside that it is down. Unless you can restart it soon, "
+	if s.fleet.isPrimaryStopped() {
+		condition = "Unless you can start it now, "
+	}
+	command := "this"
+	if len(fix.Commands) > 0 {
+		command = "the last command"
+	}
+	step := "In any case, " + clause(waiting, "needs", "need") + " a primary, but " + r.Primary + s.fleet.describeAbsence() + ". " +
+		unreadyWarning(r, next) + condition + "run " + command + " on " + next + ":"
+	before := func(text string) string {
+		if rest, leadsToCommands := strings.CutSuffix(text, ":"); leadsToCommands {
+			text = rest + "."
+		}
+		return sentences(text, step)
+	}
+	fix.Long = before(fix.Long)
+	if fix.Brief != "" {
+		fix.Brief = before(fix.Brief)
+	}
+	fix.Commands = slices.Concat(fix.Commands, []string{cli.Command("promote")})
+	fix.NamesServer = true
+	return fix
+}
+
 // describeGettingPrimary says how to get a primary, for a command that needs one.
 func describeGettingPrimary(s *survey) string {
 	r := s.Status.Role

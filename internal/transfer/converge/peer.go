@@ -37,6 +37,7 @@ type peerState struct {
 	differed  time.Time // when a zone with different records was last logged
 
 	convergence
+	recent []time.Duration // see Delay
 }
 
 // free reports whether another query may start. An unresponsive peer gets only one at a time.

@@ -424,6 +424,7 @@ func (w *Watcher) outcome(p *pair, seen fetch.SOAResult, err error, now time.Tim
 			var took time.Duration
 			if took, progress = p.recordSerial(seen, now); took > 0 {
 				p.peer.recordDelay(took, now)
+				p.peer.recordRecent(took, now)
 			}
 		case missing:
 			p.lost(why, now)

@@ -132,7 +132,6 @@ func (a *administrator) letBINDFollow() {
 
 func (a *administrator) letBareDomainFailOver() {
 	a.Clone.Replace(a.ZoneFile, a.localize(oldApex), a.readNext(" ALIAS "))
-	a.Clone.Replace("geodns.yaml", zoneEntry, a.readNext(zoneEntry))
 	a.run(a.readNext("git push"))
 	for _, s := range []*bindServer{a.ns1, a.ns2} {
 		a.awaitShown("dig @" + s.Addr + " +noall +answer example.org | awk '{print $2, $4}' | uniq\n30 A\n")

@@ -38,7 +38,7 @@ func describeFollower(f *drill.Follower) (text, colour string) {
 	if len(f.After) == 0 {
 		text += "none"
 	}
-	if f.Frozen.Uncertain {
+	if f.Frozen.Uncertain || f.Transfer.Doubt != "" {
 		return text, term.Red
 	}
 	return text, term.Green

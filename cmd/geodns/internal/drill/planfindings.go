@@ -50,7 +50,8 @@ func fitPlanInto(p *drill.Plan, width, height int) int {
 
 // printFindings prints what is marked with "!", and then the notes.
 func printFindings(w *term.Printer, p *drill.Plan, most int) {
-	severe := slices.Concat(describeVital(p), describeLost(p), describeFrozen(p.ListFrozen()), describeWaits(p.ListWaiting(), p.Site))
+	severe := slices.Concat(describeVital(p), describeLost(p), describeFrozen(p.ListFrozen()), describeDoubts(p.ListDoubtful()),
+		describeWaits(p.ListWaiting(), p.Site))
 	all := slices.Concat(severe, describeUnprobed(p))
 	for i, text := range term.FirstOf(all, most) {
 		if i < len(severe) {
@@ -115,6 +116,7 @@ func listPlanNotes(p *drill.Plan, most int) (notes []string) {
 	if s := p.NameServers; s != nil && len(s.Unlisted) > 0 {
 		notes = append(notes, "unknown whether these name servers steer, which the plan assumes: "+humanize.List(s.Unlisted, most))
 	}
+	notes = append(notes, describeTransfers(p.Followers)...)
 	var names []string // of one zone
 	for i := p.Vital; i < len(p.Dark); i++ {
 		names = append(names, p.Dark[i].Name)
@@ -164,6 +166,9 @@ func summarizeFindings(p *drill.Plan) string {
 	}
 	if frozen := len(p.ListFrozen()); frozen > 0 {
 		parts = append(parts, humanize.Count(frozen, "name")+" with an ALIAS may be frozen")
+	}
+	if late := len(p.ListDoubtful()); late > 0 {
+		parts = append(parts, humanize.Count(late, "name")+" with an ALIAS may stay at the site on an outside secondary")
 	}
 	if slices.ContainsFunc(p.Sites, func(l drill.Load) bool { return l.Over && !l.Lost }) {
 		parts = append(parts, "a remaining site would exceed its capacity")

@@ -124,13 +124,13 @@ func TestDrillPlanOfFollowers(t *testing.T) {
 	)
 	for servers, want := range map[string]string{
 		"site: nyc": "192.0.2.25 -> 198.51.100.25\n",
-		"site: lon": "! d0.example. A: frozen on all name servers until the primary returns, because the primary is lost too\n",
-		pair:        "! d0.example. A: frozen on all name servers until geodns promote if no primary is left, which is unknown\n",
+		"site: lon": "! d0.example. A: frozen at outside secondaries until the primary returns, because the primary is lost too\n",
+		pair:        "! d0.example. A: frozen at outside secondaries until geodns promote if no primary is left, which is unknown\n",
 	} {
 		var out strings.Builder
 		code := geodns(writeDomains(t, 1, harness.TinyGeography(t)+"\n"+settings+servers, "@ NS ns2\n@ ALIAS imap"), &out, &out)
-		if got := out.String(); code != 0 || !strings.Contains(got, want) || strings.Contains(got, "\n! d0.example. A: waits") {
-			t.Errorf("with %q, got exit code %d and\n%s\nwant 0 and %q, and no advice to run geodns failback for the ALIAS", servers, code, got, want)
+		if got := out.String(); code != 0 || !strings.Contains(got, want) {
+			t.Errorf("with %q, got exit code %d and\n%s\nwant 0 and %q", servers, code, got, want)
 		}
 	}
 }
