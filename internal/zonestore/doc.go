@@ -66,5 +66,5 @@
 //     that the removal of a secondary zone is held. Privacy.Switched does not say when a public zone closed.
 //     The mark of the peers never says that their copies are free of hidden records, and the file of sent versions never says so either.
 //   - Before 1.20, the steering memory has no checks on trial, and no table signs parts of a large MX or SRV set.
-//     A baseline can have records of type 65303, which are ignored.
+//     A baseline can have records of type 65303, which are ignored. The notes of an ALIAS never say that it has joined its target's choice.
 package zonestore
