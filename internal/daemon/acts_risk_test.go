@@ -17,7 +17,15 @@ func (x *stage) mistypeAlias(z *actedZone, n int) {
 	x.makeMistake(z, n, "slip 60 ALIAS nowhere")
 }
 
-// makeMistake adds a record that must be refused, also in a server that starts with the file in place.
+// failSPF steers a mail host so that receivers see only one of the servers that its SPF record allows.
+func (x *stage) failSPF(z *actedZone, n int) {
+	x.makeMistake(z, n, `slip._steer TXT "v=steer2; check=none; answers=1"
+slip 60 A 192.0.2.25
+slip 60 A 192.0.2.26
+slip 60 TXT "v=spf1 a -all"`)
+}
+
+// makeMistake adds records that must be refused, also in a server that starts with the file in place.
 func (x *stage) makeMistake(z *actedZone, n int, record string) {
 	if x.reload(); z.served == nil || z.copied || z.file.broken || z.file.deleted {
 		return
@@ -28,8 +36,8 @@ func (x *stage) makeMistake(z *actedZone, n int, record string) {
 		x.fail("%v", err)
 		return
 	}
-	// An update may add an ALIAS before its target.
-	if !strings.Contains(record, " ALIAS ") && x.sendUpdate(z.name, parsed(record, z.name)[0], true) {
+	// An update may add an ALIAS before its target, and the stage's key may not steer.
+	if strings.Contains(record, " MX ") && x.sendUpdate(z.name, parsed(record, z.name)[0], true) {
 		x.fail("%s accepts the update %q", z.name, record)
 	}
 	x.write(path, string(good)+record+"\n")

@@ -60,6 +60,7 @@ func acts() []act {
 		{"twice", (*stage).editTwice},
 		{"slip", (*stage).slip},
 		{"mistype", (*stage).mistypeAlias},
+		{"spf", (*stage).failSPF},
 		{"strand", (*stage).strandFailover},
 		{"reuse", (*stage).reuseName},
 		{"rename", (*stage).rename},

@@ -54,7 +54,8 @@ type company struct {
 	launched  []string          // the zones that have been opened
 	inService bool              // all zones have "alias: in-service"
 	mailSite  int               // the number of the mailboxes' active site
-	mailHost  int               // how often they have been renumbered
+	relayHost int               // how often the mail servers have been renumbered
+	mailHost  int               // how often the mailboxes have been renumbered
 	aliases   map[question]bool // those of the last commit that an ALIAS answers
 	asked     map[question]bool // all that have ever had an answer
 }

@@ -42,7 +42,7 @@ func listActs() map[string]func(*company) {
 		"add-private": (*company).addPrivate, "widen-private": (*company).widenPrivate, "close-zone": (*company).closeZone,
 		"launch": (*company).launchZone, "close-again": (*company).closeLaunched,
 		"add-mailboxes": (*company).addMailboxes, "renumber-mailboxes": (*company).renumberMailboxes, "switch": (*company).switchMailboxes,
-		"in-service": (*company).switchInService,
+		"in-service": (*company).switchInService, "mail-servers": (*company).moveMailServers,
 
 		"renew": (*company).renewCertificate, "drain": (*company).drainOrUndrain, "promote": (*company).promoteOther,
 		"restart": (*company).restartPrimary, "crash": (*company).crash, "upgrade": (*company).upgrade,
@@ -66,7 +66,7 @@ func (c *company) perform(names string) {
 func TestShortHistory(t *testing.T) {
 	t.Parallel()
 	c := startCompany(t, setup{members: 1, bind: true, formerSerial: 2026120101}, suite.Rand(t, 0), "")
-	c.perform("add-domain in-service restart split-file clean-up add-child close-zone edit-config restore remove-zone launch close-again")
+	c.perform("add-domain mail-servers in-service restart mail-servers split-file clean-up add-child close-zone edit-config restore remove-zone launch close-again")
 }
 
 func TestHistoryOfPair(t *testing.T) {

@@ -46,3 +46,13 @@ func (c *company) switchMailboxes() {
 		c.pickMember().MustRun("failback", name+mainZone, "--to", fmt.Sprint("mail", c.mailSite))
 	}
 }
+
+// moveMailServers steers two mail servers that an SPF record lists, and later renumbers them together with that record.
+func (c *company) moveMailServers() {
+	c.relayHost++
+	c.Clone.MustShell("sed -i '/^relay/d' " + c.ZoneFile)
+	first, second := fmt.Sprint("198.18.8.", c.relayHost), fmt.Sprint("198.18.9.", c.relayHost)
+	c.Clone.Append(c.ZoneFile, "relay 30 A "+first, "relay 30 A "+second, "relay 30 MX 10 relay",
+		`relay 30 TXT "v=spf1 mx ip4:`+first+" ip4:"+second+` -all"`, `relay._steer TXT "v=steer2; check=none; answers=2"`)
+	c.commit()
+}
