@@ -13,7 +13,7 @@ import (
 // Fingerprint holds keyed hashes of the settings that would govern a member as the primary. It leaves out
 // what belongs to one machine, such as its name, paths and listeners. Different releases compare these hashes.
 type Fingerprint struct {
-	// Sections is indexed by top-level key. A key whose default changes gets a new suffix, such as "#2", so that
+	// Sections is indexed by top-level key. A key whose default or form changes gets a new suffix, such as "#2", so that
 	// members with the same file and different releases do not seem to differ.
 	Sections    map[string]uint32
 	Credentials map[string]uint32 // by a name such as "the token deploy"
@@ -44,7 +44,7 @@ func (c *Config) Fingerprints() map[string]Fingerprint {
 			Decisions: slices.DeleteFunc(slices.Clone(c.Transfer.Decisions), f.IsMemberKey),
 			Notify:    f.OutsideNotify, NotifyNS: c.Transfer.NotifyNS,
 		}),
-		"zone":       canonical(zones),
+		"zone#2":     canonical(zones),
 		"zone-files": canonical(c.DetectZones),
 	}
 	if f.Etcd.Enabled() {

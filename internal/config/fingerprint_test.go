@@ -49,8 +49,8 @@ func TestFingerprintNamesWhatDiffers(t *testing.T) {
 		{"1h", "2h", "api"},
 		{`"127.0.0.1:8443"`, "", "api"},
 		{"MDAw", "MTAw", "keys"},
-		{"[www]", "[www, mail]", "zone"},
-		{"dnssec: on", "dnssec: off", "zone"},
+		{"[www]", "[www, mail]", "zone#2"},
+		{"dnssec: on", "dnssec: off", "zone#2"},
 		{"/24", "/25", "transfer"},
 		{"2.9", "2.8", "transfer"},
 		{"site: dub", "site: dub, signer: true", "fleet"},
@@ -77,7 +77,7 @@ func TestFingerprintIsKeyedAndStable(t *testing.T) {
 	if got.Sections["keys"] == other.Sections["keys"] || got.Credentials["the key k."] == other.Credentials["the key k."] {
 		t.Errorf("two fleet keys give the same hash of a secret: %v and %v", got, other)
 	}
-	const released = "{map[api:3448332178 catalog:1490393180 dnssec:4287142801 fleet:2178824613 keys:2833484177 limits:2265112723 probe-allow:379506020 risky-changes#2:4288391423 secondary:379506020 shrink-limit:378077412 transfer:2545956054 zone:3798151688 zone-files:4287142801] map[the key k.:4010689501 the token a:4144829122 the token b:1051411158]}"
+	const released = "{map[api:3448332178 catalog:1490393180 dnssec:4287142801 fleet:2178824613 keys:2833484177 limits:2265112723 probe-allow:379506020 risky-changes#2:4288391423 secondary:379506020 shrink-limit:378077412 transfer:2545956054 zone#2:3798151688 zone-files:4287142801] map[the key k.:4010689501 the token a:4144829122 the token b:1051411158]}"
 	if fmt.Sprint(got) != released {
 		t.Errorf("members with another release would seem to differ; was a field renamed?\ngot  %v\nwant %s", got, released)
 	}

@@ -139,7 +139,7 @@ func (x *stage) aliasesFollowed() {
 				if len(found) == 0 || hidden {
 					return true // the name keeps what it had
 				}
-				if z.followsService() && len(targets) == 1 && strings.HasSuffix(target, ".test.") && !x.reportsObstacle(z) {
+				if z.followsService() && strings.HasSuffix(target, ".test.") && !x.reportsObstacle(z) {
 					found = x.listGiven(target)
 				}
 				want = append(want, found...)

@@ -65,7 +65,7 @@ func listFailoverEdits() []failoverEdit {
 		{"unsteered IPv6 added", onlyA, onlyA + dualStack, refused, refused},
 		{"CNAME replaced by a policy", base + "pop CNAME imap", base + pop, accepted, refused},
 		{"new name", base, base + pop, accepted, refused},
-		{"new ALIAS", base, base + "pop ALIAS imap", accepted, refused},
+		{"new ALIAS", base, base + "pop ALIAS imap", accepted, accepted}, // it has its target's active choice
 		{"address in order renumbered", byAddress, swap(byAddress, "100.1", "100.2"), accepted, refused},
 		{"active choice replaced", base, swap(base, "lon,nyc", "SPARE,HERE.200", "HERE.1", "HERE.200"), refused, refused},
 		{"automatic failover emptied", automatic, swap(automatic, ".1\n", ".200\n"), refused, refused},

@@ -48,15 +48,16 @@ func (st *Storage) findStandIns(before, cur, file *zone.Zone, edit *zone.Changes
 	}
 	t := st.traceReplacements(cur.Domain(), ofFile)
 	for _, set := range sets {
+		served := recordsAt(cur, &set)
+		isFromUpdate := func(rr wire.RR) bool { return !has(before, &rr) && !has(file, &rr) }
 		isCurrent := func(rr wire.RR) bool { return has(cur, &rr) || t.addedSince[zone.RecordKey(&rr)] == "" }
-		if past := slices.DeleteFunc(recordsAt(file, &set), isCurrent); len(past) > 0 {
+		if past := slices.DeleteFunc(recordsAt(file, &set), isCurrent); len(past) > 0 && slices.ContainsFunc(served, isFromUpdate) {
 			overtaken = append(overtaken, past...)
 			continue
 		}
-		served := recordsAt(cur, &set)
 		isOnlyAddress := len(recordsAt(before, &set)) == 1 && len(served) == 1 // however many updates that took
 		for _, rr := range served {
-			if !has(before, &rr) && !has(file, &rr) && (isOnlyAddress || t.standsFor[zone.RecordKey(&rr)] == forEdited) {
+			if isFromUpdate(rr) && (isOnlyAddress || t.standsFor[zone.RecordKey(&rr)] == forEdited) {
 				found = append(found, rr)
 			}
 		}

@@ -93,6 +93,16 @@ func TestPlainRecords(t *testing.T) {
 	}
 }
 
+// The two policies prefer different sites, and have only the one IPv6 address in common.
+func TestOwnPolicyKeepsEachFamily(t *testing.T) {
+	v6 := netip.MustParseAddr("2001:db8::1")
+	services := map[string]Service{"www": {Addrs: append(hosts("1"), v6)}, "shop": {Addrs: append(hosts("2"), v6)}}
+	z := primary{NarrowSteered, services}.publish(t, "www AAAA 2001:db8::1\nshop ALIAS www\nshop._steer TXT \"v=steer2; check=http\"", nil)
+	if got, want := fmt.Sprint(addresses(z, []byte("\x04shop"))), "[192.0.2.2 2001:db8::1]"; got != want {
+		t.Errorf("the plain records are %s, want %s", got, want)
+	}
+}
+
 func TestNextPlainRecords(t *testing.T) {
 	for name, c := range map[string]struct {
 		next Service

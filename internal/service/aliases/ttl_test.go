@@ -52,6 +52,7 @@ func TestTTLIsAtMostTheHosts(t *testing.T) {
 		{"@ 5 ALIAS lb.cloud.example.\n", 0, 5},
 		{"@ 86400 ALIAS www\nwww 86400 CNAME lb.cloud.example.\n", 60, 60},
 		{longAlias + "@ 86400 ALIAS own\nown 86400 A 192.0.2.1\n", 60, 60},
+		{"@ 30 ALIAS lb.cloud.example.\n@ 30 ALIAS own\nown 30 A 192.0.2.1\n", 20, 20},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s := start(t, nil)

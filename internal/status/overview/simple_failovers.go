@@ -14,7 +14,11 @@ const overruledFor = 10 * time.Minute
 
 // findFailbacks reports the automatic moves that have outlasted their cause.
 func findFailbacks(s *survey) []control.Incident {
-	waiting := where(s.names, mayReturn)
+	returnsByItself := func(n *name) bool { // an ALIAS returns with its target, whose own probes decide
+		leader, _ := n.rule.Leader()
+		return leader == "" && mayReturn(n)
+	}
+	waiting := where(s.names, returnsByItself)
 	overruled := where(s.names, s.moves.wasOverruled)
 	displaced := where(s.names, s.moves.lostItsChoice)
 	if len(waiting)+len(overruled)+len(displaced) == 0 {

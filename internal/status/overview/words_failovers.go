@@ -36,8 +36,14 @@ func adviseOnStuck(s *survey, names []*name) (did, fix control.Advice) {
 		condition = "The primary decides when to switch, and is unreachable."
 	}
 	var commands []string
-	for _, x := range first(distinct(s.adviser.switchedAlike(names)), humanize.MaxListed) {
-		commands = append(commands, cli.CommandOn("failback", x))
+	alike := s.adviser.switchedAlike(names)
+	for _, x := range first(distinct(alike), humanize.MaxListed) {
+		var flags []string
+		of := alike[slices.IndexFunc(alike, func(o *name) bool { return o.Name == x })]
+		if leader, _ := of.rule.Leader(); leader != "" { // its target may find the active choice healthy
+			flags = []string{"--to", of.bestStep()}
+		}
+		commands = append(commands, cli.CommandOn("failback", x, flags...))
 	}
 	if s.moves.aboutToSwitch(names) {
 		byHand := "geodns switches by itself. If it has not done so within a minute, run this" + on + ":"

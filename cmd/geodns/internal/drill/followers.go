@@ -67,7 +67,7 @@ func describeFrozen(list []drill.Follower) []string {
 
 func printPublished(w *term.Printer, s *drill.State) {
 	if len(s.Published) > 0 {
-		w.Line(term.Yellow, "alias: in-service: the drill also moves the clients of "+humanize.List(s.Published, maxAliasesNamed)+
+		w.Line(term.Yellow, "the drill also moves the clients of "+humanize.List(s.Published, maxAliasesNamed)+
 			" at all secondaries, including those that do not run geodns")
 	}
 }

@@ -49,8 +49,8 @@ The drill is refused if a name would lose its last live node, unless you use --f
 The exit code is 0 if all names failed over in time and all nodes recovered, and 1
 otherwise. A name with failover=manual is expected to stay at the site.
 
-With "alias: in-service", a drill that includes the primary moves an ALIAS on every
-secondary. The exit code is also 1 if a real outage would take the primary, and so
+A drill that includes the primary also moves an ALIAS at secondaries without
+steering. The exit code is also 1 if a real outage would take the primary, and so
 leave the site's addresses in such an ALIAS.`,
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return x.run(cmd) },
