@@ -139,10 +139,14 @@ func (x *stage) aliasesFollowed() {
 				if len(found) == 0 || hidden {
 					return true // the name keeps what it had
 				}
-				if z.followsService() && strings.HasSuffix(target, ".test.") && !x.reportsObstacle(z) {
+				if z.followsService() && len(targets) == 1 && strings.HasSuffix(target, ".test.") && !x.reportsObstacle(z) {
 					found = x.listGiven(target)
 				}
 				want = append(want, found...)
+			}
+			if hasOwnPolicy := len(targets) > 1; hasOwnPolicy && z.followsService() && !x.reportsObstacle(z) {
+				want = x.listGiven("al." + z.name)
+				return len(want) > 0 && !slices.ContainsFunc(want, func(a string) bool { return !slices.Contains(addresses("al."+z.name), a) })
 			}
 			slices.Sort(want)
 			return slices.Equal(slices.Compact(want), slices.Sorted(slices.Values(addresses("al."+z.name))))

@@ -119,7 +119,7 @@ func wantLines(t *testing.T, what, text string, patterns ...string) {
 
 var frozenLines = []string{
 	`^! example.org. A: frozen at outside secondaries until geodns promote`,
-	`^! shop.example.org. A: frozen on all name servers until geodns promote`,
+	`^! shop.example.org. A: frozen at outside secondaries until geodns promote`,
 }
 
 func TestDrillFailsIfAnAliasWouldFreeze(t *testing.T) {

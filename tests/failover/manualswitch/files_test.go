@@ -35,7 +35,7 @@ func TestSampleFiles(t *testing.T) {
 		{"failover=manual;", "", "geodns diff old new", "(?s)loses failover=manual.*No clients move. Fallbacks change for 1 name"},
 		{"lon,nyc; failover", "lon; failover", "geodns diff old new", `Clients of 1 name may move[^\n]*example\.\)\.( Fallbacks|\n|$)`},
 		{"\nimap._steer", "\n;", "rm new/zones/*.expect; geodns diff old new", "(?s)held: .*to the standby.*this assumes that lon is active"},
-		{"\nimap", "\npop ALIAS imap\nimap", "geodns diff old new", "shows nyc as active, this change is risky: it starts pop.cluster.example. at lon"},
+		{"\nimap", "\npop ALIAS imap\nimap", "geodns diff old new", `A: new\n.*\n.*all\n\n0 records removed`}, // no risk, because it has its target's choice,
 		{
 			`check=imap"`, "check=db\"\ndb._check TXT \"v=check2; type=mysql; use=db; role=writable\"", "geodns check new/zones",
 			"failover=manual cannot be combined with a check that has role=writable",

@@ -15,4 +15,4 @@ func (c *company) switchInService() {
 }
 
 // followsService reports whether the provider must leave a drained node out of an answer too.
-func (c *company) followsService(q question) bool { return c.inService && c.aliases[q] }
+func (c *company) followsService(q question) bool { return c.aliases[q] }

@@ -160,7 +160,7 @@ func compare(t *testing.T, where string, want, got state) {
 }
 
 func withoutGenerated(records []string) []string {
-	generated := regexp.MustCompile(`\._state\.| IN (SOA|ZONEMD|RRSIG|NSEC|CDS|CDNSKEY) |\._sigs\.`)
+	generated := regexp.MustCompile(`(^|\.)_state\.| IN (SOA|ZONEMD|RRSIG|NSEC|CDS|CDNSKEY) |\._sigs\.`)
 	return slices.DeleteFunc(slices.Clone(records), generated.MatchString)
 }
 
