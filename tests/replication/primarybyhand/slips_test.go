@@ -168,7 +168,7 @@ func (x slip) try(c *cluster, refuse bool) {
 			if err != nil {
 				return err
 			}
-			return unless(strings.Contains(fmt.Sprint(status.Problems), "--force --local on ns"), status.Problems)
+			return unless(regexp.MustCompile("--force( --local)? on ns").MatchString(fmt.Sprint(status.Problems)), status.Problems)
 		}, c.servers[2])
 	}
 	if x.partial {

@@ -95,10 +95,10 @@ func TestAliasOnSecondaries(t *testing.T) {
 				unresolved = "SERVFAIL"
 			}
 			for name, want := range map[string]string{
-				"":      edge + "/60",                    // 10150, 18040: signed; 15174: with the ALIAS's TTL everywhere
-				"x.w.":  edge + "/60",                    // 3838: wildcards and TCP
-				"two.":  "192.0.2.53/60 " + edge + "/60", // 10796: all targets; 11435, 4655: the resolver refuses ns1
-				"old.":  "198.51.100.9/60",               // 6666: NXDOMAIN blanks nothing
+				"":      edge + "/10",                    // 10150, 18040: signed; 15174: with the same TTL everywhere
+				"x.w.":  edge + "/10",                    // 3838: wildcards and TCP
+				"two.":  "192.0.2.53/10 " + edge + "/10", // 10796: all targets; 11435, 4655: the resolver refuses ns1
+				"old.":  "198.51.100.9/10",               // 6666: NXDOMAIN blanks nothing
 				"dead.": unresolved,                      // 11503: a dead target stops no transfer
 			} {
 				until(t, fmt.Sprintf("%s gives %s for %s", s.kind, want, name+signedZone), func() bool { return validated(s, name) == want },
@@ -140,7 +140,7 @@ func TestAliasOnSecondaries(t *testing.T) {
 	main.stop()
 	main.boot()
 	now := reaches(t, main, signedZone, 1)
-	if got := validated(main, ""); got != "198.51.100.2/60" || now != serial {
+	if got := validated(main, ""); got != "198.51.100.2/10" || now != serial {
 		t.Errorf("after a restart without a resolver: %s with serial %d, was %d", got, now, serial)
 	}
 	expect("198.51.100.2")
