@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"geodns/internal/base/lists"
+	"geodns/internal/base/paged"
 	"geodns/internal/base/problem"
 	"geodns/internal/control"
 	"geodns/internal/dns/alias"
@@ -275,4 +276,19 @@ func TestSwitchOffWaitsForTheVersion(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		expect("after the TTL", "Yes")
 	})
+}
+
+// Without --to, the command asks the target's probes, which may find the active choice healthy.
+func TestStuckFollowerIsSwitchedByChoice(t *testing.T) {
+	records := strings.Replace(appFailover, "check=web", "failback=manual; check=web", 1)
+	stay := func(in *Input) {
+		b := in.Snapshot.Zones.Get([]byte("\x04shop\x00")).Steering
+		state := &steer.RuleState{}
+		state.FailoverState = steer.FailoverState{Step: "lon", First: true, Held: true}
+		b.States, b.Now = paged.Of([]*steer.RuleState{state}), paged.Of([]*steer.QueryState{{Active: 1}})
+	}
+	sc := scene{records: records, down: "10.0.1.", after: time.Hour, edit: editAll(following(t, "shop", "app", "10.0.1.1"), stay)}
+	if got, want := fmt.Sprint(sc.overview(t).Incidents), "geodns failback shop --to nyc"; !strings.Contains(got, want) {
+		t.Errorf("got %s, want %q", got, want)
+	}
 }

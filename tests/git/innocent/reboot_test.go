@@ -146,11 +146,11 @@ func (r *rebootRound) closeAlert() {
 	}
 }
 
-// awaitMessage returns the next message with an event, and drops those before it.
+// awaitMessage returns the next message about the fragile node with an event, and drops those before it.
 func (r *rebootRound) awaitMessage(event string) (found message) {
 	r.must(harness.Retry(5*time.Minute, 300*time.Millisecond, func() error {
 		for _, found = range r.chat.takeMessages() {
-			if found.Event == event {
+			if found.Event == event && found.Incident.Kind == "name-down" { // a notice of an earlier act can come first
 				return nil
 			}
 		}
