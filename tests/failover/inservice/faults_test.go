@@ -50,6 +50,7 @@ func TestPairLosesItsPrimary(t *testing.T) {
 		e.await(func() error { return survivor.Expect("auto."+zone, e.nyc) })
 	}
 
+	e.awaitSilence(survivor) // until then, the lost primary's last vote ties, and a tied primary withdraws nothing
 	forbid := e.watchVersions(survivor, e.domains...)
 	e.makePrimary(survivor)
 	e.awaitAll("", e.nyc)
@@ -85,6 +86,7 @@ func TestSingleFaults(t *testing.T) {
 			if len(e.Members) == 2 {
 				e.awaitWorking(e.Running(), "", "canary.")
 				e.awaitWorking(e.outside, "")
+				e.awaitSilence(e.Members[1])
 				e.makePrimary(e.Members[1])
 			}
 			e.awaitAll("", e.nyc)

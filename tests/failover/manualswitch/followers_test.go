@@ -66,7 +66,7 @@ func (p *pair) startProvider(knot thirdparty.Knot) *harness.Machine {
 
 func (p *pair) bothNodes() string { return p.lon.mailboxes() + " " + p.nyc.mailboxes() }
 
-// The status offers "alias: in-service" for a plain secondary. With that setting, a drain waits for the secondary.
+// The status advises against "alias: inherit" for a plain secondary. Without that setting, a drain waits for the secondary.
 func TestDrainWaitsForProvider(t *testing.T) {
 	t.Parallel()
 	needs.Programs(t, "knotd")
@@ -74,7 +74,7 @@ func TestDrainWaitsForProvider(t *testing.T) {
 	knot := p.addFollowers("inherit")
 	provider := p.startProvider(knot)
 	p.awaitStatus(p.lon, "static.example.net (300 s)")
-	p.awaitStatus(p.lon, `set "alias: in-service"`)
+	p.awaitStatus(p.lon, `omit "alias: inherit"`)
 	for _, s := range p.sites() {
 		s.Replace("geodns.yaml", "alias: inherit", "alias: in-service")
 		s.MustRun("reload")
