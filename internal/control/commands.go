@@ -43,6 +43,10 @@ type Commands interface {
 	Promote(PromoteRequest) (Promotion, error)
 	// FilesDeleted removes those of the named zones that a promoted server serves without a file.
 	FilesDeleted(FilesDeletedRequest) (Reload, error)
+	// FilesCurrent loads the files of those of the named zones that a promoted server holds.
+	FilesCurrent(FilesCurrentRequest) (Reload, error)
+	// RefusedFiles returns the zones whose files are broken or held, those with faults first.
+	RefusedFiles() []Zone
 	// Route takes this server out of anycast or a load balancer, or puts it back.
 	Route(RouteRequest) (RouteResult, error)
 

@@ -25,6 +25,8 @@ type Standby struct {
 	// Checkout compares the zone files with those that the primary loaded. It is empty for the primary.
 	Checkout Match  `json:"checkout"`
 	Commit   string `json:"commit,omitempty"`
+	// RefusesFiles is true if the server is the primary, and does not serve all files of its checkout.
+	RefusesFiles bool `json:"refuses-files,omitempty"`
 	// DriftSeconds is how long any of these has differed.
 	DriftSeconds int64 `json:"drift-seconds"`
 	// PullFailure is the beginning of the error of geodns pull, which has failed since PullSince.

@@ -46,6 +46,8 @@ var controlSeeds = map[string][]string{
 	"Diff":         {"zones/a.example/diff"},
 	"Revert":       {`zones/a.example/revert {"names":["www","@"],"dry-run":false}`},
 	"FilesDeleted": {`files-deleted {"zones":["a.example."]}`},
+	"FilesCurrent": {`files-current {"zones":["a.example."]}`},
+	"RefusedFiles": {"files-refused"},
 	"Restore":      {`zones/a.example/restore {"from-file":true,"dry-run":false}`},
 	"Retransfer":   {`zones/b.example/retransfer {"full":true}`},
 	"Notify":       {"zones/a.example/notify {}"},

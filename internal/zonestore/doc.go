@@ -31,7 +31,7 @@
 //
 // # Layouts
 //
-// The version is MAJOR.MINOR, currently 1.20. A release opens any file whose major version it
+// The version is MAJOR.MINOR, currently 1.21. A release opens any file whose major version it
 // knows. These rules make it always possible to downgrade by one release:
 //
 //   - Additions that can be ignored raise the minor version: a new bucket, a new key, or fields at
@@ -50,7 +50,7 @@
 //
 //   - A file of 1.0 has no buckets for zones.
 //   - A head can end early. It has the removal time since 1.2, the catalog and label of a member zone since 1.4, and Privacy
-//     and the sizes of included files since 1.11.
+//     and the sizes of included files since 1.11. It identifies the accepted expectations since 1.21.
 //   - There is no steering memory before 1.2, and there are no amendments before 1.3. The server merges the amendments at
 //     shutdown, so a release that ignores them misses them only after a crash.
 //   - Zones have no stamp before 1.6. A stamp can lack the seed's digest and the flag for a rollback (1.7), and the flags

@@ -92,6 +92,7 @@ type head struct {
 	member   Member
 	privacy  Privacy
 	included string // see NoteIncluded
+	tested   string // see NoteTested
 	// lacksPrivacy is true if a release before layout 1.11 has written the head. It is not encoded.
 	lacksPrivacy bool
 
@@ -190,6 +191,7 @@ func encodeHead(h *head) []byte {
 	}
 	b = appendText(appendText(appendTime(b, h.removed), string(h.member.Catalog)), h.member.Label)
 	b = appendText(appendPrivacy(b, h.privacy), h.included)
+	b = appendText(b, h.tested)
 	return append(b, h.newer...)
 }
 
@@ -226,6 +228,9 @@ func decodeHead(payload []byte) (*head, error) {
 	if d.err == nil && len(d.rest) > 0 { // fields added in layout 1.11
 		h.privacy = d.privacy()
 		h.included = d.text()
+	}
+	if d.err == nil && len(d.rest) > 0 { // field added in layout 1.21
+		h.tested = d.text()
 	}
 	if d.err != nil {
 		return nil, d.err

@@ -55,6 +55,7 @@ func (d *decoder) privacy() Privacy {
 type headNotes struct {
 	privacy  sync.Map // of Privacy
 	included sync.Map // of strings
+	tested   sync.Map // of strings
 	unsaved  sync.Map // a set
 }
 
@@ -67,12 +68,16 @@ func (n *headNotes) addTo(h *head, apex wire.Domain) (changed bool) {
 	if text, ok := n.included.Load(apex); ok {
 		h.included = text.(string)
 	}
-	return h.privacy != was.privacy || h.included != was.included
+	if text, ok := n.tested.Load(apex); ok {
+		h.tested = text.(string)
+	}
+	return h.privacy != was.privacy || h.included != was.included || h.tested != was.tested
 }
 
 func (n *headNotes) forget(apex wire.Domain) {
 	n.privacy.Delete(apex)
 	n.included.Delete(apex)
+	n.tested.Delete(apex)
 }
 
 // NotePrivacy sets a zone's Privacy. It does not wait for the disk.
@@ -96,6 +101,21 @@ func (s *Store) Included(apex wire.Domain) (sizes map[string]int) {
 		_ = json.Unmarshal([]byte(h.included), &sizes) // it fails if there is no note
 	}
 	return sizes
+}
+
+// NoteTested is like NotePrivacy for a text that identifies the expectations with which a zone's file was accepted.
+func (s *Store) NoteTested(apex wire.Domain, id string) {
+	if old, _ := s.noted.tested.Swap(apex, id); old != id {
+		s.noted.unsaved.Store(apex, nil)
+	}
+}
+
+// Tested returns the stored argument of NoteTested, or "".
+func (s *Store) Tested(apex wire.Domain) string {
+	if h, err := s.head(apex); err == nil {
+		return h.tested
+	}
+	return ""
 }
 
 // SaveNotes writes the changed notes of the stored zones. After a failure, each zone's next write catches up.

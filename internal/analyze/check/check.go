@@ -100,8 +100,8 @@ type Report struct {
 	Undownloaded []string
 	// Gaps lists the zone data that could not be checked.
 	Gaps humanize.Gaps
-	// Version describes the files for riskychange.Decide. It omits the warnings that the options suppress.
-	Version riskychange.Version
+	// Flaws lists those of the zones, for riskychange.Decide. It omits the warnings that the options suppress.
+	Flaws []riskychange.Flaw
 	// nonZone counts the findings outside zone files, by severity.
 	nonZone [2]int
 }
@@ -109,12 +109,7 @@ type Report struct {
 // Add adds findings that do not belong to a zone file.
 func (r *Report) Add(nonZone []zonefile.Finding) {
 	for i := range nonZone {
-		f := &nonZone[i]
-		r.nonZone[f.Severity]++
-		if f.Severity == zonefile.Error {
-			r.Version.Flaws = append(r.Version.Flaws,
-				riskychange.Flaw{Summary: riskychange.FailsCheck, Text: f.String(), RefusedFrom: riskychange.Always})
-		}
+		r.nonZone[nonZone[i].Severity]++
 	}
 	r.Findings = append(r.Findings, nonZone...)
 	slices.SortStableFunc(r.Findings, byPosition)
@@ -389,9 +384,7 @@ func reportOf(checks []*checker) Report {
 		r.Zones = append(r.Zones, c.summary())
 		r.Findings = append(r.Findings, c.found...)
 		r.Notes = append(r.Notes, c.notes...)
-		r.Version.Flaws = append(r.Version.Flaws, c.fileFlaws()...)
-		r.Version.Sizes = append(r.Version.Sizes, zonedir.Sizes(text(c.z.apex), c.z.file, c.stats.Records, c.stats.Included)...)
-		r.Version.NameServers = append(r.Version.NameServers, NameServers(c.z.zone)...)
+		r.Flaws = append(r.Flaws, c.fileFlaws()...)
 		r.Probes = append(r.Probes, c.steering.probes...)
 	}
 	slices.SortStableFunc(r.Findings, byPosition)

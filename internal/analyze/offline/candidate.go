@@ -81,29 +81,19 @@ func (n Candidate) Locate(path string) string {
 	return path
 }
 
-// Survey is like TakeSurvey for the server's files once the commit is checked out. configuration is the absolute
+// JudgeSettings is like the function for the server's files once the commit is checked out. configuration is the absolute
 // path of the server's own.
-func (n Candidate) Survey(configuration string, tests bool) (s Survey, err error) {
+func (n Candidate) JudgeSettings(configuration string) error {
 	cfg, err := config.LoadCopy(configuration, n.Locate)
 	if err == nil {
-		s, err = TakeSurvey(configuration, cfg, tests)
+		err = JudgeSettings(configuration, cfg, func() (*config.Config, error) { return config.Load(configuration) })
 	} else {
 		err = cmp.Or(n.checkZonesDirectory(configuration), err)
 	}
-	// The paths of the copy would also keep two surveys from being compared.
-	inCheckout := strings.NewReplacer(n.c.tree, n.c.top).Replace
 	if err != nil {
-		return s, errors.New(inCheckout(err.Error()))
+		return errors.New(strings.ReplaceAll(err.Error(), n.c.tree, n.c.top))
 	}
-	for i := range s.Flaws {
-		f := &s.Flaws[i]
-		f.ID = inCheckout(f.ID)
-		f.Text = inCheckout(f.Text)
-	}
-	for i := range s.Sizes {
-		s.Sizes[i].Name = inCheckout(s.Sizes[i].Name)
-	}
-	return s, nil
+	return nil
 }
 
 // checkZonesDirectory returns an error if the commit should have the zones directory, but lacks it. The usual advice to

@@ -8,15 +8,16 @@ import (
 
 	"geodns/internal/analyze/check"
 	"geodns/internal/base/humanize"
+	"geodns/internal/base/lists"
 	"geodns/internal/config"
 	"geodns/internal/dns/zonefile"
 )
 
-// CheckMember returns the errors that geodns check --user would find once the commit is checked out. identify returns
-// this machine's name in fleet.servers.
-func (n Candidate) CheckMember(configuration string, identify func(*config.Config) (string, error)) error {
-	failed := func(err error) error {
-		return errors.New("the files in the repository fail the check:\n" + strings.ReplaceAll(err.Error(), n.c.tree, n.c.top))
+// CheckMember returns the errors that geodns check --user would find once the commit is checked out. Those in zone files are
+// only warnings, because one zone's mistake must not keep a server out. identify returns this machine's name in fleet.servers.
+func (n Candidate) CheckMember(configuration string, identify func(*config.Config) (string, error)) (warnings []string, err error) {
+	failed := func(err error) ([]string, error) {
+		return nil, errors.New("the files in the repository fail the check:\n" + strings.ReplaceAll(err.Error(), n.c.tree, n.c.top))
 	}
 	cfg, err := config.LoadCopy(configuration, n.Locate)
 	if err != nil {
@@ -24,7 +25,7 @@ func (n Candidate) CheckMember(configuration string, identify func(*config.Confi
 	}
 	named := *cfg
 	if named.Identity.IDServer, err = identify(cfg); err != nil {
-		return err
+		return nil, err
 	}
 	c := configCheck{config: n.Locate(configuration)}
 	c.start(&named, true)
@@ -32,14 +33,19 @@ func (n Candidate) CheckMember(configuration string, identify func(*config.Confi
 	if err != nil {
 		return failed(err)
 	}
-	var found []error
-	for _, f := range report.Findings {
-		if f.Severity == zonefile.Error && len(found) < humanize.MaxListed {
-			found = append(found, fmt.Errorf("%s: %s", f.Pos, f.Text()))
+	if found := listErrors(c.found); found != nil {
+		return failed(errors.New(strings.Join(found, "\n")))
+	}
+	inCheckout := strings.NewReplacer(n.c.tree, n.c.top).Replace
+	return lists.Map(listErrors(report.Findings), inCheckout), nil
+}
+
+// listErrors describes the first errors among some findings.
+func listErrors(findings []zonefile.Finding) (texts []string) {
+	for _, f := range findings {
+		if f.Severity == zonefile.Error && len(texts) < humanize.MaxListed {
+			texts = append(texts, fmt.Sprintf("%s: %s", f.Pos, f.Text()))
 		}
 	}
-	if len(found) > 0 {
-		return failed(errors.Join(found...))
-	}
-	return nil
+	return texts
 }

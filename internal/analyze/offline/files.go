@@ -21,6 +21,7 @@ import (
 	"geodns/internal/change/zonedir"
 	"geodns/internal/config"
 	"geodns/internal/control"
+	"geodns/internal/dns/wire"
 	"geodns/internal/geo"
 	"geodns/internal/resolver/explain"
 	"geodns/internal/service/geography"
@@ -176,7 +177,7 @@ func (s Source) read(cfg *config.Config) (f *Files, err error) {
 		Rankings: f.rankings, Rules: fileRules{cfg}, Offline: true,
 	})
 	dir := newDir(cfg)
-	dir.Accept = func(list []*zonedir.Result) { zonedir.Check(p, list) }
+	dir.Accept = func(list []*zonedir.Result, _ []wire.Domain) { zonedir.Check(p, list) }
 	f.Results, err = dir.Scan(zonedir.ScanOptions{All: true})
 	var changes []publish.Change
 	for i := range f.Results {

@@ -1,131 +1,97 @@
 package offline
 
 import (
-	"cmp"
 	"errors"
-	"fmt"
 	"slices"
 
 	"geodns/internal/analyze/check"
 	"geodns/internal/analyze/review"
 	"geodns/internal/base/riskychange"
-	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/config"
-	"geodns/internal/dns/zone"
+	"geodns/internal/dns/zonefile"
 	"geodns/internal/geo"
 )
 
-// Survey is what geodns check and geodns test find in a configuration and its files.
-type Survey struct {
-	riskychange.Version
-	Policy riskychange.Policy
-	// divided has the zones whose records can move between several files, by name.
-	divided map[string]*zone.Zone
+// The primary judges each change of a zone, but not what new settings do to the zones. So geodns pull checks the same
+// zones under both configurations. A fault that they have under the previous one too is a zone's own, and blocks no commit.
+
+// JudgeSettings returns the first error in a configuration or the files that it names, or the first fault that it brings to
+// its zones. path is that of the configuration. previous loads the configuration that it replaces.
+func JudgeSettings(path string, cfg *config.Config, previous func() (*config.Config, error)) error {
+	after := configCheck{config: path}
+	faults, err := after.findFaults(cfg, true)
+	if err != nil {
+		return err
+	}
+	if i := slices.IndexFunc(after.found, func(f zonefile.Finding) bool { return f.Severity == zonefile.Error }); i >= 0 {
+		return errors.New(after.found[i].String())
+	}
+	if len(faults) == 0 {
+		return nil
+	}
+	old, unknown := previous()
+	if unknown != nil {
+		return nil // a zone's mistake must not block the repair of the configuration
+	}
+	before := configCheck{config: path}
+	known, err := before.findFaults(withZonesOf(old, cfg), slices.ContainsFunc(faults, func(f riskychange.Flaw) bool { return f.Summary == riskychange.FailsTest }))
+	if err != nil {
+		return err
+	}
+	isOld := map[string]bool{}
+	for _, f := range known {
+		isOld[f.ID] = true
+	}
+	gate := riskychange.Policy{Level: max(cfg.RiskyChanges, riskychange.Commits)}
+	for _, f := range faults {
+		if !isOld[f.ID] && gate.Refuses(f.RefusedFrom) {
+			return errors.New(f.Text)
+		}
+	}
+	return nil
 }
 
-// TakeSurvey runs the checks. configuration is the path of cfg. The expectations are tested only if tests is true.
-func TakeSurvey(configuration string, cfg *config.Config, tests bool) (Survey, error) {
-	c := configCheck{config: configuration}
-	report, err := c.run(cfg, check.Options{})
-	s := Survey{Version: report.Version, Policy: cfg.Mistakes()}
-	unloadable := slices.ContainsFunc(s.Flaws, func(f riskychange.Flaw) bool { return f.RefusedFrom == riskychange.Always })
-	if err != nil || unloadable {
-		return s, err
+// withZonesOf makes one configuration read the zone files of another, and returns it.
+func withZonesOf(cfg, other *config.Config) *config.Config {
+	cfg.Zones, cfg.DetectZones = other.Zones, other.DetectZones
+	named := cfg.FileNames()
+	for _, z := range other.ZoneList {
+		if z.File != "" && named[z.File] != z.Name {
+			cfg.ZoneList = append(cfg.ZoneList, z)
+		}
 	}
-	if s.divided, err = readDivided(cfg, s.Sizes); err != nil || !tests {
-		return s, err
+	return cfg
+}
+
+// findFaults returns the flaws of the zones that no operator can intend. The expectations are tested only if tests is true.
+func (c *configCheck) findFaults(cfg *config.Config, tests bool) ([]riskychange.Flaw, error) {
+	report, err := c.run(cfg, check.Options{})
+	faults := slices.DeleteFunc(report.Flaws, func(f riskychange.Flaw) bool { return f.Confirmable || !f.Exists() })
+	if err != nil || !tests || c.table == nil {
+		return faults, err
 	}
 	failures, err := failuresOf(cfg, c.table)
-	s.Flaws = append(s.Flaws, failures...)
-	return s, err
+	return append(faults, failures...), err
 }
 
-// readDivided reads the zones that have more than one size, of which the first is that of the zone's own file.
-func readDivided(cfg *config.Config, sizes []riskychange.Size) (map[string]*zone.Zone, error) {
-	dir := newDir(cfg)
-	own := map[string]string{}
-	var names []string
-	for _, s := range sizes {
-		if file, ok := own[s.Zone]; ok {
-			names = append(names, dir.Name(file))
-		} else if s.Zone != "" {
-			own[s.Zone] = s.Name
-		}
-	}
-	if names == nil {
-		return nil, nil
-	}
-	results, err := dir.Scan(zonedir.ScanOptions{Names: names})
-	zones := map[string]*zone.Zone{}
-	for i := range results {
-		if r := &results[i]; r.Zone != nil && len(r.Stats.Included) > 0 {
-			zones[r.Apex.String()] = r.Zone
-		}
-	}
-	return zones, err
-}
-
-// recount drops the losses whose records have only moved to another file of their zone.
-func (s Survey) recount(before Survey, suspected []riskychange.Loss) (losses []riskychange.Loss) {
-	for _, l := range suspected {
-		if was, is := before.divided[l.Zone], s.divided[l.Zone]; was != nil && is != nil {
-			change := zonedir.Recount([]riskychange.Loss{l}, publish.CompareFiles(was, is))
-			losses = append(losses, riskychange.Decide(change, s.Policy).Losses...)
-		} else {
-			losses = append(losses, l)
-		}
-	}
-	return losses
-}
-
-func failuresOf(cfg *config.Config, table *geo.Table) ([]riskychange.Flaw, error) {
+// failuresOf tests the zones that load against the expectation files that are valid. The server reports the others.
+func failuresOf(cfg *config.Config, table *geo.Table) (failures []riskychange.Flaw, err error) {
 	if names, err := zonedir.NewFinder(cfg.Zones, layoutOf(cfg)).Expectations(); len(names) == 0 {
 		return nil, err
 	}
 	v := &Version{}
-	if err := v.load(Source{onDemand: true, table: table}, cfg, cfg.Zones); err != nil || v.Broken != nil {
-		return nil, cmp.Or(err, v.Broken)
+	if err := v.load(Source{onDemand: true, table: table}, cfg, cfg.Zones); err != nil {
+		return nil, err
 	}
-	results, err := v.Test(nil)
-	return review.Flaws(results), err
-}
-
-// FailsTest reports whether an expectation fails.
-func (s Survey) FailsTest() bool {
-	return slices.ContainsFunc(s.Flaws, func(f riskychange.Flaw) bool { return f.Summary == riskychange.FailsTest })
-}
-
-// Judge decides about a commit, and returns an error if it is rejected. before may be the zero value.
-//
-// Errors and failed expectations reject it even with risky-changes: warn. A loss only gets a warning, because it may be
-// intended, and only the server can be forced to accept it. So does a Confirmable flaw.
-func (s Survey) Judge(before Survey) (warnings []string, err error) {
-	gate := riskychange.Policy{Level: max(s.Policy.Level, riskychange.Commits)} // without a shrink limit
-	change := riskychange.Change{Before: before.Version, After: s.Version}
-	change.Before.Sizes = zonedir.Guarded(before.Sizes)
-	for _, flaw := range riskychange.Decide(change, gate).Flaws {
-		if gate.Refuses(flaw.RefusedFrom) && !flaw.Confirmable {
-			return nil, errors.New(flaw.Text)
+	tester := review.NewTester(v.Model.Model)
+	for i := range v.Results {
+		r := &v.Results[i]
+		if path, info := zonedir.FindExpectations(r.File, r.Apex); info != nil && r.Zone != nil {
+			data, _ := ReadExpectations(path)
+			results, _ := tester.Test(path, data, r.Apex)
+			failures = append(failures, review.Flaws(results)...)
 		}
 	}
-	decision := riskychange.Decide(change, s.Policy)
-	for _, loss := range s.recount(before, decision.Losses) {
-		command := s.Policy.ForceHere()
-		if loss.Zone != "" {
-			command = publish.ConfirmCommand(loss.Zone)
-		}
-		remedy := "if that is not intended, revert the commit"
-		if s.Policy.Refuses(loss.RefusedFrom) {
-			remedy = "revert the commit, or accept it with " + command
-		}
-		warnings = append(warnings, fmt.Sprintf("%s loses %s, which exceeds shrink-limit; %s", loss.Name, loss, remedy))
-	}
-	for _, flaw := range decision.Flaws {
-		if flaw.Confirmable && s.Policy.Refuses(flaw.RefusedFrom) {
-			flaw.Text += "; unless the zone is new, the primary holds the edit, and geodns status shows how to confirm it"
-		}
-		warnings = append(warnings, flaw.Text)
-	}
-	return warnings, nil
+	return failures, nil
 }

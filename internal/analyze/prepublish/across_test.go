@@ -20,9 +20,6 @@ func TestHostInDynamicZone(t *testing.T) {
 	if got := e.byCheck(); got != warned {
 		t.Errorf("geodns check: got %s, want %s", got, warned)
 	}
-	if got := e.byPull(); got != accepted {
-		t.Errorf("geodns pull: got %s, want %s", got, accepted)
-	}
 	if got := e.byFile(false); got != refused {
 		t.Errorf("the server, which knows that no update has added the host: got %s, want %s", got, refused)
 	}

@@ -3,7 +3,8 @@ package prepublish
 import (
 	"testing"
 
-	"geodns/internal/analyze/offline"
+	"geodns/internal/change/publish"
+	"geodns/internal/change/zonedir"
 )
 
 func TestEditLeavesAliasWithoutTarget(t *testing.T) {
@@ -25,7 +26,7 @@ func TestEditLeavesAliasWithoutTarget(t *testing.T) {
 		{name: "an old typo", from: typo, to: "wwww TXT a\n" + typo, file: accepted, pull: accepted},
 		{name: "a wildcard", from: good, to: typo + "\n* A 192.0.2.2", file: accepted, pull: accepted},
 		{name: "an outside host", from: good, to: www + "@ ALIAS cdn.invalid.", file: accepted, pull: accepted},
-		{name: "a zone with ACME", from: good, to: typo, grant: "types: [TXT]", file: refused, pull: accepted},
+		{name: "a zone with ACME", from: good, to: typo, grant: "types: [TXT]", file: refused, pull: refused},
 		{name: "a machine will register", from: good, to: typo, grant: "names: [wwww]", file: accepted, pull: accepted},
 		{
 			name: "an undelegated child zone", from: good, to: www + "@ ALIAS www.sub", file: accepted, pull: accepted,
@@ -61,11 +62,11 @@ func TestMissingAliasTargetRefusesNothingElse(t *testing.T) {
 	if got := e.byUpdate(false); got != accepted {
 		t.Errorf("an update that adds the ALIAS before its target is %s, want %s", got, accepted)
 	}
-	path := e.install(e.after)
-	first, err := offline.TakeSurvey(path, e.load(path), true)
-	must(t, err)
-	if _, err := first.Judge(offline.Survey{}); err != nil {
-		t.Errorf("the first pull of a new server: got %v, want no error", err)
+	r := e.start(false)
+	r.gate = publish.SameTests
+	tree{"new.zone": brandHead + "@ ALIAS www\n"}.write(t, r.Settings.Start.Zones)
+	if results, err := r.Dir.Scan(zonedir.ScanOptions{}); err != nil || len(results) != 1 || results[0].Zone == nil {
+		t.Errorf("a new zone in a commit: got %+v and the error %v, want it accepted", results, err)
 	}
 	e.level = "warn"
 	if file, pull := e.byFile(false), e.byPull(); file != warned || pull != warned {

@@ -143,13 +143,13 @@ func (r *rehearsal) reloadZones() (holds []review.Hold, err error) {
 	return holds, err
 }
 
-func (r *rehearsal) acceptZones(files []*zonedir.Result) {
+func (r *rehearsal) acceptZones(files []*zonedir.Result, held []wire.Domain) {
 	changed := slices.DeleteFunc(slices.Clone(files), func(file *zonedir.Result) bool {
 		was := r.accepted[file.Name]
 		keepsAccess := r.Snapshot.Load().Zones.Named(file.Apex).Restriction().Equal(r.Settings.Zones().Zone(file.Apex).Access)
 		return was != nil && was.Source == file.Source && keepsAccess
 	})
-	zonedir.Check(r.Publisher, changed)
+	zonedir.Check(r.Publisher, changed, held...)
 	for _, file := range changed {
 		if was := r.accepted[file.Name]; was != nil && was.Ineffective == nil && r.Settings.Config().RefusesRisky() {
 			file.RiskIneffective(problem.AnyWorkflow)
@@ -163,8 +163,7 @@ func describeHold(file *zonedir.Result) review.Hold {
 	if i := slices.IndexFunc(file.Findings, func(f zonefile.Finding) bool { return f.Severity == zonefile.Error }); !file.Missing {
 		h.Reason = file.Findings[i].Message
 	}
-	flaws := []string{riskychange.FailsCheck, riskychange.FailsTest, riskychange.CheckWarning}
-	if file.Risk != nil && slices.Contains(flaws, file.Risk.Summary) {
+	if file.Risk != nil && file.Risk.Faulty {
 		h.Reason = "this change " + file.Risk.Harm
 		h.Flawed = true
 	}

@@ -10,6 +10,7 @@ import (
 
 	"geodns/internal/analyze/offline"
 	"geodns/internal/change/zonedir"
+	"geodns/internal/config"
 	"geodns/tests/harness/suite"
 )
 
@@ -30,17 +31,9 @@ func (e *edit) byDiff(before, after string) outcome {
 	return accepted
 }
 
-// pullAnnouncesHold reports whether geodns pull says that the primary holds a commit. It must not reject the commit,
-// or nobody could confirm it.
-func (e *edit) pullAnnouncesHold(before, after string) bool {
-	survey := func(path string) offline.Survey {
-		s, err := offline.TakeSurvey(path, e.load(path), true)
-		must(e.t, err)
-		return s
-	}
-	warnings, rejected := survey(after).Judge(survey(before))
-	must(e.t, rejected)
-	return slices.ContainsFunc(warnings, func(w string) bool { return strings.Contains(w, "the primary holds") })
+// rejectsSettings reports whether geodns pull rejects the step from one configuration to another.
+func (e *edit) rejectsSettings(before, after string) bool {
+	return offline.JudgeSettings(after, e.load(after), func() (*config.Config, error) { return config.Load(before) }) != nil
 }
 
 // checkHold submits a change of example.zone in every way.
@@ -49,7 +42,7 @@ func (e *edit) checkHold(want bool) {
 	r := e.start(false)
 	for way, got := range map[string]bool{
 		"a file": r.loadFiles(e.after) == refused, "a signed file": e.byFile(true) == refused, "an update": e.byUpdate(false) == refused,
-		"geodns diff": e.byDiff(before, after) == refused, "geodns pull": e.pullAnnouncesHold(before, after),
+		"geodns diff": e.byDiff(before, after) == refused, "geodns pull": e.byPull() == held,
 	} {
 		if got != want {
 			e.t.Errorf("by %s: held = %t, want %t; the file has the findings %v", way, got, want, r.lastFile.Findings)
@@ -187,7 +180,7 @@ func TestOnlyFileIsHeldForSPF(t *testing.T) {
 			kept := twoSites + tt.kept
 			e := acrossEdit(t, tree{"brand.zone": brandHead}, kept+tt.from, kept+tt.to)
 			before, after := e.install(e.before), e.install(e.after)
-			file, diff, pull := e.byFile(false) == refused, e.byDiff(before, after) == refused, e.pullAnnouncesHold(before, after)
+			file, diff, pull := e.byFile(false) == refused, e.byDiff(before, after) == refused, e.byPull() == held
 			if file != tt.held || diff != tt.held || pull != tt.held {
 				t.Errorf("held = %t as a file, %t by geodns diff and %t by geodns pull, want %t", file, diff, pull, tt.held)
 			}
@@ -295,7 +288,7 @@ func TestRenumberedNameServer(t *testing.T) {
 		"back":                {install(old, next), start},
 	} {
 		for i := range len(steps) - 1 {
-			if e.byDiff(steps[i], steps[i+1]) == refused || e.pullAnnouncesHold(steps[i], steps[i+1]) {
+			if e.byDiff(steps[i], steps[i+1]) == refused || e.rejectsSettings(steps[i], steps[i+1]) {
 				t.Errorf("%s: step %d is held, want it served", order, i+1)
 			}
 		}

@@ -37,6 +37,7 @@ type rig struct {
 	judge *changeguard.Judge
 	// lastFile is what loadFiles has read.
 	lastFile *zonedir.Result
+	gate     publish.Gate // for the next files
 }
 
 func must(t *testing.T, errs ...error) {
@@ -60,7 +61,12 @@ func serveWith(t *testing.T, cfg *config.Config, keys publish.Keyring) *rig {
 		Rankings: g.Rankings(), Rules: s, Judge: r.judge, Keyring: keys,
 	})
 	p.Dir.Configure(cfg)
-	p.Dir.Accept = func(list []*zonedir.Result) { zonedir.Check(p.Publisher, list) }
+	p.Dir.Accept = func(list []*zonedir.Result, held []wire.Domain) {
+		for _, file := range list {
+			file.Gate = r.gate
+		}
+		zonedir.Check(p.Publisher, list, held...)
+	}
 	results, err := p.Dir.Scan(zonedir.ScanOptions{})
 	must(t, err)
 	var changes []publish.Change

@@ -142,8 +142,8 @@ func TestOneVerdict(t *testing.T) {
 			if updated != like && !spared && !stricter {
 				t.Errorf("the update is %s, want %s like the file", updated, like)
 			}
-			if pulled := e.byPull(); !e.agrees(pulled, want) {
-				t.Errorf("the commit is %s, but the file is %s", pulled, want)
+			if pulled, fault := e.byPull(), e.addsFault(); (pulled == refused) != fault {
+				t.Errorf("the commit is %s, but a full comparison finds a new fault: %t", pulled, fault)
 			}
 			if t.Failed() {
 				t.Logf("risky-changes: %s\n-- removed --\n%s\n-- added --\n%s\n-- before --\n%s", e.level, e.before.only(e.after), e.after.only(e.before), e.before)
@@ -184,16 +184,4 @@ func (e *edit) awaitTarget() *edit {
 // sparesUpdate reports whether an update may only get a warning although the file is refused.
 func (e *edit) sparesUpdate() bool {
 	return e.level == "warn" && e.loses() // only a file's loss is refused at every level
-}
-
-// agrees reports whether geodns pull and the server have the same verdict. Below strict, a pull rejects mistakes of
-// which the server only warns. It leaves a loss or a confirmable flaw to the server, which can be forced.
-func (e *edit) agrees(pulled, served outcome) bool {
-	switch {
-	case pulled == refused && served == warned:
-		return e.level != "strict"
-	case pulled == warned && served == refused:
-		return e.loses() || strings.Contains(e.after.only(e.before), "ns2 A 198.51.100.35")
-	}
-	return pulled == served
 }

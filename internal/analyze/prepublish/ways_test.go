@@ -15,6 +15,7 @@ import (
 	"geodns/internal/analyze/check"
 	"geodns/internal/analyze/offline"
 	"geodns/internal/analyze/review"
+	"geodns/internal/base/riskychange"
 	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/config"
@@ -46,6 +47,8 @@ const (
 	accepted outcome = "accepted"
 	warned   outcome = "warned"
 	refused  outcome = "refused"
+	// held is a refusal that leaves a pull successful, because the change may be intended.
+	held outcome = "held"
 )
 
 // smallDatabase writes a database of cities, which loads far faster than the built-in data.
@@ -200,20 +203,38 @@ func (e *edit) byTest() outcome {
 	return accepted
 }
 
-// byPull judges the change as geodns pull judges a commit.
+// byPull loads the zone file as a server does after geodns pull. The pull fails if the outcome is refused.
 func (e *edit) byPull() outcome {
+	r := e.start(false)
+	r.gate = publish.SameTests
+	if e.before["example.expect"] != e.after["example.expect"] {
+		r.gate = publish.NewTests
+	}
+	got := r.loadFiles(e.after)
+	if got == refused && !r.lastFile.IsFaulty() {
+		return held
+	}
+	return got
+}
+
+// addsFault compares all that geodns check and geodns test find in both versions of all files.
+func (e *edit) addsFault() bool {
 	path := e.install(e.before)
 	cfg := e.load(path)
-	before, err := offline.TakeSurvey(path, cfg, true)
-	must(e.t, err)
-	e.after.write(e.t, cfg.Zones)
-	after, err := offline.TakeSurvey(path, cfg, true)
-	must(e.t, err)
-	switch warnings, rejected := after.Judge(before); {
-	case rejected != nil:
-		return refused
-	case warnings != nil:
-		return warned
+	find := func() []riskychange.Flaw {
+		report, err := offline.Check(path, nil, check.Options{})
+		must(e.t, err)
+		v, err := offline.Source{}.Open(path, ".")
+		must(e.t, err)
+		defer v.Close()
+		results, _ := v.Test(nil) // there are none without expectations, or if the tested zone does not load
+		return append(report.Flaws, review.Flaws(results)...)
 	}
-	return accepted
+	var c riskychange.Change
+	c.Before.Flaws = find()
+	e.after.write(e.t, cfg.Zones)
+	c.After.Flaws = find()
+	gate := riskychange.Policy{Level: max(cfg.RiskyChanges, riskychange.Commits)}
+	isFault := func(f riskychange.Flaw) bool { return gate.Refuses(f.RefusedFrom) && !f.Confirmable }
+	return slices.ContainsFunc(riskychange.Decide(c, gate).Flaws, isFault)
 }

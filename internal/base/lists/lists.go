@@ -25,3 +25,8 @@ func AppendNew[T comparable](list []T, item T) []T {
 	}
 	return append(list, item)
 }
+
+// Filter returns a new list of the items that are wanted.
+func Filter[T any](list []T, wanted func(T) bool) []T {
+	return slices.DeleteFunc(slices.Clone(list), func(item T) bool { return !wanted(item) })
+}

@@ -1,6 +1,6 @@
 // Package riskychange decides whether a change looks like a mistake, and whether it is refused.
 //
-// The running server, geodns check and geodns pull measure the versions that they have, and all ask Decide.
+// The running server and geodns diff measure the versions that they have, and all ask Decide.
 //
 // Invariant: Decide is pure. It reads no file, zone or clock, so every server reaches the same decision.
 package riskychange
@@ -17,7 +17,7 @@ type Level uint8
 // Values of Level. Warn and Strict are the values of risky-changes.
 const (
 	Warn Level = iota
-	// Commits is the least level for the flaws of a commit, because rejecting one costs nothing.
+	// Commits is the least level for the flaws of a commit, whose author is not there to see a warning.
 	Commits
 	Strict
 )
@@ -72,7 +72,7 @@ type Flaw struct {
 	Extent int
 	// OnlyGrowth is true if nothing but that counts. With an Extent of 0, the entry then records that all is well.
 	OnlyGrowth bool
-	// Confirmable is true if the operator may know better, so a commit must reach the server that can be forced.
+	// Confirmable is true if the operator may know better, so the flaw does not make geodns pull fail.
 	Confirmable bool
 	// Displaces lists the entries that Version.NameServers would have if the zone agreed with fleet.servers. If the
 	// version before had one of them, the change has taken a name server away from its member.

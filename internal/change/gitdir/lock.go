@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"path/filepath"
 	"syscall"
 	"time"
 
@@ -22,4 +23,11 @@ func AwaitLock(ctx context.Context, f *os.File, shared bool) error {
 			return err
 		}
 	}
+}
+
+// IsPulled reports whether geodns pull or geodns join has ever run for the checkout that contains path.
+func IsPulled(path string) bool {
+	_, dir := Locate(path)
+	_, err := os.Lstat(filepath.Join(dir, LockFile))
+	return dir != "" && (err == nil || MadeByJoin(dir))
 }

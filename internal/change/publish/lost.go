@@ -35,7 +35,7 @@ func (p *Publisher) CompareWithAccepted(c Change) (loss FileLoss, known bool) {
 	if file, err := p.Storage.loadBaseline(z); err == nil {
 		z = file
 	}
-	loss = CompareFiles(z, c.Zone)
+	loss = compareFiles(z, c.Zone)
 	if d.kept.baseline.rewound != 0 {
 		loss.Had = math.MaxInt32 // a rollback has undone edits of that file
 	}
@@ -47,8 +47,8 @@ func (p *Publisher) CompareWithAccepted(c Change) (loss FileLoss, known bool) {
 	return loss, true
 }
 
-// CompareFiles returns what after lacks. before may also be a version that was made from a file.
-func CompareFiles(before, after *zone.Zone) FileLoss {
+// compareFiles returns what after lacks. before may also be a version that was made from a file.
+func compareFiles(before, after *zone.Zone) FileLoss {
 	type rrset struct {
 		owner string
 		kind  uint16

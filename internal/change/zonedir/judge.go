@@ -7,6 +7,7 @@ import (
 	"geodns/internal/base/problem"
 	"geodns/internal/base/riskychange"
 	"geodns/internal/change/publish"
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/steer"
 )
@@ -19,6 +20,12 @@ const (
 
 // RuleVersion is the rule for a valid file whose zone cannot be published, for example without its keys.
 const RuleVersion = "version"
+
+// The rules for a valid file that the state of this server keeps out of service.
+const (
+	RuleSerial    = "serial"
+	RuleSecondary = "secondary"
+)
 
 // The message and remedy for a zone file that the configuration overrides.
 const (
@@ -33,19 +40,20 @@ func (r *Result) Change() publish.Change {
 	return publish.Change{
 		Apex: r.Apex, Zone: r.Zone, Steering: r.Steering, FileHash: r.Source, By: r.Name, Vacant: r.Zone == nil && !r.Gone,
 		Uncommitted: r.Uncommitted, Awaited: r.Awaited, WasMissing: r.WasMissing, Reapply: r.Reapply, Respelled: r.Stats.Respelled > 0,
+		Gate: r.Gate,
 	}
 }
 
-// Check adds to each result what p finds in it, and refuses the zones that p would not publish.
-func Check(p *publish.Publisher, list []*Result) []publish.Checked {
+// Check adds to each result what p finds in it, and refuses the zones that p would not publish. held is as in Dir.Accept.
+func Check(p *publish.Publisher, list []*Result, held ...wire.Domain) []publish.Checked {
 	changes := make([]publish.Change, len(list))
 	for i, r := range list {
 		changes[i] = publish.Change{
 			Apex: r.Apex, Zone: r.Zone, FileHash: r.Source, By: r.Name, Reapply: r.Reapply, Respelled: r.Stats.Respelled > 0,
-			Awaited: r.Awaited, WasMissing: r.WasMissing,
+			Awaited: r.Awaited, WasMissing: r.WasMissing, Gate: r.Gate,
 		}
 	}
-	checked := p.Check(changes)
+	checked := p.Check(changes, held...)
 	for i := range checked {
 		list[i].judge(&checked[i])
 	}
@@ -61,7 +69,7 @@ func (r *Result) judge(c *publish.Checked) {
 	var steering *publish.SteeringError
 	switch {
 	case errors.As(c.Err, &serial):
-		r.Refuse("serial", serial.Error(), serial.Remedy())
+		r.Refuse(RuleSerial, serial.Error(), serial.Remedy())
 	case errors.As(c.Err, &steering) && publish.Failure(c.Problems) == nil:
 		r.Refuse(RuleMerged, "the zone has a steering error after merging dynamic updates: "+steering.Problem.Error(),
 			"fix the zone file, or fix the error with a dynamic update and then run geodns reload")
@@ -77,7 +85,10 @@ func (r *Result) judge(c *publish.Checked) {
 			}
 		}
 		r.Steering, r.Served = c.Steering, c.Served
-		r.Risk, _ = errors.AsType[*publish.RiskError](c.Risk)
+		r.reviewed = c.Reviewed
+		if r.Risk, _ = errors.AsType[*publish.RiskError](c.Risk); r.Risk != nil {
+			r.Needs = append(r.Needs, r.Risk.Awaits...)
+		}
 		if publish.Failure(c.Problems) != nil {
 			r.Zone = nil
 		}
@@ -93,6 +104,15 @@ func lacksDeclaration(p *steer.Problem) bool {
 	return false
 }
 
+// IsFaulty reports whether the file is refused for something that geodns check or geodns test would find.
+func (r *Result) IsFaulty() bool {
+	if r.Held {
+		return r.Risk != nil && r.Risk.Faulty
+	}
+	rule := first(r.Findings).Rule
+	return r.Broken() && rule != RuleSerial && rule != RuleSecondary
+}
+
 // Refuse rejects the zone in r and records the reason.
 func (r *Result) Refuse(rule, message, remedy string) {
 	r.problem(rule, message, remedy)
@@ -105,12 +125,13 @@ func (r *Result) Warn(rule, message, remedy string) {
 		zonefile.Finding{Pos: r.start(), Severity: zonefile.Warning, Rule: rule, Message: message, Remedy: remedy})
 }
 
-// RiskIneffective makes the first of r.Ineffective the Risk of a file that replaces another version.
+// RiskIneffective makes the first of r.Ineffective the Risk of a file that the Judge has reviewed.
 func (r *Result) RiskIneffective(w problem.Workflow) {
 	changesAccess := r.Risk != nil && r.Risk.Access != ""
-	if r.Served != nil && len(r.Ineffective) > 0 && !changesAccess {
+	if r.reviewed && len(r.Ineffective) > 0 && !changesAccess {
 		r.Risk = &publish.RiskError{
 			Harm: riskychange.FailsCheck + ": " + r.Ineffective[0].Message, Summary: riskychange.FailsCheck, Remedy: publish.FileRemedy(w, r.Apex),
+			Faulty: true,
 		}
 	}
 }

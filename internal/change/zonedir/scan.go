@@ -186,7 +186,7 @@ func (s *scan) needsRead(name string) bool {
 	switch {
 	case s.o.All, s.o.Again[name], f == nil:
 		return true
-	case f.reported.what == risky:
+	case f.reported.what == risky, f.waits:
 		return true
 	case f.reported.what == shrunk && (s.o.Force || f.policy != s.policy()):
 		return true // the shrink limit is overridden or has changed

@@ -19,7 +19,7 @@ type reconciler struct {
 // settle compares the files just read with their previous state and returns the results to report.
 // Each zone belongs to one file. If that file is refused, the zone keeps its last good version.
 func (t *reconciler) settle(readings []reading) (results []Result) {
-	t.accept(readings)
+	t.judge(readings)
 	order := make([]*reading, 0, len(readings))
 	for i := range readings {
 		r := &readings[i]
@@ -38,22 +38,6 @@ func (t *reconciler) settle(readings []reading) (results []Result) {
 		}
 	}
 	return results
-}
-
-// accept passes the valid versions to the Accept hook.
-func (t *reconciler) accept(readings []reading) {
-	if t.Accept == nil {
-		return
-	}
-	var list []*Result
-	for i := range readings {
-		if r := &readings[i]; r.Zone != nil && !r.absent {
-			list = append(list, &r.Result)
-		}
-	}
-	if len(list) > 0 {
-		t.Accept(list)
-	}
 }
 
 // gone returns a result for each zone that no file defines any more.
@@ -112,25 +96,23 @@ func (t *reconciler) forget(name string) {
 	t.states.remove(name)
 }
 
-// validate decides whether to accept a version, ignoring conflicts with other files.
+// file returns the state of a file, which it adds if the file is new.
+func (t *reconciler) file(name string) *file {
+	if t.files[name] == nil {
+		t.files[name] = &file{}
+	}
+	return t.files[name]
+}
+
+// validate records whether a version is accepted, ignoring conflicts with other files.
 func (t *reconciler) validate(r *reading) {
 	name := r.Name
-	f := t.files[name]
-	if f == nil {
-		f = &file{}
-		t.files[name] = f
-	}
+	f := t.file(name)
+	f.waits = r.Zone == nil && r.Needs != nil
 	f.stamps = r.stamps
 	origin, err := t.places.named().Origin(name)
 	f.nameDiffers = err != nil || !bytes.Equal(origin, []byte(r.Apex))
 	t.places.set(name, r.deps)
-	if r.Zone != nil && f.loaded && r.Apex == f.apex && f.reported != (readResult{sum: r.sum, what: good}) {
-		t.compare(f, r)
-	} else if r.Zone != nil && !f.loaded && len(r.Stats.Included) > 0 { // a new primary may serve the zone already
-		r.Replaces = 0 // only the includes are judged
-		t.compare(f, r)
-	}
-	t.refuseRisk(f, r)
 	if r.Zone == nil && f.loaded {
 		r.Apex, r.Kept = f.apex, true
 		if t.ServedElsewhere != nil && t.ServedElsewhere(f.apex) {
@@ -159,7 +141,7 @@ func (t *reconciler) take(r *reading) bool {
 	case r.Shrunk:
 		now.what = shrunk
 	case r.Zone == nil && r.Risk != nil:
-		now.what = risky
+		now.what, now.harm = risky, r.Risk.Harm
 	case r.Zone == nil:
 		now.what = broken
 	}

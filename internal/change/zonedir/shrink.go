@@ -59,8 +59,8 @@ func (s *scan) compare(f *file, r *reading) {
 func (d *Dir) JudgeSize(r *Result, records int, included map[string]int) (decision riskychange.Decision, names []string) {
 	zone := r.Apex.String()
 	var c riskychange.Change
-	c.Before.Sizes = Guarded(Sizes(zone, r.File, max(records, r.Replaces), included))
-	c.After.Sizes = Sizes(zone, r.File, r.Stats.Records, r.Stats.Included)
+	c.Before.Sizes = guarded(listSizes(zone, r.File, max(records, r.Replaces), included))
+	c.After.Sizes = listSizes(zone, r.File, r.Stats.Records, r.Stats.Included)
 	decision = riskychange.Decide(c, d.policy())
 	if len(decision.Losses) == 0 || d.CompareWithAccepted == nil {
 		return decision, nil
@@ -70,11 +70,11 @@ func (d *Dir) JudgeSize(r *Result, records int, included map[string]int) (decisi
 		loss.Had = records // without the records, an include's size proves no loss
 	}
 	loss.Had = max(loss.Had, r.Replaces)
-	return riskychange.Decide(Recount(decision.Losses, loss), d.policy()), loss.Names
+	return riskychange.Decide(recount(decision.Losses, loss), d.policy()), loss.Names
 }
 
-// Recount returns the change that remains of a zone's suspected losses, once its records have been compared.
-func Recount(suspected []riskychange.Loss, actual publish.FileLoss) (c riskychange.Change) {
+// recount returns the change that remains of a zone's suspected losses, once its records have been compared.
+func recount(suspected []riskychange.Loss, actual publish.FileLoss) (c riskychange.Change) {
 	for _, l := range suspected {
 		before, after := l.Size, l.Size
 		if isIncluded(l.Size) {
@@ -86,7 +86,7 @@ func Recount(suspected []riskychange.Loss, actual publish.FileLoss) (c riskychan
 		c.Before.Sizes = append(c.Before.Sizes, before)
 		c.After.Sizes = append(c.After.Sizes, after)
 	}
-	c.Before.Sizes = Guarded(c.Before.Sizes)
+	c.Before.Sizes = guarded(c.Before.Sizes)
 	return c
 }
 
@@ -96,8 +96,8 @@ func (d *Dir) policy() riskychange.Policy {
 
 const recordsUnit = "records"
 
-// Sizes returns what the shrink limit measures in a zone file. records and included come from zonefile.Stats.
-func Sizes(zone, file string, records int, included map[string]int) []riskychange.Size {
+// listSizes returns what the shrink limit measures in a zone file. records and included come from zonefile.Stats.
+func listSizes(zone, file string, records int, included map[string]int) []riskychange.Size {
 	list := []riskychange.Size{{Zone: zone, Name: file, Unit: recordsUnit, Count: records, RefusedFrom: riskychange.Always}}
 	for _, name := range slices.Sorted(maps.Keys(included)) {
 		list = append(list, riskychange.Size{Zone: zone, Name: name, Unit: recordsUnit, Count: included[name], RefusedFrom: riskychange.Strict})
@@ -109,8 +109,8 @@ func isIncluded(s riskychange.Size) bool {
 	return s.Unit == recordsUnit && s.RefusedFrom == riskychange.Strict
 }
 
-// Guarded returns the sizes of an old version without those of small included files. Programs routinely empty
+// guarded returns the sizes of an old version without those of small included files. Programs routinely empty
 // such a file, as after an ACME challenge.
-func Guarded(sizes []riskychange.Size) []riskychange.Size {
+func guarded(sizes []riskychange.Size) []riskychange.Size {
 	return slices.DeleteFunc(slices.Clone(sizes), func(s riskychange.Size) bool { return isIncluded(s) && s.Count < riskychange.ShrinkFrom })
 }

@@ -22,6 +22,9 @@ type State struct {
 	// Broken is when the file was first refused, or zero if it is accepted.
 	Broken   time.Time
 	Held     bool             // see Result
+	Faulty   bool             // see Result.IsFaulty
+	KnockOn  bool             // the refusal may only be the result of another zone's
+	Waits    bool             // another version of another zone may end the refusal
 	Shrunk   bool             // refused by the shrink limit, which Force overrides
 	Missing  bool             // the file is missing, but its zone is kept
 	Findings int              // number of errors and warnings
@@ -116,6 +119,9 @@ func (s *states) note(name string, r *Result) {
 	} else {
 		st.Broken = now
 		st.Held = r.Held
+		st.Faulty = r.IsFaulty()
+		st.KnockOn = r.knockOn
+		st.Waits = r.Needs != nil || r.Risk != nil
 		st.Shrunk = r.Shrunk
 		st.Missing = r.Missing
 		if old != nil && !old.Broken.IsZero() {

@@ -83,8 +83,9 @@ type Dir struct {
 	// Postpone, if not nil, is called when a scan has found changes. If it returns true, the scan ends with ErrPostponed.
 	Postpone func() bool
 	// Accept, if not nil, is called to validate the zone versions that a scan has read. It may set
-	// Steering, add findings, or refuse a version by setting Zone to nil.
-	Accept func([]*Result)
+	// Steering, add findings, or refuse a version by setting Zone to nil. held lists the other zones whose files
+	// are refused. After a refusal, it is called again for the remaining versions.
+	Accept func(list []*Result, held []wire.Domain)
 	// EstimateIncluded, if not nil, stands in for the sizes of a file's includes until this Dir has accepted a version of it.
 	EstimateIncluded func(*Result) map[string]int
 	// CompareWithAccepted, if not nil, is the Publisher's method. Without it, sizes alone decide.
@@ -119,6 +120,7 @@ type file struct {
 	names       int                // names in the accepted version, or 0 if unknown
 	reported    readResult         // the last outcome reported
 	loaded      bool               // a valid version has been loaded
+	waits       bool               // the file is refused, and Result.Needs names other zones
 	nameDiffers bool               // the file is not named after its zone
 }
 
@@ -127,6 +129,7 @@ type readResult struct {
 	sum      uint64 // hash of the input and the findings
 	what     outcome
 	conflict string // the other file that defines the same zone, if any
+	harm     string // of a Risk, which can change although the file does not
 }
 
 type outcome uint8
@@ -141,6 +144,8 @@ const (
 	postponed // the file is missing, and its zone may be about to get another source
 	taken     // refused since the zone belongs to another file
 )
+
+func (o outcome) isRefusal() bool { return o == broken || o == shrunk || o == risky }
 
 // New returns a Dir for path without reading it.
 func New(path string) *Dir {
@@ -201,7 +206,7 @@ type Result struct {
 	// positions of those records.
 	Steering *steer.Program
 	Places   *sourcepos.Places
-	// Needs lists the with= zones of the policies that have problems. Their next version may cure them.
+	// Needs lists the other zones of which another version may cure the file's problems, such as those in with=.
 	Needs []wire.Domain
 	// Ineffective repeats the warnings about truncated or misnamed steering records.
 	Ineffective []zonefile.Finding
@@ -209,7 +214,8 @@ type Result struct {
 	Source uint64
 	// Uncommitted is true if the file or an include was written after git last changed the checkout.
 	Uncommitted bool
-	// Awaited and WasMissing are as in publish.Change. Accept may set them.
+	// Gate, Awaited and WasMissing are as in publish.Change. Accept may set them.
+	Gate       publish.Gate
 	Awaited    *snapshot.Access
 	WasMissing bool
 	// Replaces is the number of served records that the file would replace. Accept may set it, so
@@ -233,6 +239,9 @@ type Result struct {
 	Findings []zonefile.Finding
 	Stats    zonefile.Stats
 	Took     time.Duration
+
+	reviewed bool // see publish.Checked
+	knockOn  bool // see State
 }
 
 // Broken reports whether the file failed to load. A deleted file (Gone) is not broken.

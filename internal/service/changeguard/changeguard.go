@@ -80,7 +80,7 @@ func (j *Judge) Review(p *publish.Proposal) (served func(), err error) {
 	t := j.tallyFor(p, r)
 	size := t.sizeAfter(p, names)
 	scope := t.scope(p, r)
-	scope.Neighbours = j.neighbours.affected(p.After.Others(), p.After.Zone, scope, r)
+	scope.Neighbours = j.neighbours.affected(p.After.Others(), p.After.Zone, scope, r, limitPointers(p))
 	scope.Empties = empties(p, scope)
 
 	c := j.inspect(p, scope)
@@ -88,7 +88,7 @@ func (j *Judge) Review(p *publish.Proposal) (served func(), err error) {
 		c.Before.Sizes = records(t.baseline(size))
 		c.After.Sizes = records(size)
 	}
-	policy := j.Settings.Config().Mistakes()
+	policy := j.policyFor(p)
 	decision := riskychange.Decide(c, policy)
 	var harms []*harm
 	switch closing := j.rollbackHarm(p); {
@@ -105,7 +105,7 @@ func (j *Judge) Review(p *publish.Proposal) (served func(), err error) {
 		harms = append(harms, j.moveHarm(moved, p.Before.Zone.Serial()))
 	}
 	if decision.Refused || refusesMove(policy, moved) {
-		return nil, j.refuse(p, harms)
+		return nil, j.refuse(p, harms, len(findFaults(policy, decision.Flaws)) > 0)
 	}
 	return func() {
 		if p.Kind == publish.KindUpdate {
@@ -165,6 +165,9 @@ func (j *Judge) inspect(p *publish.Proposal, scope Scope) (c riskychange.Change)
 		c.Before.Flaws = j.inspector.Flaws(p.Before, file, scope)
 		c.Before.NameServers = j.inspector.NameServers(p.Before)
 	}
+	if p.Gate >= publish.UnknownTests { // the previous version may never have had to pass these lines
+		c.Before.Flaws = slices.DeleteFunc(c.Before.Flaws, func(f riskychange.Flaw) bool { return f.Summary == riskychange.FailsTest && !f.AcrossZones })
+	}
 	return c
 }
 
@@ -179,11 +182,7 @@ func fileOf(p *publish.Proposal) string {
 // flawHarm describes the flaws that a change adds.
 func (j *Judge) flawHarm(p *publish.Proposal, scope Scope, flaws []riskychange.Flaw) *harm {
 	first := flaws[0]
-	h := &harm{id: first.ID, summary: first.Summary, good: p.Before.Zone.Serial()}
-	h.text = first.Summary + ": " + humanize.Clip(first.Text, maxQuoted, "...")
-	if len(flaws) > 1 {
-		h.text += fmt.Sprintf(" (and %d more)", len(flaws)-1)
-	}
+	h := &harm{id: first.ID, text: describeFlaws(flaws), summary: first.Summary, good: p.Before.Zone.Serial()}
 	added := map[string]int{} // the extents
 	for _, f := range flaws {
 		added[f.ID] = f.Extent
@@ -203,13 +202,22 @@ func (j *Judge) flawHarm(p *publish.Proposal, scope Scope, flaws []riskychange.F
 	return h
 }
 
+// describeFlaws returns what follows "this change".
+func describeFlaws(flaws []riskychange.Flaw) string {
+	text := flaws[0].Summary + ": " + humanize.Clip(flaws[0].Text, maxQuoted, "...")
+	if len(flaws) > 1 {
+		text += fmt.Sprintf(" (and %d more)", len(flaws)-1)
+	}
+	return text
+}
+
 // maxQuoted leaves a warning small enough to be sent to the other members.
 const maxQuoted = 240
 
-// refuse names all harms, because one confirmation accepts them all.
-func (j *Judge) refuse(p *publish.Proposal, harms []*harm) error {
+// refuse names all harms, because one confirmation accepts them all. faulty is as in publish.RiskError.
+func (j *Judge) refuse(p *publish.Proposal, harms []*harm, faulty bool) error {
 	h := harms[0]
-	e := &publish.RiskError{Harm: h.text, Summary: h.summary}
+	e := &publish.RiskError{Harm: h.text, Summary: h.summary, Faulty: faulty}
 	for _, other := range harms[1:] {
 		e.Harm += "; it also " + other.text
 	}
@@ -219,7 +227,8 @@ func (j *Judge) refuse(p *publish.Proposal, harms []*harm) error {
 	}
 	switch p.Kind {
 	case publish.KindFile:
-		e.Remedy = publish.FileRemedy(j.Settings.Workflows().Zones, p.After.Zone.Domain())
+		e.Remedy = j.adviseOnFile(p.After.Zone.Domain())
+		e.Awaits = listUsedZones(p.After.Others(), p.After.Zone)
 	case publish.KindRollback:
 		e.Remedy = "if that is intended, add --force"
 	default:

@@ -52,7 +52,8 @@ type neighbours struct {
 }
 
 // affected returns the zones that point to the names of a change to z. s has the names, and r what lies below them.
-func (n *neighbours) affected(zones *snapshot.Table, z *zone.Zone, s Scope, r reach) []Neighbour {
+// limit is as maxPointers.
+func (n *neighbours) affected(zones *snapshot.Table, z *zone.Zone, s Scope, r reach, limit int) []Neighbour {
 	if zones.Len() < 2 {
 		return nil
 	}
@@ -69,7 +70,7 @@ func (n *neighbours) affected(zones *snapshot.Table, z *zone.Zone, s Scope, r re
 			continue
 		}
 		seen[target] = true
-		n.eachPointer(zones, z.Domain(), target, func(p pointer, t wire.Type) {
+		n.eachPointer(zones, z.Domain(), target, limit, func(p pointer, t wire.Type) {
 			other := found[p.apex]
 			other.Apex = p.apex
 			switch t {
@@ -113,8 +114,8 @@ func (n *neighbours) changedTargets(apex wire.Domain, s Scope, r reach) []string
 }
 
 // eachPointer calls f for the records outside the changed zone that still point to a target.
-func (n *neighbours) eachPointer(zones *snapshot.Table, changed wire.Domain, target string, f func(pointer, wire.Type)) {
-	left := maxPointers
+func (n *neighbours) eachPointer(zones *snapshot.Table, changed wire.Domain, target string, limit int, f func(pointer, wire.Type)) {
+	left := limit
 	// The order is fixed, so that the limit always leaves the same sample.
 	for _, p := range slices.SortedFunc(maps.Keys(n.pointers.to[target]), comparePointers) {
 		s := zones.Named(p.apex)

@@ -15,6 +15,7 @@ import (
 	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/dns/dnssec"
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 )
 
@@ -26,27 +27,29 @@ const (
 )
 
 // acceptZones validates zones read from files. A zone that can't be published keeps its last good
-// version.
-func (ld *Loader) acceptZones(list []*zonedir.Result) {
+// version. held is as in zonedir.Dir.Accept.
+func (ld *Loader) acceptZones(list []*zonedir.Result, held []wire.Domain) {
 	rules := ld.Settings.Zones()
 	var own []*zonedir.Result
-	accepted := map[*zonedir.Result]bool{} // held files that geodns zone reload accepts
 	defer ld.accepting.Clear()
+	if !ld.Serving.Load() {
+		ld.restoreHeld(held)
+	}
 	for _, r := range list {
 		ld.accepting.Store(r.Apex, nil)
 		was := ld.zones.Get(r.Apex).held
 		if ld.reapplying && was == heldDiffers {
-			accepted[r] = true
+			ld.zones.Edit(r.Apex, func(z *zoneState) { z.chosen = r.Zone.Digest() })
 		}
 		if rules.Lists(r.Apex) {
-			r.Refuse("secondary", zonedir.NotUsed, zonedir.NotUsedRemedy)
+			r.Refuse(zonedir.RuleSecondary, zonedir.NotUsed, zonedir.NotUsedRemedy)
 			continue
 		}
 		change := r.Change()
 		change.Confirmed = ld.confirming
 		if err := ld.Publisher.Admit(publish.KindFile, change, ld.holds(r)); err != nil {
 			if !errors.Is(err, publish.ErrFileHeld) {
-				r.Refuse("serial", err.Error(), "")
+				r.Refuse(zonedir.RuleSerial, err.Error(), "")
 				r.Held = !errors.Is(err, publish.ErrHeld) // the zone has diverged
 			}
 			continue
@@ -59,10 +62,11 @@ func (ld *Loader) acceptZones(list []*zonedir.Result) {
 		r.Reapply = ld.reapplying
 		r.WasMissing = ld.zones.Get(r.Apex).wasMissing
 		ld.findUncommitted(r)
+		r.Gate = ld.chooseGate(r)
 		own = append(own, r)
 	}
 	own = ld.applyAwaitedAccess(own)
-	for i, c := range zonedir.Check(ld.Publisher, own) {
+	for i, c := range zonedir.Check(ld.Publisher, own, ld.addHeldSincePromotion(held)...) {
 		ld.noteRecords(own[i].Apex, &c)
 		ld.noteOpening(own[i], c.Opening)
 		if c.Ungranted {
@@ -78,7 +82,7 @@ func (ld *Loader) acceptZones(list []*zonedir.Result) {
 		if r := own[i]; r.Zone != nil && len(c.Dropped) > 0 {
 			if !ld.Merges(r.Apex) {
 				r.Replaces = publish.CountAuthored(c.Before)
-				if accepted[r] {
+				if ld.zones.Get(r.Apex).chosen == r.Zone.Digest() {
 					continue // the operator has chosen this file over the former primary's
 				}
 			}
@@ -91,10 +95,21 @@ func (ld *Loader) acceptZones(list []*zonedir.Result) {
 	}
 }
 
+// restoreHeld serves the stored versions of the zones whose files are refused at the start, so that the other files are judged
+// beside them.
+func (ld *Loader) restoreHeld(held []wire.Domain) {
+	for _, apex := range held {
+		if !ld.Settings.Zones().Lists(apex) && !ld.staysOut(apex) {
+			ld.store.RestoreLocal(apex)
+		}
+	}
+}
+
 // refuseIneffective applies risky-changes to the errors of geodns check that only a file's text shows. If the
 // file is accepted, noteIneffective reports them.
 func (ld *Loader) refuseIneffective(r *zonedir.Result) {
-	if ld.Settings.Config().RefusesRisky() && len(r.Ineffective) > 0 && ld.zones.Get(r.Apex).ineffective == "" {
+	refuses := ld.Settings.Config().RefusesRisky() || r.Gate != publish.Unpulled
+	if refuses && len(r.Ineffective) > 0 && ld.zones.Get(r.Apex).ineffective == "" {
 		r.RiskIneffective(ld.Settings.Workflows().Zones)
 	}
 }
@@ -151,6 +166,8 @@ func (ld *Loader) report(r *zonedir.Result) {
 	case r.Apex == "": // the findings were logged above
 	case r.Zone == nil && ld.Publisher.Serving(r.Apex) != nil:
 		ld.Log.Error("zone file rejected: still serving the current version", "event", "zone-file-refused", "zone", name, "file", r.File)
+	case r.Zone == nil && ld.staysOut(r.Apex):
+		ld.Log.Error("new zone not loaded because its file has errors", "event", "zone-load-failed", "zone", name, "file", r.File)
 	case r.Zone == nil:
 		ld.Log.Error("zone not loaded because its file has errors: queries return SERVFAIL",
 			"event", "zone-load-failed", "zone", name, "file", r.File)

@@ -63,6 +63,7 @@ type Loader struct {
 	stale      string              // the stale git lock that was last logged
 	reapplying bool                // the scan in progress is that of geodns zone reload
 	confirming bool                // and has --force
+	scan       scanState           // of the scan in progress
 	first      *snapshot.Snapshot  // the zones after the first scan, until Run
 }
 
@@ -73,9 +74,12 @@ type zoneState struct {
 	merged                  *mergedRecords
 	ineffective             string // truncated or misnamed steering records
 	opening                 string // what became of the updates when the zone was opened
+	tests                   string // see noteTests
 	held                    hold
 	vouched                 [2]zone.Digest // see Vouch
 	committed               zone.Digest    // see Committed
+	// chosen is the held file that was preferred to the former primary's, until it is accepted.
+	chosen zone.Digest
 	// wasMissing is true from the loss of the file until another is accepted.
 	wasMissing bool
 	// shrinks is true if the file that is held would exceed the shrink limit.

@@ -104,6 +104,15 @@ func (ld *Loader) holds(r *zonedir.Result) bool {
 	return why != notHeld
 }
 
+// addHeldSincePromotion adds the zones whose files wait for the operator to a list, and sorts it.
+func (ld *Loader) addHeldSincePromotion(apexes []wire.Domain) []wire.Domain {
+	for apex := range ld.zones.Where(func(z zoneState) bool { return z.held != notHeld }) {
+		apexes = append(apexes, apex)
+	}
+	slices.Sort(apexes)
+	return slices.Compact(apexes)
+}
+
 // Unread reports whether every scan has failed since this server was promoted.
 func (ld *Loader) Unread() bool { return ld.unread.Load() }
 
@@ -285,4 +294,22 @@ func (ld *Loader) heldProblems() []problem.Problem {
 		list = append(list, p)
 	}
 	return list
+}
+
+// AcceptHeld loads those of the named zones whose files are held since a promotion, unless they exceed the shrink limit.
+// They are judged together, as the former primary would have judged their commit.
+func (ld *Loader) AcceptHeld(zones []string) control.Reload {
+	return ld.Serially(false, func(r *control.Reload) ([]zonedir.Result, error) {
+		var names []string
+		for _, name := range zones {
+			z, file := ld.zones.Get(zonefile.Apex(name)), ld.Dir.StateOf(name).File
+			if file != "" && (z.held == heldUnlisted || (z.held == heldDiffers && !z.shrinks)) {
+				names = append(names, ld.Dir.Name(file))
+			}
+		}
+		if names == nil {
+			return nil, nil
+		}
+		return ld.Load(Options{ScanOptions: zonedir.ScanOptions{All: true, Names: ld.addWaitingFiles(names)}, Reapply: true})
+	})
 }

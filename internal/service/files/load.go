@@ -39,6 +39,7 @@ func (ld *Loader) Load(o Options) (results []zonedir.Result, err error) {
 	}
 	ld.reapplying = o.Reapply
 	ld.confirming = o.Reapply && o.Force
+	ld.beginScan()
 	if !o.collect {
 		defer ld.TuneGC()()
 	}
@@ -81,6 +82,8 @@ func (ld *Loader) Load(o Options) (results []zonedir.Result, err error) {
 			}
 			if r.Zone != nil {
 				ld.NoteIncluded(r) // publishing saves it
+				ld.noteTests(r.Apex)
+				ld.zones.Edit(r.Apex, func(z *zoneState) { z.chosen = 0 })
 			}
 		}
 	}
@@ -156,6 +159,8 @@ func (ld *Loader) changeOf(r *zonedir.Result) (ch publish.Change, ok bool) {
 	case r.Zone != nil && ld.Publisher.Serving(r.Apex) == nil && ld.store.Unavailable(r.Apex) != nil:
 		// Don't fall back to the file, which has none of the dynamic updates.
 		return publish.Change{Apex: r.Apex, Vacant: true}, true
+	case ch.Vacant && ld.staysOut(r.Apex):
+		return ch, false
 	}
 	return ch, !ch.Vacant || !ld.store.RestoreLocal(r.Apex)
 }
@@ -315,6 +320,7 @@ func (ld *Loader) loadOutdated(results []zonedir.Result, versions []*snapshot.Se
 func (ld *Loader) affectedFiles(before *settings.Zones) map[string]bool {
 	now := ld.Settings.Zones()
 	files := map[string]bool{}
+	gated := ld.isGated()
 	for _, s := range ld.Dir.States() {
 		apex := zonefile.Apex(s.Zone)
 		conflicted := ld.zones.Get(apex).conflict != "" || s.First.Rule == zonedir.RuleMerged
@@ -322,7 +328,8 @@ func (ld *Loader) affectedFiles(before *settings.Zones) map[string]bool {
 		relisted := s.Zone != "" && before.Lists(apex) != now.Lists(apex)
 		keepsList := s.Zone != "" && ld.keepsList(ld.Snapshot.Load().Zones.Named(apex))
 		reconfigured := before.Settings(apex) != now.Settings(apex)
-		if conflicted || unpublished || relisted || keepsList || reconfigured {
+		untested := gated && ld.hasNewTests(s.File, apex)
+		if conflicted || unpublished || relisted || keepsList || reconfigured || untested {
 			files[ld.Dir.Name(s.File)] = true
 		}
 	}

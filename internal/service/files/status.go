@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"geodns/internal/base/humanize"
+	"geodns/internal/base/lists"
 	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/control"
@@ -20,7 +21,7 @@ func (ld *Loader) ZoneOf(s *zonedir.State) control.Zone {
 	z := control.Zone{
 		Name: s.Zone, File: s.File, State: control.StateServing,
 		Serial: s.Serial, Records: s.Records, Loaded: s.Loaded, Since: s.Broken,
-		Findings: []control.Finding{}, FindingsAll: s.Findings, Missing: s.Missing, Notified: []control.NotifyStatus{},
+		Findings: []control.Finding{}, FindingsAll: s.Findings, Missing: s.Missing, Faulty: s.Faulty, Notified: []control.NotifyStatus{},
 	}
 	if ld.Settings.Zones().Lists(zonefile.Apex(z.Name)) {
 		// The configuration overrides this file.
@@ -53,6 +54,7 @@ func (ld *Loader) ZoneOf(s *zonedir.State) control.Zone {
 	case s.Broken.IsZero():
 	case z.Loaded.IsZero() && !served:
 		z.State = control.StateBroken
+		z.New = z.Name != "" && ld.Snapshot.Load().Zones.Named(zonefile.Apex(z.Name)) == nil
 	default:
 		z.State = control.StateKept
 	}
@@ -120,10 +122,9 @@ func (ld *Loader) cacheBroken(results []zonedir.Result) {
 		for i := range results {
 			known[results[i].File], needs[results[i].File] = findingsOf(&results[i]), results[i].Needs
 		}
-		for _, s := range ld.Dir.States() {
-			if s.Broken.IsZero() {
-				continue
-			}
+		refused := lists.Filter(ld.Dir.States(), func(s zonedir.State) bool { return !s.Broken.IsZero() })
+		slices.SortStableFunc(refused, func(a, b zonedir.State) int { return cmp.Compare(rankRefusal(&a), rankRefusal(&b)) })
+		for _, s := range refused {
 			z := ld.ZoneOf(&s)
 			if f := known[s.File]; len(f) > 0 {
 				z.Findings = f
@@ -132,6 +133,17 @@ func (ld *Loader) cacheBroken(results []zonedir.Result) {
 		}
 	}
 	ld.broken.Store(&now)
+}
+
+// rankRefusal puts the causes before the files that may only wait for them.
+func rankRefusal(s *zonedir.State) int {
+	switch {
+	case s.Faulty && !s.KnockOn:
+		return 0
+	case !s.KnockOn:
+		return 1
+	}
+	return 2
 }
 
 // Broken returns the broken files, and the copies with a held change. The caller must not modify the list.

@@ -289,6 +289,9 @@ func (c *checkout) lastMatch() control.Match {
 	return control.MatchSame
 }
 
+// refusesFiles reports whether this server, as the primary, has a zone file that is broken or held.
+func (c *checkout) refusesFiles() bool { return c.Files.Dir.Counts().Broken > 0 }
+
 // primaryServes is false for a zone that is only still here because this server has refused its removal.
 func (c *checkout) primaryServes(zone string) bool { return !c.Secondary.Dropped(zonefile.Apex(zone)) }
 
@@ -316,6 +319,9 @@ func (c *checkout) problems(r *control.Role) (list []problem.Problem) {
 		return list
 	}
 	if standby.AwaitsPull(r) { // after every push, the timers fire at different times
+		return nil
+	}
+	if standby.HasRefusedFiles(r) {
 		return nil
 	}
 	for _, f := range d.files {

@@ -56,6 +56,19 @@ func (zc *zoneCommands) Notify(name string) ([]control.NotifyStatus, error) {
 	return zc.Primary.NotifyStatus(apex), nil
 }
 
+// FilesCurrent loads the files of those of the named zones that a promoted server holds.
+func (zc *zoneCommands) FilesCurrent(o control.FilesCurrentRequest) (control.Reload, error) {
+	r := zc.Files.AcceptHeld(o.Zones)
+	for _, z := range r.Changed {
+		r.Warn(zc.Judge.RiskWarnings(zonefile.Apex(z.Name))...)
+		r.Warn(zc.Files.PrivacyWarnings(zonefile.Apex(z.Name))...)
+	}
+	return r, nil
+}
+
+// RefusedFiles returns the zones whose files are broken or held, those with faults first.
+func (zc *zoneCommands) RefusedFiles() []control.Zone { return zc.Files.Broken() }
+
 // ReloadZone reads one zone's file, whether it changed or not. force also confirms the removal of that zone.
 func (zc *zoneCommands) ReloadZone(name string, force bool) (control.Reload, error) {
 	zones, err := zc.zones.Zones([]string{name})

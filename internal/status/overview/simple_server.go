@@ -87,12 +87,15 @@ func findUnavailableZones(s *survey) []control.Incident {
 // maxFileIncidents is how many broken files get an incident each. More usually have a common cause.
 const maxFileIncidents = 3
 
-// keptZone reports a zone that is still served although its file was refused.
+// keptZone reports a refused file that leaves the answers as they were.
 func keptZone(s *survey, z *control.Zone) control.Incident {
 	headline := "The file of " + short(z.Name) + " has errors."
-	if z.Missing {
+	switch {
+	case z.Missing:
 		headline = "The file of " + short(z.Name) + " is missing."
-	} else if z.Confirm != "" {
+	case z.New:
+		headline = "The new zone " + short(z.Name) + " is not served."
+	case z.Confirm != "":
 		headline = "A change of " + short(z.Name) + " is held."
 	}
 	b := adviseOnFile(s, z)
@@ -119,6 +122,12 @@ func adviseOnFile(s *survey, z *control.Zone) draftAdvice {
 	} else if z.Confirm != "" {
 		effect = "This change is not served" + z.DescribeWaiting() + "."
 		remedy = "Revert the change, or confirm it."
+	}
+	if z.New {
+		return draftAdvice{
+			Users: users("Possibly.", "They are if the zone is delegated to these servers already."), Done: done("Left the zone out, because its file is refused.", ""),
+			Todo: adviseOnFinding(s, z, remedy),
+		}
 	}
 	affected := "No."
 	if !z.Missing && slices.Contains(zonesOfProblems(s.problems.listed(problem.QueryAllowKept)), z.Name) {
@@ -168,7 +177,7 @@ func findDegradation(s *survey) (list []control.Incident) {
 	if r := s.Status.Role; r != nil && r.Term == 0 {
 		reasons = where(reasons, func(p problem.Problem) bool { return p.Zone != s.Catalog }) // findMissingPrimary explains it
 	}
-	broken := where(s.Status.Broken, func(z control.Zone) bool { return z.State == control.StateKept && len(z.Findings) > 0 })
+	broken := where(s.Status.Broken, func(z control.Zone) bool { return (z.State == control.StateKept || z.New) && len(z.Findings) > 0 })
 	for _, z := range broken {
 		reasons = where(reasons, func(p problem.Problem) bool { return p.Code != problem.FileBroken || p.Zone != z.Name })
 		list = append(list, keptZone(s, &z))
@@ -193,6 +202,7 @@ func findDegradation(s *survey) (list []control.Incident) {
 			list[0].Headline = count + " are missing or have held changes."
 			b.Todo.Short = "Restore the files, or confirm the changes. The first one:"
 		}
+		list[0].Headline += " The first is that of " + short(broken[0].Name) + "."
 		list[0].Advice = b.list()
 		list[0].Brief = control.Brief{}
 	}

@@ -21,10 +21,14 @@ const rollCallWait = 5 * time.Second
 // checkClone runs the checks of geodns check --user geodns, as if the clone were installed.
 func (j *Job) checkClone(ctx context.Context, clone pull.Checkout, cfg *config.Config) error {
 	return j.withCopy(ctx, clone, cfg, func(files offline.Candidate) error {
-		return files.CheckMember(j.Config, func(loaded *config.Config) (name string, err error) {
+		warnings, err := files.CheckMember(j.Config, func(loaded *config.Config) (name string, err error) {
 			j.result.Name, err = j.identify(ctx, loaded)
 			return j.result.Name, err
 		})
+		for _, text := range warnings {
+			j.note("Warning: " + text)
+		}
+		return err
 	})
 }
 

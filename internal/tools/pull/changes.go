@@ -13,6 +13,13 @@ type fileChange struct {
 	status           string
 	path, newPath    string
 	oldBlob, newBlob string
+	oldMode, newMode string
+}
+
+// isOfPlainFile reports whether neither version is a link or a submodule. An absent version has a mode of zeros.
+func (c fileChange) isOfPlainFile() bool {
+	isPlain := func(mode string) bool { return strings.HasPrefix(mode, "100") || mode == "000000" }
+	return isPlain(c.oldMode) && isPlain(c.newMode)
 }
 
 // listChanges runs git log or git diff for the files in dir.
@@ -27,7 +34,7 @@ func (r repository) listChanges(ctx context.Context, dir string, command ...stri
 		if len(words) < 5 {
 			continue
 		}
-		c := fileChange{status: words[4][:1], path: path, oldBlob: words[2], newBlob: words[3]}
+		c := fileChange{status: words[4][:1], path: path, oldBlob: words[2], newBlob: words[3], oldMode: words[0][1:], newMode: words[1]}
 		if c.status == "R" && len(fields) > 0 {
 			c.newPath = fields[0]
 			fields = fields[1:]

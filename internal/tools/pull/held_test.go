@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 )
@@ -57,30 +56,6 @@ func (s *sandbox) write(name, text string) {
 func (s *sandbox) commit() {
 	s.do("-c", "core.fsync=none", "add", "--all")
 	s.do("commit", "--message=edit")
-}
-
-func TestPulledCommitIsNotJudgedAgain(t *testing.T) {
-	const flawed = smallZone + "old MX 1 gone\n"
-	s := newSandbox(t)
-	s.write("geodns.yaml", "zones: zones\n")
-	s.write("zones/example.zone", flawed)
-	s.commit()
-	s.do("switch", "--create", "upstream")
-	s.write("zones/example.zone", flawed+"www A 192.0.2.80\n")
-	s.commit()
-	s.do("switch", "main")
-	s.do("branch", "--set-upstream-to=upstream")
-	if err := s.update(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	if err := s.judgeCheckout(t.Context()); err != nil {
-		t.Errorf("a pulled commit with an old flaw: got %v, want no error", err)
-	}
-	s.write("zones/example.zone", flawed+"new MX 1 typo\n")
-	s.commit()
-	if err := s.judgeCheckout(t.Context()); !strings.Contains(fmt.Sprint(err), "typo.example.") {
-		t.Errorf("a commit that has skipped the checks: got %v, want its new flaw", err)
-	}
 }
 
 func TestDeletedZones(t *testing.T) {

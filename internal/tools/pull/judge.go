@@ -4,65 +4,81 @@ package pull
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"os"
+	"path"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"geodns/internal/analyze/offline"
-	"geodns/internal/base/atomicfile"
-	"geodns/internal/base/humanize"
+	"geodns/internal/base/osfile"
+	"geodns/internal/config"
 )
 
-// acceptedFile, in the git directory, holds the last commit that a pull has judged and checked out. If it is lost or
-// damaged, the checkout is only judged more strictly.
-const acceptedFile = "geodns-accepted"
-
-func (r repository) recordAccepted(commit string) error {
-	return atomicfile.Replace(filepath.Join(r.dir, acceptedFile), nil, atomicfile.Bytes([]byte(commit)))
-}
-
-// judgeCheckout judges the commit in the checkout if it has skipped the checks, as after a fresh clone or a git pull by hand.
-func (j *Job) judgeCheckout(ctx context.Context) error {
-	head := j.resolve(ctx, "HEAD")
-	recorded, _ := os.ReadFile(filepath.Join(j.dir, acceptedFile))
-	accepted := j.resolve(ctx, string(recorded))
-	if accepted != "" && accepted == head {
+// judge returns an error if a commit is rejected. That depends on its settings alone: the primary judges each zone, and
+// holds only those with a fault.
+func (j *Job) judge(ctx context.Context, commit string) error {
+	if j.keepsSettings(ctx, commit) {
 		return nil
 	}
-	return j.judge(ctx, head, accepted)
-}
-
-// judge returns an error if a commit is rejected, and notes its warnings. previous is the commit that it would
-// replace, or "" if no flaw may count as old.
-func (j *Job) judge(ctx context.Context, commit, previous string) error {
-	after, err := j.survey(ctx, commit, true)
-	if err != nil {
+	err := j.withCopy(ctx, commit, func(c offline.Candidate) error { return c.JudgeSettings(j.Config) })
+	if err == nil || errors.As(err, new(failure)) { // a failure is no fault of the commit
 		return err
 	}
-	var before offline.Survey
-	if previous != "" {
-		// If the previous commit cannot be surveyed, every flaw counts as new.
-		before, _ = j.survey(ctx, previous, after.FailsTest())
-	}
-	warnings, err := after.Judge(before)
-	for i, text := range warnings {
-		if i == humanize.MaxListed {
-			j.Note(humanize.Count(len(warnings)-i, "more warning") + " omitted; run geodns check")
-			break
-		}
-		j.Note(fmt.Sprintf("warning about commit %.8s: %s", commit, text))
-	}
-	return err
+	return fmt.Errorf("commit %.8s is rejected, so the checkout is unchanged: %w", commit, err)
 }
 
-func (j *Job) survey(ctx context.Context, commit string, tests bool) (offline.Survey, error) {
-	var s offline.Survey
-	err := j.withCopy(ctx, commit, func(c offline.Candidate) (err error) {
-		s, err = c.Survey(j.Config, tests)
+// keepsSettings reports whether the configuration loads, and a commit changes no file that it reads. In doubt it returns false,
+// which only costs time.
+func (j *Job) keepsSettings(ctx context.Context, commit string) bool {
+	changes, err := j.listChanges(ctx, j.top, "diff", "--no-renames", "HEAD", commit)
+	if err != nil {
+		return false
+	}
+	read, err := j.listSettingsFiles()
+	if err != nil {
+		return false
+	}
+	for _, c := range changes {
+		file := filepath.Join(j.top, c.path)
+		isRead := slices.ContainsFunc(read, func(named string) bool { return osfile.Inside(named, file) })
+		changesOthers := !c.isOfPlainFile() || strings.HasPrefix(path.Base(c.path), ".git") // as a link or a filter does
+		if isRead || changesOthers {
+			return false
+		}
+	}
+	deletes := slices.ContainsFunc(changes, func(c fileChange) bool { return c.status == "D" })
+	return !deletes || j.hasZonesDirectory(ctx, commit)
+}
+
+// listSettingsFiles loads the configuration, and returns the real paths of what it names besides the zones directory.
+func (j *Job) listSettingsFiles() (files []string, err error) {
+	err = j.asServer(func() error {
+		_, err := config.LoadCopy(j.Config, func(file string) string {
+			if file != j.zones {
+				files = append(files, resolveLinks(file))
+			}
+			return file
+		})
 		return err
 	})
-	if err != nil {
-		return offline.Survey{}, err
+	return files, err
+}
+
+// resolveLinks is like filepath.EvalSymlinks for a path that need not exist.
+func resolveLinks(file string) string {
+	if resolved, err := filepath.EvalSymlinks(file); err == nil {
+		return resolved
 	}
-	return s, nil
+	if parent := filepath.Dir(file); parent != file {
+		return filepath.Join(resolveLinks(parent), filepath.Base(file))
+	}
+	return file
+}
+
+// hasZonesDirectory reports whether a commit has the zones directory. git keeps no empty one.
+func (j *Job) hasZonesDirectory(ctx context.Context, commit string) bool {
+	files, err := j.git(ctx, "--literal-pathspecs", "ls-tree", "--name-only", commit, "--", resolveLinks(j.zones))
+	return err == nil && files != ""
 }

@@ -2,7 +2,8 @@
 
 // Package pull owns geodns pull, which brings a server's git checkout up to date.
 //
-// It runs outside the server. The checkout only moves forward, to a commit that has passed the checks.
+// It runs outside the server. The checkout only moves forward, to a commit whose settings have passed the checks.
+// The primary judges the zones, and the pull reports its verdict.
 package pull
 
 import (
@@ -86,7 +87,7 @@ func (j *Job) Run(ctx context.Context) error {
 		text := humanize.Clip(humanize.Text(strings.ReplaceAll(err.Error(), "\n", "; ")), 1000, "...")
 		return errors.Join(err, gitdir.Record(j.dir, text, cmp.Or(last.Since, time.Now())))
 	}
-	return cmp.Or(gitdir.Record(j.dir, "", time.Time{}), j.asServer(j.readable))
+	return cmp.Or(gitdir.Record(j.dir, "", time.Time{}), j.asServer(j.readable), j.reportRefused(ctx))
 }
 
 func (j *Job) settings() (*config.Config, error) {
@@ -123,10 +124,8 @@ func (j *Job) advanceTo(ctx context.Context, commit string) error {
 	if err != nil || commit == j.resolve(ctx, "HEAD") {
 		return err
 	}
-	if err := j.judge(ctx, commit, j.resolve(ctx, "HEAD")); errors.As(err, new(failure)) {
-		return err // no fault of the commit
-	} else if err != nil {
-		return fmt.Errorf("commit %.8s is rejected, so the checkout is unchanged: %w", commit, err)
+	if err := j.judge(ctx, commit); err != nil {
+		return err
 	}
 	if err := j.leadsTo(ctx, commit, local); err != nil {
 		return err
@@ -139,7 +138,7 @@ func (j *Job) advanceTo(ctx context.Context, commit string) error {
 	}
 	j.changed = true
 	j.Note(fmt.Sprintf("checked out commit %.8s", commit))
-	return j.recordAccepted(commit)
+	return nil
 }
 
 // withCopy runs checks on a copy of a commit. An error of type failure means that they could not be completed.

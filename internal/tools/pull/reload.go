@@ -14,7 +14,6 @@ import (
 	"syscall"
 
 	"geodns/internal/base/atomicfile"
-	"geodns/internal/base/humanize"
 	"geodns/internal/config"
 	"geodns/internal/control"
 )
@@ -43,8 +42,7 @@ func (j *Job) hasReloaded(commit string) bool {
 	return string(last) == j.inputs(commit)
 }
 
-// reload reloads the server unless it has the current inputs already. The server itself reports
-// the zone files that it refuses.
+// reload reloads the server unless it has the current inputs already.
 func (j *Job) reload(ctx context.Context, always bool) error {
 	head := j.resolve(ctx, "HEAD")
 	inputs := j.inputs(head)
@@ -79,8 +77,6 @@ func (j *Job) reload(ctx context.Context, always bool) error {
 			head, res.RestartWarning())
 	case len(res.Restart) > 0:
 		return fmt.Errorf("commit %.8s is checked out; %s; run geodns upgrade, or restart the server", head, res.RestartWarning())
-	case res.BrokenAll > 0:
-		j.noteRefused(&res)
 	}
 	if len(res.Keys) > 0 {
 		j.Note("configuration changed: " + strings.Join(res.Keys, ", "))
@@ -88,25 +84,6 @@ func (j *Job) reload(ctx context.Context, always bool) error {
 	j.reloaded = true
 	j.warnings = res.CheckoutWarnings()
 	return atomicfile.Replace(record, nil, atomicfile.Bytes([]byte(inputs)))
-}
-
-// noteRefused names the first held changes, and counts the other files that the server has not loaded.
-func (j *Job) noteRefused(res *control.Reload) {
-	others := res.BrokenAll
-	for _, z := range res.Broken[:min(len(res.Broken), humanize.MaxListed)] {
-		if z.Confirm == "" || len(z.Findings) == 0 {
-			continue
-		}
-		others--
-		text := "a change of " + z.Name + " is held" + z.DescribeWaiting() + ": "
-		if z.Missing {
-			text = "the removal of " + z.Name + " is held: "
-		}
-		j.Note(text + z.Findings[0].Message + "; " + z.Findings[0].Remedy)
-	}
-	if others > 0 {
-		j.Note("the server refused the change or removal of " + humanize.Count(others, "zone file") + "; see geodns status")
-	}
 }
 
 func (j *Job) connect(socket string) *control.Client {

@@ -229,7 +229,7 @@ func TestJoinFollowsTheDefaultBranch(t *testing.T) {
 	follows(asRelease130+"touch /etc/geodns/.git/config.lock", "main")
 	follows("rm /etc/geodns/.git/config.lock; default second", "second")
 	follows(asRelease130+"server reflog expire --expire=all --all; default third; git push -q $url :second", "third")
-	term.Refuses("echo 'bad A nonsense' >> zones/*.zone; default broken; geodns pull", "is rejected")
+	term.Refuses("echo 'nonsense: 1' >> geodns.yaml; default broken; geodns pull", "is rejected")
 	term.Refuses("git reset -q --hard HEAD~2; default apart; geodns pull", "default branch is now apart, which lacks commit.*geodns.keepBranch true")
 	term.Refuses("git switch -qd $(server rev-parse HEAD); echo >> zones/*.zone; git commit -qam more; git push -q $url HEAD:third; geodns pull",
 		"(?s)checked out.*default branch is now apart")

@@ -59,6 +59,14 @@ func (term pullTerminal) rejects(command, pattern string) {
 	term.Expect(`diff <(echo "$before") <(echo `+state+")", "")
 }
 
+// holds runs a command, after which a pull must reach the author's commit, and fail for a zone. The status must not blame the pull.
+func (term pullTerminal) holds(command, pattern string) {
+	term.T.Helper()
+	term.Expect(command, "...")
+	term.Refuses("pull", "(?s)is applied, except for .*"+pattern)
+	term.Expect("current && ! warning", "")
+}
+
 func (term pullTerminal) warns(pattern string) {
 	term.T.Helper()
 	term.Refuses("! warning", pattern)
@@ -70,16 +78,21 @@ func TestPullChecksFirst(t *testing.T) {
 	term.accepts(`umask 077; push 'sed -i s/2.1$/2.2/ $zone'`)
 	term.Expect("ask www; stat -c %a $zone; pull", "192.0.2.2\n644")
 
-	const invalid = `is rejected.*/ns1/zones/example.org.zone:6:.*nonsense`
-	term.rejects(`push 'sed -i s/2.2$/2.3/ $zone; echo "bad A nonsense" >> $zone'`, invalid)
-	term.warns(invalid)
-	term.Expect(`ask www; sed -i 's/"since":"[^"]*"/"since":"2020-01-02T03:04:05Z"/' .git/geodns-pull.json`, "192.0.2.2")
-	term.rejects(`push 'sed -i /^bad/d $zone; echo "GB www A gets 192.0.2.2" > zones/example.org.expect'`, "example.org.expect:1: failed")
-	term.warns("since 2020-01-02 03:04:05 UTC.*example.org.expect:1")
+	term.holds(`push 'sed -i s/2.2$/2.3/ $zone; echo "bad A nonsense" >> $zone'`, `/ns1/zones/example.org.zone:6:.*nonsense`)
+	term.Refuses("pull", "nonsense")
+	term.Expect("ask www; pull -o json 2> /dev/null | grep faulty", "192.0.2.2\n\"faulty\": true,")
+	term.holds(`push 'sed -i /^bad/d $zone; echo "GB www A gets 192.0.2.2" > zones/example.org.expect'`, "example.org.expect:1: failed")
 	term.accepts(`push 'sed -i s/2.2$/2.3/ zones/*.expect'`)
 	term.Expect("ask www", "192.0.2.3")
 
-	term.rejects(`push 'echo "nonsense: 1" >> geodns.yaml'`, "ns1/geodns.yaml:6:.*nonsense")
+	term.holds(`push 'echo "GB ns A gets 192.0.2.99" >> zones/example.org.expect'`, "example.org.expect:2: failed")
+	term.accepts(`push 'sed -i /2.99/d zones/*.expect'`)
+
+	const invalid = "is rejected.*ns1/geodns.yaml:6:.*nonsense"
+	term.rejects(`push 'echo "nonsense: 1" >> geodns.yaml'`, invalid)
+	term.warns(invalid)
+	term.rejects(`sed -i 's/"since":"[^"]*"/"since":"2020-01-02T03:04:05Z"/' .git/geodns-pull.json; push 'touch other'`, invalid)
+	term.warns("since 2020-01-02 03:04:05 UTC.*nonsense")
 	term.Expect("git pull -q && ! warning", "")
 	term.Refuses("pull", "nonsense")
 	term.accepts(`push 'sed -i /nonsense/d geodns.yaml'`)
@@ -107,25 +120,29 @@ func TestPullRemovesTheLastZone(t *testing.T) {
 
 func TestPullFindsTheServersFiles(t *testing.T) {
 	term := newPullTerminal(t)
+	term.serve()
 	term.rejects(`push 'mkdir keys; touch keys/README
 		echo "keys: [{name: a., algorithm: hmac-sha256, secret-file: keys/a.secret},
 		  {name: b., algorithm: hmac-sha256, secret-file: ../b.secret}]" | xargs >> geodns.yaml'`, "secret-file")
 	term.accepts("mkdir keys; head -c 32 /dev/urandom | base64 | tee keys/a.secret > ../b.secret")
 	term.accepts(`echo 'own A 192.0.2.9' > zones/own.inc; push 'echo "\$INCLUDE own.inc" >> $zone'`)
 	term.accepts(`push 'touch zones/new.inc; echo "\$INCLUDE $HOME/ns1/zones/new.inc" >> $zone'`)
-	term.rejects(`push 'rm zones/new.inc'`, "cannot open the included file")
+	term.holds(`push 'rm zones/new.inc'`, "cannot open the included file")
 	term.accepts(`push 'sed -i /new.inc/d $zone'`)
 
-	// Each path must lead to the new commit's zones, not to those in service.
+	// Each path must lead to the new commit's files, not to those in service.
+	term.Expect("kill %%; wait", "")
+	const check = `www._steer TXT \"v=steer2; check=c\"\nc._check TXT \"v=check2; type=exec; use=app\"`
+	term.accepts(`push 'echo "checks: {app: {command: [/bin/true]}}" >> geodns.yaml'`)
 	for _, layout := range []string{
 		`push 'echo "zones: $HOME/ns1/zones/" >> geodns.yaml'`,
 		`ln -s ns1 ~/link; config=~/link/geodns.yaml; push 'sed -i s,/ns1/,/link/, geodns.yaml'`,
-		`ln -s ns1/zones ~/zones; config=~/outside.yaml; head -5 geodns.yaml > $config`,
 	} {
 		term.accepts(layout)
-		term.rejects(`push 'echo "bad A nonsense" >> $zone'`, "nonsense")
-		term.accepts(`push 'sed -i /^bad/d $zone'`)
+		term.rejects(`push 'printf "`+check+`\n" >> $zone; sed -i s/app:/other:/ geodns.yaml'`, "is rejected.*use=app")
+		term.accepts(`push 'git revert -n HEAD'`)
 	}
+	term.accepts(`ln -s ns1/zones ~/zones; config=~/outside.yaml; head -5 geodns.yaml > $config; push 'touch zones/other'`)
 	term.Refuses("pull --config absent.yaml", "no such file.*--config")
 	term.Refuses("rm -rf .git; pull", "not in a git checkout")
 }
@@ -143,7 +160,7 @@ func TestPullAfterAnExport(t *testing.T) {
 	term.rejects("geodns zone export --write --config $config example.org", "local edits in example.org.zone")
 	term.warns("local edits")
 	term.accepts(`push 'cp ~/ns1/$zone .'`)
-	term.rejects(`push 'echo "b A nonsense" >> example.org.zone'`, "nonsense")
+	term.holds(`push 'echo "b A nonsense" >> example.org.zone'`, "nonsense")
 	term.accepts(`push 'sed -i s/nonsense/192.0.2.8/ example.org.zone'`)
 	term.Expect("ask a; ask b", "192.0.2.7\n192.0.2.8")
 }
@@ -233,19 +250,39 @@ func TestPullAppliesAReplacedSecret(t *testing.T) {
 	term.Refuses("echo '?' > a.secret; pull", "the reload failed.*a.secret")
 }
 
-// A pull compares a commit with the one that it replaces, as the server does.
+// Errors hold a commit's zone even with risky-changes: warn, unless the zone had them before.
 func TestPullJudgesTheChange(t *testing.T) {
 	term := newPullTerminal(t)
-	const warned = ` && pull 2>&1 | grep -c `
-	term.Expect(`push 'echo "risky-changes: warn" >> geodns.yaml' && pull && current`, "...")
-	term.Expect(`push 'printf "\$TTL 60\n@ SOA ns.example.org. h 1 3600 600 604800 60\n@ NS ns.example.org.\n@ MX 1 www.example.org.\n" > zones/brand.zone
-		seq -f "h%g A 192.0.2.9" 20 >> $zone' && pull && current`, "...")
-	term.Expect(`push 'sed -i s/^www/web/ $zone'`+warned+`'warning about commit.*/ns1/zones/brand.zone:4:.*www.example.org.' && current`, "1")
-	term.Expect(`push 'sed -i /^h/d $zone'`+warned+`'/ns1/zones/example.org.zone loses 20 of 24 records' && current`, "1")
+	term.serve()
+	term.accepts(`push 'echo "risky-changes: warn" >> geodns.yaml; seq -f "h%g A 192.0.2.9" 20 >> $zone'`)
+	term.holds(`push 'echo "@ MX 1 gone" >> $zone'`, "gone.example.org. does not exist")
+	term.accepts("geodns zone reload example.org --force --config $config")
+	term.accepts(`push 'sed -i "2a new A 192.0.2.7" $zone'`)
+	term.holds(`push 'echo "new MX 1 gone" >> $zone'`, "new.example.org.: the mail exchanger")
+	// A loss may be intended.
+	term.Expect(`push 'sed -i -e /^h/d -e "/^new MX/d" $zone' && pull | grep -c 'is held.*would remove' && current`, "1")
+}
 
-	term.rejects(`push 'echo "@ MX 1 gone" >> $zone'`, "is rejected.*gone.example.org. does not exist")
-	term.Expect(`git pull -q && push 'sed -i "2a new A 192.0.2.7" $zone' && pull && current`, "...")
-	term.rejects(`push 'echo "new MX 1 gone" >> $zone'`, "is rejected.*example.org.zone:8:")
+// Settings that break a zone reject the commit, but a zone's own mistake blocks no setting.
+func TestPullTellsSettingsFromZones(t *testing.T) {
+	term := newPullTerminal(t)
+	term.serve()
+	term.accepts(`push 'echo "world www A gets 192.0.2.1" > zones/example.org.expect'`)
+	term.rejects(`push 'echo "zone: {example.org: {query-allow: [10.0.0.0/8]}}" >> geodns.yaml'`, "is rejected.*example.org.expect:1: failed")
+	term.accepts(`push 'git revert -n HEAD'`)
+	term.holds(`push 'echo "shrink-limit: 40%" >> geodns.yaml; sed -i s/2.1$/2.2/ $zone'`, "example.org.expect:1: failed")
+	term.holds(`push 'echo "zone: {new.example: {file: db.new}}" >> geodns.yaml; echo "a A nonsense" | cat $zone - > zones/db.new'`, "db.new:6:")
+}
+
+// A parent keeps the names that a commit gives to a new zone with a mistake.
+func TestPullKeepsNamesOfFaultyChild(t *testing.T) {
+	term := newPullTerminal(t)
+	term.serve()
+	term.accepts(`push 'echo "www.shop A 192.0.2.1" >> $zone'`)
+	term.holds(`push 'echo "a A nonsense" | cat $zone - | grep -v shop > zones/shop.example.org.zone; sed -i /shop/d $zone'`, "nonsense")
+	term.Expect("ask www.shop", "192.0.2.1")
+	term.accepts(`push 'sed -i -e /nonsense/d -e s/2.1$/2.2/ zones/shop.example.org.zone'`)
+	term.Expect("ask www.shop", "192.0.2.2")
 }
 
 func TestPullStrictAndJSON(t *testing.T) {

@@ -107,14 +107,14 @@ func TestGit(t *testing.T) {
 	everywhere("a push is served", state, `\A`+good+`\n192.0.2.1\z`)
 	everywhere("its configuration is in force", "journalctl -u geodns", "config-changed.*shrink-limit")
 
-	bad := push("sed -i 's/^new .*/new A 192.0.2.2/' zones/example.org.zone; echo 'bad A nonsense' >>zones/example.org.zone")
-	everywhere("a bad commit is reported", status, "failing since .* commit "+bad[:8]+" is rejected.*example.org.zone:.*nonsense")
+	bad := push("sed -i 's/^new .*/new A 192.0.2.2/' zones/example.org.zone; echo 'nonsense: 1' >>geodns.yaml")
+	everywhere("a bad commit is reported", status, "failing since .* commit "+bad[:8]+" is rejected.*geodns.yaml:.*nonsense")
 	for _, m := range all {
 		m.expect(state, `\A`+good+`\n192.0.2.1\z`)
 	}
 	ns1.await("geodns status --peers | grep -c '^ns[123] .*"+good[:7]+"'", "^3$")
 
-	good = push("sed -i /^bad/d zones/example.org.zone")
+	good = push("sed -i /^nonsense/d geodns.yaml")
 	everywhere("its correction is served", state+"; geodns status -o json | fails grep 'has been failing'", `\A`+good+`\n192.0.2.2\z`)
 
 	adopt(t, all)

@@ -80,7 +80,7 @@ func (w *diffPrinter) printHold(h review.Hold) {
 		advice = "To confirm the change, run this on each server once it has the new files. " +
 			"It also accepts every other change that is held there, so read geodns status first:"
 	} else if h.Flawed {
-		advice = "Correct this, because geodns pull may reject the commit. If the primary does get the files, this confirms the change:"
+		advice = "Correct this, or geodns pull will fail. If the change is intended, this confirms it on the primary:"
 	}
 	if w.markdown {
 		w.Printf("%s\n\n%s\n\n```sh\n%s\n```\n\n", w.escape(h.Reason), advice, h.Command)

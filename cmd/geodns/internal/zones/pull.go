@@ -3,6 +3,8 @@
 package zones
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"os"
 	"os/signal"
@@ -26,16 +28,18 @@ func NewPull() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "pull",
 		Short: "Fetch, check and apply the newest git commit",
-		Long: `Pull updates the git checkout that contains the zones, and reloads the server. The new
-commit must pass geodns check, and geodns test if it has expectations. Local edits are
-never discarded. After a failure, geodns status says why. See docs/git.md.
+		Long: `Pull updates the git checkout that contains the zones, and reloads the server. A fault in
+the configuration or in a secret rejects the commit. A zone that fails geodns check or
+geodns test keeps its last good version, while the other zones are applied. In both cases
+the exit code is 1, and geodns status says why. Local edits are never discarded. See
+docs/git.md.
 
 Checking the files and reloading the server may each take up to 30 minutes. If you give
 --timeout, your value replaces the 30 minutes.
 
-A pull succeeds even if the server then refuses a zone file, for example because it deletes
-too many records. With --strict, the exit code is 1 for as long as the server refuses one, or
-is not running. In a fleet, only the primary loads zone files.
+A pull succeeds if the server only holds a change for confirmation, for example because it
+deletes too many records. With --strict, the exit code is then 1 too, and also if no server
+is running. In a fleet, only the primary loads and judges zone files.
 
 With --every, the command keeps pulling until SIGTERM or SIGINT, also after a failure. It
 prints only what differs from the previous pull. Use it where there is no systemd timer.`,
@@ -111,8 +115,12 @@ func pullOnce(cmd *cobra.Command, job *pull.Job, asJSON, strict bool) error {
 		job.Note = func(text string) { notes = append(notes, text) }
 	}
 	err := job.Run(cmd.Context())
+	var fault error
+	if errors.As(err, new(pull.FaultError)) {
+		fault, err = err, nil
+	}
 	if needsResult := asJSON || strict; err != nil || !needsResult {
-		return err
+		return cmp.Or(err, fault)
 	}
 	result, err := job.Result(cmd.Context())
 	if caveat := result.Caveat(); strict && caveat != "" {
@@ -123,9 +131,9 @@ func pullOnce(cmd *cobra.Command, job *pull.Job, asJSON, strict bool) error {
 		err = term.PrintJSON(cmd.OutOrStdout(), result)
 	}
 	if err == nil && strict {
-		return result.Refusal()
+		return cmp.Or(fault, result.Refusal())
 	}
-	return err
+	return cmp.Or(err, fault)
 }
 
 func pullEvery(cmd *cobra.Command, pause time.Duration) error {

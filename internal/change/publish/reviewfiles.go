@@ -1,0 +1,169 @@
+package publish
+
+import (
+	"cmp"
+	"errors"
+	"sync"
+
+	"geodns/internal/base/lists"
+	"geodns/internal/dns/alias"
+	"geodns/internal/dns/lineage"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
+	"geodns/internal/steer/moves"
+	"geodns/internal/steer/snapshot"
+)
+
+// Gate says how strictly a file is judged. A file that geodns pull has brought must pass geodns check and geodns test whatever
+// risky-changes says, and even if its zone is new. Nobody has seen the server's verdict before the push.
+type Gate uint8
+
+// Values of Gate. All but Unpulled are for files that geodns pull has brought.
+const (
+	Unpulled Gate = iota
+	// SameTests means that the zone was accepted with the same expectations, so a line that failed before decides nothing.
+	SameTests
+	// UnknownTests means that this server has no note of them. An edit must then pass every line.
+	UnknownTests
+	// NewTests means that they have changed, so even an unchanged file must pass every line.
+	NewTests
+)
+
+// Partial is the part of a commit that remains while some zones keep their previous versions.
+type Partial struct {
+	Before, After *snapshot.Table
+	// Changed lists the zones that get a new version, and Held those whose files are not accepted.
+	Changed, Held []wire.Domain
+}
+
+// reviewFiles submits each valid file that changes its zone to the Judge. held is as in Check.
+func (p *Publisher) reviewFiles(drafts []*draft, contents map[wire.Domain]*zone.Zone, list []Checked, held []wire.Domain) {
+	others := sync.OnceValue(func() *snapshot.Table {
+		var c snapshot.Change
+		for i, d := range drafts {
+			if program := cmp.Or(d.program, list[i].Steering); program != nil {
+				c.Put = append(c.Put, snapshot.Steered(program))
+			} else if d.zone != nil {
+				c.Put = append(c.Put, snapshot.Serve(d.zone))
+			}
+		}
+		return p.conditions.Snapshot().Zones.With(c)
+	})
+	replaced := lists.Map(drafts, p.replacedBy)
+	formerZones := sync.OnceValue(func() *snapshot.Table { return p.buildFormerZones(drafts, replaced, others()) })
+	former := sync.OnceValue(func() *moves.Version { return moves.NewVersion(formerZones(), p.conditions.RuleStates) })
+	strayLists := sync.OnceValue(p.o.Judge.FindStrayLists) // it reads the directory
+	for i, d := range drafts {
+		c := &list[i]
+		if cmp.Or(d.err, c.Err, Failure(c.Problems)) != nil {
+			continue
+		}
+		after := Candidate{d.zone, cmp.Or(d.program, c.Steering), others, p.compiler(contents)}
+		x := &Proposal{Kind: KindFile, After: after, Former: former, By: []string{d.file.By}, Gate: d.file.Gate, Held: held}
+		if z := replaced[i]; z != nil {
+			x.Before = Candidate{z, p.Candidate(z).Program, others, after.Compile}
+			c.Served, c.Risk = p.o.Judge.Review(x)
+			c.Reviewed = true
+		} else if d.addsPulledZone() {
+			c.Risk = p.o.Judge.ReviewNew(x)
+			c.Reviewed = true
+		}
+		p.holdAccess(d, c, strayLists)
+	}
+	holdNeededZones(drafts, list)
+	if changed := listAccepted(drafts, list); changed != nil && held != nil {
+		holdWaitingZones(drafts, list, p.o.Judge.ReviewPartial(&Partial{formerZones(), others(), changed, held}))
+	}
+}
+
+// addsPulledZone reports whether geodns pull has brought the file of a zone that was not in service.
+func (d *draft) addsPulledZone() bool {
+	wasServed := d.cur != nil || (d.kept.known && !d.kept.removed)
+	return d.file.Gate != Unpulled && !wasServed
+}
+
+// listAccepted returns the zones whose changes the Judge has accepted.
+func listAccepted(drafts []*draft, list []Checked) (apexes []wire.Domain) {
+	for i, d := range drafts {
+		if list[i].Reviewed && list[i].Risk == nil {
+			apexes = append(apexes, d.apex)
+		}
+	}
+	return apexes
+}
+
+func holdWaitingZones(drafts []*draft, list []Checked, waiting map[wire.Domain]*RiskError) {
+	for i, d := range drafts {
+		if e := waiting[d.apex]; e != nil {
+			list[i].Risk = e
+		}
+	}
+}
+
+// holdNeededZones applies RiskError.Needs.
+func holdNeededZones(drafts []*draft, list []Checked) {
+	neededBy := map[wire.Domain]*RiskError{}
+	for i := range list {
+		if e, isRisky := errors.AsType[*RiskError](list[i].Risk); isRisky {
+			for _, apex := range e.Needs {
+				neededBy[apex] = e
+			}
+		}
+	}
+	for i, d := range drafts {
+		if e := neededBy[d.apex]; e != nil && list[i].Served != nil && list[i].Risk == nil {
+			list[i].Risk = &RiskError{Harm: "belongs to a held change that " + e.Harm, Summary: e.Summary, Remedy: e.Remedy, Active: e.Active}
+		}
+	}
+}
+
+// buildFormerZones returns the served zones, with the last versions of the drafts that are not served. replaced has
+// replacedBy for each draft, and next has the drafts themselves.
+func (p *Publisher) buildFormerZones(drafts []*draft, replaced []*zone.Zone, next *snapshot.Table) *snapshot.Table {
+	last := map[wire.Domain]*zone.Zone{}
+	for i, d := range drafts {
+		if d.zone != nil && p.Serving(d.apex) == nil {
+			last[d.apex] = cmp.Or(replaced[i], d.zone)
+		}
+	}
+	var c snapshot.Change
+	for i, d := range drafts {
+		z := last[d.apex]
+		if z == nil {
+			continue
+		}
+		s := next.Named(d.apex)
+		dependsOnOthers := s.Program().HasFailover() && (len(s.Program().With()) > 0 || alias.Present(z))
+		if replaced[i] != nil || dependsOnOthers {
+			s = p.CompileBeside(z, last)
+		}
+		c.Put = append(c.Put, s)
+	}
+	return p.conditions.Snapshot().Zones.With(c)
+}
+
+// CompileBeside returns z as it would be served beside other versions of some zones. After an error, it has no steering.
+func (p *Publisher) CompileBeside(z *zone.Zone, others map[wire.Domain]*zone.Zone) *snapshot.Served {
+	if program, _ := p.CompileFile(z, z, others); program != nil {
+		return snapshot.Steered(program)
+	}
+	return snapshot.Serve(z)
+}
+
+// replacedBy returns the version that a file replaces. It returns nil for a new zone, and for a file that this
+// server or a former primary has accepted already, so that neither a restart nor a promotion can refuse it.
+func (p *Publisher) replacedBy(d *draft) *zone.Zone {
+	switch {
+	case d.fileIsAccepted() && !d.file.Reapply && d.file.Gate != NewTests, d.kept.removed && p.Serving(d.apex) == nil:
+		return nil
+	case d.cur == nil && d.kept.whole:
+		return p.Storage.loadNewest(d.apex) // the file changed while the server was stopped
+	}
+	return d.cur
+}
+
+// fileIsAccepted reports whether this server or a former primary has loaded the draft's file last.
+func (d *draft) fileIsAccepted() bool {
+	loadedHere := d.kept.source.FileHash == d.file.FileHash
+	return loadedHere || (d.cur != nil && d.kept.source.Inherited() && lineage.Of(d.cur).File == d.file.Zone.Digest())
+}
