@@ -53,6 +53,7 @@ func (p *Publisher) reviewFiles(drafts []*draft, contents map[wire.Domain]*zone.
 	formerZones := sync.OnceValue(func() *snapshot.Table { return p.buildFormerZones(drafts, replaced, others()) })
 	former := sync.OnceValue(func() *moves.Version { return moves.NewVersion(formerZones(), p.conditions.RuleStates) })
 	strayLists := sync.OnceValue(p.o.Judge.FindStrayLists) // it reads the directory
+	var added []wire.Domain
 	for i, d := range drafts {
 		c := &list[i]
 		if cmp.Or(d.err, c.Err, Failure(c.Problems)) != nil {
@@ -66,13 +67,15 @@ func (p *Publisher) reviewFiles(drafts []*draft, contents map[wire.Domain]*zone.
 			c.Reviewed = true
 		} else if d.addsPulledZone() {
 			c.Risk = p.o.Judge.ReviewNew(x)
+			added = append(added, d.apex)
 			c.Reviewed = true
 		}
 		p.holdAccess(d, c, strayLists)
 	}
 	holdNeededZones(drafts, list)
 	if changed := listAccepted(drafts, list); changed != nil && held != nil {
-		holdWaitingZones(drafts, list, p.o.Judge.ReviewPartial(&Partial{formerZones(), others(), changed, held}))
+		before := formerZones().With(snapshot.Change{Remove: added})
+		holdWaitingZones(drafts, list, p.o.Judge.ReviewPartial(&Partial{before, others(), changed, held}))
 	}
 }
 

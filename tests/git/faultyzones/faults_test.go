@@ -43,7 +43,7 @@ func (f *firm) perform(acts string) {
 
 func TestOneZoneIsHeld(t *testing.T) {
 	t.Parallel()
-	startFirm(t, suite.Rand(t, 0), 1, "").perform("typo:customer+edit edit restart rename mend " +
+	startFirm(t, suite.Rand(t, 0), 1, "").perform("typo:customer+edit edit restart rename add add mend " +
 		"lost-site:hub+edit edit+add restart mend no-host:new+edit+config restart rename mend " +
 		"wrong-line:customer+edit edit restart mend")
 }
