@@ -73,11 +73,34 @@ func (b *policy) adviseLocations(order *steer.Ranking) {
 				countries = append(countries, p.Country)
 			}
 		}
-		if text, meant := towns.LikelyMistake(towns.Point{Lat: s.Lat, Lon: s.Lon}, countries); text != "" {
-			b.siteWarning(steer.RuleCoordinates, s, "at", "", fmt.Sprintf("site %q: %s", s.Name, text),
-				fmt.Sprintf("use at=%g,%g", meant.Lat, meant.Lon))
+		if c := b.correct(towns.Point{Lat: s.Lat, Lon: s.Lon}, countries); c.text != "" {
+			b.siteWarning(steer.RuleCoordinates, s, "at", "", fmt.Sprintf("site %q: %s", s.Name, c.text),
+				fmt.Sprintf("use at=%g,%g", c.meant.Lat, c.meant.Lon))
 		}
 	}
+}
+
+// position is where a site claims to be, and the countries in which it probably is.
+type position struct {
+	at        towns.Point
+	countries string
+}
+
+// correction is the result of towns.LikelyMistake.
+type correction struct {
+	text  string
+	meant towns.Point
+}
+
+// correct searches the towns once for each position.
+func (shared *Adviser) correct(at towns.Point, countries []string) correction {
+	key := position{at, strings.Join(countries, ",")}
+	c, known := shared.positions[key]
+	if !known {
+		c.text, c.meant = towns.LikelyMistake(at, countries)
+		shared.positions[key] = c
+	}
+	return c
 }
 
 // siteWarning warns once about a site's tag: at the tag, or at the policy if another zone declares
