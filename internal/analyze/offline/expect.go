@@ -1,6 +1,7 @@
 package offline
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -29,18 +30,23 @@ type expectFile struct {
 func (v *Version) expectFiles() (list []expectFile, err error) {
 	names, err := zonedir.NewFinder(v.Dir(), layoutOf(v.config)).Expectations()
 	errs := []error{err}
+	// The results are numbered from 1.
+	byFile, byApex := map[string]int{}, map[wire.Domain]int{}
+	for i, r := range slices.Backward(v.Results) { // so that the first one stays
+		if r.Zone != nil {
+			byFile[r.Name], byApex[r.Apex] = i+1, i+1
+		}
+	}
 	for _, name := range names {
 		stem, file := strings.TrimSuffix(name, zonedir.ExpectSuffix), filepath.Join(v.Dir(), name)
 		apex, _ := zonefile.ParseNameLower(path.Base(stem), []byte{0})
-		i := slices.IndexFunc(v.Results, func(r zonedir.Result) bool {
-			return r.Zone != nil && (r.Name == stem || r.Name == stem+zonedir.Suffix || r.Apex == wire.Domain(apex))
-		})
-		if i < 0 {
+		found := []int{byFile[stem], byFile[stem+zonedir.Suffix], byApex[wire.Domain(apex)]}
+		if found = slices.DeleteFunc(found, func(number int) bool { return number == 0 }); len(found) == 0 {
 			errs = append(errs, fmt.Errorf("%s:1: no zone has this name; name the file after its zone, as in example.org%s, or remove it",
 				humanize.Text(v.Display(file)), zonedir.ExpectSuffix))
 			continue
 		}
-		list = append(list, expectFile{file, v.Results[i].Apex})
+		list = append(list, expectFile{file, v.Results[slices.Min(found)-1].Apex})
 	}
 	return list, errors.Join(errs...)
 }
@@ -113,13 +119,14 @@ func (v *Version) Record() (written []string, err error) {
 	if err != nil {
 		return nil, err
 	}
+	existing := map[wire.Domain]expectFile{}
+	for _, f := range slices.Backward(files) { // so that the first one stays
+		existing[f.apex] = f
+	}
 	t := review.NewTester(v.Model.Model)
 	for i := range v.Results {
 		r := &v.Results[i]
-		f := expectFile{strings.TrimSuffix(r.File, zonedir.Suffix) + zonedir.ExpectSuffix, r.Apex}
-		if at := slices.IndexFunc(files, func(f expectFile) bool { return f.apex == r.Apex }); at >= 0 {
-			f = files[at]
-		}
+		f := cmp.Or(existing[r.Apex], expectFile{strings.TrimSuffix(r.File, zonedir.Suffix) + zonedir.ExpectSuffix, r.Apex})
 		var old []byte
 		like, err := os.Stat(f.path)
 		if err == nil {
