@@ -137,24 +137,40 @@ var embedding = []netip.Prefix{
 	netip.MustParsePrefix("2001::/32"), netip.MustParsePrefix("2002::/16"),
 }
 
+// findEmbedding returns the network in embedding that has an address.
+func findEmbedding(a netip.Addr) (p netip.Prefix, found bool) {
+	if a.Is6() {
+		for _, p := range embedding {
+			if p.Contains(a) {
+				return p, true
+			}
+		}
+	}
+	return p, false
+}
+
 // cellKey holds the place numbers of a cell in both tables, and the number of its net=.
 type cellKey struct{ before, after, net uint32 }
 
 // blocks calls f for prefixes that cover both address families, and each lie within one cell.
 func blocks(before, after, nets *place.View, f func(netip.Prefix, cellKey)) {
 	for _, at := range []netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified()} {
+		var net uint32
+		var sameNet netip.Prefix // most blocks lie in no net=, so one look-up serves many
 		for at.IsValid() {
-			var p netip.Prefix
-			if i := slices.IndexFunc(embedding, func(p netip.Prefix) bool { return p.Contains(at) }); i >= 0 {
-				p = embedding[i]
-			} else {
+			p, isEmbedded := findEmbedding(at)
+			if !isEmbedded {
 				old, a := before.Find(at)
 				now, b := old, a
 				if after != before {
 					now, b = after.Find(at)
 				}
-				net, c := nets.Find(at)
-				p, _ = at.Prefix(max(a, b, c))
+				if !sameNet.Contains(at) {
+					var bits int
+					net, bits = nets.Find(at)
+					sameNet = netip.PrefixFrom(at, bits)
+				}
+				p = netip.PrefixFrom(at, max(a, b, sameNet.Bits())).Masked()
 				f(p, cellKey{old, now, net})
 			}
 			at = place.LastOf(p).Addr(at.Is4()).Next()
@@ -174,25 +190,35 @@ func Cells(before, after *Model, by Weighting) (list []*Client) {
 	if tables[1] != tables[0] {
 		alike[1] = tables[1].View(ranking.AlikePlaces(rankings, tables[1]))
 	}
-	known, best := map[cellKey]*Client{}, map[*Client]int{}
+	type cell struct {
+		Client
+		score int // of its Prefix
+	}
+	known := map[cellKey]*cell{}
+	var private bool
+	var samePrivacy netip.Prefix
 	blocks(alike[0], alike[1], view, func(p netip.Prefix, key cellKey) {
 		c, a := known[key], p.Addr()
 		if c == nil {
 			old, now := tables[0].Place(key.before), tables[1].Place(key.after)
-			c = &Client{Country: cmp.Or(old.Country, now.Country), Continent: cmp.Or(old.Continent, now.Continent)}
+			c = &cell{Client: Client{Country: cmp.Or(old.Country, now.Country), Continent: cmp.Or(old.Continent, now.Continent)}}
 			if key.net > 0 {
 				c.Networks = nets[key.net-1 : key.net : key.net]
 			} else if old.Source == place.Networks || now.Source == place.Networks {
 				c.Networks = []netip.Prefix{}
 			}
-			known[key], list = c, append(list, c)
+			known[key], list = c, append(list, &c.Client)
 		}
 		if c.Networks != nil && key.net == 0 {
 			c.Networks = append(c.Networks, p)
 		}
 		// A server does not trust a private client subnet, so a cell is asked from its largest public block.
 		score := 256 - p.Bits()
-		private, _ := ranking.UseResolver(view, new(steer.ClientOf(a)))
+		if !samePrivacy.Contains(a) {
+			var scope uint8
+			private, scope = ranking.UseResolver(view, new(steer.ClientOf(a)))
+			samePrivacy = netip.PrefixFrom(a, int(scope))
+		}
 		public := !private && a.IsGlobalUnicast() && !a.IsPrivate()
 		if public && a.Is4() {
 			score += 512
@@ -202,12 +228,12 @@ func Cells(before, after *Model, by Weighting) (list []*Client) {
 		if a.Is4() && c.Country != "" && (public || by == ByAddresses) {
 			c.Weight += math.Ldexp(1, -p.Bits())
 		}
-		if score > best[c] {
+		if score > c.score {
 			length := place.BlockBits6
 			if a.Is4() {
 				length = place.BlockBits4
 			}
-			best[c], c.Prefix = score, netip.PrefixFrom(a, max(length, p.Bits()))
+			c.score, c.Prefix = score, netip.PrefixFrom(a, max(length, p.Bits()))
 		}
 	})
 	if by == ByUsers {
