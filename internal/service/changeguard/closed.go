@@ -9,6 +9,7 @@ import (
 	"geodns/internal/base/problem"
 	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
+	"geodns/internal/config"
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
 	"geodns/internal/steer/snapshot"
@@ -37,6 +38,9 @@ func (j *Judge) AdviseOnAccess(confirm string) string {
 // FindStrayLists implements publish.Judge. It reads the directory, because a start has not served its zones yet.
 func (j *Judge) FindStrayLists() (names []string) {
 	cfg := j.Settings.Config()
+	if !slices.ContainsFunc(cfg.ZoneList, func(z config.Zone) bool { return z.Private }) {
+		return nil // without reading the directory
+	}
 	zones := zonedir.NewFinder(j.Settings.Start.Zones, zonedir.Layout{Names: cfg.FileNames(), Detect: cfg.DetectZones}).Zones()
 	known := slices.AppendSeq(slices.Collect(maps.Keys(zones)), j.Snapshot.Load().Apexes)
 	for _, z := range cfg.UnservedZones(slices.Values(known)) {
