@@ -40,6 +40,8 @@ type Files struct {
 	snapshot   *snapshot.Current
 	rankings   *steer.Rankings
 	ownTable   bool // the rankings use Source.table
+	finder     *zonedir.Finder
+	unaffected Unaffected
 }
 
 // Machine is what the caller knows of the machine that it runs on.
@@ -65,8 +67,11 @@ type Source struct {
 	Etcd bool
 	// Machine decides whether Check looks for what would stop a start here.
 	Machine Machine
-	// Like, if not nil, supplies the geolocation data if its files have the same content.
-	Like *Files
+	// Like, if not nil, is another version that is still open. It supplies what both have in common: the files of a
+	// revision, the geolocation data, and the zones that no difference can affect.
+	Like *Version
+	// ForDiff leaves the expectation files out of the copy of a revision, until Version.CopyExpectations.
+	ForDiff bool
 
 	onDemand bool       // see steer.Rankings.RankOnDemand
 	table    *geo.Table // if not nil, it stands for the configured geolocation data
@@ -159,7 +164,7 @@ func fileIdentity(name string) string {
 }
 
 func (s Source) read(cfg *config.Config) (f *Files, err error) {
-	f = &Files{config: cfg, configFile: s.Path, snapshot: snapshot.NewCurrent(), ownTable: s.table != nil}
+	f = &Files{config: cfg, configFile: s.Path, ownTable: s.table != nil}
 	if s.table != nil {
 		f.rankings = steer.NewRankings(func() *geo.Table { return s.table })
 	} else if s.Like != nil && !s.Like.ownTable && geoIdentity(&s.Like.config.Geo) == geoIdentity(&cfg.Geo) {
@@ -172,10 +177,24 @@ func (s Source) read(cfg *config.Config) (f *Files, err error) {
 	if s.onDemand {
 		f.rankings.RankOnDemand()
 	}
-	p := publish.New(conditions.New(f.snapshot, conditions.Options{Offline: true}), publish.Options{
-		Rankings: f.rankings, Rules: fileRules{cfg}, Offline: true,
-	})
-	dir := newDir(cfg)
+	if s.Like != nil && f.loadChanges(s.Like.Files) {
+		return f, nil
+	}
+	return f, f.loadAll()
+}
+
+// newPublisher gives f an empty Snapshot, and returns what fills it.
+func (f *Files) newPublisher() (*conditions.SnapshotKeeper, *publish.Publisher) {
+	f.snapshot = snapshot.NewCurrent()
+	keeper := conditions.New(f.snapshot, conditions.Options{Offline: true})
+	return keeper, publish.New(keeper, publish.Options{Rankings: f.rankings, Rules: fileRules{f.config}, Offline: true})
+}
+
+// loadAll reads and compiles all zone files.
+func (f *Files) loadAll() (err error) {
+	_, p := f.newPublisher()
+	dir := newDir(f.config)
+	f.finder = dir.Finder
 	dir.Accept = func(list []*zonedir.Result) { zonedir.Check(p, list) }
 	f.Results, err = dir.Scan(zonedir.ScanOptions{All: true})
 	var changes []publish.Change
@@ -185,7 +204,7 @@ func (s Source) read(cfg *config.Config) (f *Files, err error) {
 		}
 	}
 	p.Publish(changes)
-	return f, err
+	return err
 }
 
 func newDir(cfg *config.Config) *zonedir.Dir {
@@ -202,6 +221,9 @@ func (f *Files) Rankings() *steer.Rankings { return f.rankings }
 
 // Dir returns the zones directory.
 func (f *Files) Dir() string { return f.config.Zones }
+
+// Finder returns the Finder that has listed the zone files.
+func (f *Files) Finder() *zonedir.Finder { return f.finder }
 
 // Socket returns the path of the control socket of a server with this configuration.
 func (f *Files) Socket() string { return f.config.Control }

@@ -31,16 +31,29 @@ type checkout struct {
 	gaps    humanize.Gaps
 	// submodules lists the paths of the submodules, copied or not.
 	submodules []string
+	// searched is the directory whose files ownIncludes has read, relative to tree. rewritten is true if it has changed any.
+	searched  string
+	rewritten bool
+
+	// The other fields are for readSparingly. like may be nil.
+	like    *checkout
+	gitDir  string
+	entries []entry
+	linked  map[string]bool // the files that are shared with like, by path from tree
+	omitted []string        // the paths in git of the files that were left out
 }
 
 // Git runs git with further environment variables, and returns its output.
 type Git func(env []string, args ...string) (string, error)
 
 // git runs git in the current directory, and returns its output or its message.
-func git(env []string, args ...string) (string, error) {
+func git(env []string, args ...string) (string, error) { return gitWithInput("", env, args...) }
+
+func gitWithInput(input string, env []string, args ...string) (string, error) {
 	var stdout, stderr bytes.Buffer
 	cmd := exec.Command("git", args...)
 	cmd.Env = append(cmd.Environ(), env...)
+	cmd.Stdin = strings.NewReader(input)
 	cmd.Stdout = &stdout
 	cmd.Stderr = &stderr
 	if err := child.Run(cmd); err != nil {
@@ -53,7 +66,7 @@ func git(env []string, args ...string) (string, error) {
 // checkOut copies the revision in REVISION or REVISION:PATH, and returns the copy of the path. As in
 // git, PATH starts at the top of the repository unless it begins with a dot. The default is within,
 // or the current directory if that is outside the repository.
-func checkOut(arg, within string) (c *checkout, path string, err error) {
+func (s Source) checkOut(arg, within string) (c *checkout, path string, err error) {
 	revision, path, explicit := strings.Cut(arg, ":")
 	id, err := git(nil, "rev-parse", "--verify", "--end-of-options", revision+"^{tree}")
 	if err != nil {
@@ -81,7 +94,14 @@ func checkOut(arg, within string) (c *checkout, path string, err error) {
 		c.top = filepath.FromSlash(top)
 	}
 	gitDir, err := git(nil, "rev-parse", "--absolute-git-dir")
-	if err = cmp.Or(err, os.Mkdir(c.tree, 0o700)); err == nil {
+	if s.Like != nil {
+		c.like = s.Like.checkout
+	}
+	copied := false
+	if err = cmp.Or(err, os.Mkdir(c.tree, 0o700)); err == nil && s.ForDiff {
+		copied, err = c.readSparingly(gitDir, id)
+	}
+	if err == nil && !copied {
 		err = c.readTree(gitDir, c.top, id, c.tree, 0)
 	}
 	if err == nil {

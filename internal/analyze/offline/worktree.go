@@ -20,24 +20,32 @@ const maxSubmoduleDepth = 4
 // readTree copies a commit or tree into dir, with the submodules whose commits are on this machine.
 // top is the repository's working tree, or "".
 func (c *checkout) readTree(gitDir, top, id, dir string, depth int) error {
-	index := filepath.Join(filepath.Dir(c.tree), "index")
-	_ = os.Remove(index) // that of the previous repository
+	_ = os.Remove(c.index()) // that of the previous repository
 	// Unlike git archive, this ignores export-ignore, so that no zone goes missing.
-	env := []string{"GIT_INDEX_FILE=" + index, "GIT_WORK_TREE=" + dir, "GIT_DIR=" + gitDir}
-	_, err := c.git(env, "-C", dir, "-c", "core.splitIndex=false", "-c", "core.sparseCheckout=false",
-		"read-tree", "--reset", "-u", "--no-recurse-submodules", id)
-	if err != nil {
+	if _, err := c.runIn(gitDir, dir, "read-tree", "--reset", "-u", "--no-recurse-submodules", id); err != nil {
 		return err
 	}
-	entries, err := c.git(env, "-C", dir, "ls-files", "--stage", "-z")
-	for entry := range strings.SplitSeq(entries, "\x00") {
-		head, path, _ := strings.Cut(entry, "\t")
-		if commit, ok := strings.CutPrefix(head, "160000 "); ok {
-			c.submodules = append(c.submodules, path)
-			c.readSubmodule(gitDir, top, strings.TrimSuffix(commit, " 0"), dir, path, depth)
+	listing, err := c.runIn(gitDir, dir, "ls-files", "--stage", "-z")
+	for _, e := range parseEntries(listing) {
+		if e.mode == submoduleMode {
+			c.submodules = append(c.submodules, e.path)
+			c.readSubmodule(gitDir, top, e.object, dir, e.path, depth)
 		}
 	}
 	return err
+}
+
+func (c *checkout) index() string { return filepath.Join(filepath.Dir(c.tree), "index") }
+
+// commandIn returns the arguments of Git for a command that works on a directory of the copy.
+func (c *checkout) commandIn(gitDir, dir string, args ...string) (env, all []string) {
+	env = []string{"GIT_INDEX_FILE=" + c.index(), "GIT_WORK_TREE=" + dir, "GIT_DIR=" + gitDir}
+	return env, append([]string{"-C", dir, "-c", "core.splitIndex=false", "-c", "core.sparseCheckout=false"}, args...)
+}
+
+func (c *checkout) runIn(gitDir, dir string, args ...string) (string, error) {
+	env, all := c.commandIn(gitDir, dir, args...)
+	return c.git(env, all...)
 }
 
 func (c *checkout) readSubmodule(gitDir, top, commit, dir, path string, depth int) {
@@ -70,6 +78,7 @@ func (c *checkout) ownIncludes(zones string) error {
 	if c.top == "" {
 		return nil
 	}
+	c.searched = c.relative(zones)
 	top := filepath.ToSlash(c.top) + "/"
 	include := regexp.MustCompile(`(?m)^((?i:\$INCLUDE)[ \t]+"?)` + regexp.QuoteMeta(top))
 	replacement := "${1}" + strings.ReplaceAll(filepath.ToSlash(c.tree), "$", "$$") + "/"
@@ -77,11 +86,14 @@ func (c *checkout) ownIncludes(zones string) error {
 		if err != nil || !e.Type().IsRegular() {
 			return nil // loading the zones reports what matters
 		}
+		if c.isSearched(path) {
+			return nil
+		}
 		data, err := os.ReadFile(path)
 		if err != nil || !bytes.Contains(data, []byte(top)) {
 			return err
 		}
-		return os.WriteFile(path, include.ReplaceAll(data, []byte(replacement)), 0o600)
+		return c.rewrite(path, include.ReplaceAll(data, []byte(replacement)))
 	})
 }
 

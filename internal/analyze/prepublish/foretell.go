@@ -47,6 +47,7 @@ type rehearsal struct {
 	judge         *changeguard.Judge
 	before, after *offline.Version
 	accepted      map[string]*zonedir.Result // the files of before, by name
+	unaffected    offline.Unaffected         // these zones are neither compiled nor read again
 }
 
 // newRehearsal serves before, and has the files of after in its directory, as between a checkout and its reload.
@@ -64,17 +65,45 @@ func newRehearsal(before, after *offline.Version) (*rehearsal, error) {
 	p.Publisher = publish.New(p.Conditions, publish.Options{
 		Rankings: after.Rankings(), Rules: current, Judge: r.judge, Offline: true,
 	})
+	if r.unaffected, err = r.findUnaffected(); err != nil {
+		return nil, err
+	}
+	if err := after.CopyExpectations(r.unaffected); err != nil {
+		return nil, err
+	}
+	r.unaffected.Serve(p.Conditions)
 	var files []*zonedir.Result
 	for _, file := range before.Results {
 		if file.Zone != nil && !current.Zones().Lists(file.Apex) {
 			r.accepted[file.Name] = &file
 			p.Dir.Adopt(&file, before.Dir())
-			files = append(files, &file)
+			if !r.unaffected.Has(file.Apex) {
+				files = append(files, &file)
+			}
 		}
 	}
 	zonedir.Check(p.Publisher, files)
 	p.Publisher.Publish(lists.Map(files, (*zonedir.Result).Change))
 	return r, nil
+}
+
+// findUnaffected returns the unaffected zones, unless a server's settings make it treat them otherwise than the
+// offline versions do.
+func (r *rehearsal) findUnaffected() (none offline.Unaffected, err error) {
+	unaffected := r.after.UnaffectedSince(r.before.Files)
+	was, cfg := r.Settings.Zones(), r.after.Config()
+	next, err := settings.NewZones(cfg, cfg.Secondaries())
+	if err != nil || was.HidesAll != next.HidesAll { // reloadConfig then needs the history of each private zone
+		return none, err
+	}
+	for s := range r.before.Snapshot().Zones.Each {
+		apex := s.Domain()
+		keepsAccess := s.Restriction().Equal(was.Zone(apex).Access) && s.Restriction().Equal(next.Zone(apex).Access)
+		if was.Lists(apex) || next.Lists(apex) || (unaffected.Has(apex) && !keepsAccess) {
+			return none, nil
+		}
+	}
+	return unaffected, nil
 }
 
 // reloadConfig puts the new configuration in force, and returns what that holds of the secondary zones.
@@ -134,13 +163,35 @@ func (r *rehearsal) reloadZones() (holds []review.Hold, err error) {
 	r.Dir.Serving = r.Publisher.Serving
 	r.Dir.CompareWithAccepted = r.Publisher.CompareWithAccepted
 	r.Dir.ServedElsewhere = r.Settings.Zones().Lists
-	results, err := r.Dir.Scan(zonedir.ScanOptions{})
+	var o zonedir.ScanOptions
+	if names, ok := r.listAffectedFiles(); ok {
+		r.Dir.Finder = r.after.Finder() // it knows the zone files already
+		o = zonedir.ScanOptions{All: true, Names: names}
+	}
+	results, err := r.Dir.Scan(o)
 	for i := range results {
 		if results[i].Held {
 			holds = append(holds, describeHold(&results[i]))
 		}
 	}
 	return holds, err
+}
+
+// listAffectedFiles returns the files that must be read. ok is false if a zone has left its file: only a scan of the whole
+// directory tells whether the file is gone or damaged, and whether another one takes its place.
+func (r *rehearsal) listAffectedFiles() (names []string, ok bool) {
+	names = []string{} // nil would stand for all files
+	kept := 0
+	for i := range r.after.Results {
+		file := &r.after.Results[i]
+		if was := r.accepted[file.Name]; was != nil && was.Apex == file.Apex {
+			kept++
+		}
+		if !r.unaffected.Has(file.Apex) {
+			names = append(names, file.Name)
+		}
+	}
+	return names, r.unaffected.Len() > 0 && kept == len(r.accepted)
 }
 
 func (r *rehearsal) acceptZones(files []*zonedir.Result) {

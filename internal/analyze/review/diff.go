@@ -140,6 +140,14 @@ type Version struct {
 	*forecast.Model
 	// Zones holds the zones as their files define them, by name.
 	Zones map[string]*zone.Zone
+	// Unaffected has the zones that are known to answer as in the version that this one is compared with.
+	Unaffected map[wire.Domain]bool
+}
+
+// mayDiffer reports whether a question can have other answers than in old.
+func (v Version) mayDiffer(old Version, q forecast.Question) bool {
+	was, is := old.ZoneOf(q.Name), v.ZoneOf(q.Name)
+	return was == nil || is == nil || was.Domain() != is.Domain() || !v.Unaffected[is.Domain()]
 }
 
 // Compare returns the difference between two versions. The clients are those of log, or if that is nil
@@ -162,7 +170,10 @@ func Compare(old, now Version, by forecast.Weighting, log *querylog.Log) *Diff {
 				questions = append(questions, forecast.Steered(z)...)
 			}
 		}
-		everyone = forecast.NewPopulation(forecast.Cells(before, after, by), before, after)
+		questions = slices.DeleteFunc(questions, func(q forecast.Question) bool { return !now.mayDiffer(old, q) })
+		if len(questions) > 0 {
+			everyone = forecast.NewPopulation(forecast.Cells(before, after, by), before, after)
+		}
 	}
 	slices.SortFunc(questions, forecast.CompareQuestions)
 	movedQueries := 0.0
@@ -201,6 +212,9 @@ func Compare(old, now Version, by forecast.Weighting, log *querylog.Log) *Diff {
 func (d *Diff) compareRecords(before, after Version) (aliases []forecast.Question) {
 	for _, name := range forecast.Distinct(slices.AppendSeq(slices.Collect(maps.Keys(before.Zones)), maps.Keys(after.Zones))) {
 		old, now := before.Zones[name], after.Zones[name]
+		if old == now {
+			continue
+		}
 		var c *zone.Changeset
 		if old != nil && now != nil {
 			c = zone.Diff(old, now)

@@ -198,6 +198,8 @@ func (n *neighbours) readZone(was, z *zone.Zone) {
 	link := func(owner []byte, s *zone.RRset) {
 		targets.each(owner, s, func(target []byte) {
 			switch {
+			case s.Type == wire.TypeDNAME: // even within this zone, it also points to the children below its target
+				n.pointers.add(target, pointer{apex, string(owner)})
 			case z.Contains(target) && len(n.zoneOf(target)) == len(apex): // it is in this zone, and not in a child
 			case s.Type == wire.TypeTXT && bytes.HasPrefix(target, []byte(siteLabel)): // a with=
 				n.pointers.add(target, pointer{apex: apex})
