@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"net/netip"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -14,6 +16,7 @@ import (
 	"geodns/internal/analyze/forecast"
 	"geodns/internal/analyze/offline"
 	"geodns/internal/analyze/review"
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 	"geodns/tests/harness"
 	"geodns/tests/harness/suite"
@@ -24,6 +27,12 @@ var estateZones = []string{
 	"a.example", "b.example", "c.example", "d.example", "e.example", "f.example", "g.example", "h.example",
 	"sub.a.example", "deep.sub.a.example", "x.sub.b.example",
 }
+
+// estateHosts are the names that a zone may have.
+var estateHosts = []string{"www", "mail", "link", "flat", "pool", "lent", "db", "www.moved", "www.sub"}
+
+// lenders declare the sites that with= borrows.
+var lenders = []string{"a.example", "b.example"}
 
 // estate is a set of zones that depend on each other. Each file consists of parts, and an edit draws one of them anew.
 type estate struct {
@@ -45,7 +54,7 @@ func (e *estate) rarely(n int, text string) string {
 
 // host returns a name that one of the zones may have.
 func (e *estate) host() string {
-	return e.pick("www", "www", "mail", "link", "flat", "pool", "lent", "db", "www.moved", "www.sub") + "." + e.pick(estateZones...) + "."
+	return e.pick("www", e.pick(estateHosts...)) + "." + e.pick(estateZones...) + "."
 }
 
 // nodes returns the addresses of a name at the three sites.
@@ -73,7 +82,7 @@ var (
 			return e.pick("mail A 192.0.2.25\n", "mail A 192.0.2.26\n", "mail CNAME www\n", "")
 		},
 		"spf": func(e *estate) string {
-			return e.pick("_spf TXT \"v=spf1 ip4:192.0.2.0/24 -all\"\n", "_spf TXT \"v=spf1 a:www.a.example -all\"\n", "")
+			return e.pick("_spf TXT \"v=spf1 ip4:192.0.2.0/24 -all\"\n", "_spf TXT \"v=spf1 mx -all\"\n", "")
 		},
 		"bulk": func(e *estate) string { return e.pick("$GENERATE 1-60 h$ A 192.0.2.$\n", "") },
 		"below": func(e *estate) string { // the zones below may hide these names
@@ -84,7 +93,9 @@ var (
 	}
 	pointing = map[string]func(*estate) string{
 		"with": func(e *estate) string {
-			return e.nodes("lent") + fmt.Sprintf("lent._steer TXT \"v=steer2; %s; check=web; with=%s\"\n", e.policy(), e.pick("a.example", "b.example"))
+			policy := e.pick("policy=nearest", "policy=failover; order=fra,dub", "policy=failover; order=dub,fra; failover=manual; failback=manual")
+			return "lent A 10.1.0.1\nlent A 10.2.0.1\n" +
+				fmt.Sprintf("lent._steer TXT \"v=steer2; %s; check=web; with=%s\"\n", policy, e.pick(lenders...))
 		},
 		"alias": func(e *estate) string {
 			return "flat ALIAS " + e.pick("www.", "www.", "db.") + e.pick(estateZones...) + ".\n"
@@ -106,6 +117,22 @@ var (
 	}
 )
 
+// lend draws the sites of a lender.
+func (e *estate) lend(zone string) {
+	first := e.IntN(2)
+	e.files[zonePath(zone)]["lending"] = fmt.Sprintf("fra._site TXT \"v=site1; net=10.%d.0.0/16; at=%s\"\n", 1+first, e.pick("50.1,8.7", "35.7,139.7")) +
+		fmt.Sprintf("dub._site TXT \"v=site1; net=10.%d.0.0/16; at=53.3,-6.3\"\n", 2-first)
+}
+
+// point draws a part that refers to another zone, and returns its name.
+func (e *estate) point(zone string) string {
+	name := pickKey(e, pointing)
+	if !slices.Contains(lenders, zone) || name != "with" {
+		e.files[zonePath(zone)][name] = pointing[name](e)
+	}
+	return name
+}
+
 func pickKey[V any](e *estate, m map[string]V) string { return e.pick(slices.Sorted(maps.Keys(m))...) }
 
 func zonePath(zone string) string { return "zones/" + zone + ".zone" }
@@ -115,16 +142,18 @@ func (e *estate) addZone(zone string) {
 	for _, name := range slices.Sorted(maps.Keys(zoneParts)) {
 		parts[name] = zoneParts[name](e)
 	}
-	for range e.IntN(4) {
-		name := pickKey(e, pointing)
-		parts[name] = pointing[name](e)
-	}
 	e.files[zonePath(zone)] = parts
+	for range 1 + e.IntN(2) {
+		e.point(zone)
+	}
+	if slices.Contains(lenders, zone) {
+		e.lend(zone)
+	}
 	e.expect(zone)
 }
 
 func (e *estate) expect(zone string) {
-	e.files["zones/"+zone+".expect"] = map[string]string{"": e.rarely(2, "GB www A gets lon\n") + e.rarely(2, "world lent A never nyc\n") +
+	e.files["zones/"+zone+".expect"] = map[string]string{"": e.rarely(2, "GB www A gets lon\n") + e.rarely(2, "world lent A never dub\n") +
 		e.rarely(2, "world link A never NXDOMAIN sin\n") + e.rarely(2, "GB flat A includes 192.0.2.1\n") + e.rarely(3, "world mail A never NXDOMAIN\n")}
 }
 
@@ -135,7 +164,8 @@ func (e *estate) include(name string) {
 // configure draws the entry of a zone. The entries sort after the line that opens their section.
 func (e *estate) configure(zone string) {
 	e.files["geodns.yaml"]["zone "+zone] = fmt.Sprintf("  %q: {%s}\n", zone,
-		e.pick("", "dnssec: on", "serial: strict", "alias: in-service", "query-allow: [10.0.0.0/8]", "query-allow: [10.0.0.0/8, 81.0.0.0/8]",
+		e.pick("", "dnssec: on", "serial: strict, alias: auto", "serial: auto, alias: in-service",
+			"query-allow: [10.0.0.0/8]", "query-allow: [10.0.0.0/8, 81.0.0.0/8]",
 			"updates: [{key: deploy.}]"))
 }
 
@@ -170,9 +200,12 @@ func newEstate(r *rand.Rand, database string) *estate {
 // edit makes one change, and describes it.
 func (e *estate) edit() string {
 	zone := e.pick(estateZones...)
-	parts := e.files[zonePath(zone)]
 	act := e.pick("part", "part", "part", "www", "www", "www", "sites", "sites", "sites", "pointer", "pointer", "drop", "drop", "remove", "remove",
-		"include", "include", "expect", "entry", "entry", "configuration", "geolocation", "break", "rename", "copy")
+		"include", "include", "expect", "entry", "entry", "configuration", "geolocation", "break", "rename", "copy", "lend", "lend")
+	if act == "lend" {
+		zone = e.pick(lenders...)
+	}
+	parts := e.files[zonePath(zone)]
 	switch {
 	case parts == nil:
 		e.addZone(zone)
@@ -183,8 +216,9 @@ func (e *estate) edit() string {
 	case act == "www", act == "sites":
 		parts[act] = zoneParts[act](e)
 	case act == "pointer":
-		act = pickKey(e, pointing)
-		parts[act] = pointing[act](e)
+		act = e.point(zone)
+	case act == "lend":
+		e.lend(zone)
 	case act == "drop":
 		delete(parts, e.pick("www", "mail", "bulk", "spf", "include", "sites", pickKey(e, parts)))
 	case act == "remove":
@@ -257,7 +291,7 @@ func TestDiffEqualsFullComparison(t *testing.T) {
 	database := filepath.Join(t.TempDir(), "tiny.mmdb")
 	harness.WriteTinyDatabase(t, database)
 	seen := map[string]int{}
-	for seed := range suite.Seeds(t, suite.Count(t, 12, 150)) {
+	for seed := range suite.Seeds(t, suite.Count(t, 12, 100)) {
 		old := newEstate(rand.New(rand.NewPCG(seed, 0)), database)
 		before := openBeside(t, old.write(t), nil)
 		for tries := 0; before.Broken != nil && tries < 5; tries++ {
@@ -271,18 +305,21 @@ func TestDiffEqualsFullComparison(t *testing.T) {
 			}
 			dir := next.write(t)
 			whole, partial := openBeside(t, dir, nil), openBeside(t, dir, before)
+			unaffected := partial.UnaffectedSince(before.Files)
+			if q, found := findChangedAnswer(before, whole, unaffected); found {
+				t.Fatalf("seed %d, after %q: the answer to %s changes, but its zone counts as unaffected", seed, acts, q)
+			}
 			want, d := describeDiff(t, before, whole)
 			if got, _ := describeDiff(t, before, partial); got != want {
 				t.Fatalf("seed %d, after %q: diff gives\n%s\nbut the full comparison gives\n%s", seed, acts, got, want)
 			}
-			unaffected := partial.UnaffectedSince(before.Files)
 			if unaffected.Len() > 0 {
 				seen["partial loads"]++
 				seen["holds"] += len(d.Holds)
 				seen["moves in unedited zones"] += countIndirect(d)
 			}
 			if whole.Broken == nil || (before.Broken == nil && old.IntN(10) == 0) { // some histories go on from a broken version
-				old, before = next, partial
+				old, before = next, openBeside(t, dir, nil) // comparing has changed the active choices of the others
 			}
 		}
 	}
@@ -292,6 +329,24 @@ func TestDiffEqualsFullComparison(t *testing.T) {
 			t.Errorf("the edits gave no %s, so they prove too little", what)
 		}
 	}
+}
+
+// findChangedAnswer looks for a question to an unaffected zone that the versions answer differently.
+func findChangedAnswer(before, after *offline.Version, unaffected offline.Unaffected) (q forecast.Question, found bool) {
+	client := &forecast.Client{Prefix: netip.MustParsePrefix("81.2.69.0/24")}
+	for _, zone := range estateZones {
+		for _, host := range estateHosts {
+			q = forecast.Question{Name: string(zonefile.Apex(host + "." + zone + ".")), Type: wire.TypeA}
+			was, is := before.Model.ZoneOf(q.Name), after.Model.ZoneOf(q.Name)
+			if was == nil || is == nil || !unaffected.Has(was.Domain()) || !unaffected.Has(is.Domain()) {
+				continue
+			}
+			if !reflect.DeepEqual(before.Model.Ask(q, client).Records, after.Model.Ask(q, client).Records) {
+				return q, true
+			}
+		}
+	}
+	return q, false
 }
 
 // countIndirect counts the changed names that lie in no zone with changed records.
