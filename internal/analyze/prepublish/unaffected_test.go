@@ -365,25 +365,26 @@ func TestDiffSparesUnaffectedZones(t *testing.T) {
 	old := &estate{files: map[string]map[string]string{
 		"geodns.yaml":         {"": "zone:\n  other.example: {}\n"},
 		"zones/common.inc":    {"": "@ MX 10 www.a.example.\n"},
-		zonePath("a.example"): {"": top + "www A 192.0.2.1\n"},
+		zonePath("a.example"): {"": top + "www A 192.0.2.1\nweb._check TXT \"v=check2; type=http\"\n"},
 		zonePath("b.example"): {"": top + "www CNAME www.a.example.\n"},
 		zonePath("c.example"): {"": top + "@ ALIAS www.b.example.\n"},
 		zonePath("d.example"): {"": top + "$INCLUDE common.inc\n"},
 		zonePath("e.example"): {"": top},
+		zonePath("f.example"): {"": top + "www A 192.0.2.1\nwww._steer TXT \"v=steer2; check=web; with=a.example\"\n"},
 	}}
 	before := openBeside(t, old.write(t), nil)
 	for _, c := range []struct{ file, added, spared string }{
 		{zonePath("a.example"), "new A 192.0.2.2\n", "e"},
-		{zonePath("b.example"), "new A 192.0.2.2\n", "ade"},
-		{zonePath("c.example"), "new A 192.0.2.2\n", "abde"},
-		{"zones/common.inc", "new A 192.0.2.2\n", "abce"},
-		{"geodns.yaml", "  e.example: {query-allow: [10.0.0.0/8]}\n", "abcd"},
+		{zonePath("b.example"), "new A 192.0.2.2\n", "adef"},
+		{zonePath("c.example"), "new A 192.0.2.2\n", "abdef"},
+		{"zones/common.inc", "new A 192.0.2.2\n", "abcef"},
+		{"geodns.yaml", "  e.example: {query-allow: [10.0.0.0/8]}\n", "abcdf"},
 	} {
 		next := old.clone()
 		next.files[c.file]["added"] = c.added
 		unaffected := openBeside(t, next.write(t), before).UnaffectedSince(before.Files)
 		var spared string
-		for _, label := range []string{"a", "b", "c", "d", "e"} {
+		for _, label := range []string{"a", "b", "c", "d", "e", "f"} {
 			if unaffected.Has(zonefile.Apex(label + ".example.")) {
 				spared += label
 			}
