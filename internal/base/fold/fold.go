@@ -24,6 +24,8 @@ type Group[T any] struct {
 	Domains []string
 	// Names has the name of each item, if ByName has folded them.
 	Names []string
+	// Partial may be set by a caller whose list was truncated, so that the group may have more items.
+	Partial bool
 }
 
 // First returns the item that stands for the group.
@@ -35,15 +37,21 @@ func (g Group[T]) IsFolded() bool { return len(g.Items) > 1 }
 // Summary returns the words that follow the first item, such as "the same for 300 zones: a, b, c and 297 more".
 // It returns "" for a single item.
 func (g Group[T]) Summary() string {
+	start := "the same for "
+	if g.Partial {
+		start += "at least "
+	}
 	switch {
 	case !g.IsFolded():
 		return ""
 	case g.Names == nil:
-		return "the same for " + CountZones(g.Domains)
+		return start + CountZones(g.Domains)
 	}
-	return "the same for " + humanize.Count(len(g.Names), "name") + " in " + humanize.Count(len(g.Domains), "zone") + ": " +
-		humanize.List(g.Names, named)
+	return start + humanize.Count(len(g.Names), "name") + " in " + humanize.Count(len(g.Domains), "zone") + ": " + humanize.List(g.Names, named)
 }
+
+// Annotate adds the summary in brackets to the first item's text.
+func (g Group[T]) Annotate(text string) string { return text + humanize.Aside(g.Summary()) }
 
 // CountZones returns a count with a few names, such as "300 zones: a, b, c and 297 more".
 func CountZones(domains []string) string {
@@ -121,7 +129,7 @@ type Line struct{ Domain, Text string }
 // Lines folds texts. Each group becomes its first text, with the summary in brackets.
 func Lines(lines []Line) (texts []string) {
 	for _, g := range ByDomain(lines, func(l Line) (string, string) { return l.Domain, l.Text }) {
-		texts = append(texts, g.First().Text+humanize.Aside(g.Summary()))
+		texts = append(texts, g.Annotate(g.First().Text))
 	}
 	return texts
 }

@@ -20,7 +20,9 @@ type Printer struct {
 	Colour bool
 	// Width, if set, is the number of columns at which remarks and incidents are wrapped.
 	Width int
-	Err   error
+	// ListsAll is set by --all. It keeps a line for each domain.
+	ListsAll bool
+	Err      error
 	// OnRemark, if set, gets each remark.
 	OnRemark func(problem.Problem)
 }

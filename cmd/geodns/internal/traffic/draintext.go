@@ -3,12 +3,14 @@ package traffic
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"geodns/cmd/geodns/internal/term"
+	"geodns/internal/base/fold"
 	"geodns/internal/base/humanize"
 	"geodns/internal/control"
 )
@@ -61,10 +63,9 @@ func drainText(w *term.Printer, cmd *cobra.Command, res *control.DrainResult, un
 	if !undrain && len(res.Drains) > 0 && res.Drains[0].Isolated {
 		w.Printf("note: this server is isolated; the drain applies only here and ends when connectivity returns\n")
 	}
-	for i := range res.Others {
-		if d := &res.Others[i]; !isRemaining(res, d) {
-			w.Printf("note: %s\n", FormatDrain(d, now, time.Local))
-		}
+	others := slices.DeleteFunc(slices.Clone(res.Others), func(d control.Drain) bool { return isRemaining(res, &d) })
+	for _, g := range FoldDrains(w, others, now) {
+		w.Printf("note: %s\n", g.Annotate(FormatDrain(&g.Items[0], now, time.Local)))
 	}
 	if len(res.Remaining) > 0 {
 		w.Printf("%s\n", describeRemaining(cmd, res.Remaining, now))
@@ -82,13 +83,21 @@ func drainText(w *term.Printer, cmd *cobra.Command, res *control.DrainResult, un
 
 // drainSubject names the drained site or node and the zones that declare it.
 func drainSubject(d *control.Drain, places []control.Place) string {
-	var of []string
+	var of []fold.Line
 	for i := range places {
 		if p := &places[i]; p.Name == d.Name && (d.Zone == "" || p.Zone == d.Zone) {
-			of = append(of, p.Kind+" of "+p.Zone)
+			of = append(of, fold.Line{Domain: p.Zone, Text: p.Kind})
 		}
 	}
-	return d.Name + humanize.Aside(humanize.List(of, maxEqualRows))
+	var texts []string
+	for _, g := range fold.ByDomain(of, func(l fold.Line) (string, string) { return l.Domain, l.Text }) {
+		zones := g.First().Domain
+		if g.IsFolded() {
+			zones = fold.CountZones(g.Domains)
+		}
+		texts = append(texts, g.First().Text+" of "+zones)
+	}
+	return d.Name + humanize.Aside(humanize.List(texts, fold.Few))
 }
 
 // spanText formats a drain's start and end. zone is as for term.FormatTime.
@@ -101,37 +110,6 @@ func spanText(d *control.Drain, now time.Time, zone *time.Location) (text string
 		return text + " until geodns undrain"
 	}
 	return text + " until " + term.FormatTime(zone, d.Until, now) + term.FormatRemaining(d.Until, now)
-}
-
-// changeRow is the effect of a command on a name, without that name.
-type changeRow struct{ colour, recordType, text string }
-
-// printChanges prints a row for each name. On a terminal, many names with the same change share one. In a pipe, grep must
-// find each name.
-func printChanges(w *term.Printer, changes []control.NameChange, onTerminal bool) {
-	const examples = 2
-	rows := make([]changeRow, len(changes))
-	names := map[changeRow][]string{}
-	for i := range changes {
-		colour, text := describeChange(&changes[i])
-		rows[i] = changeRow{colour, changes[i].Before.Type, text}
-		names[rows[i]] = append(names[rows[i]], changes[i].Before.Name)
-	}
-	grouped := false
-	for i, row := range rows {
-		subject := changes[i].Before.Name
-		if equal := names[row]; onTerminal && len(equal) > maxEqualRows {
-			if subject != equal[0] {
-				continue
-			}
-			subject = humanize.List(equal, examples) + " names,"
-			grouped = true
-		}
-		w.Line(row.colour, subject+" "+row.recordType+": "+row.text)
-	}
-	if grouped {
-		w.Printf("note: -o json lists the names\n")
-	}
 }
 
 func describeChange(c *control.NameChange) (colour, text string) {
@@ -199,6 +177,11 @@ func answerText(n *control.Name) string {
 		text += ", " + fallback
 	}
 	return text
+}
+
+// FoldDrains groups the drains that differ only in the zone. A secondary gets a primary's drain once for each zone.
+func FoldDrains(w *term.Printer, drains []control.Drain, now time.Time) []fold.Group[control.Drain] {
+	return fold.ByDomain(drains, func(d control.Drain) (string, string) { return w.Foldable(d.Zone), FormatDrain(&d, now, time.UTC) })
 }
 
 // FormatDrain describes a drain in one line, with its times in the given zone.

@@ -12,6 +12,7 @@ import (
 
 	"geodns/cmd/geodns/internal/cli"
 	"geodns/cmd/geodns/internal/term"
+	"geodns/internal/base/fold"
 	"geodns/internal/base/humanize"
 	"geodns/internal/control"
 )
@@ -50,7 +51,7 @@ the drain that you name. If another one still applies, it prints the command for
 
 // describeRemaining returns a note and a remedy for each drain. Drains with the same remedy share the first one's note.
 func describeRemaining(cmd *cobra.Command, drains []control.RemainingDrain, now time.Time) term.Styled {
-	var notes []string
+	var notes []fold.Line
 	seen := map[string]bool{}
 	for i := range drains {
 		d := &drains[i]
@@ -63,12 +64,13 @@ func describeRemaining(cmd *cobra.Command, drains []control.RemainingDrain, now 
 		if d.InZone {
 			note = d.Name + " of " + d.Zone + " has drain=yes"
 		}
-		notes = append(notes, "note: "+humanize.Text(note)+"\n  "+humanize.Text(remedy))
+		notes = append(notes, fold.Line{Domain: d.Zone, Text: "note: " + humanize.Text(note) + "\n  " + humanize.Text(remedy)})
 	}
-	if more := len(notes) - humanize.MaxListed; more > 0 {
-		notes = append(notes[:humanize.MaxListed], fmt.Sprintf("and %d more; geodns status --all lists them", more))
+	texts := fold.Lines(notes)
+	if more := len(texts) - humanize.MaxListed; more > 0 {
+		texts = append(texts[:humanize.MaxListed], fmt.Sprintf("and %d more; geodns status --all lists them", more))
 	}
-	return term.Styled(strings.Join(notes, "\n"))
+	return term.Styled(strings.Join(texts, "\n"))
 }
 
 // describeRemedy says how to end a drain. A command for this machine reaches the server in the same way as cmd did.
