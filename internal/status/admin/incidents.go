@@ -36,7 +36,7 @@ func (fi *IncidentFinder) Status(all bool) control.Status {
 	s := fi.status.readStatus(all)
 	fi.nodes.addListings(&s.Nodes, all)
 	fi.peers.markInSync(s.Role)
-	in, list := fi.surveyor.overviewInput(&s), nameList{names{limit: listLimit(all)}, names{limit: listLimit(all)}}
+	in, list := fi.surveyor.overviewInput(&s), newNameList(listLimit(all))
 	in.Reported = reported
 	in.Visit = list.visit
 	s.Incidents = overview.Incidents(in)

@@ -197,13 +197,20 @@ func addPlaces(n *control.Nodes, places []conditions.Place, list health.Drains, 
 }
 
 // nameList collects the steered names for the status. It formats only those that may be listed.
-type nameList struct{ well, ill names }
+type nameList struct{ well, ill, dead names }
+
+func newNameList(limit int) nameList {
+	return nameList{names{limit: limit}, names{limit: limit}, names{limit: limit}}
+}
 
 // visit implements overview.Input.Visit.
 func (l *nameList) visit(zone string, z *snapshot.Served, r *steer.Rule, c *report.Census, state control.NameState) {
 	to := &l.ill
-	if state == control.NameWhole {
+	switch state {
+	case control.NameWhole:
 		to = &l.well
+	case control.NameDead, control.NameBroken:
+		to = &l.dead
 	}
 	to.count++
 	if to.lastZone == "" || zone <= to.lastZone {
@@ -213,10 +220,11 @@ func (l *nameList) visit(zone string, z *snapshot.Served, r *steer.Rule, c *repo
 	}
 }
 
-// addTo adds the names to n, degraded ones first.
+// addTo adds the names to n, those without a live record first, and then the other degraded ones.
 func (l *nameList) addTo(n *control.Nodes) {
-	n.NamesAll, n.NamesDegraded = l.well.count+l.ill.count, l.ill.count
-	n.Names = append(l.ill.first(), l.well.first()...)
+	n.NamesDegraded = l.dead.count + l.ill.count
+	n.NamesAll = n.NamesDegraded + l.well.count
+	n.Names = slices.Concat(l.dead.first(), l.ill.first(), l.well.first())
 	n.Names = n.Names[:min(len(n.Names), l.ill.limit)]
 }
 

@@ -54,7 +54,7 @@ func TestTruncatedNames(t *testing.T) {
 	serveText(t, publish.New(k, publish.Options{}), "a.example.", "$GENERATE 1-9 n$ A 192.0.2.1\n$GENERATE 1-9 n$._steer TXT "+`"\"v=steer2; check=none\""`)
 	z := k.Snapshot().Zones.Named(zonefile.Apex("a.example."))
 	listed := func(limit int) (n control.Nodes) {
-		list := nameList{names{limit: limit}, names{limit: limit}}
+		list := newNameList(limit)
 		for _, r := range slices.Backward(z.Steering.Rules()) {
 			list.visit("a.example.", z, r, &report.CensusOf(z.Steering, r, nil, steer.NewChooser())[0], control.NameWhole)
 		}

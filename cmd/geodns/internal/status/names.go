@@ -1,18 +1,25 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 
 	"geodns/cmd/geodns/internal/term"
+	"geodns/internal/base/fold"
+	"geodns/internal/base/humanize"
 	"geodns/internal/control"
 )
 
 func namesTable(w *term.Printer, n *control.Nodes) {
-	term.PrintTable(w, "NAME\tTYPE\tPOLICY\tLIVE\tANSWERED FROM", n.Names, n.NamesAll-len(n.Names), "names", func(x *control.Name) {
-		w.Printf("%s\t%s\t%s\t%d/%d\t%s\n", x.Name, x.Type, x.Policy, x.Records.Live, x.Records.All,
-			w.Paint(nameColour(x), fromText(x)))
+	groups := fold.ByName(n.Names, func(x control.Name) (domain, name, key string) {
+		return w.Foldable(x.Zone), x.Name, fmt.Sprint(x.Type, " ", x.Policy, x.Records, nameColour(&x), fromText(&x))
+	})
+	term.PrintTable(w, "NAME\tTYPE\tPOLICY\tLIVE\tANSWERED FROM", groups, n.NamesAll-len(n.Names), "names", func(g *fold.Group[control.Name]) {
+		x := g.First()
+		w.Printf("%s\t%s\t%s\t%d/%d\t%s\n", cmp.Or(humanize.List(g.Names, 1), x.Name), x.Type, x.Policy, x.Records.Live, x.Records.All,
+			w.Paint(nameColour(&x), fromText(&x)))
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"geodns/cmd/geodns/internal/term"
 	"geodns/cmd/geodns/internal/traffic"
+	"geodns/internal/base/fold"
 	"geodns/internal/base/humanize"
 	"geodns/internal/base/problem"
 	"geodns/internal/control"
@@ -24,8 +25,9 @@ func nodesText(w *term.Printer, n *control.Nodes, workflow problem.Workflow, now
 	if n.Isolation != nil {
 		w.Printf("anchors: %s\n", anchorsText(n.Isolation))
 	}
-	for _, d := range n.Drains {
-		switch line := traffic.FormatDrain(&d, now, time.UTC); {
+	for _, g := range traffic.FoldDrains(w, n.Drains, now) {
+		d := g.First()
+		switch line := g.Annotate(traffic.FormatDrain(&d, now, time.UTC)); {
 		case d.Retired:
 			w.PrintLines(term.Wrap(w, "", "note: ", line, term.Unlimited))
 		case d.Unmatched:
@@ -70,24 +72,33 @@ func countsText(c *control.Counts) string {
 
 func placesTable(w *term.Printer, n *control.Nodes) {
 	const head = "PLACE\tKIND\tZONE\tLIVE RECORDS\tDRAINED"
-	term.PrintTable(w, head, n.Places, n.PlacesAll-len(n.Places), "sites and nodes", func(x *control.Place) {
-		drained, code := "no", term.Green
-		var owners []string
-		for _, d := range n.Drains {
-			if d.Active && d.Owner != "" && d.Name == x.Name && d.Zone == x.Zone {
-				owners = append(owners, strings.TrimSuffix(d.Owner, "."))
-			}
-		}
-		switch {
-		case x.Drained != "":
-			drained, code = x.Drained, term.Yellow
-		case len(owners) > 0:
-			drained, code = "for "+humanize.List(owners, 3), term.Yellow
-		case x.Records.Live < x.Records.All:
-			code = term.Red
-		}
-		w.Printf("%s\t%s\t%s\t%d/%d\t%s\n", x.Name, x.Kind, x.Zone, x.Records.Live, x.Records.All, w.Paint(code, drained))
+	groups := fold.ByDomain(n.Places, func(x control.Place) (string, string) {
+		drained, _ := describeDrained(&x, n.Drains)
+		return w.Foldable(x.Zone), fmt.Sprint(x.Name, " ", x.Kind, x.Records, drained)
 	})
+	term.PrintTable(w, head, groups, n.PlacesAll-len(n.Places), "sites and nodes", func(g *fold.Group[control.Place]) {
+		x := g.First()
+		drained, code := describeDrained(&x, n.Drains)
+		w.Printf("%s\t%s\t%s\t%d/%d\t%s\n", x.Name, x.Kind, humanize.List(g.Domains, 1), x.Records.Live, x.Records.All, w.Paint(code, drained))
+	})
+}
+
+func describeDrained(x *control.Place, drains []control.Drain) (text, colour string) {
+	var owners []string
+	for _, d := range drains {
+		if d.Active && d.Owner != "" && d.Name == x.Name && d.Zone == x.Zone {
+			owners = append(owners, strings.TrimSuffix(d.Owner, "."))
+		}
+	}
+	switch {
+	case x.Drained != "":
+		return x.Drained, term.Yellow
+	case len(owners) > 0:
+		return "for " + humanize.List(owners, 3), term.Yellow
+	case x.Records.Live < x.Records.All:
+		return "no", term.Red
+	}
+	return "no", term.Green
 }
 
 // anchorsText summarises the results of the connectivity checks (anchors).
