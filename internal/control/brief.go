@@ -12,6 +12,8 @@ import (
 type Brief struct {
 	// Headline says what is broken. Impact says who is hit, and is empty if the headline has said that.
 	Headline, Impact string
+	// Reach goes before Impact. It says how many domains are hit if they are many, and where their traffic has moved.
+	Reach string
 	// Effect, if set, replaces Headline in the message about its cause.
 	Effect string
 	// Detail has the facts that can wait until after the next step.

@@ -106,6 +106,9 @@ func listed(start string, names []string, limit int) string {
 	if len(names) == 0 {
 		return ""
 	}
+	if len(names) > limit { // the list cannot be whole, so a few examples do
+		limit = min(limit, maxPartsInSubject)
+	}
 	return start + humanize.List(names, limit) + "."
 }
 
@@ -118,7 +121,7 @@ func (m *message) lines() []string {
 		text.addStep(m.aftermath.WayBack, m.Server)
 		text.add(m.endedParts(maxPartsInLine))
 	} else {
-		text.add(b.Impact)
+		text.add(b.Reach + " " + b.Impact)
 		text.addStep(b.Next, m.Server)
 		text.add(m.changedParts(b))
 	}

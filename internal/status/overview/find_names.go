@@ -156,6 +156,7 @@ func examineBroken(s *survey, names []*name) finding {
 func examineNames(s *survey, names []*name) finding {
 	f := newFinding(kindNameDown, time.Time{}, distinct(names)...)
 	f.Failed = lists.Map(names, (*name).asFailed)
+	f.deadNames = names
 	s.recovery.noteWaiting(&f, names)
 	return f
 }

@@ -24,6 +24,8 @@ type finding struct {
 	namesWaitingFollowers bool
 	// impact is set for a lost site and for failed nodes.
 	impact *impact
+	// deadNames is set for names without a live node.
+	deadNames []*name
 	// describe adds the words. It is nil if the incident came with them: see withoutFacts.
 	describe func(*control.Incident)
 }

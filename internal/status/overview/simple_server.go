@@ -175,7 +175,10 @@ func findDegradation(s *survey) (list []control.Incident) {
 	}
 	if len(list) > maxFileIncidents {
 		count := humanize.Count(len(list), "zone file")
-		if s.Status.BrokenAll > len(s.Status.Broken) {
+		if len(broken) == len(s.Status.Broken) { // this incident also stands for the files that are only counted
+			count = humanize.Count(max(len(list), s.Status.BrokenAll), "zone file")
+			reasons = where(reasons, func(p problem.Problem) bool { return p.Code != problem.FileBroken })
+		} else if s.Status.BrokenAll > len(s.Status.Broken) {
 			count = "At least " + count
 		}
 		for _, x := range list {

@@ -3,6 +3,9 @@ package overview
 import (
 	"slices"
 
+	"geodns/internal/base/fold"
+	"geodns/internal/base/humanize"
+	"geodns/internal/base/lists"
 	"geodns/internal/base/problem"
 	"geodns/internal/control"
 	"geodns/internal/steer"
@@ -15,35 +18,63 @@ const maxJoined = 3
 
 // briefLostSite says in the first line which users a lost site harms. What happened to the others can wait.
 func briefLostSite(s *survey, x *control.Incident, at *site, m *impact) (b control.Brief) {
-	describeMove := func(subject string) string {
-		if len(at.movedTo) == 0 {
-			return ""
-		}
-		return subject + " has moved to " + join(at.movedTo) + "."
-	}
 	toSite := "to " + at.Name
 	notes := dampingNote(m.nodes) + expiryNote(m.nodes)
+	count := describeReach("The site serves at least", namesUsing(m.nodes))
+	moved := "Other traffic"
 	switch {
 	case len(m.dead) > 0:
 		b = briefDeadNames(s, at.Name+" is down", m.dead)
 		others := where(m.trailing, func(f follower) bool { return !f.awaitsPromotion })
 		b.Headline = sentences(b.Headline+notes, describeFollowers(m.listAwaitingPromotion(), "there"))
-		b.Detail = sentences(describeMove("Other traffic"), describeUnchecked(s, m, toSite), describeFollowers(others, toSite),
-			describeSideEffects(m, toSite))
+		b.Detail = sentences(describeUnchecked(s, m, toSite), describeFollowers(others, toSite), describeSideEffects(m, toSite))
 	case m.needsLongAnswer():
+		if count == "" {
+			return b
+		}
 	case m.byOthers(), len(m.trailing) > 0:
 		b.Headline = sentences(at.Name+" is down."+notes, describeFollowers(m.trailing, "there"), m.elsewhere)
-		b.Detail = sentences(describeMove("Other traffic"), describeSideEffects(m, toSite))
+		b.Detail = describeSideEffects(m, toSite)
 	case m.endsWithCaches(s.Now):
-		b = control.Brief{Headline: x.Headline, Detail: sentences(describeMove("Traffic"), describeAssumptions(m))}
-	case m.isOver() && len(at.movedTo) > 0:
 		b = control.Brief{Headline: x.Headline, Detail: describeAssumptions(m)}
-	case len(m.plain) > 0:
-		b.Detail = describeMove("Other traffic")
-	default:
-		b.Detail = describeMove("Traffic")
+		moved = "Traffic"
+	case m.isOver() && len(at.movedTo) > 0: // the headline says where
+		return control.Brief{Headline: x.Headline, Reach: count, Detail: describeAssumptions(m)}
+	case len(m.plain) == 0:
+		moved = "Traffic"
+	}
+	move := ""
+	if len(at.movedTo) > 0 {
+		move = moved + " has moved to " + join(at.movedTo) + "."
+	}
+	// Without a headline of its own, a message goes on with the whole answer about users, which has the caveats.
+	if count != "" || b.Headline == "" {
+		b.Reach = sentences(count, move)
+	} else {
+		b.Detail = sentences(move, b.Detail)
 	}
 	return b
+}
+
+// describeReach continues a clause with the number of domains that have the names, or returns "" if they are few.
+// More domains may have a CNAME or MX to those names.
+func describeReach(start string, names []*name) string {
+	zones := len(setOf(lists.Map(names, func(n *name) string { return n.zone })))
+	if zones <= fold.Few {
+		return ""
+	}
+	return start + " " + humanize.Count(zones, "domain") + "."
+}
+
+// describeReachOfNodes says how many domains use failed nodes, if they are many.
+func describeReachOfNodes(m *impact) string {
+	count := describeReach(clause(m.nodes, "serves", "serve")+" at least", namesUsing(m.nodes))
+	isInHeadline := m.isOver()
+	staysThere := m.isOngoing() || m.byOthers() || m.frozen || len(m.withoutIPv6) > 0 || m.keepsHosts
+	if count == "" || isInHeadline || staysThere {
+		return count
+	}
+	return count + " Traffic has moved to the other nodes."
 }
 
 // needsLongAnswer reports whether a message has the whole answer about users, in place of a first line of its own.
@@ -125,6 +156,9 @@ func shortenOutages(s *survey, list []finding) {
 		root.Brief.NamesAllParts = namesAllParts(root) && !slices.ContainsFunc(effects, func(x *finding) bool {
 			return len(x.Failed) > 0 && !namesAllParts(x)
 		})
+		if root.deadNames != nil {
+			root.Brief.Reach = describeReach("This concerns", root.deadNames)
+		}
 		absorbEffects(s, root, effects)
 		offerPromotion(s, root, effects)
 	}

@@ -1,6 +1,7 @@
 package overview
 
 import (
+	"fmt"
 	"slices"
 
 	"geodns/internal/base/humanize"
@@ -75,7 +76,12 @@ func adviseOnSwitch(s *survey, names []*name) (did, fix control.Advice) {
 		leader, _ := x.rule.Leader()
 		return leader == "" || !slices.ContainsFunc(moving, func(o *name) bool { return o.Name == short(leader.String()) })
 	}
-	for _, x := range first(where(moving, needsOwnCommand), humanize.MaxListed) {
+	commanded, unlisted := where(moving, needsOwnCommand), ""
+	if all := len(distinct(commanded)); all > humanize.MaxListed { // a longer part of the list would only hide that it is a part
+		commanded = first(commanded, maxJoined)
+		unlisted = fmt.Sprintf("Each of the %d names needs its own command, and geodns status --all lists them.", all)
+	}
+	for _, x := range commanded {
 		fix.Commands = lists.AppendNew(fix.Commands, cli.CommandOn("failback", x.Name, "--to", x.bestStep()))
 	}
 	if s.adviser.mayOnlySeemLost(n) {
@@ -84,6 +90,7 @@ func adviseOnSwitch(s *survey, names []*name) (did, fix control.Advice) {
 	} else {
 		fix = s.adviser.checkBeforeSwitch(n, fix)
 	}
+	fix.Short = sentences(fix.Short, unlisted)
 	return did, addCompanions(fix, cli, moving)
 }
 
