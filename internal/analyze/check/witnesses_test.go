@@ -3,6 +3,8 @@ package check
 import (
 	"strings"
 	"testing"
+
+	"geodns/internal/base/lists"
 )
 
 func TestUnwitnessedFailoversGetNotes(t *testing.T) {
@@ -21,7 +23,7 @@ func TestUnwitnessedFailoversGetNotes(t *testing.T) {
 		files := []string{write(t, "example.org.zone", zoneTop+"imap 60 A 192.0.2.25\nimap 60 A 198.51.100.25\n"+
 			`imap._steer TXT "v=steer2; policy=failover; order=192.0.2.25,198.51.100.25; check=imap; `+c.tags+"\"\n")}
 		r := Files(files, Options{Witnesses: &c.witnesses})
-		got := strings.Join(r.Notes, "\n")
+		got := strings.Join(lists.Strings(r.Notes), "\n")
 		if strings.Contains(got, "two sites") != c.twoSites || strings.Contains(got, "anchors") != c.anchors {
 			t.Errorf("got the notes %q, want %+v", got, c)
 		}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"geodns/internal/analyze/check"
+	"geodns/internal/base/lists"
 	"geodns/tests/harness/suite"
 )
 
@@ -51,7 +52,7 @@ func TestLargeSetGetsANote(t *testing.T) {
 		if err != nil || report.Errors() > 0 {
 			t.Fatalf("%s: Check gives %v and the findings %v, want no errors", c.name, err, report.Findings)
 		}
-		notes := strings.Join(report.Notes, "\n")
+		notes := strings.Join(lists.Strings(report.Notes), "\n")
 		if strings.Count(notes, "max-records-per-type") != min(len(c.want), 1) || !strings.Contains(notes, c.want) {
 			t.Errorf("%s: got the notes %q, want %q", c.name, notes, c.want)
 		}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"geodns/internal/analyze/check"
+	"geodns/internal/base/lists"
 )
 
 // Nothing is probed here: check only reads the addresses.
@@ -57,7 +58,7 @@ func TestCheckReportsWhatIsNotProbed(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: Check fails: %v", tt.name, err)
 		}
-		got := report.Notes
+		got := lists.Strings(report.Notes)
 		for _, f := range report.Findings {
 			got = append(got, f.Message)
 		}

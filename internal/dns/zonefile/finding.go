@@ -52,6 +52,8 @@ type Finding struct {
 	Message  string // the problem, in one sentence without a full stop
 	Remedy   string // the suggested fix; may be empty
 	Rule     string // a short stable id such as "ttl-range"
+	// Zone is set in reports on several zones, which may include the same file.
+	Zone string
 }
 
 // String returns "file:line:column: message; remedy". For a warning, "warning: " precedes the

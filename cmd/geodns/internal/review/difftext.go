@@ -10,6 +10,7 @@ import (
 
 	"geodns/cmd/geodns/internal/term"
 	"geodns/internal/analyze/review"
+	"geodns/internal/base/fold"
 	"geodns/internal/base/humanize"
 )
 
@@ -19,10 +20,13 @@ type diffPrinter struct {
 	markdown bool
 	// most limits the zones, the names, and the rows of each; few limits the items in a cell.
 	most, few int
+	// zoneOf returns the zone of a name, or "".
+	zoneOf func(name string) string
 }
 
 func newDiffPrinter(out io.Writer, markdown, all bool) *diffPrinter {
-	w := &diffPrinter{term.NewPrinter(out), markdown, humanize.MaxListed, 6}
+	w := &diffPrinter{Printer: term.NewPrinter(out), markdown: markdown, most: humanize.MaxListed, few: 6}
+	w.ListsAll = all
 	w.Colour = w.Colour && !markdown
 	if all {
 		w.most, w.few = math.MaxInt/4, math.MaxInt/4
@@ -38,32 +42,29 @@ func (w *diffPrinter) printRecords(d *review.Diff, summary string) {
 			w.Printf("- %s\n\n", w.escape(g.Text))
 		}
 	}
-	for _, z := range term.FirstOf(d.Zones, w.most) {
-		w.zone(&z)
-	}
-	w.omitted(len(d.Zones), w.most, "zones")
+	printGroups(w, w.foldZones(d.Zones), "zones", w.zone)
 }
 
-func printDiff(out io.Writer, d *review.Diff, markdown, all bool) error {
+func printDiff(out io.Writer, d *review.Diff, zoneOf func(name string) string, markdown, all bool) error {
 	w := newDiffPrinter(out, markdown, all)
+	w.zoneOf = zoneOf
 	summary := qualifySummary(d.Gaps, changeSummary(d))
 	if len(d.Holds) > 0 {
 		summary += " The servers will hold " + humanize.Count(len(d.Holds), "change") + "."
 	}
+	holds := w.foldHolds(d.Holds)
+	if !markdown && w.isAboutManyZones(d) {
+		printGroups(w, holds, "held changes", w.printHold)
+		holds = nil
+	}
 	w.printRecords(d, summary)
 	w.addresses(d.Addresses)
-	for _, n := range term.FirstOf(d.Names, w.most) {
-		w.name(&n, d.WeighedBy)
-	}
-	w.omitted(len(d.Names), w.most, "names")
+	printGroups(w, w.foldNames(d.Names), "names", func(g fold.Group[review.NameDiff]) { w.name(g, d.WeighedBy) })
 	for _, note := range term.FirstOf(d.Notes, w.most) {
 		w.Printf("note: %s\n\n", w.escape(note))
 	}
 	w.omitted(len(d.Notes), w.most, "notes")
-	for _, h := range term.FirstOf(d.Holds, w.most) {
-		w.printHold(h)
-	}
-	w.omitted(len(d.Holds), w.most, "held changes")
+	printGroups(w, holds, "held changes", w.printHold)
 	if l := d.Log; l != nil {
 		w.Printf("%d of %d logged queries are for steered names.\n", l.Steered, l.Questions)
 	}
@@ -73,14 +74,18 @@ func printDiff(out io.Writer, d *review.Diff, markdown, all bool) error {
 	return w.Err
 }
 
-func (w *diffPrinter) printHold(h review.Hold) {
-	w.heading("held: " + cmp.Or(h.Zone, "geolocation data"))
+func (w *diffPrinter) printHold(g fold.Group[review.Hold]) {
+	h := g.First()
+	w.heading(g.Annotate("held: " + cmp.Or(h.Zone, "geolocation data")))
 	advice := "To confirm the change, run this on the primary once it has the new files:"
 	if h.EachServer {
 		advice = "To confirm the change, run this on each server once it has the new files. " +
 			"It also accepts every other change that is held there, so read geodns status first:"
 	} else if h.Flawed {
 		advice = "Correct this, because geodns pull may reject the commit. If the primary does get the files, this confirms the change:"
+	}
+	if g.IsFolded() && !h.EachServer {
+		advice = "Each of these zones needs its own command; --all lists them. " + advice
 	}
 	if w.markdown {
 		w.Printf("%s\n\n%s\n\n```sh\n%s\n```\n\n", w.escape(h.Reason), advice, h.Command)
@@ -216,8 +221,9 @@ func (w *diffPrinter) omitted(n, shown int, what string) {
 	}
 }
 
-func (w *diffPrinter) zone(z *review.ZoneDiff) {
-	w.heading("zone " + z.Zone)
+func (w *diffPrinter) zone(g fold.Group[review.ZoneDiff]) {
+	z := g.First()
+	w.heading(g.Annotate("zone " + z.Zone))
 	if w.markdown {
 		w.Printf("```diff\n") // every line begins with a sign, so none can end the block
 	}
@@ -246,12 +252,14 @@ func (w *diffPrinter) addresses(list []review.AddressMove) {
 	if w.markdown {
 		bullet = "- "
 	}
-	for _, m := range term.FirstOf(list, w.most) {
+	groups := w.foldAddresses(list)
+	for _, g := range term.FirstOf(groups, w.most) {
+		m := g.First()
 		from, to := humanize.List(m.From, w.few), humanize.List(m.To, w.few)
-		w.Printf("%s%s\n", bullet, w.escape(fmt.Sprintf("%s %s: the clients of %s go to %s (%s)", m.Name, m.Type, from, to, m.Place)))
+		w.Printf("%s%s\n", bullet, w.escape(g.Annotate(fmt.Sprintf("%s %s: the clients of %s go to %s (%s)", m.Name, m.Type, from, to, m.Place))))
 	}
 	w.Printf("\n")
-	w.omitted(len(list), w.most, "addresses")
+	w.omitted(len(list), countShown(w, groups), "addresses")
 }
 
 // defaults prints the effects of changing the version of steering records.
@@ -268,7 +276,8 @@ func (w *diffPrinter) defaults(list []review.DefaultDiff) {
 	w.omitted(len(list), len(rows)-1, "rows")
 }
 
-func (w *diffPrinter) name(n *review.NameDiff, weighedBy string) {
+func (w *diffPrinter) name(g fold.Group[review.NameDiff], weighedBy string) {
+	n := g.First()
 	what := shareText(n.Percent) + " of " + weighedBy + " move"
 	switch {
 	case n.ACLChange == review.Public:
@@ -280,7 +289,7 @@ func (w *diffPrinter) name(n *review.NameDiff, weighedBy string) {
 	case len(n.Moves) == 0:
 		what = "only fallbacks change"
 	}
-	w.heading(n.Name + " " + n.Type + ": " + what)
+	w.heading(g.Annotate(n.Name + " " + n.Type + ": " + what))
 	rows := [][]string{{"IF DOWN", "FROM", "TO", "SHARE", "CLIENTS"}}
 	for _, m := range slices.Concat(term.FirstOf(n.Moves, w.most), term.FirstOf(n.Fallbacks, w.most)) {
 		var countries, networks []string

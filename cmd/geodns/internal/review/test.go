@@ -15,6 +15,7 @@ import (
 	"geodns/cmd/geodns/internal/term"
 	"geodns/internal/analyze/offline"
 	"geodns/internal/analyze/review"
+	"geodns/internal/base/fold"
 	"geodns/internal/base/humanize"
 )
 
@@ -157,15 +158,16 @@ func gapResults(gaps humanize.Gaps) (list []review.Result) {
 
 func (t *TestReport) print(out io.Writer, server bool) error {
 	w := term.NewPrinter(out)
+	var failed []*review.Result
 	var unjudged []string
 	for i := range t.Results {
 		if r := &t.Results[i]; r.Status == review.Failed {
-			w.Printf("%s: %s\n%s\n", w.Paint(term.Bold, fmt.Sprintf("%s:%d", r.File, r.Line)),
-				w.Paint(term.Red, "failed: "+r.Text), failureText(r, w.Colour))
+			failed = append(failed, r)
 		} else if r.Status == review.Skipped && !server {
 			unjudged = append(unjudged, fmt.Sprintf("%s:%d", r.File, r.Line))
 		}
 	}
+	printFailures(w, failed)
 	if server && t.Failed > 0 {
 		w.Printf("Explanations show what the files would answer. " +
 			"The server may have other zones, nodes that are down, or no client subnet support.\n")
@@ -183,6 +185,30 @@ func (t *TestReport) print(out io.Writer, server bool) error {
 	w.Line(colour, fmt.Sprintf("%d passed, %d failed, %d skipped", t.Passed, t.Failed, t.Skipped))
 	w.Gaps(t.Gaps)
 	return w.Err
+}
+
+// printFailures explains each failure, unless many zones have the same one. A single explanation fills a screen.
+func printFailures(w *term.Printer, failed []*review.Result) {
+	groups := fold.ByDomain(failed, func(r *review.Result) (zone, key string) {
+		if r.Explanation != nil && r.Explanation.Zone != nil {
+			zone = r.Explanation.Zone.Name
+		}
+		return cmp.Or(zone, r.File), r.Text + "\n" + r.Why
+	})
+	isFolded := fold.AnyFolded(groups)
+	for _, g := range groups {
+		r := g.First()
+		w.Printf("%s: %s\n", w.Paint(term.Bold, fmt.Sprintf("%s:%d", r.File, r.Line)), w.Paint(term.Red, "failed: "+r.Text))
+		if !isFolded {
+			w.Printf("%s\n", failureText(r, w.Colour))
+			continue
+		}
+		w.Printf("  %s\n", r.Why)
+		term.PrintSummary(w, g)
+	}
+	if isFolded {
+		w.Printf("-o json lists each failure with all its answers; geodns explain shows how an answer is chosen\n")
+	}
 }
 
 // failureText lists the unexpected answers of a result, and explains the first.
