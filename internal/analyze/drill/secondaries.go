@@ -16,6 +16,8 @@ const (
 	obeysWithin = 2 * time.Minute
 	// behindAfter is the lag from which a secondary counts as behind, as in the status.
 	behindAfter = 10 * time.Second
+	// SerialQueryRate is the number of zones that BIND refreshes in a second, unless its serial-query-rate is raised.
+	SerialQueryRate = 20
 )
 
 // Secondary is what this server has seen of one of a zone's secondaries.
@@ -34,6 +36,8 @@ type Transfer struct {
 	Doubt     Doubt          `json:"doubt,omitempty"`
 	// Assumed is set if some secondary has no measured delay.
 	Assumed bool `json:"assumed,omitempty"`
+	// Queued is the number of zones that change together, if Seconds is what BIND needs for them at its SerialQueryRate.
+	Queued int `json:"queued-zones,omitempty"`
 }
 
 // Doubt is the reason why a plan promises no time for a secondary.
@@ -83,6 +87,34 @@ func (b *blackout) timeTransfer(f *Follower) Transfer {
 	}
 	t.Seconds = max(longest, followWithin).Seconds()
 	return t
+}
+
+// allowForQueue lengthens the transfers if many zones change at once. A measured delay may be that of a single zone's change,
+// and the software of a secondary is unknown, so the plan allows what BIND needs.
+func (b *blackout) allowForQueue(list []Follower) {
+	isQueued := func(f *Follower) bool {
+		return f.Transfer.Seconds > 0 && f.moves() && b.Config.HasOutsideSecondary(f.Zone)
+	}
+	zones := map[string]bool{}
+	for i := range list {
+		if isQueued(&list[i]) {
+			zones[list[i].Zone] = true
+		}
+	}
+	needed := followWithin.Seconds() + float64((len(zones)-1)/SerialQueryRate)
+	for i := range list {
+		f := &list[i]
+		more := needed - f.Transfer.Seconds
+		if !isQueued(f) || more <= 0 {
+			continue
+		}
+		f.Transfer.Seconds = needed
+		f.Transfer.Queued = len(zones)
+		if f.Converge.Total > 0 {
+			f.Converge.Server += more
+			f.Converge.Total += more
+		}
+	}
 }
 
 // ListDoubtful returns the Followers whose Transfer has a Doubt.

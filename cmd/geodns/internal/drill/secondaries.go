@@ -33,11 +33,17 @@ func describeDoubts(list []drill.Follower) (lines []string) {
 
 // describeTransfers says where the time that the plan allows for a transfer comes from.
 func describeTransfers(list []drill.Follower) (notes []string) {
-	var slowest drill.Transfer
+	var slowest, queued drill.Transfer
 	for _, f := range list {
-		if f.Transfer.Secondary.IsValid() && f.Transfer.Seconds > slowest.Seconds {
+		if f.Transfer.Queued > 0 {
+			queued = f.Transfer
+		} else if f.Transfer.Secondary.IsValid() && f.Transfer.Seconds > slowest.Seconds {
 			slowest = f.Transfer
 		}
+	}
+	if queued.Queued > 0 {
+		notes = append(notes, fmt.Sprintf("%d zones change at once, so the plan allows %s for their transfers: by default, BIND refreshes "+
+			"only %d zones a second; with \"serial-query-rate 1000;\" it needs much less", queued.Queued, seconds(queued.Seconds), drill.SerialQueryRate))
 	}
 	if slowest.Seconds > 0 {
 		notes = append(notes, fmt.Sprintf("the slowest outside secondary is %s: the plan allows %s for its transfer",
