@@ -135,3 +135,36 @@ func TestLogNamesTheServer(t *testing.T) {
 		}
 	}
 }
+
+func TestTopZonesSaysWhenClientsAskOtherServers(t *testing.T) {
+	const settings = "control: run/control.sock\nhttp: \"\"\nstore: geodns.db\ndnstap: {file: dnstap}\n" +
+		"zone: {c.example: {transfer: {allow: [127.0.0.9]}}}\n" + unwatched
+	zone := func(name string) [2]string { return [2]string{"zones/" + name + ".zone", harness.ZoneText(1, 0)} }
+	s := startSiteWith(t, settings, zone("b.example"), zone("c.example"), zone("d.example"))
+	for _, q := range []dns.Question{
+		{Name: "b.example.", Qtype: dns.TypeSOA},
+		{Name: "ns1.b.example.", Qtype: dns.TypeA},
+		{Name: "ns1.c.example.", Qtype: dns.TypeA},
+		{Name: "d.example.", Qtype: dns.TypeSOA},
+	} {
+		if _, _, err := (&dns.Client{Timeout: harness.Patience}).Exchange(new(dns.Msg).SetQuestion(q.Name, q.Qtype), s.addr()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	s.restart() // writes the entries
+	out := s.must("log", "--top", "zones")
+	for _, want := range []string{
+		" b.example.\n", " c.example. (outside secondaries)\n", " d.example. (only SOA queries and transfers)\n",
+		"its count is not its traffic", "are not counted",
+	} {
+		if !strings.Contains(out, want) {
+			t.Errorf("--top zones prints\n%s\nwant %q", out, want)
+		}
+	}
+	if out := s.must("log", "--top", "zones", "--name", "b.example"); strings.Contains(out, "SOA") {
+		t.Errorf("with a filter, --top zones prints\n%s\nwant no claim about the zone's other queries", out)
+	}
+	s.write("geodns.yaml", settings+"fleet: {key-file: key, "+
+		"servers: [{name: ns1, address: 127.0.0.1, site: a}, {name: ns2, address: 127.0.0.2, site: b}]}\n")
+	s.says("the counts cover 1 of the fleet's 2 name servers", "log", "--top", "zones")
+}

@@ -17,6 +17,7 @@ import (
 	"github.com/miekg/dns"
 	"google.golang.org/protobuf/proto"
 
+	"geodns/internal/base/lists"
 	"geodns/tests/harness/suite"
 )
 
@@ -174,7 +175,9 @@ func TestTally(t *testing.T) {
 		for range samples {
 			tally.Add(must(r.Next()))
 		}
-		if top := tally.Top(1); fmt.Sprint(top.Rows) != want || top.Queries != 12 || !top.Sampled {
+		top := tally.Top(1)
+		rows := lists.Map(top.Rows, func(r Row) string { return fmt.Sprintf("{%s %d}", r.Key, r.Queries) })
+		if fmt.Sprint(rows) != want || top.Queries != 12 || !top.Sampled {
 			t.Errorf("Top by %s = %+v, want %s out of 12 sampled queries", by, top, want)
 		}
 	}
@@ -190,7 +193,7 @@ func TestTallyUnderRandomNames(t *testing.T) {
 		}
 		tally.Add(&e)
 	}
-	if top := tally.Top(1); top.Rows[0] != (Row{"a.", frequent}) || top.Undercount != 1 || top.More >= maxKeys {
+	if top := tally.Top(1); top.Rows[0] != (Row{Key: "a.", Queries: frequent}) || top.Undercount != 1 || top.More >= maxKeys {
 		t.Errorf("Top after a flood of names = %+v, want a. with its full count, an undercount of 1 and fewer than maxKeys rows", top)
 	}
 }

@@ -19,6 +19,9 @@ type Tally struct {
 	buf    []byte
 	counts map[string]*uint64
 	top    Top
+	// asked has the zones with a query that only clients send, and servers has those that wrote entries. Both are nil
+	// unless the keys are zones.
+	asked, servers map[string]bool
 }
 
 // Top is the result of a Tally. Queries are estimates if Sampled is set.
@@ -30,13 +33,26 @@ type Top struct {
 	Rows       []Row  `json:"rows"`
 	// More counts the rows beyond the limit.
 	More int `json:"more"`
+	// Servers counts the name servers that the entries come from, if the keys are zones.
+	Servers int `json:"servers,omitempty"`
 }
 
 // Row is a key and its count. Key is empty if it is unknown.
 type Row struct {
 	Key     string `json:"key"`
 	Queries uint64 `json:"queries"`
+	// Elsewhere is set for a zone whose count is not its traffic.
+	Elsewhere Elsewhere `json:"elsewhere,omitempty"`
 }
+
+// Elsewhere is a sign that other name servers answer a zone's clients.
+type Elsewhere string
+
+// The values of Elsewhere. The log shows only the first.
+const (
+	OnlySync           Elsewhere = "only-sync" // all entries are SOA queries or transfers
+	OutsideSecondaries Elsewhere = "outside-secondaries"
+)
 
 // NewTally returns a Tally by names, zones, countries or networks, or nil for any other word.
 func NewTally(by string, country func(*Entry) string) *Tally {
@@ -46,6 +62,7 @@ func NewTally(by string, country func(*Entry) string) *Tally {
 		t.key = func(_ []byte, e *Entry) []byte { return e.Name }
 	case "zones":
 		t.key = func(_ []byte, e *Entry) []byte { return e.Zone }
+		t.asked, t.servers = map[string]bool{}, map[string]bool{}
 	case "countries":
 		t.key = func(dst []byte, e *Entry) []byte { return append(dst, country(e)...) }
 		t.text = func(key string) string { return key }
@@ -64,6 +81,9 @@ func (t *Tally) Add(e *Entry) {
 	t.top.Queries += e.Weight
 	t.top.Sampled = t.top.Sampled || e.Weight > 1
 	key := t.key(t.buf, e)
+	if t.asked != nil {
+		t.noteZoneQuery(e)
+	}
 	if n := t.counts[string(key)]; n != nil {
 		*n += e.Weight
 		return
@@ -74,6 +94,16 @@ func (t *Tally) Add(e *Entry) {
 	t.counts[string(key)] = new(e.Weight)
 }
 
+func (t *Tally) noteZoneQuery(e *Entry) {
+	isSync := e.Type == wire.TypeSOA || e.Type == wire.TypeAXFR || e.Type == wire.TypeIXFR
+	if !isSync && !t.asked[string(e.Zone)] {
+		t.asked[string(e.Zone)] = true
+	}
+	if len(t.servers) < maxKeys && !t.servers[string(e.server)] {
+		t.servers[string(e.server)] = true
+	}
+}
+
 func (t *Tally) forget() {
 	all := make([]uint64, 0, len(t.counts))
 	for _, n := range t.counts {
@@ -82,6 +112,7 @@ func (t *Tally) forget() {
 	slices.Sort(all)
 	median := all[len(all)/2]
 	maps.DeleteFunc(t.counts, func(_ string, n *uint64) bool { return *n <= median })
+	maps.DeleteFunc(t.asked, func(key string, _ bool) bool { return t.counts[key] == nil })
 	t.top.Undercount += median
 }
 
@@ -90,8 +121,13 @@ func (t *Tally) Top(limit int) Top {
 	top := t.top
 	top.Rows = make([]Row, 0, len(t.counts))
 	for key, n := range t.counts {
-		top.Rows = append(top.Rows, Row{key, *n})
+		row := Row{Key: key, Queries: *n}
+		if t.asked != nil && key != "" && !t.asked[key] {
+			row.Elsewhere = OnlySync
+		}
+		top.Rows = append(top.Rows, row)
 	}
+	top.Servers = len(t.servers)
 	slices.SortFunc(top.Rows, func(a, b Row) int { return cmp.Or(cmp.Compare(b.Queries, a.Queries), cmp.Compare(a.Key, b.Key)) })
 	if limit > 0 && limit < len(top.Rows) {
 		top.Rows, top.More = top.Rows[:limit], len(top.Rows)-limit

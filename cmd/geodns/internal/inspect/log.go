@@ -230,7 +230,7 @@ func (x *logCommand) run(cmd *cobra.Command, files []string) (err error) {
 	}
 	progress.Hide()
 	if err == nil && tally != nil {
-		err = x.showTop(out, tally.Top(x.limit))
+		err = x.showTop(out, tally.Top(x.limit), cfg, len(files))
 	}
 	if err == nil && !found && !x.follow {
 		x.explainEmpty(cmd.ErrOrStderr())
@@ -275,7 +275,10 @@ func (x *logCommand) explainEmpty(w io.Writer) {
 	}
 }
 
-func (x *logCommand) showTop(out io.Writer, top querylog.Top) error {
+func (x *logCommand) showTop(out io.Writer, top querylog.Top, cfg *config.Config, logs int) error {
+	if x.top == "zones" {
+		x.markElsewhere(top.Rows, cfg)
+	}
 	if x.output == "json" {
 		return term.PrintJSON(out, top)
 	}
@@ -284,13 +287,14 @@ func (x *logCommand) showTop(out io.Writer, top querylog.Top) error {
 		unknown = "(no zone)"
 	}
 	term.PrintGrid(p, "QUERIES\tSHARE\t"+strings.ToUpper(x.top), top.Rows, func(r *querylog.Row) {
-		p.Printf("%d\t%.1f%%\t%s\n", r.Queries, 100*float64(r.Queries)/float64(top.Queries), cmp.Or(r.Key, unknown))
+		p.Printf("%d\t%.1f%%\t%s%s\n", r.Queries, 100*float64(r.Queries)/float64(top.Queries), cmp.Or(r.Key, unknown), elsewhereMarks[r.Elsewhere])
 	})
 	p.More(top.More, "rows; --limit 0 lists them")
 	if x.search.Read > 0 {
 		p.Printf("%d in total; the files read span %s to %s\n", top.Queries,
 			x.search.First.Format(time.RFC3339), x.search.Last.Format(time.RFC3339))
 	}
+	remarkOnElsewhere(p, &top, cfg, logs)
 	if top.Sampled {
 		p.Remark(term.Yellow, "the counts are estimates, scaled up from a sampled log")
 	}
