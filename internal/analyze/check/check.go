@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"geodns/internal/base/humanize"
+	"geodns/internal/base/lists"
 	"geodns/internal/base/riskychange"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/dns/wire"
@@ -91,7 +92,7 @@ type Report struct {
 	// Probes lists the addresses that the zones' checks are for. An address may repeat.
 	Probes []Probe
 	// Notes holds facts that are usually intended, and are no findings.
-	Notes []string
+	Notes []Note
 	// Cited maps each configuration entry referenced by use= to the addresses probed with it.
 	Cited map[string][]netip.Addr
 	// Skipped lists the parts of the configuration that were not checked.
@@ -255,7 +256,7 @@ type checker struct {
 	mailFlaws []riskychange.Flaw
 	// sharedTLSA has the names to which CNAMEs lead queries for TLSA records. It is nil until needed.
 	sharedTLSA map[string]bool
-	notes      []string // see Report.Notes
+	notes      []Note // see Report.Notes
 
 	relativeTargets []relativeTarget
 }
@@ -376,13 +377,13 @@ func (c *checker) summary() Summary {
 }
 
 func reportOf(checks []*checker) Report {
-	r := Report{Cited: map[string][]netip.Addr{}, Notes: noteSplits(checks)}
+	r := Report{Cited: map[string][]netip.Addr{}, Notes: lists.Map(noteSplits(checks), PlainNote)}
 	for _, c := range checks {
 		for use, addrs := range c.steering.cited {
 			r.Cited[use] = append(r.Cited[use], addrs...)
 		}
 		r.Zones = append(r.Zones, c.summary())
-		r.Findings = append(r.Findings, c.found...)
+		r.Findings = append(r.Findings, c.listFindings()...)
 		r.Notes = append(r.Notes, c.notes...)
 		r.Flaws = append(r.Flaws, c.fileFlaws()...)
 		r.Probes = append(r.Probes, c.steering.probes...)
