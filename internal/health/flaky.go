@@ -68,6 +68,17 @@ func (f Flakiness) passed(r FlakyRule) Flakiness {
 	return f
 }
 
+// SuccessesToSettle returns how many more successes make the State of a target without failures Up. ok is false if it is Up.
+func (f Flakiness) SuccessesToSettle(r FlakyRule) (left int, ok bool) {
+	return r.Reset - f.successes, f.State != Up
+}
+
+// WithSuccesses is like n calls of JudgeFlaky with a success, for a target without failures.
+func (f Flakiness) WithSuccesses(n int, r FlakyRule) Flakiness {
+	f.successes += n - 1
+	return f.passed(r)
+}
+
 // Excused returns f without the failures that count towards making a steady target flaky.
 func (f Flakiness) Excused() Flakiness {
 	if f.Flaky() {

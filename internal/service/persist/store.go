@@ -245,7 +245,7 @@ func (st *Store) Writable() error {
 // is set, it reads the whole store back; otherwise it only checks the permissions.
 func (st *Store) SaveAll(verify bool) error {
 	st.Publisher.Storage.Flush()
-	st.Conditions.Save()
+	st.Conditions.SaveAll() // an amendment lacks the latest results of names that only borrow successes
 	err := cmp.Or(st.Writable(), st.SaveMarks())
 	switch zones, state := st.Publisher.Storage.UnstoredCount(), st.Conditions.Unstored(); {
 	case err != nil:

@@ -14,6 +14,7 @@ func (m *Monitor) Ask(slots []uint32) {
 	now := time.Now()
 	for _, slot := range slots {
 		if t := m.targets.bySlot[slot]; t != nil && t.task != nil {
+			t.unbundle()
 			t.askedAt = now
 			m.probeGroups.ask(t)
 			m.schedules.probeSoon(t)
@@ -34,6 +35,7 @@ func (m *Monitor) LastProbe(slot uint32) (began time.Time, outcome health.Outcom
 	if !t.watched() {
 		return now, health.Passed
 	}
+	t.refresh()
 	return t.lastProbe(now)
 }
 

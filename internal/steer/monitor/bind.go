@@ -111,6 +111,7 @@ func (m *Monitor) acquire(req *bindRequest, b *binding, whole bool, arrivals fun
 	}
 	for i, slot := range slots {
 		t := m.targets.bySlot[slot]
+		t.unbundle()
 		t.refusedByKey = req.byKey[i]
 		if t.task != nil {
 			m.schedules.of(&t.check).Share(t.task, req.zone)
@@ -203,6 +204,9 @@ func (m *Monitor) Retire(slots, locals []uint32) {
 // release drops a reference to each slot, and stops probing the targets that have none left.
 func (m *Monitor) release(slots []uint32) {
 	m.mu.Lock()
+	for _, slot := range slots {
+		m.targets.bySlot[slot].unbundle() // the sweep must see what the program has changed, such as its every=
+	}
 	gone := m.targets.release(slots)
 	for _, t := range gone {
 		m.recorder.clear(t.slot)

@@ -51,6 +51,7 @@ func (ts *trials) editsOf(req *bindRequest, added, slots []uint32) (list []edit)
 		if f := old.fallback; f != nil { // after a second edit, the check that worked still decides
 			from = fallback{key: f.key, check: f.check}
 		}
+		old.refresh()
 		from.wasUp = old.voted() == health.Up || (old.feelsLoad() && old.serves(time.Now()))
 		list = append(list, edit{target: t, from: from})
 	}

@@ -143,6 +143,7 @@ func (m *Monitor) LastPassed(slot uint32) time.Time {
 	if !t.watched() {
 		return time.Now()
 	}
+	t.refresh()
 	return t.evidence.passedAt
 }
 

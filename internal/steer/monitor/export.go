@@ -28,6 +28,7 @@ func (t *target) savedKey() Key {
 // saved returns the verdict to save. The store has no field for Demoted, so exactly the demoted
 // targets are saved as down without any counted results.
 func (t *target) saved() health.Target {
+	t.refresh()
 	j := t.judged
 	if t.isDrilled() {
 		j = t.undrilled.judged
@@ -86,7 +87,7 @@ func (m *Monitor) Export() (list []SavedVerdict) {
 }
 
 // ExportChanged returns the verdicts that have changed since the last export. A target that was
-// removed is unknown. Export must be called first.
+// removed is unknown. The successes that a bundle has borrowed are no change. Export must be called first.
 func (m *Monitor) ExportChanged() (list []SavedVerdict) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -39,12 +39,14 @@ func (t *target) canBeFlaky() bool { return !t.check.Type.ReportsState() && t.re
 // isFlaky reports whether the target is flaky, here or by the vote.
 func (t *target) isFlaky() bool { return !t.flaky.since.IsZero() }
 
+func (t *target) flakyRule() health.FlakyRule { return health.FlakyRule(t.check.Flaky.Thresholds()) }
+
 // judgeFlaky counts a result.
 func (t *target) judgeFlaky(responded bool, reason string) {
 	if !t.canBeFlaky() {
 		return
 	}
-	t.flaky.own = health.JudgeFlaky(t.flaky.own, responded, health.FlakyRule(t.check.Flaky.Thresholds()), t.rule.Fall)
+	t.flaky.own = health.JudgeFlaky(t.flaky.own, responded, t.flakyRule(), t.rule.Fall)
 	if !responded {
 		t.flaky.reason = reason
 	}

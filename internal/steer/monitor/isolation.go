@@ -243,6 +243,7 @@ func (g *isolationGuard) endIsolation(by string, now time.Time) {
 		if t.key.Near {
 			continue
 		}
+		t.unbundle()
 		wasTroubled := t.judged.Troubled(now)
 		t.judged = health.ResetFailures(t.judged)
 		t.deferredSince = time.Time{}

@@ -3,6 +3,7 @@ package monitor
 import (
 	"cmp"
 	"hash/fnv"
+	"iter"
 	"maps"
 	"net/netip"
 	"slices"
@@ -48,10 +49,13 @@ type machine struct {
 
 	// arrange sets these. ring is the order of the turns, or nil if the targets have changed.
 	ring                      []*target
+	probeGroups               []*probeGroup
 	names, addresses, sharers int
 	rank                      int // this server's place among the sharers
 
 	turns, cursor int // the turns taken, and the last place in ring
+	// parks is takesTurns at the last review. hasNewTallies is set if a vote has changed since arrange.
+	parks, hasNewTallies bool
 	followUp
 }
 
@@ -132,6 +136,7 @@ func (ms *machines) leave(t *target) {
 	if mc == nil {
 		return
 	}
+	t.unbundle()
 	t.seat.machine = nil
 	ms.schedule.Park(t.task, false)
 	delete(mc.targets, t)
@@ -160,7 +165,13 @@ func (ms *machines) review(now time.Time) {
 			ms.queue.Set(&mc.next, mc.nextTurn(now))
 			ms.loop.Wake()
 		}
-		for _, t := range mc.ring {
+		if mc.parks != mc.takesTurns() {
+			mc.parks = mc.takesTurns()
+			for _, t := range mc.ring {
+				t.unbundle()
+			}
+		}
+		for t := range mc.singles {
 			ms.schedule.Park(t.task, mc.takesTurns() && !t.needsQuickProbes())
 			if waits := mc.takesTurns() && !t.last.Local && ms.schedule.Rests(t.task); waits && !t.lastBegan.IsZero() {
 				t.judged.Seen = now // no result is missing, so the verdict must not expire
@@ -173,7 +184,10 @@ func (ms *machines) review(now time.Time) {
 func (mc *machine) arrange() {
 	if mc.ring == nil {
 		mc.buildRing()
+	} else if !mc.hasNewTallies {
+		return
 	}
+	mc.hasNewTallies = false
 	mostVoters := slices.MaxFunc(mc.ring, func(a, b *target) int { return a.poll.tally.Servers.Total() - b.poll.tally.Servers.Total() })
 	tally := mostVoters.poll.tally
 	mc.sharers = min(1+tally.Servers.Total(), health.MaxSharers)
@@ -199,6 +213,7 @@ func (mc *machine) buildRing() {
 	}
 	// Similar names often break together. If their turns were adjacent, the machine would seem to fail.
 	names := slices.Sorted(maps.Keys(byName))
+	mc.probeGroups = slices.Collect(maps.Keys(probeGroups))
 	mc.addresses = len(probeGroups)
 	mc.names = len(names)
 	for round := 0; len(mc.ring) < len(mc.targets); round++ {
@@ -207,6 +222,17 @@ func (mc *machine) buildRing() {
 				t := same[(i+round)%len(same)]
 				t.seat.place = len(mc.ring)
 				mc.ring = append(mc.ring, t)
+			}
+		}
+	}
+}
+
+// singles yields the machine's targets that are in no bundle. The ring must be up to date.
+func (mc *machine) singles(yield func(*target) bool) {
+	for _, ro := range mc.probeGroups {
+		for _, t := range ro.single.targets {
+			if t.seat.machine == mc && !yield(t) {
+				return
 			}
 		}
 	}
@@ -302,7 +328,8 @@ func (ms *machines) startOfFew(mc *machine, now time.Time) {
 // the ring, so together they visit all names as soon as a lone server does.
 func (mc *machine) nextOfMany(now time.Time) *target {
 	mc.turns++
-	suspect := mc.longestWaiting(func(t *target) bool { return t.turn.blamed || t.turn.probation > 0 })
+	isSuspect := func(t *target) bool { return t.turn.blamed || t.turn.probation > 0 }
+	suspect := findLongestWaiting(mc.singles, isSuspect)
 	switch {
 	case suspect == nil:
 		turn := mc.clock(now).Round(mc.gap()) / mc.gap()
@@ -314,9 +341,16 @@ func (mc *machine) nextOfMany(now time.Time) *target {
 }
 
 // longestWaiting returns the matching target whose last probe is oldest, or nil.
-func (mc *machine) longestWaiting(matches func(*target) bool) (found *target) {
-	for _, t := range mc.ring {
-		if matches(t) && (found == nil || t.seat.startedAt.Before(found.seat.startedAt)) {
+func (mc *machine) longestWaiting(matches func(*target) bool) *target {
+	return findLongestWaiting(slices.Values(mc.ring), matches)
+}
+
+func findLongestWaiting(targets iter.Seq[*target], matches func(*target) bool) (found *target) {
+	for t := range targets {
+		if !matches(t) {
+			continue
+		}
+		if found == nil || cmp.Or(t.seat.startedAt.Compare(found.seat.startedAt), t.seat.place-found.seat.place) < 0 {
 			found = t
 		}
 	}

@@ -12,6 +12,7 @@
 // Monitor has the API, the lock and the probes' callbacks. The state belongs to the owners that its
 // fields list. A result passes through Monitor.report, trials.excuse, judge.apply and recorder.record,
 // and then probeGroups.share may lend it to other targets, and machines.follow decides which probes come next.
+// Targets that only pass borrow their results together: see bundles.go.
 package monitor
 
 import (

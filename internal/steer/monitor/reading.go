@@ -205,6 +205,7 @@ func (t *target) rank(now time.Time) int {
 
 // snapshot describes the target. It asks the schedules for the time of the next probe.
 func (t *target) snapshot(s schedules, now time.Time) Target {
+	t.refresh()
 	out := Target{
 		Key: t.key, Name: t.name, Zone: t.zone, Type: t.check.Type, Rule: t.rule,
 		Judged: t.judged, Troubled: t.judged.Troubled(now), SuccessesNeeded: t.successesNeeded(now),

@@ -59,6 +59,7 @@ func (r *recorder) logTurn(t *target, was, reason string) {
 
 // record copies a target's state, after the fleet's vote, to the table.
 func (r *recorder) record(t *target, now time.Time) {
+	t.unbundle()
 	r.unsaved.note(t, t.judged)
 	own := t.judged.State
 	if t.joining.After(now) {

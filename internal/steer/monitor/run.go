@@ -72,8 +72,12 @@ func (m *Monitor) sweep() {
 	if m.trials.review(now) {
 		m.dirty.Wake() // has the trial saved, although no verdict has changed
 	}
+	m.probeGroups.reviewBundles(now)
 	m.machines.review(now)
 	for t := range m.targets.all {
+		if t.turn.bundle != nil {
+			continue
+		}
 		m.machines.reseat(t)
 		m.passes.note(t, now)
 		m.judge.age(t, before, now)
@@ -81,6 +85,9 @@ func (m *Monitor) sweep() {
 		m.recorder.record(t, now)
 		if t.portClosed && !m.portClosed(t) { // the port has opened since the last probe
 			m.schedules.of(&t.check).Soon(t.task)
+		}
+		if !m.probeGroups.neverBundles {
+			t.bundleIfCalm(now)
 		}
 	}
 	m.isolation.recheck(now)

@@ -114,6 +114,7 @@ func (t *target) inherit(old *target) bool {
 	if t.check.Role != steertxt.RoleAny && t.check.Role != old.check.Role {
 		return false
 	}
+	old.refresh()
 	t.judged = old.judged
 	t.judged.Fails = 0
 	t.judged.Successes = 0

@@ -60,6 +60,7 @@ func (m *Monitor) report(t *target, r probe.Result, began time.Time) {
 		return
 	}
 	now := time.Now()
+	t.unbundle()
 	defer m.recorder.record(t, now)
 	if t.fallback != nil {
 		t.noteThrottling(&r, now) // a 429 does not prove that an edit works

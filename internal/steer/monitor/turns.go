@@ -31,11 +31,16 @@ type probeGroups struct {
 	recorder *recorder
 
 	byKey map[string]*probeGroup
+	// neverBundles is for the test that compares bundles with single targets.
+	neverBundles bool
 }
 
 // probeGroup is the targets of one node that take turns.
 type probeGroup struct {
 	targets map[*target]bool
+	// Each target is also in single, or in one of the bundles.
+	single  roster
+	bundles []*bundle
 	// streak counts the probes that have failed in a row, apart from those of names that were already suspect.
 	// fallbackStreak is the same for the checks before an edit.
 	streak, fallbackStreak int
@@ -57,6 +62,9 @@ type turn struct {
 	probation int       // the probes that it must still pass: see probationProbes
 	asked     bool      // a failover waits for a probe of its own
 	dueAt     time.Time // when it needs the next result
+	bundle    *bundle   // nil while it is in probeGroup.single
+	place     int       // in either roster
+	counted   int       // bundle.successes when it was last refreshed
 }
 
 // The lanes of probe.Task. Each lane gets an equal share of the turns, so neither a flood of new names nor
@@ -85,6 +93,7 @@ func (rs *probeGroups) join(t *target) {
 	t.turn = turn{probeGroup: rs.byKey[key], blamed: verdict.Dead()}
 	t.turn.own.CertDays = -1
 	t.turn.probeGroup.targets[t] = true
+	t.turn.probeGroup.single.add(t)
 }
 
 // leave undoes join.
@@ -94,7 +103,12 @@ func (rs *probeGroups) leave(t *target) {
 		return
 	}
 	ro.release(&t.turn)
+	t.unbundle()
+	ro.single.remove(t)
 	delete(ro.targets, t)
+	if !ro.isLarge() {
+		ro.dissolve(func(*bundle) bool { return true })
+	}
 	if len(ro.targets) == 0 {
 		delete(rs.byKey, t.task.ProbeGroup)
 	}
@@ -152,6 +166,9 @@ func (rs *probeGroups) share(from *target, r probe.Result, began, now time.Time)
 	ro.answer(&from.turn)
 	aboutMachine := ro.weigh(&from.turn, &r)
 	from.task.Lane.Store(from.lane())
+	if aboutMachine {
+		ro.lendToBundles(&r, began, now)
+	}
 	for t := range ro.due(r.OK, now) {
 		needsOwnSuccess := t.turn.blamed || t.turn.asked
 		switch {
@@ -213,13 +230,13 @@ func (ro *probeGroup) workedBeforeEdit() bool {
 // isLarge reports whether the names are too many for each to have a turn in every interval. ro may be nil.
 func (ro *probeGroup) isLarge() bool { return ro != nil && len(ro.targets) > health.Turns }
 
-// due yields the targets that need a result, because they have to wait for their turn. passed is true for a success.
+// due yields the single targets that need a result, because they have to wait for their turn. passed is true for a success.
 func (ro *probeGroup) due(passed bool, now time.Time) iter.Seq[*target] {
 	return func(yield func(*target) bool) {
 		if !ro.isLarge() {
 			return
 		}
-		for t := range ro.targets {
+		for _, t := range ro.single.targets {
 			endsDrill := passed && t.isDrilled()
 			isDue := endsDrill || !now.Before(t.turn.dueAt)
 			if isDue && !yield(t) {
@@ -321,7 +338,10 @@ func (rs *probeGroups) lendOwnCheck(t *target, r probe.Result, began, now time.T
 
 // lend lets a target judge a result that is not that of a probe of its own.
 func (rs *probeGroups) lend(t *target, r probe.Result, began, now time.Time) {
-	t.turn.dueAt = now.Add(t.rule.Every * 7 / 8) // a result that comes a moment early must not be missed
+	t.turn.dueAt = t.nextLoan(now)
 	rs.judge.apply(t, r, began, now)
 	rs.recorder.record(t, now)
 }
+
+// nextLoan returns when a target that borrows a result now needs the next. A result that comes a moment early must not be missed.
+func (t *target) nextLoan(now time.Time) time.Time { return now.Add(t.rule.Every * 7 / 8) }

@@ -86,6 +86,7 @@ func (m *Monitor) Continue(list []LatestVerdict) {
 		if stale || diedSince {
 			continue
 		}
+		t.unbundle()
 		t.adopt(&v)
 		m.startup.endWait(t)
 		m.recorder.record(t, now)

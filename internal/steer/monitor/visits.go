@@ -73,6 +73,7 @@ func (ts *tours) setVisits(t *target, hosts []string, www string) {
 		if len(hosts) == 0 {
 			return
 		}
+		t.unbundle()
 		s.tour = ts.openTour(t)
 	}
 	to := s.tour

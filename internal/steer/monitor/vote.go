@@ -99,6 +99,9 @@ func (e *election) vote(t *target, own health.State, now time.Time) health.State
 	if voted != p.result {
 		p.changedAt = now
 	}
+	if mc := t.seat.machine; mc != nil && tally != p.tally {
+		mc.hasNewTallies = true
+	}
 	p.ballot = ballot
 	p.tally = tally
 	p.result = voted
