@@ -3,6 +3,7 @@ package steer
 import (
 	"fmt"
 	"hash/fnv"
+	"slices"
 
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/steertxt"
@@ -34,6 +35,19 @@ func soleLabel(labels []byte) string {
 		return ""
 	}
 	return string(labels[1:])
+}
+
+// CommandRecords returns the zone's _state records, apart from the notes of aliases. p may be nil.
+func (p *Program) CommandRecords() (list []wire.RR) {
+	if p == nil {
+		return nil
+	}
+	for i := range p.Commands {
+		c := &p.Commands[i]
+		owner := slices.Concat(c.Name, []byte(StateLabel), p.zone.Apex())
+		list = append(list, wire.RR{Owner: owner, Type: wire.TypeTXT, TTL: c.TTL, Data: c.Data})
+	}
+	return list
 }
 
 // CommandsHash returns a hash of the _state records that ignores their order. It is stored, so it

@@ -261,24 +261,18 @@ func (a *AliasSync) Sync(ctx context.Context) {
 			}
 		}
 	}
-	for apex := range pending {
-		if ctx.Err() != nil {
-			return
+	a.p.generateAll(ctx, slices.Collect(maps.Keys(pending)), a.plan, func(apex wire.Domain, err error) {
+		if a.noteResult(apex, err) {
+			a.p.o.Failed(apex, AliasesOutdated, err)
 		}
-		a.sync(apex)
-	}
+	})
 }
 
-func (a *AliasSync) sync(apex wire.Domain) {
-	err := a.p.generate(apex, KindState, func(cur *zone.Zone) *Version {
-		if x := a.expandAgain(cur); x != nil && !x.Changes.Empty() {
-			return &Version{Changes: x.Changes, Note: steertxt.AliasNote, aliases: x}
-		}
-		return nil
-	})
-	if a.noteResult(apex, err) {
-		a.p.o.Failed(apex, AliasesOutdated, err)
+func (a *AliasSync) plan(cur *zone.Zone) *Version {
+	if x := a.expandAgain(cur); x != nil && !x.Changes.Empty() {
+		return &Version{Changes: x.Changes, Note: steertxt.AliasNote, aliases: x}
 	}
+	return nil
 }
 
 // noteResult records how a zone's pass ended, and reports whether it has begun to fail.

@@ -277,7 +277,10 @@ func TestPromotedServerGoesOnFromTheNotes(t *testing.T) {
 		t.Fatalf("the secondary looks up %q, and its own zone has %s", hosts, s.recordsAt("b.test.", "www"))
 	}
 	clear(role.apexes)
-	s.Aliases.sync(zonefile.Apex("b.test.")) // the zone whose notes lack the outside host comes first
+	// The zone whose notes lack the outside host comes first.
+	if err := s.generate(zonefile.Apex("b.test."), KindState, s.Aliases.plan); err != nil {
+		t.Fatal(err)
+	}
 	if got := s.recordsAt("b.test.", "www"); !strings.HasSuffix(got, "198.51.100.1") {
 		t.Fatalf("during the promotion: %s", got)
 	}

@@ -109,19 +109,24 @@ func (y *StateSync) update(zones iter.Seq[*snapshot.Served]) {
 			y.stuck.add(s.Domain())
 		}
 	}
-	for _, apex := range list {
-		y.updateZone(apex)
+	y.p.generateAll(context.Background(), list, y.plan, y.noteResult)
+}
+
+func (y *StateSync) plan(cur *zone.Zone) *Version {
+	if c := y.changesFor(y.p.conditions.Snapshot().Zones.Named(cur.Domain())); !c.Empty() {
+		return &Version{Changes: c, By: y.authors(c), Note: "commands in force"}
 	}
+	return nil
 }
 
 // updateZone reports whether it has brought a zone's _state records up to date.
 func (y *StateSync) updateZone(apex wire.Domain) bool {
-	err := y.p.generate(apex, KindState, func(*zone.Zone) *Version {
-		if c := y.changesFor(y.p.conditions.Snapshot().Zones.Named(apex)); !c.Empty() {
-			return &Version{Changes: c, By: y.authors(c), Note: "commands in force"}
-		}
-		return nil
-	})
+	err := y.p.generate(apex, KindState, y.plan)
+	y.noteResult(apex, err)
+	return err == nil
+}
+
+func (y *StateSync) noteResult(apex wire.Domain, err error) {
 	if err != nil {
 		y.stuck.add(apex)
 	}
@@ -130,7 +135,6 @@ func (y *StateSync) updateZone(apex wire.Domain) bool {
 	} else if err != nil && !errors.Is(err, ErrHeld) && !errors.Is(err, errAhead) {
 		y.p.o.Failed(apex, StoreFailed, err)
 	}
-	return err == nil
 }
 
 // Flush updates the records of some zones without waiting for Run. It returns the zones whose served versions now carry
@@ -178,7 +182,7 @@ func (y *StateSync) changesFor(s *snapshot.Served) *zone.Changeset {
 func (y *StateSync) stateChange(
 	z *zone.Zone, program *steer.Program, frozen *snapshot.Served, renames *steer.Renames,
 ) (c *zone.Changeset, want []wire.RR) {
-	have := CommandsOf(z, program)
+	have := program.CommandRecords()
 	t := y.p.o.Rules.ZoneSettings(z.Domain())
 	switch {
 	case dnssec.Presigned(z):
@@ -188,7 +192,7 @@ func (y *StateSync) stateChange(
 	case !t.Transferable:
 		// No other server would see the records.
 	case frozen != nil:
-		want = CommandsOf(frozen.Zone, frozen.Program())
+		want = frozen.Program().CommandRecords()
 	default:
 		local, _ := y.p.conditions.Drains()
 		local = renames.Apply(local)
@@ -228,18 +232,6 @@ func (y *StateSync) findRenames(d *draft) *steer.Renames {
 		}
 	}
 	return steer.FindRenames(old, d.zone)
-}
-
-// CommandsOf returns a zone's _state records.
-func CommandsOf(z *zone.Zone, program *steer.Program) (list []wire.RR) {
-	if program == nil {
-		return nil
-	}
-	for i := range program.Commands {
-		c := &program.Commands[i]
-		list = append(list, wire.RR{Owner: stateOwner(z, c.Name), Type: wire.TypeTXT, TTL: c.TTL, Data: c.Data})
-	}
-	return list
 }
 
 // without returns the records in list that are not in other.

@@ -31,7 +31,7 @@ func (y *StateSync) StuckDecisions() map[wire.Domain][]wire.RR {
 	for apex := range y.stuck.apexes {
 		var missing []wire.RR
 		if s := y.p.conditions.Snapshot().Zones.Named(apex); y.steersLocally(s) {
-			missing = without(y.p.conditions.ToPublish(s.Program()), CommandsOf(s.Zone, s.Program()))
+			missing = without(y.p.conditions.ToPublish(s.Program()), s.Program().CommandRecords())
 		}
 		if len(missing) > 0 {
 			all[apex] = missing
