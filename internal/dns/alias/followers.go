@@ -17,10 +17,10 @@ func IsNarrowed(z *zone.Zone, owner []byte) bool {
 	if !Present(z) {
 		return false
 	}
-	found, copies := Notes(z, owner)
-	if copies != nil {
+	if copies := copiesFor(z, owner); copies != nil {
 		return copies[0].Narrowed
 	}
+	found := FoundFor(z, owner)
 	return found != nil && found[0].Steered == fullName(z, owner)
 }
 
@@ -30,7 +30,7 @@ func AllAddresses(z *zone.Zone, n zone.Node) []netip.Addr {
 	if !n.Valid() || !IsNarrowed(z, n.Rel()) {
 		return n.Addresses()
 	}
-	found, _ := Notes(z, n.Rel())
+	found := FoundFor(z, n.Rel())
 	return merged(found)
 }
 
@@ -39,7 +39,7 @@ func AllAddresses(z *zone.Zone, n zone.Node) []netip.Addr {
 func Widened(z *zone.Zone) (*zone.Zone, error) {
 	c := &zone.Changeset{}
 	for _, f := range Followers(z) {
-		_, copies := Notes(z, f.Owner)
+		copies := copiesFor(z, f.Owner)
 		ownKeepsChoice := slices.ContainsFunc(parsePolicies(z, f.Owner), func(s steertxt.Steer) bool { return s.KeepsChoice() })
 		if !IsNarrowed(z, f.Owner) || ownKeepsChoice || slices.ContainsFunc(copies, keepsChoice) {
 			continue
@@ -69,7 +69,7 @@ func FollowerAt(z *zone.Zone, owner []byte) (f Follower, ok bool) {
 	if !Present(z) {
 		return f, false
 	}
-	found, _ := Notes(z, owner)
+	found := FoundFor(z, owner)
 	if SteeredNames(found) == nil {
 		return f, false
 	}

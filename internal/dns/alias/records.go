@@ -142,25 +142,36 @@ func Targets(z *zone.Zone, owner []byte) (targets []wire.Domain, ttl uint32) {
 
 // Notes returns what is noted for an owner, in an order that is the same on every server. z may be nil.
 func Notes(z *zone.Zone, owner []byte) (found []steertxt.Found, copies []steertxt.Copy) {
+	return FoundFor(z, owner), copiesFor(z, owner)
+}
+
+// FoundFor returns the first result of Notes.
+func FoundFor(z *zone.Zone, owner []byte) []steertxt.Found {
+	return parseNotes(z, owner, steertxt.ParseFound)
+}
+
+func copiesFor(z *zone.Zone, owner []byte) []steertxt.Copy {
+	return parseNotes(z, owner, steertxt.ParseCopy)
+}
+
+func parseNotes[Note any](z *zone.Zone, owner []byte, parse func([]byte) (Note, bool)) (parsed []Note) {
 	if z == nil {
-		return nil, nil
+		return nil
 	}
 	list := notes(z, owner)
 	slices.SortFunc(list, func(a, b []byte) int { return bytes.Compare(a[1:], b[1:]) })
 	for _, data := range list {
-		if f, ok := steertxt.ParseFound(data); ok {
-			found = append(found, f)
-		} else if c, ok := steertxt.ParseCopy(data); ok {
-			copies = append(copies, c)
+		if note, ok := parse(data); ok {
+			parsed = append(parsed, note)
 		}
 	}
-	return found, copies
+	return parsed
 }
 
 // Unresolved reports whether an owner is an alias without addresses, and with a host that has neither given
 // any nor been found to have none.
 func Unresolved(z *zone.Zone, owner []byte) bool {
-	found, _ := Notes(z, owner)
+	found := FoundFor(z, owner)
 	unknown := func(f steertxt.Found) bool { return f.Pending && f.Gone.IsZero() }
 	return slices.ContainsFunc(found, unknown) && addresses(z, owner) == nil
 }

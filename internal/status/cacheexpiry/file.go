@@ -42,6 +42,9 @@ func (tr *Tracker) Save() []byte {
 	tr.unsaved = false
 	tr.added = nil
 	tr.room = max(tr.room, 0)
+	if wanted {
+		s.Offers = make([]Offer, 0, len(tr.past)+tr.current)
+	}
 	for _, o := range tr.past {
 		if wanted && tr.worthSaving(&o) {
 			s.Offers = append(s.Offers, o)

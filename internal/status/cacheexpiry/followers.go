@@ -15,7 +15,7 @@ func FollowedNames(z *zone.Zone, owner []byte) (sources map[netip.Addr]wire.Doma
 	if !alias.Present(z) {
 		return nil
 	}
-	found, _ := alias.Notes(z, owner)
+	found := alias.FoundFor(z, owner)
 	for _, f := range found {
 		for _, a := range f.InService {
 			if sources == nil {

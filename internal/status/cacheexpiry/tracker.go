@@ -117,6 +117,8 @@ type Tracker struct {
 	changes  changes
 	// was and is are reused for each name. scanned is the last scan of all zones, or nil.
 	was, is, scanned *scan
+	// current is the number of offers in the last such scan. It spares lists and maps of that size from growing step by step.
+	current int
 	// steered counts the uses of each address by policies, and rules counts the policies.
 	steered map[netip.Addr]int
 	rules   int
@@ -218,12 +220,12 @@ func (tr *Tracker) examine() (work int) {
 func (tr *Tracker) begin(w served) {
 	var s saved
 	before := map[Key]terms{}
-	all := offersOf(w.Snapshot, false)
+	all := offersOf(w.Snapshot, false, 0)
 	if json.Unmarshal(tr.earlier, &s) != nil || s.Since.IsZero() {
 		s = saved{Since: tr.since}
 		before = all.offers
 		if all.rules > 0 { // otherwise health changes nothing, and a second scan would only raise the peak memory
-			before = offersOf(w.Snapshot, true).offers
+			before = offersOf(w.Snapshot, true, len(all.offers)).offers
 		}
 	}
 	for _, o := range s.Offers {
@@ -237,6 +239,7 @@ func (tr *Tracker) begin(w served) {
 	tr.begun = w.at
 	tr.since = s.Since
 	tr.scanned = all
+	tr.current = len(all.offers)
 	tr.unsaved = true
 	tr.steered = maps.Clone(all.steered)
 	tr.rules = all.rules
@@ -268,7 +271,7 @@ func (tr *Tracker) advance(w served) int {
 	})
 	if w.gap { // anything may have been answered
 		tr.since = w.at
-		for key, t := range offersOf(w.Snapshot, true).offers {
+		for key, t := range offersOf(w.Snapshot, true, tr.current).offers {
 			key.Spare = false
 			tr.withdraw(t.offer(key), w.at)
 		}
@@ -353,11 +356,25 @@ func (tr *Tracker) note(o Offer) {
 
 // follow extends the offers that secondaries may still make, and forgets old ones.
 func (tr *Tracker) follow(now time.Time) {
+	type question struct {
+		zone      string
+		published time.Time
+	}
+	type reply struct {
+		at   time.Time
+		late netip.AddrPort
+	}
+	replies := map[question]reply{} // one change withdraws many offers of a zone
 	for key := range tr.open {
 		o := tr.past[key]
 		// Secondaries are compared with the versions found at the start, and no earlier ones.
 		published := due.Later(o.Left, tr.begun).Add(publishDelay)
-		at, late := tr.reached(o.Zone, published)
+		r, known := replies[question{o.Zone, published}]
+		if !known {
+			r.at, r.late = tr.reached(o.Zone, published)
+			replies[question{o.Zone, published}] = r
+		}
+		at, late := r.at, r.late
 		if !late.IsValid() || at.IsZero() {
 			o.ExpiresIfOff = time.Time{}
 		} else if o.ExpiresIfOff.Before(o.expiry(published)) {
@@ -404,7 +421,7 @@ func (tr *Tracker) Offers() (list []Offer, since time.Time) {
 	tr.Update()
 	tr.mu.Lock()
 	snap := tr.snapshot
-	list = slices.Collect(maps.Values(tr.past))
+	list = slices.AppendSeq(make([]Offer, 0, len(tr.past)+tr.current), maps.Values(tr.past))
 	since = tr.since
 	tr.mu.Unlock()
 	for key, t := range tr.scanOf(snap).offers {
@@ -416,15 +433,16 @@ func (tr *Tracker) Offers() (list []Offer, since time.Time) {
 // scanOf scans all zones of a Snapshot, which may be nil, without holding up Update.
 func (tr *Tracker) scanOf(snap *snapshot.Snapshot) *scan {
 	tr.mu.Lock()
-	all := tr.scanned
+	all, expected := tr.scanned, tr.current
 	tr.mu.Unlock()
 	if snap == nil {
 		return newScan()
 	} else if all == nil || all.snapshot != snap {
-		all = offersOf(snap, false)
+		all = offersOf(snap, false, expected)
 	}
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
+	tr.current = len(all.offers)
 	if snap == tr.snapshot {
 		tr.scanned = all
 	}

@@ -171,7 +171,7 @@ func TestChangesAgreeWithScans(t *testing.T) {
 			var want []left
 			was, ever := newScan(), map[Key]bool{}
 			compare := func() {
-				is := offersOf(s.keeper.Snapshot(), false)
+				is := offersOf(s.keeper.Snapshot(), false, 0)
 				for key, o := range was.offers {
 					n, ok := is.offers[key]
 					// An unsteered name that becomes a host, or no longer leads to one, is answered as before.
