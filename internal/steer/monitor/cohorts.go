@@ -73,7 +73,12 @@ func (m *Monitor) updateCohorts(snap *snapshot.Snapshot) (added map[*cohort]bool
 			return
 		}
 		owners := map[string]bool{}
-		steer.EachChanged(was.Steering, is.Steering, func(r *steer.Rule) { owners[string(r.Owner)] = true })
+		boundAlike := was.Steering != nil && is.Steering != nil && slices.Equal(was.Steering.Slots, is.Steering.Slots)
+		steer.EachChanged(was.Steering, is.Steering, func(r *steer.Rule) {
+			if onlyStateChanged := boundAlike && was.Steering.HasRule(r) && is.Steering.HasRule(r); !onlyStateChanged {
+				owners[string(r.Owner)] = true
+			}
+		})
 		apex := is.Domain()
 		for rel := range owners {
 			m.mu.Lock()

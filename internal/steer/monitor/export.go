@@ -1,6 +1,8 @@
 package monitor
 
 import (
+	"slices"
+
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/health"
 )
@@ -51,13 +53,15 @@ func (t *target) restored(j health.Target) health.Target {
 //
 // Invariant: it tracks nothing before the first export, so it does not grow on a server that never saves.
 type unsavedKeys struct {
-	keys map[Key]bool // in stored form; nil before the first export
+	keys    map[Key]bool // in stored form; nil before the first export
+	exports int
 }
 
 // note marks a target if its verdict differs from the one noted last.
 func (u *unsavedKeys) note(t *target, verdict health.Target) {
-	if t.noted != verdict {
+	if t.markedAt != u.exports && t.noted != verdict { // a key is long, so it is not hashed after each result
 		u.mark(t.key)
+		t.markedAt = u.exports
 	}
 	t.noted = verdict
 }
@@ -71,13 +75,17 @@ func (u *unsavedKeys) mark(k Key) {
 func (u *unsavedKeys) unmark(k Key) { delete(u.keys, k.stored()) }
 
 // reset is called for each export.
-func (u *unsavedKeys) reset() { u.keys = map[Key]bool{} }
+func (u *unsavedKeys) reset() {
+	u.keys = map[Key]bool{}
+	u.exports++
+}
 
 // Export returns all verdicts, to be restored after a restart.
 func (m *Monitor) Export() (list []SavedVerdict) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.unsaved.reset()
+	list = slices.Grow(list, len(m.targets.bySlot))
 	for t := range m.targets.all {
 		if t.judged.State != health.Unknown {
 			list = append(list, SavedVerdict{Key: t.savedKey(), Target: t.saved(), Zone: t.zone})
@@ -91,6 +99,7 @@ func (m *Monitor) Export() (list []SavedVerdict) {
 func (m *Monitor) ExportChanged() (list []SavedVerdict) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	list = slices.Grow(list, len(m.unsaved.keys))
 	// A target on trial is saved under its previous key, which the loop below would take for removed.
 	for t := range m.trials.members {
 		list = append(list, SavedVerdict{Key: t.savedKey(), Target: t.saved()})

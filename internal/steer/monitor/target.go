@@ -65,6 +65,7 @@ type target struct {
 	names    []nameKey           // targetSet: this target's keys in the index by name
 	missed   int                 // keptVerdicts: probes missed while the server was stopped; see catchUp
 	noted    health.Target       // unsavedKeys: judged, when it was last noted
+	markedAt int                 // unsavedKeys: its count of exports, when it last marked the target
 	request  agentRequest        // agents
 	poll     poll                // election
 	signs    [signCount]signPoll // election
