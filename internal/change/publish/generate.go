@@ -33,6 +33,9 @@ func (p *Publisher) generateAll(ctx context.Context, apexes []wire.Domain, plan 
 		if ctx.Err() != nil {
 			return
 		}
+		for _, apex := range part {
+			p.Storage.WaitStored(apex) // so that a slow disk does not keep all these zones locked
+		}
 		results, unserved := p.generateTogether(part, plan)
 		for _, apex := range unserved {
 			results[apex] = p.generate(apex, KindState, plan) // finish does not say which zone had which error
