@@ -36,6 +36,10 @@ func (p *Program) RevisionOf(old *Program) *Revision {
 	if p == nil || old == nil || p.compiler != old.compiler || p.generation != old.generation+1 {
 		return nil
 	}
+	// Without a compiler, only the shared rules show that KeepRules began with old.
+	if p.compiler == nil && (old.rules.Len() == 0 || p.Rule(0) != old.Rule(0)) {
+		return nil
+	}
 	return p.revision
 }
 

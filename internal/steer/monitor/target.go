@@ -65,6 +65,7 @@ type target struct {
 	names    []nameKey           // targetSet: this target's keys in the index by name
 	missed   int                 // keptVerdicts: probes missed while the server was stopped; see catchUp
 	noted    health.Target       // unsavedKeys: judged, when it was last noted
+	markedAt int                 // unsavedKeys: its count of exports, when it last marked the target
 	request  agentRequest        // agents
 	poll     poll                // election
 	signs    [signCount]signPoll // election
@@ -114,6 +115,7 @@ func (t *target) inherit(old *target) bool {
 	if t.check.Role != steertxt.RoleAny && t.check.Role != old.check.Role {
 		return false
 	}
+	old.refresh()
 	t.judged = old.judged
 	t.judged.Fails = 0
 	t.judged.Successes = 0
