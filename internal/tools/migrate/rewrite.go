@@ -36,6 +36,7 @@ func (im *Import) Rewrite(apex []byte, path string, d Dialect, ttl uint32) (*Zon
 	if _, ok := w.sets[[2]string{string(apex), "SOA"}]; !ok {
 		return nil, Pos{File: path}.Errorf("the file has no SOA record for that zone")
 	}
+	z.raiseSerial = w.raiseSerial
 	return z, nil
 }
 
@@ -59,6 +60,8 @@ type rewriter struct {
 	hasDefault bool
 	stale      bool                 // the output does not have that $TTL yet
 	sets       map[[2]string]uint32 // the first TTL of each owner and type
+
+	raiseSerial func() // edits the SOA record in the output
 }
 
 // Record is a record of a zone file, or a directive.
@@ -380,7 +383,25 @@ func (w *rewriter) record(s *scope, r *Record) {
 		r.gaps[0] = Relative(r.Owner, s.origin) + r.gaps[0]
 	}
 	s.broken = false
-	fmt.Fprint(s.out, r)
+	if r.Type == "SOA" && len(r.Data) == 7 {
+		w.writeSOA(s.out, r)
+	} else {
+		fmt.Fprint(s.out, r)
+	}
+}
+
+// writeSOA writes the record, and notes its place for Zone.RaiseSerial.
+func (w *rewriter) writeSOA(out *Text, r *Record) {
+	start := len(out.last().text)
+	fmt.Fprint(out, r)
+	index, end := len(out.parts)-1, len(out.last().text)
+	if serial, ok := Seconds(r.Data[2]); ok && w.raiseSerial == nil {
+		w.raiseSerial = func() {
+			r.Data[2] = fmt.Sprint(serial + 1)
+			p := &out.parts[index]
+			p.text = slices.Replace(p.text, start, end, []byte(r.String())...)
+		}
+	}
 }
 
 // Records parses the literal text of a zone, and calls f for each record that is valid.

@@ -17,8 +17,45 @@ type Zone struct {
 	Apex []byte
 	// Comment is written above everything else.
 	Comment string
+	// Source is the file that the zone was read from. Zones with the same Source share one include.
+	Source string
 
-	file string // its name, once it is written
+	file        string   // its name, once it is written
+	last        *include // see Include
+	raiseSerial func()
+}
+
+// Include ends the zone with an $INCLUDE of a file that has the text.
+func (z *Zone) Include(name string, text *Text) {
+	z.last = &include{name: name, text: text, rest: "\n"}
+}
+
+// RaiseSerial adds one to the serial of a zone that Rewrite has returned.
+func (z *Zone) RaiseSerial() {
+	if z.raiseSerial != nil {
+		z.raiseSerial()
+	}
+}
+
+// shareSources moves the text of zones that have the same file into an include.
+func (im *Import) shareSources() {
+	bySource := map[string][]*Zone{}
+	for _, z := range im.zones {
+		if z.Source != "" {
+			source := resolve(z.Source)
+			bySource[source] = append(bySource[source], z)
+		}
+	}
+	for source, zones := range bySource {
+		if len(zones) == 1 {
+			continue
+		}
+		for _, z := range zones {
+			in := &include{name: filepath.Base(source), text: new(z.Text), rest: "\n"}
+			z.Text = Text{parts: []part{{include: in}}}
+			im.Note(Pos{File: z.Source}, "%d zones share this file, so each includes it from zones/include/", len(zones))
+		}
+	}
 }
 
 // Name returns the zone's name as a key of geodns.yaml.
@@ -107,7 +144,14 @@ type zoneWriter struct {
 // write adds a zone's files. The home zone must come last, because the others add resources to it.
 func (w *zoneWriter) write(z *Zone) {
 	origin := "$ORIGIN " + wire.NameString(z.Apex) + "\n"
-	text := commentLines(";", z.Comment) + origin + w.format(z, &z.Text, ".")
+	text := w.format(z, &z.Text, ".")
+	if z.last != nil {
+		if strings.Contains(strings.ToUpper(text), "$ORIGIN") {
+			text += origin
+		}
+		text += w.format(z, &Text{parts: []part{{include: z.last}}}, ".")
+	}
+	text = commentLines(";", z.Comment) + origin + text
 	if resources := w.declared.resourceText[z]; resources != nil {
 		text += "\n" + origin + "; Resources, which ALIAS records refer to.\n" + resources.String()
 	}

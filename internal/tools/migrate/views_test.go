@@ -2,6 +2,7 @@ package migrate_test
 
 import (
 	"fmt"
+	"maps"
 	"strings"
 	"testing"
 )
@@ -49,6 +50,7 @@ func TestInternalViewStaysPrivate(t *testing.T) {
 				t.Fatal(err)
 			}
 			files, internal := im.Render(), 0
+			inlineIncludes(files)
 			for name, text := range files {
 				dir, _, isZone := strings.Cut(name, "zones/")
 				config := files[dir+"geodns.yaml"]
@@ -71,5 +73,19 @@ func TestInternalViewStaysPrivate(t *testing.T) {
 				t.Errorf("the public view is published: %v, want %v, with:\n%s", published, c.public, files["geodns.yaml"])
 			}
 		})
+	}
+}
+
+// inlineIncludes moves the text of the shared files into the zones that include them.
+func inlineIncludes(files map[string]string) {
+	for name, text := range maps.Clone(files) {
+		if dir, file, isInclude := strings.Cut(name, "zones/include/"); isInclude {
+			delete(files, name)
+			for other := range files {
+				if strings.HasPrefix(other, dir+"zones/") {
+					files[other] = strings.ReplaceAll(files[other], "$INCLUDE include/"+file+"\n", text)
+				}
+			}
+		}
 	}
 }

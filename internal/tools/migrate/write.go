@@ -132,6 +132,7 @@ func (im *Import) render() (served int) {
 	for _, z := range im.zones {
 		im.unsteerOccluded(z)
 	}
+	im.shareSources()
 	w := &zoneWriter{im: im, declared: declare(im), includes: map[[2]string]string{}}
 	for _, z := range im.zones {
 		if z != w.declared.home {

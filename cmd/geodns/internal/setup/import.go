@@ -20,7 +20,7 @@ import (
 func NewImport() *cobra.Command {
 	cmd := cli.NewGroup("import", "Convert another server's configuration and zones",
 		newImportKind("gdnsd", "DIRECTORY", "Convert a gdnsd configuration directory", gdnsd.Read),
-		newImportKind("bind", "NAMED.CONF", "Convert a BIND configuration and its zones", bind.Read),
+		newImportBIND(),
 		newImportRoute53(),
 	)
 	cmd.FParseErrWhitelist.UnknownFlags = true // so that a wrong kind is reported instead of --out
@@ -67,6 +67,16 @@ source cannot be read.`,
 	}
 	cmd.Flags().StringVar(&out, "out", "",
 		"write the converted files to this `DIR`, which must be new or empty")
+	return cmd
+}
+
+func newImportBIND() *cobra.Command {
+	var o bind.Options
+	cmd := newImportKind("bind", "NAMED.CONF", "Convert a BIND configuration and its zones", func(im *migrate.Import) error {
+		return o.Read(im)
+	})
+	cmd.Flags().StringVar(&o.Share, "share", "",
+		"move the web and mail records of this `ZONE`, and of all zones that have the same records, into one include; see docs/many-domains.md")
 	return cmd
 }
 

@@ -28,15 +28,25 @@ type config struct {
 	refuses      bool // some clients reach no view
 	keys         *keys
 	nameServers  *nameServers
+	share        string // Options.Share
 }
 
+// Options holds the flags of the import.
+type Options struct {
+	// Share names the zone whose web and mail records go into an include, or is "".
+	Share string
+}
+
+// Read imports the named.conf in im.Source with the default options.
+func Read(im *migrate.Import) error { return Options{}.Read(im) }
+
 // Read imports the named.conf in im.Source.
-func Read(im *migrate.Import) error {
+func (o Options) Read(im *migrate.Import) error {
 	at := migrate.Pos{File: im.Source.Path}
 	if info, err := os.Stat(at.File); err == nil && info.IsDir() {
 		return at.Errorf("this is a directory; name BIND's main configuration file, such as /etc/bind/named.conf")
 	}
-	c := &config{loader: &loader{im: im}, top: &statement{at: at}}
+	c := &config{loader: &loader{im: im}, top: &statement{at: at}, share: o.Share}
 	var err error
 	if c.top.block, err = c.load(at.File, 0, 0); err != nil {
 		if text, _ := im.Source.Read(at.File); zoneFile.MatchString(text) {

@@ -76,6 +76,18 @@ func (d *dialect) renumber(word *string) {
 	}
 }
 
+// raiseSerials passes the serials that BIND's secondaries have. Otherwise they would ignore an edit that is made before
+// geodns first serves the zone. It raises those of all zones, so that zones that share a file go on sharing it.
+func (p *peers) raiseSerials(zones []*zone) {
+	for _, z := range zones {
+		if z.renumbered != nil {
+			z.renumbered.RaiseSerial()
+			p.im.Note(p.top.at, "the serials were raised by one, so that your secondaries transfer the zones from geodns; "+
+				"if you edit a zone on BIND after this, import again")
+		}
+	}
+}
+
 // reportSerial reports what secondaries of a zone that BIND signs may see.
 func (r *zoneReader) reportSerial(z *zone, d *dialect) {
 	if d.served == nil && !d.signed {

@@ -17,7 +17,8 @@ type sharing struct {
 }
 
 // share imports who may transfer and update the zones, who is notified, and where they come from. What
-// all zones have in common goes into the "transfer" section, which does not reach a private zone.
+// all zones have in common goes into the entry "*", which does not reach a private zone. Unlike the top-level
+// "transfer", that entry lets the operator exempt a zone, such as one that only geodns may serve.
 func (p *peers) share(zones []*zone) {
 	var all []sharing
 	var withNS []*zone
@@ -39,34 +40,43 @@ func (p *peers) share(zones []*zone) {
 		all = append(all, s)
 	}
 	p.notifyNameServers(withNS)
-	var common sharing
-	if slices.ContainsFunc(all, func(s sharing) bool { return s.queryACL == nil }) {
-		common = sharing{allow: slices.Clone(all[0].allow), notify: slices.Clone(all[0].notify)}
+	if slices.ContainsFunc(all, func(s sharing) bool { return len(s.allow)+len(s.notify) > 0 }) {
+		p.raiseSerials(zones)
 	}
-	for _, s := range all {
-		common.allow = slices.DeleteFunc(common.allow, func(item string) bool { return !slices.Contains(s.allow, item) })
-		common.notify = slices.DeleteFunc(common.notify, func(item string) bool { return !slices.Contains(s.notify, item) })
-	}
-	p.setSharing(common, sharing{}, "transfer")
+	common := findCommon(all)
+	p.setSharing(common, sharing{}, "*")
 	for _, s := range all {
 		inherited := common
 		if s.queryACL != nil {
 			inherited = sharing{}
 		}
-		p.setSharing(s, inherited, "zone", s.name(), "transfer")
+		p.setSharing(s, inherited, s.name())
 	}
 }
 
-// setSharing sets the items of s that common lacks.
-func (p *peers) setSharing(s, common sharing, path ...string) {
-	allow := slices.DeleteFunc(slices.Clone(s.allow), func(item string) bool { return slices.Contains(common.allow, item) })
-	if len(allow) > 0 {
-		p.im.Settings.Set(migrate.List(allow...), append(path, "allow")...)
+// findCommon returns the peers that all zones have, if several zones are public.
+func findCommon(all []sharing) (common sharing) {
+	if len(slices.DeleteFunc(slices.Clone(all), func(s sharing) bool { return s.queryACL != nil })) < 2 {
+		return common
+	}
+	common = sharing{allow: slices.Clone(all[0].allow), notify: slices.Clone(all[0].notify)}
+	for _, s := range all {
+		common.allow = slices.DeleteFunc(common.allow, func(item string) bool { return !slices.Contains(s.allow, item) })
+		common.notify = slices.DeleteFunc(common.notify, func(item string) bool { return !slices.Contains(s.notify, item) })
+	}
+	return common
+}
+
+// setSharing writes the peers of s if it has more than it inherits. An entry's "transfer" replaces that of "*".
+func (p *peers) setSharing(s, inherited sharing, entry string) {
+	if len(s.allow) == len(inherited.allow) && len(s.notify) == len(inherited.notify) {
+		return
+	}
+	if len(s.allow) > 0 {
+		p.im.Settings.Set(migrate.List(s.allow...), "zone", entry, "transfer", "allow")
 	}
 	for _, item := range s.notify {
-		if !slices.Contains(common.notify, item) {
-			p.im.Settings.Append(item, append(path, "notify")...)
-		}
+		p.im.Settings.Append(item, "zone", entry, "transfer", "notify")
 	}
 }
 

@@ -28,6 +28,8 @@ type zone struct {
 	queryACL *queryACL
 	// others holds the zone in the server's other views, if this one is served.
 	others []*zone
+	// renumbered is the zone's text, if its serial must be raised for any secondaries.
+	renumbered *migrate.Zone
 }
 
 func (z *zone) name() string { return migrate.ZoneName([]byte(z.apex)) }
@@ -55,11 +57,13 @@ type zoneReader struct {
 	views     *views
 	queryACLs map[string]*queryACL // by the lists that decide
 	nobody    acl
+	common    *commonRecords // nil without Options.Share
 }
 
 // readZones imports each zone of a server from one view, and returns those that are served.
 func readZones(c *config, vs *views) (served []*zone) {
 	r := &zoneReader{config: c, views: vs, queryACLs: map[string]*queryACL{}}
+	r.common = r.readModel()
 	widened := map[*statement][]string{}
 	seen := map[string]bool{}
 	for _, v := range vs.list {
@@ -80,6 +84,7 @@ func readZones(c *config, vs *views) (served []*zone) {
 			}
 		}
 	}
+	r.common.include(c.im)
 	r.restrict(served)
 	for s, names := range widened {
 		c.im.Differs(s.at, "some clients cannot query %s here, but geodns answers everybody; "+
@@ -162,7 +167,15 @@ type dialect struct {
 	served *uint32
 	// nameServers is nil for a version of the zone that is only compared.
 	nameServers *nameServers
+	hasDigest   bool
+	// If apex is set, shared collects the web and mail records. omitsShared removes them.
+	apex        []byte
+	shared      []sharedRecord
+	omitsShared bool
 }
+
+// isSealed reports whether the file has signatures or a digest that any edit would break.
+func (d *dialect) isSealed() bool { return d.hasDigest || (d.signed && !d.unsign) }
 
 func (d *dialect) Include(name string, at migrate.Pos) string { return d.locate(name, at) }
 func (d *dialect) Name(text string, _ []byte) string          { return migrate.Unquote(text) }
@@ -176,6 +189,14 @@ func (d *dialect) Record(r *migrate.Record) {
 		d.nameServers.note(r)
 	}
 	d.signed = d.signed || r.Type == "RRSIG"
+	d.hasDigest = d.hasDigest || r.Type == "ZONEMD"
+	if d.apex != nil {
+		if s, ok := parseShared(r, d.apex); ok && d.omitsShared {
+			r.Remove()
+		} else if ok {
+			d.shared = append(d.shared, s)
+		}
+	}
 	if r.Type == "SOA" && len(r.Data) == 7 {
 		d.renumber(&r.Data[2])
 	}
@@ -210,12 +231,18 @@ func (r *zoneReader) primary(z *zone) bool {
 		cmp.Or(z.scope.get("auto-dnssec").value(), "off") != "off" ||
 		(z.get("inline-signing").value() == "yes" && policy != "insecure")
 	d := &dialect{loader: r.loader, unsign: signedByBIND, nameServers: r.nameServers}
+	if r.common != nil {
+		d.apex = []byte(z.apex)
+	}
 	r.compare(z, d)
 	z.steered = len(d.steered) > 0
 	if d.unsign {
 		d.served = r.signedSerial(z)
 	}
 	out, err := r.im.Rewrite([]byte(z.apex), r.file(z), d, 0)
+	if err == nil {
+		out, err = r.shareRecords(z, out, d)
+	}
 	if err != nil {
 		r.im.Skipped(z.at, []byte(z.apex), err)
 		return false
@@ -226,6 +253,10 @@ func (r *zoneReader) primary(z *zone) bool {
 			out.Steer(*s)
 		}
 	}
+	if !d.unsign && !d.isSealed() && !z.stock() {
+		z.renumbered = out
+	}
+	out.Source = r.file(z)
 	out.Comment = z.comment
 	if z.view.name != "" {
 		out.Comment = strings.TrimSpace("From the view " + z.view.name + ".\n" + z.comment)
