@@ -21,7 +21,7 @@ import (
 type Domain struct {
 	// First is the zone that supplied the name servers, or "" if the fleet had no zone.
 	First string
-	// Shared is the zone that supplied the web servers, if any did.
+	// Shared is the zone or the include that supplied the web servers, if any did.
 	Shared string
 	// NameServers have no final dot.
 	NameServers []string
@@ -62,19 +62,32 @@ func (s *Setup) AddDomain(c *config.Config) (d Domain, err error) {
 	s.Servers = c.Fleet.Servers
 	if len(served) > 0 {
 		first := slices.MinFunc(served, func(a, b *zone.Zone) int { return cmp.Compare(borrowed(a), borrowed(b)) })
-		d.First = hostName(first.Apex())
-		s.Servers = s.chooseNameServers(first, c.Fleet.Servers)
-		if len(s.Web) == 0 {
+		// A subdomain, or a domain above our zones, is no customer like the others.
+		isOrdinary := parent == nil && len(s.Children) == 0 && !s.IsSubdomain()
+		if isOrdinary && len(s.Web) == 0 {
+			s.Include = s.findInclude()
+		}
+		switch {
+		case s.Include != nil:
+			first = s.Include.neighbour
+			d.Shared = s.Include.Path
+		case len(s.Web) == 0:
 			shared := cmp.Or(s.findWebSubzone(served), first)
 			d.Shared = hostName(shared.Apex())
 			s.share(shared)
 		}
+		if isOrdinary && s.Include == nil {
+			s.shareMail(first, served)
+		}
+		d.First = hostName(first.Apex())
+		s.Servers = s.chooseNameServers(first, c.Fleet.Servers)
 	}
-	if len(s.Aliases) > 0 && s.WebHost != "" {
+	sharesWeb := len(s.Aliases) > 0 || s.Include != nil
+	if sharesWeb && s.WebHost != "" {
 		return d, fmt.Errorf("--host has no effect on the web servers of %s, so nothing was written; "+
 			"list the zone's own, as in: geodns init %s 192.0.2.10 --host %s", d.Shared, s.Zone, s.WebHost)
 	}
-	if len(s.Aliases) == 0 {
+	if !sharesWeb {
 		if len(s.Web) == 0 && !s.System { // only a server can stand in for the web servers
 			return d, fmt.Errorf("found no web servers to share, so nothing was written; list them, as in: geodns init %s 192.0.2.10", s.Zone)
 		}
@@ -119,12 +132,16 @@ func (s *Setup) readZones(c *config.Config) (served []*zone.Zone, parent *Parent
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, nil, err
 	}
+	s.includers = map[string][]*zone.Zone{}
 	for _, r := range results {
 		switch {
 		case r.Apex == zonefile.Apex(s.Zone+"."):
 			return nil, nil, fmt.Errorf("%s already exists and has the zone %s, so nothing was written; edit that file", r.File, s.Zone)
 		case r.Zone != nil && has(r.Zone, r.Zone.Apex(), wire.TypeNS):
 			served = append(served, r.Zone)
+			for _, file := range slices.Compact(slices.Sorted(slices.Values(r.Stats.Files))) {
+				s.includers[file] = append(s.includers[file], r.Zone)
+			}
 			name := hostName(r.Zone.Apex())
 			isNearer := parent == nil || len(name) > len(parent.Name)
 			if isBelow(s.Zone, name) && isNearer {

@@ -22,6 +22,7 @@ import (
 	"geodns/internal/base/localaddr"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/config"
+	"geodns/internal/dns/zone"
 )
 
 //go:embed *.tmpl
@@ -55,6 +56,12 @@ type Setup struct {
 	Aliases  []Alias
 	Expected []Expectation
 	Children []Child
+	// Include, if any, replaces Web and Mail.
+	Include *Include
+	// Mail holds the types and data of the apex's mail records.
+	Mail []string
+
+	includers map[string][]*zone.Zone // the fleet's zones, by the files that they include
 
 	servesParent bool        // the fleet has a zone above this one
 	zones        string      // the directory of the zone files, if it is not the default

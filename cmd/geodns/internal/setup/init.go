@@ -53,9 +53,10 @@ With --server, it writes one configuration for all name servers, their key, and 
 and address records. If /etc/geodns has a configuration, the new one is geodns.yaml.new.
 
 If the directory already has a configuration with fleet.servers, geodns init ZONE adds a
-domain to that fleet. The zone gets the name servers of the first zone, and without
-addresses also its web servers. To sign the zone, init may add an entry to the
-configuration. See docs/guide/domains.md.`,
+domain to that fleet. The zone gets the name servers and mail servers of the first zone,
+and without addresses also its web servers. If several zones get their web servers from one
+$INCLUDE, the new zone includes that file instead. To sign the zone, init may add an entry
+to the configuration. See docs/guide/domains.md and docs/many-domains.md.`,
 		Example: `  geodns init example.org 192.0.2.10 198.51.100.10 --dnssec --git \
       --server ns1=192.0.2.53,2001:db8:1::53@lon \
       --server ns2=198.51.100.53,2001:db8:2::53@nyc \

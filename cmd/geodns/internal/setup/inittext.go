@@ -68,10 +68,20 @@ func printDomainSteps(out io.Writer, s *starter.Setup, d starter.Domain) error {
 	if d.Edited {
 		w.Printf("added %q to %s\n", s.SigningEntry(), s.ConfigFile())
 	}
-	if len(s.Aliases) > 0 {
+	switch {
+	case s.Include != nil:
+		file := filepath.Join(filepath.Dir(s.ZoneFile()), s.Include.Path)
+		step("web servers", "those in "+file)
+		if s.Include.HasMX {
+			step("mail servers", "those in "+file)
+		}
+	case len(s.Aliases) > 0:
 		step("web servers", "those of "+d.Shared)
-	} else {
+	default:
 		step("web servers", strings.Join(lists.Map(s.Web, netip.Addr.String), ", "))
+	}
+	if len(s.Mail) > 0 {
+		step("mail servers", "those of "+d.First)
 	}
 	if d.Unsigned {
 		step("to sign the zone", `under "zone" in `+s.ConfigFile()+", add "+s.SigningEntry())

@@ -1,0 +1,136 @@
+package starter
+
+import (
+	"cmp"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"geodns/internal/dns/spf"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
+	"geodns/internal/dns/zonefile"
+)
+
+// This file finds what a new zone takes from the others: their shared include, or the first zone's mail records.
+
+// Include is a file that gives several zones their web servers.
+type Include struct {
+	// Path starts at the zones directory.
+	Path                 string
+	HasSOA, HasNS, HasMX bool
+	hasWeb               bool
+	// neighbour is a zone that includes the file, and has the usual name servers.
+	neighbour *zone.Zone
+}
+
+// findInclude returns the file with web servers that most zones include, or nil. One zone alone is no pattern.
+func (s *Setup) findInclude() *Include {
+	byUse := func(a, b string) int { return cmp.Or(len(s.includers[b])-len(s.includers[a]), strings.Compare(a, b)) }
+	for _, file := range slices.SortedFunc(maps.Keys(s.includers), byUse) {
+		zones := s.includers[file]
+		if len(zones) < 2 {
+			break
+		}
+		if in := s.readInclude(file, chooseUsual(zones)); in != nil && in.hasWeb {
+			return in
+		}
+	}
+	return nil
+}
+
+// chooseUsual returns a zone with the most common name servers, because some customers may have their own.
+func chooseUsual(zones []*zone.Zone) *zone.Zone {
+	key := func(z *zone.Zone) string { return fmt.Sprint(nsHosts(z)) }
+	counts := map[string]int{}
+	for _, z := range zones {
+		counts[key(z)]++
+	}
+	return slices.MaxFunc(zones, func(a, b *zone.Zone) int { return counts[key(a)] - counts[key(b)] })
+}
+
+// readInclude returns nil unless the neighbour includes the file at its apex.
+func (s *Setup) readInclude(file string, neighbour *zone.Zone) *Include {
+	path, err := filepath.Rel(s.zones, file)
+	data, readErr := os.ReadFile(file)
+	if err != nil || readErr != nil {
+		return nil
+	}
+	in := &Include{Path: filepath.ToSlash(path), neighbour: neighbour}
+	open := func(name string) (io.ReadCloser, error) { return os.Open(name) } // the scan has confined these files
+	o := zonefile.Options{File: file, Origin: neighbour.Apex(), SearchAbove: true, Open: open}
+	isAtApex := true
+	note := func(rr *wire.RR, _ zonefile.Pos) error {
+		owner := wire.AppendLower(nil, rr.Owner)
+		isAtApex = isAtApex && has(neighbour, owner, rr.Type)
+		if isAtApex {
+			in.note(strings.TrimSuffix(hostName(owner), hostName(neighbour.Apex())), rr.Type)
+		}
+		return nil
+	}
+	if stats, err := zonefile.Parse(strings.NewReader("$TTL 3600\n"+string(data)), o, note, func(zonefile.Finding) {}); err != nil || stats.Errors > 0 || !isAtApex {
+		return nil
+	}
+	return in
+}
+
+// note takes a record whose owner is the zone's name after a prefix.
+func (in *Include) note(prefix string, t wire.Type) {
+	switch {
+	case prefix == "_alias._steer.", prefix == "www._alias._steer.":
+		in.hasWeb = true
+	case prefix == "" || prefix == "www.":
+		in.hasWeb = in.hasWeb || t == wire.TypeA || t == wire.TypeAAAA || t == wire.TypeCNAME
+	}
+	if prefix == "" {
+		in.HasSOA = in.HasSOA || t == wire.TypeSOA
+		in.HasNS = in.HasNS || t == wire.TypeNS
+		in.HasMX = in.HasMX || t == wire.TypeMX
+	}
+}
+
+// Quoted returns Path as an $INCLUDE needs it.
+func (in *Include) Quoted() string {
+	if strings.ContainsAny(in.Path, " \t;()") {
+		return `"` + in.Path + `"`
+	}
+	return in.Path
+}
+
+// shareMail copies a zone's MX records, and refers to its SPF record. It copies nothing unless the fleet serves all the
+// hosts, because an outside mail provider would not know the new domain.
+func (s *Setup) shareMail(first *zone.Zone, served []*zone.Zone) {
+	apex := first.Apex()
+	var records []string
+	for data := range wire.Records(first.Set(apex, wire.TypeMX).Records) {
+		host := wire.AppendLower(nil, data[2:])
+		if !slices.ContainsFunc(served, func(z *zone.Zone) bool { return z.Contains(host) }) {
+			return
+		}
+		records = append(records, fmt.Sprintf("MX  %d %s", binary.BigEndian.Uint16(data), wire.NameString(host)))
+	}
+	if records == nil {
+		return
+	}
+	for data := range wire.Records(first.Set(apex, wire.TypeTXT).Records) {
+		if text, _ := wire.JoinText(data); spf.Is([]byte(text)) {
+			records = append(records, fmt.Sprintf(`TXT "v=spf1 include:%s %s"`, hostName(apex), findAllTerm(data)))
+		}
+	}
+	s.Mail = records
+}
+
+// findAllTerm returns how an SPF record treats the senders that it does not list.
+func findAllTerm(data []byte) string {
+	for _, term := range spf.Parse(data) {
+		if term.Kind == spf.All {
+			return term.Text
+		}
+	}
+	return "~all"
+}
