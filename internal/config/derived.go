@@ -52,6 +52,9 @@ func (c *Config) UnservedZones(served iter.Seq[wire.Domain]) (list []Zone) {
 	for _, z := range c.ZoneList {
 		unmatched[string(zonefile.Apex(z.Name))] = !z.Implied
 	}
+	if c.Catalog.Produce != "" { // no wildcard covers it
+		delete(unmatched, string(zonefile.Apex(c.Catalog.Produce)))
+	}
 	match := func(apex []byte) {
 		delete(unmatched, string(apex))
 		delete(unmatched, "\x01*\x00") // "*" covers the root zone, too

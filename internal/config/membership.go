@@ -97,8 +97,6 @@ func (c *Config) Rejoin(running *Config) error {
 		return nil
 	case c.Fleet.Member(was.Self) == nil:
 		return fmt.Errorf("fleet.servers no longer lists this server, %s; add it again, or stop the server", was.Self)
-	case cmp.Or(c.Catalog.Produce, MembersCatalog) != was.Catalog:
-		return errors.New("catalog.produce has changed, and the servers in fleet.servers depend on it; run geodns upgrade on each, the primary first")
 	}
 	if err := c.Join(was.Self); err != nil {
 		return err

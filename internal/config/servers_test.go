@@ -79,13 +79,8 @@ func TestDerivedSettings(t *testing.T) {
 		t.Errorf("as a secondary: %+v, %+v", second.Transfer, second.Catalog)
 	}
 
-	for _, tt := range []struct{ entries, more, want string }{
-		{entry1, "", "no longer lists this server"},
-		{entry2, "catalog: {produce: other.example}", "catalog.produce has changed"},
-	} {
-		if next, _ := listed(t, tt.entries, tt.more); !strings.Contains(fmt.Sprint(next.Rejoin(second)), tt.want) {
-			t.Errorf("a reload is not refused with %q", tt.want)
-		}
+	if next, _ := listed(t, entry1, ""); !strings.Contains(fmt.Sprint(next.Rejoin(second)), "no longer lists this server") {
+		t.Error("a reload removed this server from the list")
 	}
 	if err := Default().Rejoin(second); err == nil {
 		t.Error("a reload removed the list")

@@ -280,3 +280,6 @@ func (w *Member) groupData() (list [][]byte) {
 	}
 	return list
 }
+
+// IsMade reports whether a zone has the SOA record that Make writes.
+func IsMade(z *zone.Zone) bool { return bytes.HasPrefix(z.SOA().Data, []byte(invalid+hostmaster)) }

@@ -90,7 +90,9 @@ func (r *replica) storeFails() bool {
 	return slices.ContainsFunc(r.Publisher.Storage.UnstoredZones(), r.Settings.FromMembers)
 }
 
-func (r *replica) hasCatalog() bool { return r.zones.servedCatalog() != nil }
+func (r *replica) hasCatalog() bool {
+	return r.zones.servedCatalog() != nil || slices.ContainsFunc(r.zones.all(), r.zones.isCatalog)
+}
 
 func (r *replica) RegainsKeys() bool {
 	self := fleetOf(r.Settings).Member(fleetOf(r.Settings).Self)

@@ -7,6 +7,7 @@ import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
+	"geodns/internal/service/primary"
 	"geodns/internal/service/secondary"
 	"geodns/internal/service/settings"
 	"geodns/internal/steer/snapshot"
@@ -30,8 +31,9 @@ func (zs *zoneSet) all() (list []*zone.Zone) {
 	return list
 }
 
+// isCatalog also covers the former catalog, which a member keeps while its catalog.produce differs from the primary's.
 func (zs *zoneSet) isCatalog(z *zone.Zone) bool {
-	return wire.NameString(z.Apex()) == fleetOf(zs.Settings).Catalog
+	return wire.NameString(z.Apex()) == fleetOf(zs.Settings).Catalog || primary.IsMembersCatalog(z)
 }
 
 // servedCatalog returns the zone that lists the members' zones, or nil if it is not here.

@@ -12,6 +12,7 @@ import (
 	"geodns/internal/base/problem"
 	"geodns/internal/change/publish"
 	"geodns/internal/dns/catalog"
+	"geodns/internal/dns/lineage"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
@@ -133,6 +134,7 @@ func (ct *Catalog) produce(force bool, confirmed wire.Domain) {
 		return
 	}
 	ct.complete, ct.unserved = nil, nil
+	ct.endFormer()
 	old := served
 	if old == nil && ct.store.DB != nil {
 		old, _ = ct.store.DB.LoadZone(apex) // on error, start a new catalog
@@ -163,6 +165,9 @@ func (ct *Catalog) produce(force bool, confirmed wire.Domain) {
 	case z == served:
 	case z == old:
 		ct.Publisher.Restore(z, nil)
+		if ct.Settings.Config().Fleet.Leads {
+			_ = ct.Publisher.Claim(apex) // it may be from an earlier term; member retries a failure
+		}
 	default:
 		var steps []*zone.Changeset
 		if changes != nil {
@@ -240,12 +245,27 @@ func (ct *Catalog) install(z *zone.Zone, steps []*zone.Changeset) {
 	}
 }
 
+// IsMembersCatalog reports whether one of the members' zones is their catalog, under its present or a former name.
+func IsMembersCatalog(z *zone.Zone) bool { return catalog.IsMade(z) && lineage.Of(z).File == 0 }
+
+// endFormer ends the catalog of a former primary that had another catalog.produce.
+func (ct *Catalog) endFormer() {
+	for _, name := range ct.inherited() {
+		if z := ct.Publisher.Serving(zonefile.Apex(name)); name != ct.name && z != nil && IsMembersCatalog(z) {
+			ct.end(name)
+		}
+	}
+}
+
 // end stops serving a produced catalog that was renamed or disabled. It stays in the store
-// so that members keep their labels if it is enabled again.
+// so that members keep their labels if it is enabled again, except in fleet.servers, where a stored zone needs no file to return.
 func (ct *Catalog) end(name string) {
 	apex := zonefile.Apex(name)
 	ct.held.Store(nil)
 	if !ct.Settings.Secondary(apex) && !ct.Dir.HasZone(name) {
 		ct.Publisher.Publish([]publish.Change{{Apex: apex}})
+		if ct.Settings.Config().Fleet.Leads && ct.store.DB != nil {
+			_ = ct.store.DB.Forget(apex) // otherwise endFormer ends it again
+		}
 	}
 }

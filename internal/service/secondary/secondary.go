@@ -25,6 +25,7 @@ import (
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/service"
 	"geodns/internal/service/persist"
+	"geodns/internal/service/primary"
 	"geodns/internal/service/settings"
 	"geodns/internal/transfer/failoverreport"
 	"geodns/internal/transfer/fetch"
@@ -271,8 +272,10 @@ func (sec *Secondary) dropSecondaries(old, now []config.Secondary, keep func(ape
 		if s.Zone == sec.Settings.Config().Catalog.Produce {
 			continue // the next version is made here
 		}
+		served := sec.Publisher.Serving(apex)
+		isFormerCatalog := sec.isFromMember(&s) && served != nil && primary.IsMembersCatalog(served)
 		unsaved := sec.preserveRemoved(&s)
-		hasUpdates := sec.isFromMember(&s) && lineage.Of(sec.Publisher.Serving(apex)).Content == lineage.Updated
+		hasUpdates := sec.isFromMember(&s) && lineage.Of(served).Content == lineage.Updated
 		sec.Publisher.Publish([]publish.Change{{Apex: apex}})
 		sec.endDrains(s.Zone) // must come after Publish: see publish.ZoneSettings.Leaving
 		if sec.store.Lost(apex) != nil {
@@ -282,7 +285,7 @@ func (sec *Secondary) dropSecondaries(old, now []config.Secondary, keep func(ape
 			z, err := sec.store.DB.Zone(apex)
 			// A catalog must not erase the data of a former local zone with the same name.
 			wasLocal := err == nil && !z.Newest.At.IsZero() && !publish.WasTransferred(&z)
-			if err == nil && (unsaved || keep(apex) || wasLocal) {
+			if err == nil && !isFormerCatalog && (unsaved || keep(apex) || wasLocal) {
 				removed = append(removed, apex)
 				continue
 			}

@@ -2,7 +2,6 @@ package recipes
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"geodns/tests/harness"
@@ -87,9 +86,7 @@ func exchangeZones(o operator) {
 	o.awaitDig("example.org AXFR", "Transfer failed")
 
 	catalog := o.readSection("replication.md", "Catalog zones")
-	for _, m := range slices.Backward(o.pushForRestart(catalog.findCode("catalog:"))) {
-		o.runOn(m, catalog.findCode("geodns upgrade"))
-	}
+	o.applyChange(catalog.findCode("catalog:"))
 	o.AwaitProtected()
 	o.awaitDig("-k xfer.key catalog.example AXFR", "example.org.")
 	o.startBIND()
