@@ -30,7 +30,7 @@ func (c *Config) Fingerprints() map[string]Fingerprint {
 	}
 	sections := map[string]string{
 		"api":             canonical(c.API.Tokens) + canonical(len(c.API.Listen) > 0),
-		"catalog":         canonical(Catalog{Produce: f.Catalog, Consume: f.OutsideConsume}),
+		"catalog":         canonical(Catalog{Produce: f.OwnCatalog, Consume: f.OutsideConsume}),
 		"dnssec":          canonical(c.DNSSEC.Resolver.Off),
 		"fleet":           canonical(Fleet{Servers: f.Servers, Keys: f.Keys}),
 		"keys":            canonical(keys),

@@ -22,8 +22,8 @@ const MembersCatalog = "catalog.geodns.invalid."
 type Membership struct {
 	// Self is this server's name in Servers, or "" without the list.
 	Self string
-	// Catalog lists the members' zones.
-	Catalog string
+	// Catalog lists the members' zones. OwnCatalog is its name in this server's file, which counts only on the primary.
+	Catalog, OwnCatalog string
 	// MemberKeys names the TSIG keys that follow from Keys. The first one signs.
 	MemberKeys []string
 	// Primary and Leads are the arguments of As.
@@ -81,7 +81,8 @@ func (c *Config) Join(name string) error {
 		c.Transfer.Allow = append(c.Transfer.Allow, Peer{Key: key.Name})
 		c.Transfer.Decisions = append(c.Transfer.Decisions, key.Name)
 	}
-	f.Catalog = cmp.Or(c.Catalog.Produce, MembersCatalog)
+	f.OwnCatalog = cmp.Or(c.Catalog.Produce, MembersCatalog)
+	f.Catalog = f.OwnCatalog
 	f.OutsideNotify, f.OutsideConsume = c.Transfer.Notify, c.Catalog.Consume
 	*c = *c.As("", false)
 	return nil
@@ -101,6 +102,7 @@ func (c *Config) Rejoin(running *Config) error {
 	if err := c.Join(was.Self); err != nil {
 		return err
 	}
+	c.Fleet.Catalog = was.Catalog
 	*c = *c.As(was.Primary, was.Leads)
 	return nil
 }
@@ -118,6 +120,9 @@ func (c *Config) As(primary string, leads bool) *Config {
 	f := &c.Fleet
 	f.Primary = primary
 	f.Leads = leads
+	if leads {
+		f.Catalog = f.OwnCatalog
+	}
 	c.Relay = netip.AddrPort{}
 	c.Transfer.Notify = slices.Clone(f.OutsideNotify)
 	c.Catalog = Catalog{Produce: f.Catalog, Consume: f.OutsideConsume}

@@ -24,11 +24,11 @@ func TestRoleOnTheWire(t *testing.T) {
 		Asks: 5, Ready: true, HandsTo: 6, Process: 7, Fitness: role.Matches, Candidate: true, LastResort: true, InSync: true,
 		Flaw: role.FlawQuorum, Stopping: true, Invites: 8,
 	}
-	send := func() { network{p.Sender}.Announce(report) }
+	send := func() { announcer{network{p.Sender}, func() string { return "catalog.example." }}.Announce(report) }
 	p.ExpectBytes("role", send, map[string]string{
 		"role": `{"term":2,"primary":"ns1","run":3,"phase":"writing","boot":4,"hears-primary":true,"asks":5,"ready":true,"hands-to":6,` +
 			`"process":7,"fitness":3,"candidate":true,"last-resort":true,"in-sync":true,"flaw":"quorum","stopping":true,"invites":8,` +
-			`"hides-steering":true}`,
+			`"hides-steering":true,"catalog":"catalog.example."}`,
 	})
 	fleettest.ExpectRead(t, send, network{p.Receiver}.Heard, map[string]role.Report{"ns1": report})
 }

@@ -31,7 +31,7 @@ func (zs *zoneSet) all() (list []*zone.Zone) {
 	return list
 }
 
-// isCatalog also covers the former catalog, which a member keeps while its catalog.produce differs from the primary's.
+// isCatalog also covers the former catalog, which a member keeps until it has the renamed one.
 func (zs *zoneSet) isCatalog(z *zone.Zone) bool {
 	return wire.NameString(z.Apex()) == fleetOf(zs.Settings).Catalog || primary.IsMembersCatalog(z)
 }

@@ -33,7 +33,9 @@ func TestCatalogChangesAtPull(t *testing.T) {
 	f.AwaitAnswer("www", strings.Join(f.Web, " "))
 
 	f.pushWithZone("catalog: {produce: catalog.example}", "first.example")
-	f.pullInOrder(append([]*harness.Machine{primary}, f.others(primary)...))
+	f.pullInOrder([]*harness.Machine{primary})
+	f.awaitZones() // the others follow the primary's catalog before they pull
+	f.pullInOrder(f.others(primary))
 	f.awaitCatalog("catalog.example", membersCatalog)
 
 	f.Clone.Set("catalog: {produce: renamed.example}")
@@ -86,10 +88,23 @@ func (f *catalogFleet) pullInOrder(members []*harness.Machine) {
 	}
 }
 
+func (f *catalogFleet) awaitZones() {
+	f.Helper()
+	for _, m := range f.Members {
+		for _, zone := range f.zones {
+			served := func() error { return m.Expect("www."+zone, strings.Join(f.Web, " ")) }
+			if err := harness.Retry(time.Minute, 200*time.Millisecond, served); err != nil {
+				f.Fatal(err)
+			}
+		}
+	}
+}
+
 // awaitCatalog waits until every member serves all zones and their catalog, but not the former catalog, without a problem.
 func (f *catalogFleet) awaitCatalog(name, former string) {
 	f.Helper()
 	f.AwaitProtected()
+	f.awaitZones()
 	want := strings.Join(slices.Sorted(slices.Values(f.zones)), ".\n") + "."
 	for _, m := range f.Members {
 		err := harness.Retry(time.Minute, 200*time.Millisecond, func() error {
@@ -99,11 +114,6 @@ func (f *catalogFleet) awaitCatalog(name, former string) {
 			}
 			if status, err := m.Run("status", "--long"); err != nil || regexp.MustCompile(`(?m)^ *! |`+former).MatchString(status) {
 				return fmt.Errorf("the status of %s (error: %v) has a problem, or the catalog %s:\n%s", m, err, former, status)
-			}
-			for _, zone := range f.zones {
-				if err := m.Expect("www."+zone, strings.Join(f.Web, " ")); err != nil {
-					return err
-				}
 			}
 			return m.Expect(former, "REFUSED")
 		})

@@ -28,6 +28,7 @@ var acts = map[string]func(*history, *server){
 	"late-grant":     (*history).grantLate,
 	"late-zone":      (*history).changeZonesLate,
 	"late-rollback":  (*history).rollBackLate,
+	"late-catalog":   (*history).switchCatalogLate,
 	"restore-zone":   (*history).restoreZone,
 	"cut-off":        (*history).cutOffAfterCommit,
 	"hand-edit":      (*history).editByHand,
@@ -59,7 +60,8 @@ var (
 		restart@member wipe@member damage@member restore@member switchover@member takeover@member late-takeover@member cut-off@member`)
 	// faultsWithEtcd leaves out what needs --force, or a primary that acknowledges updates alone.
 	faultsWithEtcd = strings.Fields(`restart@0 wipe@0 restore@0 restart@member wipe@member restore@member stale@member newer@member
-		takeover@member cut-off@member cut-off@member late-grant@member late-zone@member restore-zone@member`)
+		takeover@member cut-off@member cut-off@member late-grant@member late-zone@member restore-zone@member
+		late-catalog@member`)
 )
 
 func (h *history) head() commit { return h.commits[len(h.commits)-1] }

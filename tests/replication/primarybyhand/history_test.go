@@ -111,6 +111,8 @@ type history struct {
 	repository *server  // only its directory is used
 	ids        []string // of the commits in git
 
+	catalogSection string // of the next commit's geodns.yaml
+
 	commits   []commit
 	checkouts map[*server]int // indexes of commits
 	backedUp  map[*server]int // the checkouts in the backups

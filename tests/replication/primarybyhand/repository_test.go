@@ -15,10 +15,10 @@ import (
 // This file has the git repository of TestOneHistory, and the acts in which checkouts differ when the primary changes.
 // Each server follows a branch of its own, so that the test decides which commit a pull brings.
 
-var lateFaults = strings.Fields("late-grant@member late-zone@member late-rollback@member hand-edit@member restore-zone@member")
+var lateFaults = strings.Fields("late-grant@member late-zone@member late-rollback@member hand-edit@member restore-zone@member late-catalog@member")
 
 // lateChanges has each of those faults, so that every run tries them.
-const lateChanges = "late-grant@1.187 late-rollback@2.3 hand-edit@1.1 late-zone@1.1 restore-zone@2.66"
+const lateChanges = "late-grant@1.187 late-rollback@2.3 hand-edit@1.1 late-zone@1.1 restore-zone@2.66 late-catalog@1.1"
 
 func (h *history) createRepository() {
 	h.repository = h.newServer("repository", "")
@@ -35,7 +35,7 @@ func (h *history) record(next commit) {
 		h.logChanges(h.head(), next)
 	}
 	next.writeZones(h.repository)
-	h.repository.Write("geodns.yaml", next.config(h.cluster)+h.fleetSection())
+	h.repository.Write("geodns.yaml", next.config(h.cluster)+h.catalogSection+h.fleetSection())
 	id := h.repository.MustShell("git add -A; git commit -qm change --allow-empty; git rev-parse HEAD")
 	h.ids = append(h.ids, strings.TrimSpace(id))
 	h.commits = append(h.commits, next)
@@ -247,6 +247,21 @@ func (h *history) pushLate(next commit, successor *server) {
 
 func (h *history) grantLate(s *server)       { h.pushLate(h.regranted(), s) }
 func (h *history) changeZonesLate(s *server) { h.pushLate(h.rezoned(), s) }
+
+// switchCatalogLate turns catalog.produce on and off, and the primary changes in between each time.
+func (h *history) switchCatalogLate(successor *server) {
+	for _, section := range []string{"catalog: {produce: catalog.example}\n", ""} {
+		former := h.primary
+		h.catalogSection = section
+		h.pushLate(h.head().edited(h.random), successor)
+		for _, s := range h.servers {
+			h.pull(s)
+			s.reload()
+		}
+		h.compare()
+		successor = former
+	}
+}
 
 func (h *history) rollBackLate(s *server) {
 	h.pull(s)
