@@ -16,7 +16,7 @@ const waitRow = "The kind's wait is not over"
 
 // factsOfRows translates the first column of the manual's tables.
 func factsOfRows() map[string]func(*facts) {
-	const ownFault = "It is the [own fault](notifications.md#alerts-with-many-domains) of zones with `critical: false`"
+	const ownFault = "It is the [own fault](many-domains.md#alerts) of zones with `critical: false`"
 	return map[string]func(*facts){
 		"All failed nodes pass their probes again, and no name lacks them": func(f *facts) { f.nodesReturn = true },
 		"No node can serve some users":                                     func(f *facts) { f.effect = unserved },

@@ -1,6 +1,7 @@
 // Package onename follows the pages that start with one name, in a private DNS tree, while visitors look up the domain.
 // docs/guide/one-name.md moves one name from a provider, then the whole domain, and then everything back.
 // docs/keep-your-name-servers.md moves a domain from two BIND servers in three stages.
+// docs/many-domains.md moves forty customers from BIND, and keeps a provider.
 package onename
 
 import (
