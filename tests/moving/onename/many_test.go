@@ -126,7 +126,7 @@ func (h *hoster) applyChange() {
 }
 
 func (h *hoster) turnOnCatalog() {
-	h.Clone.Append("geodns.yaml", h.readNext("produce"))
+	h.Clone.Replace("geodns.yaml", "\nzone:\n", "\n"+h.readNext("produce"))
 	h.applyChange()
 	h.askProvider(true)
 	h.awaitOnProvider("NOERROR", "catalog.example")
