@@ -75,11 +75,13 @@ func inSigs(rel []byte) bool { _, top := splitTop(rel); return top == dnssec.Lab
 // setsWhere returns the RRsets whose relative names match. They are sorted by name, to keep the order
 // of messages stable.
 func setsWhere(z *zone.Zone, match func(rel []byte) bool) (found []raw) {
-	for owner, s := range z.Each {
-		if rel := z.Relative(owner); match(rel) {
-			found = append(found, raw{slices.Clone(owner), len(rel), s.Type, s.TTL, s.Records})
+	z.EachNode(func(n zone.Node) {
+		if rel := n.Rel(); match(rel) {
+			for it := n.All(); it.Next(); {
+				found = append(found, raw{slices.Concat(rel, z.Apex()), len(rel), it.Set.Type, it.Set.TTL, it.Set.Records})
+			}
 		}
-	}
+	})
 	slices.SortFunc(found, func(a, b raw) int { return slices.Compare(a.owner, b.owner) })
 	return found
 }

@@ -29,8 +29,7 @@ type mapReader struct {
 	c      *compiler
 	own    bool           // problems are reported
 	orders map[string]int // by text
-	parser steertxt.MapParser
-	sum    hash.Hash // of the records so far
+	sum    hash.Hash      // of the records so far
 }
 
 // declareMaps parses the map records among the RRsets below _map.
@@ -69,7 +68,7 @@ func (c *compiler) declareMaps(d *declared, sets []raw, own bool) {
 // read adds one record to the map.
 func (m *mapReader) read(r *raw, data, apex []byte) {
 	text, _ := wire.JoinText(data)
-	spec, problems := m.parser.Parse(text, steertxt.Origin{Apex: apex, Lenient: m.c.o.Lenient})
+	spec, problems := steertxt.ParseMap(text, steertxt.Origin{Apex: apex, Lenient: m.c.o.Lenient})
 	if !m.c.parsed(r, data, problems, m.own) {
 		m.Invalid = true
 		// The mistake may be in only= itself.

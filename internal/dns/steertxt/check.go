@@ -22,14 +22,14 @@ const (
 func ParseCheck(text []byte, o Origin) (Check, []Problem) {
 	p := newParser(check, text, o)
 	c := Check{Version: p.version, Must: p.must, Tags: p.all}
-	blank := func() []field { return (&Check{Version: c.Version, Type: c.Type}).fields() }
+	blank := func(w *walker) { (&Check{Version: c.Version, Type: c.Type}).fields(w) }
 	if !p.checkType(&c) {
 		p.slips(blank)
 		return c, p.done()
 	}
 	p.dropInapplicableTags(c.Type)
 	c.setDefaults(o)
-	p.read(c.fields())
+	p.read(c.fields)
 	p.slips(blank)
 	p.checkWhole(&c)
 	c.qualify(o)
@@ -121,56 +121,57 @@ func defaultPort(c *Check) uint16 {
 	return p.port
 }
 
-func (c *Check) fields() []field {
-	tls := []string{"no", "yes"}
+// tlsWords are the values of tls=, by TLSMode.
+var tlsWords = []string{"no", "yes", "starttls"}
+
+func (c *Check) fields(w *walker) {
+	tls := tlsWords
 	switch {
-	case c.Type.protocol().startsTLS():
-		tls = append(tls, "starttls")
 	case c.Type == CheckHTTPS:
 		tls = nil // https always uses TLS
+	case !c.Type.protocol().startsTLS():
+		tls = tlsWords[:2]
 	}
 	standard := c.timing()
-	return []field{
-		{"type", nil, func() []string { return valueIf(c.Type != "", string(c.Type)) }},
-		numberField("port", &c.Port, 1, 65535, defaultPort(c)),
-		durationField("every", &c.Every, minEvery, day, standard.every),
-		durationField("timeout", &c.Timeout, minTimeout, day, c.defaultTimeout()),
-		numberField("fall", &c.Fall, 1, maxTurns, standard.fall),
-		numberField("rise", &c.Rise, 1, maxTurns, standard.rise),
-		yesField("hold", &c.Hold),
-		{"path", func(p *parser, t *Tag) { c.Path = p.path(t) }, func() []string { return valueIf(c.Path != "" && c.Path != "/", c.Path) }},
-		hostField("host", &c.Host, ""),
-		{
-			"method", func(p *parser, t *Tag) { c.Method, _ = p.word(t, "GET", "HEAD") },
-			func() []string { return valueIf(c.Method == "HEAD", c.Method) },
-		},
-		{"status", func(p *parser, t *Tag) { c.Status = p.status(t) }, c.statusText},
-		textField("body", &c.Body),
-		{"header", c.header, func() []string { return c.Headers }},
-		yesField("http2", &c.HTTP2),
-		wordField("tls", &c.TLS, tls...),
-		hostField("sni", &c.SNI, c.Host),
-		yesField("verify", &c.Verify),
-		{"cert-days", c.certDays, func() []string { return valueIf(c.CertDays > 0 || c.IgnoresExpiry, strconv.Itoa(c.CertDays)) }},
-		{"send", c.send, func() []string { return valueIf(c.Send != "", c.Send) }},
-		textField("expect", &c.Expect),
-		hostField("helo", &c.Helo, ""),
-		yesField("mail", &c.Mail),
-		nameField("name", &c.Name),
-		{
-			"qtype", func(p *parser, t *Tag) { c.QType = p.qtype(t) },
-			func() []string { return valueIf(c.QType != 0 && c.QType != wire.TypeSOA, typeText(c.QType)) },
-		},
-		{"rcode", func(p *parser, t *Tag) { c.Rcode = p.rcode(t) }, c.rcodeText},
-		{"answer", c.answer, func() []string { return c.Answers }},
-		eitherField("transport", &c.TCP, "udp", "tcp"),
-		{"use", func(p *parser, t *Tag) { c.Use = p.use(t) }, func() []string { return valueIf(c.Use != "", c.Use) }},
-		wordField("role", &c.Role, "any", "writable", "replica"),
-		durationField("lag", &c.Lag, time.Second, day, 0),
-		textField("service", &c.Service),
-		{"flaky", func(p *parser, t *Tag) { c.Flaky = p.flaky(t) }, func() []string { return valueIf(c.Flaky != c.defaultFlaky(), c.Flaky.String()) }},
-		{"vote", func(p *parser, t *Tag) { c.NoVote = !p.yes(t) }, func() []string { return valueIf(c.NoVote, "no") }},
-	}
+	w.field("type", nil, func() []string { return valueIf(c.Type != "", string(c.Type)) })
+	numberField(w, "port", &c.Port, 1, 65535, defaultPort(c))
+	durationField(w, "every", &c.Every, minEvery, day, standard.every)
+	durationField(w, "timeout", &c.Timeout, minTimeout, day, c.defaultTimeout())
+	numberField(w, "fall", &c.Fall, 1, maxTurns, standard.fall)
+	numberField(w, "rise", &c.Rise, 1, maxTurns, standard.rise)
+	yesField(w, "hold", &c.Hold)
+	w.field("path", func(p *parser, t *Tag) { c.Path = p.path(t) }, func() []string { return valueIf(c.Path != "" && c.Path != "/", c.Path) })
+	hostField(w, "host", &c.Host, "")
+	w.field(
+		"method", func(p *parser, t *Tag) { c.Method, _ = p.word(t, "GET", "HEAD") },
+		func() []string { return valueIf(c.Method == "HEAD", c.Method) },
+	)
+	w.field("status", func(p *parser, t *Tag) { c.Status = p.status(t) }, c.statusText)
+	textField(w, "body", &c.Body)
+	w.field("header", c.header, func() []string { return c.Headers })
+	yesField(w, "http2", &c.HTTP2)
+	wordField(w, "tls", &c.TLS, tls...)
+	hostField(w, "sni", &c.SNI, c.Host)
+	yesField(w, "verify", &c.Verify)
+	w.field("cert-days", c.certDays, func() []string { return valueIf(c.CertDays > 0 || c.IgnoresExpiry, strconv.Itoa(c.CertDays)) })
+	w.field("send", c.send, func() []string { return valueIf(c.Send != "", c.Send) })
+	textField(w, "expect", &c.Expect)
+	hostField(w, "helo", &c.Helo, "")
+	yesField(w, "mail", &c.Mail)
+	nameField(w, "name", &c.Name)
+	w.field(
+		"qtype", func(p *parser, t *Tag) { c.QType = p.qtype(t) },
+		func() []string { return valueIf(c.QType != 0 && c.QType != wire.TypeSOA, typeText(c.QType)) },
+	)
+	w.field("rcode", func(p *parser, t *Tag) { c.Rcode = p.rcode(t) }, c.rcodeText)
+	w.field("answer", c.answer, func() []string { return c.Answers })
+	eitherField(w, "transport", &c.TCP, "udp", "tcp")
+	w.field("use", func(p *parser, t *Tag) { c.Use = p.use(t) }, func() []string { return valueIf(c.Use != "", c.Use) })
+	wordField(w, "role", &c.Role, "any", "writable", "replica")
+	durationField(w, "lag", &c.Lag, time.Second, day, 0)
+	textField(w, "service", &c.Service)
+	w.field("flaky", func(p *parser, t *Tag) { c.Flaky = p.flaky(t) }, func() []string { return valueIf(c.Flaky != c.defaultFlaky(), c.Flaky.String()) })
+	w.field("vote", func(p *parser, t *Tag) { c.NoVote = !p.yes(t) }, func() []string { return valueIf(c.NoVote, "no") })
 }
 
 // certDays parses cert-days=. 0 is allowed where it differs from the default.
@@ -244,6 +245,9 @@ func code(s string) int {
 
 // statusText formats status=, omitting the default.
 func (c *Check) statusText() []string {
+	if c.HasDefaultStatus() {
+		return nil
+	}
 	var list []string
 	for _, r := range c.Status {
 		text := strconv.Itoa(r.Low)
@@ -251,9 +255,6 @@ func (c *Check) statusText() []string {
 			text += "-" + strconv.Itoa(r.High)
 		}
 		list = append(list, text)
-	}
-	if c.HasDefaultStatus() {
-		return nil
 	}
 	return joined(list)
 }

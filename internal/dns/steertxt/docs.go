@@ -230,7 +230,7 @@ var answerDocs = []TagDoc{
 		Example: "type=MX",
 	},
 	{
-		Record: steer, Tag: "policy", Values: strings.Join(policyWords(), "|"), Default: "all",
+		Record: steer, Tag: "policy", Values: strings.Join(policyWords, "|"), Default: "all",
 		Text: "[Chooses the sites](steering.md#policies) for a client. policy=all returns the addresses of all sites. " +
 			"policy=nearest returns the nearest working site. policy=failover returns the first working site or node in the order= " +
 			"tag",

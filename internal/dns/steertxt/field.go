@@ -10,38 +10,48 @@ import (
 	"geodns/internal/dns/wire"
 )
 
-// field maps a tag to a struct field. read parses the tag. values formats it, returning nothing for
-// the default value. Each record kind lists its fields in the same order as Tags.
-type field struct {
-	key    string
-	read   func(p *parser, t *Tag) // nil if the tag is parsed separately
-	values func() []string
+// walker visits the fields of a record, either to parse one tag or to format all. Each record kind visits its fields
+// in the same order as Tags. A list of fields would need two closures on the heap for each.
+type walker struct {
+	p    *parser
+	tag  *Tag // the tag to parse, or nil to format
+	text []byte
+}
+
+// field maps a tag to a struct field. read parses the tag, and is nil if that is done separately. values formats it,
+// returning nothing for the default value.
+func (w *walker) field(key string, read func(p *parser, t *Tag), values func() []string) {
+	if w.tag != nil {
+		if w.tag.Key == key && read != nil {
+			read(w.p, w.tag)
+		}
+		return
+	}
+	for _, v := range values() {
+		w.text = append(append(w.text, "; "...), key...)
+		if v != "" {
+			w.text = append(append(w.text, '='), encode(v)...)
+		}
+	}
 }
 
 // read parses the record's tags into fields.
-func (p *parser) read(fields []field) {
+func (p *parser) read(fields func(*walker)) {
+	w := &walker{p: p}
 	for i := range p.tags {
-		t := &p.tags[i]
-		at := slices.IndexFunc(fields, func(f field) bool { return f.key == t.Key })
-		if at >= 0 && fields[at].read != nil {
-			fields[at].read(p, t)
-		}
+		w.tag = &p.tags[i]
+		fields(w)
 	}
 }
 
 // format returns the canonical form of a record, with absolute names and without default or unknown
 // tags. Parsing it yields the same value.
-func format(version string, fields []field, must []string) string {
-	text := "v=" + version
-	for _, f := range append(fields, field{key: "must", values: func() []string { return joined(must) }}) {
-		for _, v := range f.values() {
-			text += "; " + f.key
-			if v != "" {
-				text += "=" + encode(v)
-			}
-		}
-	}
-	return text
+func format(version string, fields func(*walker), must []string) string {
+	const usualLength = 96
+	w := &walker{text: append(append(make([]byte, 0, usualLength), "v="...), version...)}
+	fields(w)
+	w.field("must", nil, func() []string { return joined(must) })
+	return string(w.text)
 }
 
 // valueIf returns a list containing value if cond is true, and nil otherwise.
@@ -55,82 +65,92 @@ func valueIf(cond bool, value string) []string {
 // joined returns a list as one comma-separated value.
 func joined(list []string) []string { return valueIf(len(list) > 0, strings.Join(list, ",")) }
 
-func yesField(key string, v *bool) field {
-	return field{key, func(p *parser, t *Tag) { *v = p.yes(t) }, func() []string { return valueIf(*v, "yes") }}
+func yesField(w *walker, key string, v *bool) {
+	w.field(key, func(p *parser, t *Tag) { *v = p.yes(t) }, func() []string { return valueIf(*v, "yes") })
 }
 
 // eitherField declares a tag with two values. v is set for the one that is not the default.
-func eitherField(key string, v *bool, standard, other string) field {
-	return field{key, func(p *parser, t *Tag) {
-		w, _ := p.word(t, standard, other)
-		*v = w == other
-	}, func() []string { return valueIf(*v, other) }}
+func eitherField(w *walker, key string, v *bool, standard, other string) {
+	w.field(key, func(p *parser, t *Tag) {
+		found, _ := p.word(t, standard, other)
+		*v = found == other
+	}, func() []string { return valueIf(*v, other) })
 }
 
-func nameField(key string, v *wire.Domain) field {
-	return field{key, func(p *parser, t *Tag) { *v, _ = p.name(key, item{t.Value, t.ValueAt}) }, func() []string { return nameValue(*v) }}
+func nameField(w *walker, key string, v *wire.Domain) {
+	w.field(key, func(p *parser, t *Tag) { *v, _ = p.name(key, item{t.Value, t.ValueAt}) }, func() []string { return nameValue(*v) })
 }
 
-func numberField[T int | uint16 | uint64](key string, v *T, low, high uint64, standard T) field {
-	return field{key, func(p *parser, t *Tag) {
+func numberField[T int | uint16 | uint64](w *walker, key string, v *T, low, high uint64, standard T) {
+	w.field(key, func(p *parser, t *Tag) {
 		if n, ok := p.number(t, low, high); ok {
 			*v = T(n)
 		}
-	}, func() []string { return valueIf(*v != standard, strconv.FormatUint(uint64(*v), 10)) }}
+	}, func() []string {
+		if *v == standard {
+			return nil
+		}
+		return []string{strconv.FormatUint(uint64(*v), 10)}
+	})
 }
 
-func durationField(key string, v *time.Duration, low, high, standard time.Duration) field {
-	return field{key, func(p *parser, t *Tag) {
+func durationField(w *walker, key string, v *time.Duration, low, high, standard time.Duration) {
+	w.field(key, func(p *parser, t *Tag) {
 		if d, ok := p.duration(t, low, high); ok {
 			*v = d
 		}
-	}, func() []string { return valueIf(*v != standard, durationText(*v)) }}
+	}, func() []string {
+		if *v == standard {
+			return nil
+		}
+		return []string{durationText(*v)}
+	})
 }
 
 // wordField declares a tag whose value is one of words. The first word is the default.
-func wordField[T ~uint8](key string, v *T, words ...string) field {
-	return field{key, func(p *parser, t *Tag) {
-		w, _ := p.word(t, words...)
-		*v = T(max(slices.Index(words, w), 0))
+func wordField[T ~uint8](w *walker, key string, v *T, words ...string) {
+	w.field(key, func(p *parser, t *Tag) {
+		found, _ := p.word(t, words...)
+		*v = T(max(slices.Index(words, found), 0))
 	}, func() []string {
 		if *v == 0 || int(*v) >= len(words) {
 			return nil
 		}
-		return words[*v : *v+1]
-	}}
+		return []string{words[*v]}
+	})
 }
 
-func textField(key string, v *string) field {
-	return field{key, func(p *parser, t *Tag) { *v, _ = p.text255(t) }, func() []string { return valueIf(*v != "", *v) }}
+func textField(w *walker, key string, v *string) {
+	w.field(key, func(p *parser, t *Tag) { *v, _ = p.text255(t) }, func() []string { return valueIf(*v != "", *v) })
 }
 
 // hostField declares a tag whose value is a hostname, stored without its trailing dot.
-func hostField(key string, v *string, standard string) field {
-	return field{
+func hostField(w *walker, key string, v *string, standard string) {
+	w.field(
 		key, func(p *parser, t *Tag) { *v, _ = p.hostname(t) }, func() []string { return valueIf(*v != "" && *v != standard, *v+".") },
-	}
+	)
 }
 
 // reader parses a reference to a site, node, check or address.
 type reader func(p *parser, key string, it item) (string, bool)
 
-func labelField(key string, v *string, read reader) field {
-	return field{
+func labelField(w *walker, key string, v *string, read reader) {
+	w.field(
 		key, func(p *parser, t *Tag) { *v, _ = read(p, key, item{t.Value, t.ValueAt}) }, func() []string { return valueIf(*v != "", *v) },
-	}
+	)
 }
 
-func labelsField(key string, v *[]string, read reader) field {
-	return field{key, func(p *parser, t *Tag) { *v = p.labels(t, read) }, func() []string { return joined(*v) }}
+func labelsField(w *walker, key string, v *[]string, read reader) {
+	w.field(key, func(p *parser, t *Tag) { *v = p.labels(t, read) }, func() []string { return joined(*v) })
 }
 
 // eachField declares a repeatable tag with one value per occurrence.
-func eachField[V any](key string, v *[]V, read func(*parser, *Tag) (V, bool), text func(V) string) field {
-	return field{key, func(p *parser, t *Tag) {
+func eachField[V any](w *walker, key string, v *[]V, read func(*parser, *Tag) (V, bool), text func(V) string) {
+	w.field(key, func(p *parser, t *Tag) {
 		if one, ok := read(p, t); ok && p.once(t, text(one), t.Key+"="+t.Value+" appears twice", "remove the duplicate") {
 			*v = append(*v, one)
 		}
-	}, func() []string { return lists.Map(*v, text) }}
+	}, func() []string { return lists.Map(*v, text) })
 }
 
 // once reports an error and returns false if value already appeared under the same key.

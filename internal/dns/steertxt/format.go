@@ -3,24 +3,24 @@ package steertxt
 import "strconv"
 
 // String returns the record's text in canonical form.
-func (s Site) String() string { return format(Version1.tag(site), s.fields(), s.Must) }
+func (s Site) String() string { return format(Version1.tag(site), s.fields, s.Must) }
 
 // String returns the record's text in canonical form.
-func (n Node) String() string { return format(n.Version.tag(node), n.fields(), n.Must) }
+func (n Node) String() string { return format(n.Version.tag(node), n.fields, n.Must) }
 
 // String returns the record's text in canonical form.
 func (c Check) String() string {
 	if c.Node != "" {
-		return format(c.Version.tag(check), c.fields(), c.Must) + "; node=" + encode(c.Node)
+		return format(c.Version.tag(check), c.fields, c.Must) + "; node=" + encode(c.Node)
 	}
-	return format(c.Version.tag(check), c.fields(), c.Must)
+	return format(c.Version.tag(check), c.fields, c.Must)
 }
 
 // String returns the record's text in canonical form.
-func (s Steer) String() string { return format(s.Version.tag(steer), s.fields(), s.Must) }
+func (s Steer) String() string { return format(s.Version.tag(steer), s.fields, s.Must) }
 
 // String returns the record's text in canonical form.
-func (s State) String() string { return format(Version1.tag(state), s.fields(), s.Must) }
+func (s State) String() string { return format(Version1.tag(state), s.fields, s.Must) }
 
 // String returns the value for pick=.
 func (p Pick) String() string { return word(int(p), pickWords[:]) }

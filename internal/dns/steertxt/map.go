@@ -29,46 +29,31 @@ type Map struct {
 }
 
 // ParseMap parses a v=map1 record. The Map is valid only if none of the problems is an error.
-func ParseMap(text []byte, o Origin) (Map, []Problem) { return new(MapParser).Parse(text, o) }
-
-// MapParser parses many records faster than ParseMap. The zero value is ready to use, but must not be
-// copied afterwards.
-type MapParser struct {
-	m      Map
-	fields []field // of m
-}
-
-// Parse is like ParseMap.
-func (x *MapParser) Parse(text []byte, o Origin) (Map, []Problem) {
-	if x.fields == nil {
-		x.fields = x.m.fields()
-	}
+func ParseMap(text []byte, o Origin) (Map, []Problem) {
 	p := newParser(siteMap, text, o)
-	x.m = Map{Must: p.must, Tags: p.all}
-	p.read(x.fields)
-	p.slips(func() []field { return new(Map).fields() })
-	if slices.Contains(x.m.Countries, "EU") && len(x.m.Groups) == 0 {
+	m := Map{Must: p.must, Tags: p.all}
+	p.read(m.fields)
+	p.slips(func(w *walker) { new(Map).fields(w) })
+	if slices.Contains(m.Countries, "EU") && len(m.Groups) == 0 {
 		p.add(true, RuleCountry, p.all.Find("country", "EU"), "country",
 			"country=EU matches no member state, only European addresses of unknown country",
 			"use group=EU for the European Union, or continent=EU for Europe")
 	}
-	return x.m, p.done()
+	return m, p.done()
 }
 
 // String returns the record's text in canonical form.
-func (m Map) String() string { return format(Version1.tag(siteMap), m.fields(), m.Must) }
+func (m Map) String() string { return format(Version1.tag(siteMap), m.fields, m.Must) }
 
-func (m *Map) fields() []field {
-	return []field{
-		labelsField("order", &m.Order, together((*parser).label)),
-		yesField("only", &m.Only),
-		eachField("net", &m.Nets, (*parser).prefix, netip.Prefix.String),
-		eachField("asn", &m.ASNs, (*parser).asn, func(n uint32) string { return strconv.FormatUint(uint64(n), 10) }),
-		eachField("subdivision", &m.Subdivisions, (*parser).subdivision, itself),
-		eachField("country", &m.Countries, (*parser).countryTag, itself),
-		eachField("group", &m.Groups, func(p *parser, t *Tag) (string, bool) { return p.word(t, "EU", "EEA") }, itself),
-		eachField("continent", &m.Continents, (*parser).continent, itself),
-	}
+func (m *Map) fields(w *walker) {
+	labelsField(w, "order", &m.Order, together((*parser).label))
+	yesField(w, "only", &m.Only)
+	eachField(w, "net", &m.Nets, (*parser).prefix, netip.Prefix.String)
+	eachField(w, "asn", &m.ASNs, (*parser).asn, func(n uint32) string { return strconv.FormatUint(uint64(n), 10) })
+	eachField(w, "subdivision", &m.Subdivisions, (*parser).subdivision, itself)
+	eachField(w, "country", &m.Countries, (*parser).countryTag, itself)
+	eachField(w, "group", &m.Groups, func(p *parser, t *Tag) (string, bool) { return p.word(t, "EU", "EEA") }, itself)
+	eachField(w, "continent", &m.Continents, (*parser).continent, itself)
 }
 
 // IsDefault reports whether the record has no selector. An unknown tag counts as one, because it may

@@ -12,7 +12,7 @@ import (
 func ParseNode(text []byte, o Origin) (Node, []Problem) {
 	p := newParser(node, text, o)
 	n := Node{Version: p.version, Weight: 1, Must: p.must, Tags: p.all}
-	p.read(n.fields())
+	p.read(n.fields)
 	if p.tag("probe-addr") == nil {
 		n.ProbeAddr = n.defaultProbeAddr()
 		n.TriesAddr = len(n.Probes) > 0 && !n.ProbeAddr
@@ -22,23 +22,22 @@ func ParseNode(text []byte, o Origin) (Node, []Problem) {
 	if t := p.tag("probe-addr"); t != nil && !n.Tags.Has("probe") {
 		p.clash(t.ValueAt, t.Key, "probe-addr= requires probe=", "remove probe-addr=: without probe=, the node itself is always probed")
 	}
-	p.slips(func() []field { return new(Node).fields() })
+	p.slips(func(w *walker) { new(Node).fields(w) })
 	return n, p.done()
 }
 
-func (n *Node) fields() []field {
-	return append([]field{
-		eachField("addr", &n.Addrs, (*parser).addrTag, netip.Addr.String),
-		{"target", func(p *parser, t *Tag) { n.Target = readTarget(p, t) }, func() []string { return nameValue(n.Target) }},
-		eachField("probe", &n.Probes, (*parser).addrTag, netip.Addr.String),
-		{"need", nil, func() []string { return valueIf(n.Need > 1, strconv.Itoa(n.Need)) }}, // parsed after all probe= tags
-		{"probe-addr", func(p *parser, t *Tag) { n.ProbeAddr = p.yes(t) }, n.probeAddrText},
-		numberField("weight", &n.Weight, 0, maxWeight, 1),
-		labelField("site", &n.Site, (*parser).label),
-		yesField("drain", &n.Drain),
-		numberField("capacity", &n.Capacity, 1, maxCapacity, 0),
-		numberField("fleet-capacity", &n.FleetCapacity, 1, maxCapacity, 0),
-	}, n.Overrides.fields()...)
+func (n *Node) fields(w *walker) {
+	eachField(w, "addr", &n.Addrs, (*parser).addrTag, netip.Addr.String)
+	w.field("target", func(p *parser, t *Tag) { n.Target = readTarget(p, t) }, func() []string { return nameValue(n.Target) })
+	eachField(w, "probe", &n.Probes, (*parser).addrTag, netip.Addr.String)
+	w.field("need", nil, func() []string { return valueIf(n.Need > 1, strconv.Itoa(n.Need)) }) // parsed after all probe= tags
+	w.field("probe-addr", func(p *parser, t *Tag) { n.ProbeAddr = p.yes(t) }, n.probeAddrText)
+	numberField(w, "weight", &n.Weight, 0, maxWeight, 1)
+	labelField(w, "site", &n.Site, (*parser).label)
+	yesField(w, "drain", &n.Drain)
+	numberField(w, "capacity", &n.Capacity, 1, maxCapacity, 0)
+	numberField(w, "fleet-capacity", &n.FleetCapacity, 1, maxCapacity, 0)
+	n.Overrides.fields(w)
 }
 
 func (n *Node) defaultProbeAddr() bool { return len(n.Probes) > 0 && n.Version.defaults().probeAddr }

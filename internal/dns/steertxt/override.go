@@ -17,22 +17,20 @@ type Override struct {
 
 func (o Override) String() string { return strings.TrimPrefix(o.Check+":"+o.Value, ":") }
 
-func (o *Overrides) fields() []field {
-	return []field{
-		overrideField("check-port", &o.Ports, func(p *parser, t *Tag) string {
-			n, _ := p.number(t, 1, 65535)
-			return strconv.FormatUint(n, 10)
-		}),
-		overrideField("check-host", &o.Hosts, func(p *parser, t *Tag) string {
-			host, _ := p.hostname(t)
-			return host + "."
-		}),
-		overrideField("check-path", &o.Paths, (*parser).path),
-	}
+func (o *Overrides) fields(w *walker) {
+	overrideField(w, "check-port", &o.Ports, func(p *parser, t *Tag) string {
+		n, _ := p.number(t, 1, 65535)
+		return strconv.FormatUint(n, 10)
+	})
+	overrideField(w, "check-host", &o.Hosts, func(p *parser, t *Tag) string {
+		host, _ := p.hostname(t)
+		return host + "."
+	})
+	overrideField(w, "check-path", &o.Paths, (*parser).path)
 }
 
-func overrideField(key string, v *[]Override, read func(*parser, *Tag) string) field {
-	return eachField(key, v, func(p *parser, t *Tag) (o Override, ok bool) {
+func overrideField(w *walker, key string, v *[]Override, read func(*parser, *Tag) string) {
+	eachField(w, key, v, func(p *parser, t *Tag) (o Override, ok bool) {
 		value, errors := *t, p.errors
 		if OverriddenCheck(t.Value) != "" {
 			left, right, ok := p.pair(t, "CHECK:VALUE")

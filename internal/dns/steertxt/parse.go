@@ -263,13 +263,18 @@ func alphanumeric(s, extra string) bool {
 func letter(c byte) bool { return 'a' <= c|0x20 && c|0x20 <= 'z' }
 func digit(c byte) bool  { return '0' <= c && c <= '9' }
 
+var (
+	decoder = strings.NewReplacer("%3B", ";", "%3b", ";", "%25", "%")
+	encoder = strings.NewReplacer(";", "%3B", "%3B", "%253B", "%3b", "%253b", "%25", "%2525")
+)
+
 // decode unescapes %3B and %25. Any other % is literal, so floor=50% and path=/a%20b need no
 // escaping.
 func decode(value string) string {
 	if !strings.Contains(value, "%3") && !strings.Contains(value, "%25") {
 		return value
 	}
-	return strings.NewReplacer("%3B", ";", "%3b", ";", "%25", "%").Replace(value)
+	return decoder.Replace(value)
 }
 
 // encode is the inverse of decode.
@@ -277,7 +282,7 @@ func encode(value string) string {
 	if !strings.ContainsAny(value, ";%") {
 		return value
 	}
-	return strings.NewReplacer(";", "%3B", "%3B", "%253B", "%3b", "%253b", "%25", "%2525").Replace(value)
+	return encoder.Replace(value)
 }
 
 // readVersion reports whether v= matches the expected record kind. A mismatch suppresses all other

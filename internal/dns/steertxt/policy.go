@@ -39,12 +39,12 @@ var policies = [...]struct {
 	PolicyFailover: {word: "failover", sequence: InSteps, tags: []string{"order", "failover", "failback", "lead"}, empty: EmptyHold},
 }
 
-func policyWords() (words []string) {
+var policyWords = func() (words []string) {
 	for i := range policies {
 		words = append(words, policies[i].word)
 	}
 	return words
-}
+}()
 
 // String returns the value for policy=.
 func (p Policy) String() string {

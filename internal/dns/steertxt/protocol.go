@@ -127,7 +127,12 @@ func (t CheckType) Probe(p Prober) (string, error) { return t.protocol().probe(p
 
 // Knows reports whether this check type accepts a type-specific tag.
 func (t CheckType) Knows(tag string) bool {
-	return slices.Contains(strings.Fields(t.protocol().tags), tag)
+	for known := range strings.SplitSeq(t.protocol().tags, " ") {
+		if known == tag {
+			return true
+		}
+	}
+	return false
 }
 
 // NeedsEntry reports whether this check type requires use=. Others may have it for a CA or headers.

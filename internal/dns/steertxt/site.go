@@ -14,26 +14,25 @@ const maxCapacity = 1e9
 func ParseSite(text []byte, o Origin) (Site, []Problem) {
 	p := newParser(site, text, o)
 	s := Site{Must: p.must, Tags: p.all}
-	p.read(s.fields())
-	p.slips(func() []field { return new(Site).fields() })
+	p.read(s.fields)
+	p.slips(func(w *walker) { new(Site).fields(w) })
 	return s, p.done()
 }
 
-func (s *Site) fields() []field {
-	return append([]field{
-		eachField("net", &s.Nets, (*parser).prefix, netip.Prefix.String),
-		{"at", func(p *parser, t *Tag) { s.Lat, s.Lon, s.Placed = p.place(t) }, func() []string {
-			return valueIf(s.Placed, strconv.FormatFloat(s.Lat, 'f', -1, 64)+","+strconv.FormatFloat(s.Lon, 'f', -1, 64))
-		}},
-		eachField("subdivision", &s.Subdivisions, (*parser).subdivision, itself),
-		eachField("country", &s.Countries, (*parser).countryTag, itself),
-		eachField("asn", &s.ASNs, (*parser).asn, func(n uint32) string { return strconv.FormatUint(uint64(n), 10) }),
-		eachField("continent", &s.Continents, (*parser).continent, itself),
-		yesField("drain", &s.Drain),
-		numberField("capacity", &s.Capacity, 1, maxCapacity, 0),
-		numberField("fleet-capacity", &s.FleetCapacity, 1, maxCapacity, 0),
-		textField("name", &s.DisplayName),
-	}, s.Overrides.fields()...)
+func (s *Site) fields(w *walker) {
+	eachField(w, "net", &s.Nets, (*parser).prefix, netip.Prefix.String)
+	w.field("at", func(p *parser, t *Tag) { s.Lat, s.Lon, s.Placed = p.place(t) }, func() []string {
+		return valueIf(s.Placed, strconv.FormatFloat(s.Lat, 'f', -1, 64)+","+strconv.FormatFloat(s.Lon, 'f', -1, 64))
+	})
+	eachField(w, "subdivision", &s.Subdivisions, (*parser).subdivision, itself)
+	eachField(w, "country", &s.Countries, (*parser).countryTag, itself)
+	eachField(w, "asn", &s.ASNs, (*parser).asn, func(n uint32) string { return strconv.FormatUint(uint64(n), 10) })
+	eachField(w, "continent", &s.Continents, (*parser).continent, itself)
+	yesField(w, "drain", &s.Drain)
+	numberField(w, "capacity", &s.Capacity, 1, maxCapacity, 0)
+	numberField(w, "fleet-capacity", &s.FleetCapacity, 1, maxCapacity, 0)
+	textField(w, "name", &s.DisplayName)
+	s.Overrides.fields(w)
 }
 
 func (p *parser) countryTag(t *Tag) (string, bool) { return p.country(t.Key, item{t.Value, t.ValueAt}) }

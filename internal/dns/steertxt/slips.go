@@ -8,9 +8,9 @@ import (
 	"geodns/internal/base/humanize"
 )
 
-// slips looks for typing mistakes in tags. blank returns the fields of an unused record of the same
+// slips looks for typing mistakes in tags. blank walks the fields of an unused record of the same
 // kind.
-func (p *parser) slips(blank func() []field) {
+func (p *parser) slips(blank func(*walker)) {
 	docs := docsOf(p.record)
 	for i := range p.all {
 		if t := &p.all[i]; len(p.tags) > 0 && find(docs, t.Key) != nil {
@@ -21,7 +21,7 @@ func (p *parser) slips(blank func() []field) {
 
 // slip reports a tag that has swallowed the next one, or has a typographic character. This replaces
 // any errors about the value, whose remedies would mislead.
-func (p *parser) slip(t *Tag, blank func() []field) {
+func (p *parser) slip(t *Tag, blank func(*walker)) {
 	if !strings.ContainsFunc(t.Value, func(r rune) bool { return r == '=' || r >= utf8.RuneSelf }) {
 		return
 	}
@@ -56,7 +56,7 @@ func (p *parser) slip(t *Tag, blank func() []field) {
 
 // swallowed returns the first tag inside t's value, with At relative to that value. Free text may
 // contain "=", so unless the value is known to be invalid, the inner tag must be valid here.
-func (p *parser) swallowed(t *Tag, invalid bool, blank func() []field) (Tag, bool) {
+func (p *parser) swallowed(t *Tag, invalid bool, blank func(*walker)) (Tag, bool) {
 	const most = 16 // limits the cost for long values
 	var inner []Tag
 	docs := docsOf(p.record)
@@ -82,7 +82,7 @@ func (p *parser) swallowed(t *Tag, invalid bool, blank func() []field) (Tag, boo
 			end = inner[i+1].At
 		}
 		in.Value = strings.Trim(t.Value[in.ValueAt:end], " \t,")
-		if invalid || p.accepts(in, blank()) {
+		if invalid || p.accepts(in, blank) {
 			return in, true
 		}
 	}
@@ -90,7 +90,7 @@ func (p *parser) swallowed(t *Tag, invalid bool, blank func() []field) (Tag, boo
 }
 
 // accepts reports whether t would be a valid addition to the record.
-func (p *parser) accepts(t Tag, fields []field) bool {
+func (p *parser) accepts(t Tag, fields func(*walker)) bool {
 	if t.Value == "" || (p.tag(t.Key) != nil && !find(docsOf(p.record), t.Key).Repeats) {
 		return false
 	}

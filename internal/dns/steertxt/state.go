@@ -9,7 +9,7 @@ import (
 func ParseState(text []byte, o Origin) (State, []Problem) {
 	p := newParser(state, text, o)
 	s := State{Must: p.must, Tags: p.all}
-	p.read(s.fields())
+	p.read(s.fields)
 	p.stateWhole(&s)
 	return s, p.done()
 }
@@ -17,34 +17,30 @@ func ParseState(text []byte, o Origin) (State, []Problem) {
 // maxCount limits commands= and turns= so that incrementing them cannot overflow.
 const maxCount = 1 << 53
 
-func (s *State) fields() []field {
-	return []field{
-		{"drain", func(p *parser, t *Tag) {
-			if t.Value != "" {
-				p.word(t, "yes")
-			}
-			s.Drain = true
-		}, func() []string { return valueIf(s.Drain, "") }},
-		timeField("from", &s.From),
-		timeField("until", &s.Until),
-		yesField("immediate", &s.Immediate),
-		nameField("name", &s.Owner),
-		textField("token", &s.Token),
-		labelField("active", &s.Active, (*parser).step),
-		{"type", func(p *parser, t *Tag) { s.Types = p.types(t) }, func() []string { return typesText(s.Types) }},
-		numberField("commands", &s.Commands, 0, maxCount, 0),
-		numberField("turns", &s.Turns, 0, maxCount, 0),
-		yesField("force", &s.Force),
-		textField("by", &s.By),
-		timeField("since", &s.Since),
-		textField("reason", &s.Reason),
-	}
+func (s *State) fields(w *walker) {
+	w.field("drain", func(p *parser, t *Tag) {
+		if t.Value != "" {
+			p.word(t, "yes")
+		}
+		s.Drain = true
+	}, func() []string { return valueIf(s.Drain, "") })
+	timeField(w, "from", &s.From)
+	timeField(w, "until", &s.Until)
+	yesField(w, "immediate", &s.Immediate)
+	nameField(w, "name", &s.Owner)
+	textField(w, "token", &s.Token)
+	labelField(w, "active", &s.Active, (*parser).step)
+	w.field("type", func(p *parser, t *Tag) { s.Types = p.types(t) }, func() []string { return typesText(s.Types) })
+	numberField(w, "commands", &s.Commands, 0, maxCount, 0)
+	numberField(w, "turns", &s.Turns, 0, maxCount, 0)
+	yesField(w, "force", &s.Force)
+	textField(w, "by", &s.By)
+	timeField(w, "since", &s.Since)
+	textField(w, "reason", &s.Reason)
 }
 
-func timeField(key string, v *time.Time) field {
-	return field{
-		key, func(p *parser, t *Tag) { *v = p.time(t) }, func() []string { return valueIf(!v.IsZero(), v.UTC().Format(time.RFC3339)) },
-	}
+func timeField(w *walker, key string, v *time.Time) {
+	w.field(key, func(p *parser, t *Tag) { *v = p.time(t) }, func() []string { return valueIf(!v.IsZero(), v.UTC().Format(time.RFC3339)) })
 }
 
 // time parses a timestamp (RFC 3339 5.6) without fractional seconds.

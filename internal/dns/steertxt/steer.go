@@ -18,8 +18,8 @@ import (
 func ParseSteer(text []byte, o Origin) (Steer, []Problem) {
 	p := newParser(steer, text, o)
 	s := Steer{Version: p.version, Must: p.must, Tags: p.all}
-	p.read(s.fields())
-	p.slips(func() []field { return new(Steer).fields() })
+	p.read(s.fields)
+	p.slips(func(w *walker) { new(Steer).fields(w) })
 	if p.tag("empty") == nil {
 		s.Empty = policies[s.Policy].empty
 	}
@@ -91,31 +91,29 @@ func (s *Steer) checksText() []string {
 	return joined(s.Check)
 }
 
-func (s *Steer) fields() []field {
-	return []field{
-		{"type", func(p *parser, t *Tag) { s.Types = p.types(t) }, func() []string { return typesText(s.Types) }},
-		wordField("policy", &s.Policy, policyWords()...),
-		labelsField("order", &s.Order, (*parser).step),
-		eitherField("failover", &s.ByHand, "auto", "manual"),
-		{"failback", func(p *parser, t *Tag) { s.Failback = p.failback(t) }, s.Failback.value},
-		eitherField("lead", &s.LeadSelf, "primary", "self"),
-		labelField("default", &s.Default, (*parser).label),
-		labelField("map", &s.Map, (*parser).label),
-		eachField("country", &s.CountryOverrides, (*parser).countryOverride,
-			func(c CountryOverride) string { return c.Country + ":" + c.Site }),
-		{"check", s.checks, s.checksText},
-		{"floor", func(p *parser, t *Tag) { s.Floor = p.floor(t) }, s.Floor.value},
-		{"empty", func(p *parser, t *Tag) { p.empty(s, t) }, s.emptyText},
-		wordField("pick", &s.Pick, pickWords[:]...),
-		eachField("weight", &s.Weights, (*parser).weight, func(w Weight) string { return strconv.Itoa(w.Weight) + "@" + w.What }),
-		numberField("answers", &s.Answers, 1, 65535, 0),
-		{"backup", func(p *parser, t *Tag) { s.Backup = p.backup(t) }, s.backupText},
-		eachField("cname", &s.CNAMEs, (*parser).cname, func(c CNAME) string { return c.Site + ":" + c.Target.String() }),
-		labelsField("pool", &s.Pool, (*parser).label),
-		{"ttl", func(p *parser, t *Tag) { s.TTLLow, s.TTLHigh = p.ttl(t) }, s.ttlText},
-		durationField("ramp", &s.Ramp, time.Second, day, 0),
-		{"with", func(p *parser, t *Tag) { s.With = p.zone(t) }, func() []string { return nameValue(s.With) }},
-	}
+func (s *Steer) fields(w *walker) {
+	w.field("type", func(p *parser, t *Tag) { s.Types = p.types(t) }, func() []string { return typesText(s.Types) })
+	wordField(w, "policy", &s.Policy, policyWords...)
+	labelsField(w, "order", &s.Order, (*parser).step)
+	eitherField(w, "failover", &s.ByHand, "auto", "manual")
+	w.field("failback", func(p *parser, t *Tag) { s.Failback = p.failback(t) }, s.Failback.value)
+	eitherField(w, "lead", &s.LeadSelf, "primary", "self")
+	labelField(w, "default", &s.Default, (*parser).label)
+	labelField(w, "map", &s.Map, (*parser).label)
+	eachField(w, "country", &s.CountryOverrides, (*parser).countryOverride,
+		func(c CountryOverride) string { return c.Country + ":" + c.Site })
+	w.field("check", s.checks, s.checksText)
+	w.field("floor", func(p *parser, t *Tag) { s.Floor = p.floor(t) }, s.Floor.value)
+	w.field("empty", func(p *parser, t *Tag) { p.empty(s, t) }, s.emptyText)
+	wordField(w, "pick", &s.Pick, pickWords[:]...)
+	eachField(w, "weight", &s.Weights, (*parser).weight, func(w Weight) string { return strconv.Itoa(w.Weight) + "@" + w.What })
+	numberField(w, "answers", &s.Answers, 1, 65535, 0)
+	w.field("backup", func(p *parser, t *Tag) { s.Backup = p.backup(t) }, s.backupText)
+	eachField(w, "cname", &s.CNAMEs, (*parser).cname, func(c CNAME) string { return c.Site + ":" + c.Target.String() })
+	labelsField(w, "pool", &s.Pool, (*parser).label)
+	w.field("ttl", func(p *parser, t *Tag) { s.TTLLow, s.TTLHigh = p.ttl(t) }, s.ttlText)
+	durationField(w, "ramp", &s.Ramp, time.Second, day, 0)
+	w.field("with", func(p *parser, t *Tag) { s.With = p.zone(t) }, func() []string { return nameValue(s.With) })
 }
 
 // Enumeration keywords, indexed by value.
