@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"geodns/internal/base/garbage"
 	"geodns/internal/base/humanize"
 	"geodns/internal/base/trust"
 	"geodns/internal/config"
@@ -227,6 +228,6 @@ func (d *instance) applyProbing(cfg *config.Config, changed []string) {
 func (d *instance) reloadGeography(force bool) {
 	d.files.Lock()
 	defer d.files.Unlock()
-	defer d.files.TuneGC()()
+	defer garbage.Hold()()
 	d.geography.Update(d.Publisher.Programs.Rankings(), force)
 }

@@ -1,5 +1,5 @@
-// Package garbage sets the pace of the runtime's garbage collector. It keeps the collector out of a small server's start,
-// and leaves a quiet server little room for garbage.
+// Package garbage sets the pace of the runtime's garbage collector, and nothing else in a server does. It keeps the collector out of
+// a small server's start and away from threads of low priority, and leaves a quiet server little room for garbage.
 package garbage
 
 import (
@@ -16,17 +16,24 @@ const (
 	smallHeap = 2 << 20
 	// tightPercent is cheap while the heap mostly holds large arrays without pointers.
 	tightPercent = 10
+	// flatStartPercent limits the peak of a start whose heap is mostly such arrays, as with one large zone.
+	flatStartPercent = 25
+	// leastHeadroom is how much Hold lets even a small heap grow.
+	leastHeadroom = 256 << 20
+	// leastGoal is the size that the runtime assumes for a smaller heap.
+	leastGoal = 4 << 20
 )
 
 // pacer owns the runtime's percentage. Its fields say what each party wants, and apply decides among them.
 type pacer struct {
 	sync.Mutex
 	postponed bool
-	tightened int // the number of calls of Tighten that have not ended
-	percent   int // what SetPercent, or else GOGC, has asked for
-	adapting  bool
-	needed    int // the percentage that the last collection called for, if adapting
-	last      heap
+	// These count the calls of Tighten, Hold and Start that have not ended.
+	tightened, held, starting int
+	percent                   int // what Adapt, or else GOGC, has asked for
+	adapting                  bool
+	needed                    int // the percentage that the last collection called for, if adapting
+	last                      heap
 }
 
 var pace pacer
@@ -34,7 +41,7 @@ var pace pacer
 // lock also learns the percentage from the runtime, as long as nothing here overrides it.
 func (p *pacer) lock() {
 	p.Lock()
-	if !p.adapting && p.tightened == 0 {
+	if !p.adapting && p.tightened+p.held == 0 {
 		p.percent = percentInForce()
 	}
 }
@@ -54,9 +61,16 @@ func (p *pacer) apply() {
 	switch {
 	case p.tightened > 0:
 		percent = tightPercent
+	case percent < 0: // GOGC=off
+	case p.held > 0:
+		live := max(Metric("/gc/heap/live:bytes"), leastGoal)
+		percent += int(100 * max(live, leastHeadroom) / live)
+	case !p.adapting:
 	case p.postponed:
 		percent = firstPercent
-	case p.adapting:
+	case p.starting > 0 && p.last.isFlat():
+		percent = min(percent, p.needed, flatStartPercent)
+	default:
 		percent = min(percent, p.needed)
 	}
 	if percent != percentInForce() { // each change stops the world
@@ -99,17 +113,33 @@ func noteCollection(s *sentinel) {
 	pace.apply()
 }
 
-// SetPercent is like debug.SetGCPercent, but does not bring a postponed collection forward, nor end Tighten or Adapt.
-func SetPercent(percent int) (previous int) {
+// begin raises one of the pacer's counts, until end is called. The caller holds the lock.
+func (p *pacer) begin(count *int) (end func()) {
+	*count++
+	p.apply()
+	return func() {
+		p.lock()
+		defer p.Unlock()
+		*count--
+		p.apply()
+	}
+}
+
+// Start marks the first loading of the zones, until end is called. No query waits yet, so the collector may run often where that is cheap.
+func Start() (end func()) {
 	pace.lock()
 	defer pace.Unlock()
-	if percent < 0 {
-		pace.postponed = false // the caller wants no collection at all
-	}
-	previous = pace.percent
-	pace.percent = percent
-	pace.apply()
-	return previous
+	return pace.begin(&pace.starting)
+}
+
+// Hold keeps the collector from running until end is called, or the heap has grown by its live size. It is for work at low priority:
+// a collection stops all threads, and queries would wait until those had run. The heap is measured as the last collection left it,
+// so the garbage of one call makes no room for the next.
+func Hold() (end func()) {
+	pace.lock()
+	defer pace.Unlock()
+	debug.SetGCPercent(-1) // only this waits for a collection in progress
+	return pace.begin(&pace.held)
 }
 
 // Tighten keeps garbage to a small part of the heap until end is called. Both return the garbage so far to the system.
@@ -118,13 +148,9 @@ func Tighten() (end func()) {
 	pace.lock()
 	defer pace.Unlock()
 	pace.postponed = false
-	pace.tightened++
-	pace.apply()
+	loosen := pace.begin(&pace.tightened)
 	return func() {
 		debug.FreeOSMemory()
-		pace.lock()
-		defer pace.Unlock()
-		pace.tightened--
-		pace.apply()
+		loosen()
 	}
 }

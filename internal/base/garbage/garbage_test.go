@@ -30,9 +30,7 @@ func TestSmallStartDoesNotCollect(t *testing.T) {
 	begin(t)
 	before := Metric(cycles)
 	Adapt(70)
-	if got := SetPercent(25); got != 70 {
-		t.Errorf("SetPercent returned the previous value %d, want 70", got)
-	}
+	defer Start()()
 	for range 5 << 10 {
 		sink = make([]byte, 1<<10)
 	}
@@ -40,8 +38,8 @@ func TestSmallStartDoesNotCollect(t *testing.T) {
 		t.Errorf("5 MiB of garbage caused %d collections, want none", got)
 	}
 	runtime.GC()
-	if !harness.Within(time.Minute, time.Millisecond, func() bool { return percentInForce() <= 25 }) {
-		t.Errorf("after the first collection, the pace is %d %%, want at most 25 %%", percentInForce())
+	if !harness.Within(time.Minute, time.Millisecond, func() bool { return percentInForce() <= 70 }) {
+		t.Errorf("after the first collection, the pace is %d %%, want at most 70 %%", percentInForce())
 	}
 }
 
@@ -55,12 +53,53 @@ func TestLargeHeapIsNotPostponed(t *testing.T) {
 	}
 }
 
-func TestSuspendingEndsThePostponement(t *testing.T) {
+func TestOverlappingHoldsRestoreThePace(t *testing.T) {
+	begin(t)
+	endOne, endOther := Hold(), Hold()
+	endOne()
+	held := percentInForce()
+	endOther()
+	if got := percentInForce(); held <= 70 || got != 70 {
+		t.Errorf("the pace is %d %% while held and %d %% afterwards, want more than 70 %% and then 70 %%", held, got)
+	}
+}
+
+// Work that is held off the collector, again and again, must not let the heap grow each time.
+func TestHoldsDoNotPileUpGarbage(t *testing.T) {
+	const mib, cycles = 1 << 20, "/gc/cycles/total:gc-cycles"
 	begin(t)
 	Adapt(70)
-	previous := SetPercent(-1)
-	if got := percentInForce(); got != -1 || previous != 70 {
-		t.Errorf("the pace changed from %d to %d %%, want from 70 to -1 %%", previous, got)
+	for range 5 {
+		end := Hold()
+		before := Metric(cycles)
+		for range 64 {
+			sink = make([]byte, mib)
+		}
+		collections, goal, live := Metric(cycles)-before, Metric("/gc/heap/goal:bytes"), Metric("/gc/heap/live:bytes")
+		end()
+		if most := 2*live + 2*leastHeadroom; collections > 0 || goal > most {
+			t.Fatalf("a hold had %d collections and the goal %d MiB, want none and at most %d MiB", collections, goal/mib, most/mib)
+		}
+		collected := func() bool {
+			sink = make([]byte, 1<<10)
+			return Metric(cycles) > before
+		}
+		if !harness.Within(time.Minute, time.Millisecond, collected) {
+			t.Fatal("the garbage of a hold was not collected after its end")
+		}
+	}
+}
+
+func TestFlatStartCollectsOften(t *testing.T) {
+	zone := make([]byte, 100<<20)
+	defer runtime.KeepAlive(zone)
+	begin(t)
+	Adapt(70)
+	end := Start()
+	starting := percentInForce()
+	end()
+	if got := percentInForce(); starting != flatStartPercent || got != 70 {
+		t.Errorf("the pace is %d %% during the start and %d %% afterwards, want %d %% and 70 %%", starting, got, flatStartPercent)
 	}
 }
 

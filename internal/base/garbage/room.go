@@ -38,6 +38,9 @@ func readHeap() heap {
 	}
 }
 
+// isFlat reports whether the heap mostly holds arrays without pointers, which makes a collection cheap.
+func (h heap) isFlat() bool { return 3*h.scanned < h.live }
+
 // findPercent returns the room that the program needs, in percent of the live heap. before is the previous collection.
 func (h heap) findPercent(before heap) int {
 	// The rate between two forced collections in a row says nothing.
@@ -45,7 +48,7 @@ func (h heap) findPercent(before heap) int {
 	rate := float64(h.allocated-before.allocated) / interval.Seconds()
 	room := max(roomPerScanned*(float64(h.scanned)-cheapScan), rate*leastInterval.Seconds())
 	percent := int(100 * room / float64(max(h.live, 1)))
-	if 3*h.scanned < h.live {
+	if h.isFlat() {
 		return max(percent, leastPercent)
 	}
 	return max(percent, leastScannedPercent)

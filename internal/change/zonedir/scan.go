@@ -17,6 +17,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"geodns/internal/base/garbage"
 	"geodns/internal/base/lowpriority"
 )
 
@@ -299,6 +300,9 @@ func (s *scan) each(n int, yield bool, f func(l *loader, i int)) {
 		for i := range next {
 			f(l, i)
 		}
+	}
+	if yield && n > 0 {
+		defer garbage.Hold()()
 	}
 	var wg sync.WaitGroup
 	for range min(runtime.NumCPU(), n) {

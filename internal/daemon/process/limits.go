@@ -80,7 +80,10 @@ func KeepCapabilities(mask uint64) error {
 
 // ReleaseStartupMemory returns garbage to the OS once the zones are stored and announced.
 func ReleaseStartupMemory() {
-	runtime.GC() // sync.Pool buffers take two collections to free
+	const cheapScan = 16 << 20
+	if garbage.Metric("/gc/scan/total:bytes") < cheapScan {
+		runtime.GC() // sync.Pool buffers take two collections to free, and matter only in a small heap
+	}
 	debug.FreeOSMemory()
 }
 
