@@ -3,6 +3,7 @@ package zonestore
 import (
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	bolt "go.etcd.io/bbolt"
@@ -166,23 +167,32 @@ func RecordsOf(z *zone.Zone) Records {
 	return func(yield func(*wire.RR) error) error {
 		rr := z.SOA()
 		err := yield(&rr)
-		z.Each(func(owner []byte, set *zone.RRset) bool {
-			// wire.Records is not inlined here, and would allocate for each RRset.
-			for data, rest, ok := wire.NextRecord(set.Records); ok; data, rest, ok = wire.NextRecord(rest) {
-				if err == nil && set.Type != wire.TypeSOA {
-					rr = wire.RR{Owner: owner, Type: set.Type, TTL: set.TTL, Data: data}
-					err = yield(&rr)
+		owner := make([]byte, 0, wire.MaxName)
+		// Memory order is mostly that of the file, so LoadZoneOn finds each name right after the previous one.
+		z.EachNode(func(n zone.Node) {
+			owner = append(append(owner[:0], n.Rel()...), z.Apex()...)
+			for it := n.All(); it.Next(); {
+				set := &it.Set
+				// wire.Records is not inlined here, and would allocate for each RRset.
+				for data, rest, ok := wire.NextRecord(set.Records); ok; data, rest, ok = wire.NextRecord(rest) {
+					if err == nil && set.Type != wire.TypeSOA {
+						rr = wire.RR{Owner: owner, Type: set.Type, TTL: set.TTL, Data: data}
+						err = yield(&rr)
+					}
 				}
 			}
-			return err == nil
 		})
 		return err
 	}
 }
 
 // LoadZone builds a zone's newest version from its snapshot and journal.
-func (s *Store) LoadZone(apex wire.Domain) (*zone.Zone, error) {
-	b := zone.NewBuilder()
+func (s *Store) LoadZone(apex wire.Domain) (*zone.Zone, error) { return s.LoadZoneOn(nil, apex) }
+
+// LoadZoneOn is like LoadZone, but shares the unchanged names with base, which may be nil.
+func (s *Store) LoadZoneOn(base *zone.Zone, apex wire.Domain) (*zone.Zone, error) {
+	b := takeBuilder(base)
+	defer returnBuilder(b)
 	var journal *zone.Batch // one Apply per change would copy a large name each time
 	_, err := s.Load(apex, adder(b), func(c *Change) error {
 		if journal == nil {
@@ -207,7 +217,13 @@ func (s *Store) LoadZone(apex wire.Domain) (*zone.Zone, error) {
 
 // ContentZone builds a zone from a snapshot, without replaying the journal.
 func (s *Store) ContentZone(apex wire.Domain, kind Kind) (*zone.Zone, Content, error) {
-	b := zone.NewBuilder()
+	return s.ContentZoneOn(nil, apex, kind)
+}
+
+// ContentZoneOn is like ContentZone, but shares the unchanged names with base, which may be nil.
+func (s *Store) ContentZoneOn(base *zone.Zone, apex wire.Domain, kind Kind) (*zone.Zone, Content, error) {
+	b := takeBuilder(base)
+	defer returnBuilder(b)
 	c, err := s.Content(apex, kind, adder(b))
 	if err != nil {
 		return nil, Content{}, err
@@ -215,6 +231,26 @@ func (s *Store) ContentZone(apex wire.Domain, kind Kind) (*zone.Zone, Content, e
 	z, err := finish(b)
 	z, err = s.loaded(apex, z, err)
 	return z, c, err
+}
+
+// ReadZone reads all that LoadZone would, to find damage, but builds nothing.
+func (s *Store) ReadZone(apex wire.Domain) error {
+	_, err := s.Load(apex, func(*wire.RR) error { return nil }, func(*Change) error { return nil })
+	return err
+}
+
+// builders spares each small zone the buffers of a new Builder, which are a hundred times its size.
+var builders = sync.Pool{New: func() any { return zone.NewBuilder() }}
+
+func takeBuilder(base *zone.Zone) *zone.Builder {
+	b := builders.Get().(*zone.Builder)
+	b.BuildOn(base)
+	return b
+}
+
+func returnBuilder(b *zone.Builder) {
+	b.Reset(0)
+	builders.Put(b)
 }
 
 // loaded wraps an error from building a zone with the zone name and the store's path.

@@ -116,11 +116,17 @@ func (d *draft) beginUpdates() (err error) {
 	return err
 }
 
+// fileIsBaseline reports whether the stored baseline has the records of the draft's file, so that there is nothing to merge.
+func (d *draft) fileIsBaseline() bool {
+	sameText := d.kept.source.FileHash == d.file.FileHash // the digest ignores the case of names
+	return sameText && d.kept.hasBaseline(lineage.Of(d.cur)) && d.kept.baseline.digest == d.file.Zone.Digest()
+}
+
 // baselineFor returns the records from which file is merged into cur.
 func (st *Storage) baselineFor(cur, file *zone.Zone) (before *zone.Zone, guessed bool, err error) {
 	k, stamp := st.last(cur.Domain()), lineage.Of(cur)
 	if k.baseline.stored {
-		before, _, err = st.o.Store.ContentZone(cur.Domain(), zonestore.Seed)
+		before, _, err = st.o.Store.ContentZoneOn(file, cur.Domain(), zonestore.Seed)
 		if err != nil || k.ownsBaseline(stamp) || before.Digest() == stamp.Baseline() {
 			return before, false, err
 		}

@@ -33,6 +33,9 @@ func (p *Publisher) begin(changes []Change) (drafts []*draft, contents map[wire.
 			continue
 		}
 		if d.err = p.expandFile(d, contents); d.err == nil {
+			if d.aliases != nil && !d.source.Modified {
+				d.expandedFile = d.zone
+			}
 			d.rebased, d.err = p.Signer.plan(d)
 		}
 		if d.err == nil && d.rebased { // another signer's signatures may have gone, and made room for the query ACL
@@ -112,8 +115,11 @@ func (p *Publisher) readContent(d *draft) (err error) {
 		}
 	case mergeBoth:
 		d.source.Modified = true
-		var before *zone.Zone
-		if before, d.guessed, err = p.Storage.baselineFor(d.cur, d.file.Zone); err == nil {
+		before := d.file.Zone
+		if !d.fileIsBaseline() {
+			before, d.guessed, err = p.Storage.baselineFor(d.cur, d.file.Zone)
+		}
+		if err == nil {
 			var m merged
 			m, err = p.Storage.merge(before, d.cur, d.file.Zone)
 			d.zone, nextBaseline = m.next, m.baseline

@@ -38,7 +38,13 @@ func (ps *Programs) withVersion(apex wire.Domain) *zone.Zone {
 func (ps *Programs) updateWithVersion(d *draft) (version *zone.Zone, unchanged bool) {
 	if len(ps.dependents[d.apex]) == 0 || d.changed == nil || steer.Declares(d.zone, d.changed) {
 		delete(ps.withVersions, d.apex)
-		return d.zone, false
+		if version = d.zone; ps.memo.hasLent(d.apex) {
+			version = ps.memo.lender(d.zone) // its dependents have just been compiled
+		}
+		if version != d.zone {
+			ps.withVersions[d.apex] = version
+		}
+		return version, false
 	}
 	version = ps.withVersion(d.apex)
 	ps.withVersions[d.apex] = version

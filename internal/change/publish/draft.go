@@ -59,6 +59,8 @@ type draft struct {
 	// aliases is set if the version's aliases were expanded. sameAddresses is true if they had no need to be.
 	aliases       *expansion
 	sameAddresses bool
+	// expandedFile is the file with the records of its aliases, unless it has none or is merged.
+	expandedFile *zone.Zone
 	// edited is true if the version comes from a file, update or rollback.
 	edited bool
 	// restoresUpdates is true for a rollback that brings updates back into a zone without a grant.

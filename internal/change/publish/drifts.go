@@ -201,6 +201,6 @@ func (st *Storage) loadBaseline(z *zone.Zone) (*zone.Zone, error) {
 	case !kept.hasBaseline(lineage.Of(z)):
 		return nil, ErrNoBaseline
 	}
-	file, _, err := st.o.Store.ContentZone(z.Domain(), zonestore.Seed)
+	file, _, err := st.o.Store.ContentZoneOn(z, z.Domain(), zonestore.Seed)
 	return file, err
 }

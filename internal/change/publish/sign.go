@@ -276,6 +276,18 @@ func tablesOf(p *steer.Program, z *zone.Zone, keys *dnssec.Keys, partial bool) f
 	}
 }
 
+// hasTables reports whether the served version has the tables that its steering needs, as it mostly does after a start.
+// That spares making and signing a version only to drop it.
+func (s *Signer) hasTables(apex wire.Domain, keys *dnssec.Keys) bool {
+	defer s.p.locks.lock(apex)()
+	program := s.p.Programs.servedProgram(apex)
+	if program == nil || !dnssec.Managed(program.Zone()) {
+		return false
+	}
+	z := program.Zone()
+	return dnssec.HasTables(dnssec.Request{Zone: z, Afresh: !dnssec.Intact(z), Keys: keys, Tables: tablesOf(program, z, keys, false)})
+}
+
 // sign calls dnssec.Sign, at low priority unless the change is small.
 func sign(ctx context.Context, r dnssec.Request) (z *zone.Zone, c *zone.Changeset, err error) {
 	run := func() { z, c, err = dnssec.Sign(ctx, r) }

@@ -1,6 +1,7 @@
 package publish
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 	"sync"
@@ -19,6 +20,7 @@ type Programs struct {
 	conditions *conditions.SnapshotKeeper
 	o          *Options
 	storage    *Storage // has the removed zones that with= still names
+	memo       *memo
 	groups     swapGroups
 	// recompiled is called when a version gets another program, and swapped when drafts have entered the Snapshot.
 	recompiled func(*zone.Zone)
@@ -67,6 +69,21 @@ func (ps *Programs) compileStrict(d *draft, others map[wire.Domain]*zone.Zone) e
 	var problems []steer.Problem
 	d.program, problems = ps.Compile(d.zone, others)
 	return Failure(problems)
+}
+
+// moveProgram is like compileStrict, after numbering has replaced the file's records by those of d.cur. That version may hash its
+// names with another seed, or list its records in another order.
+func (ps *Programs) moveProgram(d *draft, others map[wire.Domain]*zone.Zone) error {
+	if d.program = d.program.For(d.zone); d.program != nil && ps.hasLenders(d.program, others) {
+		return nil
+	}
+	return ps.compileStrict(d, others)
+}
+
+func (ps *Programs) hasLenders(program *steer.Program, others map[wire.Domain]*zone.Zone) bool {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	return resolvesAlike(program, ps.options(program.Zone(), others, nil, false).With)
 }
 
 // compileLenient compiles a draft's steering, and keeps the previous policies in place of invalid ones.
@@ -135,7 +152,7 @@ func (ps *Programs) recompile(z *zone.Zone, old *steer.Program, others map[wire.
 func (ps *Programs) compile(
 	z *zone.Zone, others map[wire.Domain]*zone.Zone, old *steer.Program, lenient bool,
 ) (*steer.Program, []steer.Problem) {
-	return steer.Compile(z, ps.options(z, others, old, lenient))
+	return ps.memo.compile(z, ps.options(z, others, old, lenient))
 }
 
 func (ps *Programs) options(z *zone.Zone, others map[wire.Domain]*zone.Zone, old *steer.Program, lenient bool) steer.Options {
@@ -145,14 +162,11 @@ func (ps *Programs) options(z *zone.Zone, others map[wire.Domain]*zone.Zone, old
 			if !ps.lends(apex, z.Domain()) {
 				return nil
 			}
-			if z := others[apex]; z != nil {
-				return z
-			}
-			if z := ps.withVersion(apex); z != nil {
-				return z
+			if z := cmp.Or(others[apex], ps.withVersion(apex)); z != nil {
+				return ps.memo.lender(z)
 			}
 			// A removed zone stays available as long as other zones refer to it.
-			return ps.storage.loadNewest(apex)
+			return ps.memo.lender(ps.storage.loadNewest(apex))
 		},
 	}
 	ungranted, _ := ps.storage.lastComparison(z.Domain())
@@ -179,6 +193,13 @@ func (ps *Programs) formers(apex wire.Domain, old *steer.Program) func(owner []b
 		}
 		return list
 	}
+}
+
+// servedProgram returns a zone's program, or nil, after any that is about to be served.
+func (ps *Programs) servedProgram(apex wire.Domain) *steer.Program {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	return ps.conditions.Snapshot().Zones.Named(apex).Program()
 }
 
 // needsRecompile reports whether a program's inputs have changed since it was compiled, for example

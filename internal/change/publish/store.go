@@ -17,6 +17,7 @@ type Storage struct {
 	conditions *conditions.SnapshotKeeper
 	o          *Options
 	locks      *locks
+	memo       *memo
 	// baselineChanged is called after a zone's baseline has been stored.
 	baselineChanged func(apex wire.Domain)
 
@@ -247,7 +248,7 @@ func (st *Storage) loadNewest(apex wire.Domain) *zone.Zone {
 	if failedWrite := st.behind.failedWrite(apex); failedWrite != nil {
 		return failedWrite.zone
 	}
-	z, _ := st.o.Store.LoadZone(apex)
+	z, _ := st.Load(apex)
 	return z
 }
 

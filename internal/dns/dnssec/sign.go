@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -75,6 +76,35 @@ func Sign(ctx context.Context, r Request) (*zone.Zone, *zone.Changeset, error) {
 	if err := CheckLimits(r.Zone.Apex(), nil); err != nil {
 		return nil, nil, err
 	}
+	s := newSigning(ctx, r)
+	s.commit()
+	for _, phase := range []func(){s.signNames, s.signTables} {
+		if s.err == nil {
+			phase()
+			s.commit()
+		}
+	}
+	if s.err != nil {
+		return nil, nil, s.err
+	}
+	return s.Zone, s.all, nil
+}
+
+// HasTables reports whether Sign would keep all signatures and tables of r.Zone, a version that Sign returned. It signs nothing.
+func HasTables(r Request) bool {
+	s := newSigning(context.Background(), r)
+	if s.whole || !s.step.Empty() {
+		return false
+	}
+	s.looksOnly = true
+	s.signTables()
+	return s.err == nil && s.step.Empty() && s.next == r.Zone
+}
+
+var errTableMissing = errors.New("a table must be signed")
+
+// newSigning begins with the changes to the zone's keys.
+func newSigning(ctx context.Context, r Request) *signing {
 	s := &signing{
 		Request: r, ctx: ctx, data: r.Keys.dataKeys(), times: timesOf(r.Zone), withdrawn: map[uint16]bool{},
 		renew: map[string]bool{}, verified: map[uint16]bool{}, next: r.Zone, all: &zone.Changeset{},
@@ -96,17 +126,7 @@ func Sign(ctx context.Context, r Request) (*zone.Zone, *zone.Changeset, error) {
 	s.whole = r.Afresh || len(s.withdrawn) > 0 || !r.Keys.hasAlgorithms(r.Zone) ||
 		r.Zone.Set(r.Zone.Apex(), wire.TypeNSEC).TTL != s.times.negative
 	s.step = *keys
-	s.commit()
-	for _, phase := range []func(){s.signNames, s.signTables} {
-		if s.err == nil {
-			phase()
-			s.commit()
-		}
-	}
-	if s.err != nil {
-		return nil, nil, s.err
-	}
-	return s.Zone, s.all, nil
+	return s
 }
 
 // signing is one call of Sign. Zone advances with each commit.
@@ -122,6 +142,8 @@ type signing struct {
 	renew     map[string]bool
 	// tables lists the existing tables that were examined. They are removed unless steering needs them.
 	tables [][]byte
+	// looksOnly is true for HasTables.
+	looksOnly bool
 
 	// next is Zone with the changes that the current phase has flushed. step holds the changes since then,
 	// and all those before, or is nil if they exceed MaxChanges.
@@ -296,7 +318,10 @@ func (s *signing) signTables() {
 		}
 		done[string(spec.Name)] = true
 	}
-	if s.err = checkCost(cost); s.err != nil {
+	if s.err = checkCost(cost); s.looksOnly && cost > 0 {
+		s.err = errTableMissing
+	}
+	if s.err != nil {
 		return
 	}
 	for _, put := range todo {

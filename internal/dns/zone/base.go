@@ -23,12 +23,15 @@ const maxChangedPart = 16
 
 // BuildOn lets the next zone share the unchanged names with z, which may be any zone or nil. That saves indexing
 // them, and makes it cheap to compare both versions. It changes neither the records, nor their order within a name,
-// nor the problems. Call it right after Reset.
+// nor the problems. A small zone shares only its hash function. Call it right after Reset.
 func (b *Builder) BuildOn(z *Zone) {
 	if z == nil {
 		return
 	}
 	small := z.index.pages == nil
+	if small { // a large index would fill very slowly with names that come in the order of their hashes
+		b.index.seed = z.index.seed
+	}
 	nearLimit := len(z.chunks) > maxChunks/2
 	// Updates may have added so many names that Finish would have to give the base up.
 	muchLarger := b.names > 0 && z.Names()-b.names > z.Names()/maxChangedPart

@@ -1,6 +1,11 @@
 package zone
 
-import "bytes"
+import (
+	"bytes"
+	"cmp"
+
+	"geodns/internal/dns/wire"
+)
 
 // EachChanged calls f with each relative name whose node differs between old and z, either of which may
 // be nil. If z came from old by Apply, it reads only the index pages that they don't share.
@@ -8,7 +13,11 @@ func EachChanged(old, z *Zone, f func(rel []byte)) {
 	if old == z {
 		return
 	}
-	if old != nil && z != nil && (!z.sharesArena(old) || !z.alignedWith(old)) {
+	if old == nil || z == nil {
+		cmp.Or(old, z).EachNode(func(n Node) { f(n.Rel()) })
+		return
+	}
+	if !z.sharesArena(old) || !z.alignedWith(old) {
 		eachDifferent(old, z, func(was, is Node) {
 			if is.Valid() {
 				f(is.Rel())
@@ -28,6 +37,26 @@ func EachChanged(old, z *Zone, f func(rel []byte)) {
 			f(was.Rel())
 		}
 	})
+}
+
+// Alike reports whether two versions have the same RRsets, apart from those for which skip returns true. Unlike for Diff,
+// the order of the records in an RRset counts. skip receives names relative to the apex.
+func Alike(a, b *Zone, skip func(rel []byte, t wire.Type) bool) bool {
+	alike := true
+	hasSets := func(n, other Node) bool {
+		if !n.Valid() {
+			return true
+		}
+		for it := n.All(); it.Next(); {
+			o := matching(other, &it.Set)
+			if (o.TTL != it.Set.TTL || !bytes.Equal(o.Records, it.Set.Records)) && !skip(n.Rel(), it.Set.Type) {
+				return false
+			}
+		}
+		return true
+	}
+	eachDifferent(a, b, func(was, is Node) { alike = alike && hasSets(was, is) && hasSets(is, was) })
+	return alike
 }
 
 // sharesArena reports whether two versions have their oldest nodes in the same memory. Versions that were
@@ -73,14 +102,9 @@ func eachDifferent(old, z *Zone, f func(was, is Node)) (lookups int) {
 
 // eachUnshared calls f with each node that is not the same memory in other, and other's node of that name.
 func (z *Zone) eachUnshared(other *Zone, f func(n, namesake Node)) {
-	if z == nil {
-		return
-	}
 	z.eachUnsharedPosition(other, func(pos uint32) {
-		n, namesake := Node{z.at(pos)}, Node{}
-		if other != nil {
-			namesake, _, _, _ = other.index.find(&other.arena, other.index.hashRel(n.Rel()), nil, n.Rel())
-		}
+		n := Node{z.at(pos)}
+		namesake, _, _, _ := other.index.find(&other.arena, other.index.hashRel(n.Rel()), nil, n.Rel())
 		f(n, namesake)
 	})
 }

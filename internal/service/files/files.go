@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"geodns/internal/base/due"
+	"geodns/internal/base/garbage"
 	"geodns/internal/base/lasting"
 	"geodns/internal/base/storelayout"
 	"geodns/internal/change/publish"
@@ -95,7 +96,7 @@ func New(
 	}
 	ld.Dir.Postpone = func() bool { return ld.Serving.Load() && ld.config.comesFirst(ld.Settings.Start.Zones) }
 	ld.broken.Store(&brokenFiles{list: []control.Zone{}})
-	ld.Dir.Accept, ld.Dir.Dependants = ld.acceptZones, ld.replicatedDependents
+	ld.Dir.Accept, ld.Dir.Dependants = ld.accept, ld.replicatedDependents
 	ld.Dir.EstimateIncluded = ld.estimateIncluded
 	ld.Dir.CompareWithAccepted = func(c publish.Change) (publish.FileLoss, bool) { return ld.Publisher.CompareWithAccepted(c) }
 	ld.Dir.ServedElsewhere = func(apex wire.Domain) bool { return ld.Settings.Zones().Lists(apex) || sec.Catalogued(apex) }
@@ -120,6 +121,7 @@ func (ld *Loader) Watch() *zonedir.Watcher {
 
 // LoadAll publishes the first Snapshot: the stored copies, the zone files and the catalogs.
 func (ld *Loader) LoadAll() error {
+	defer garbage.Start()()
 	ld.store.ForgetUnpublished()
 	ld.secondary.Restore()
 	ld.restoreIneffective()
@@ -154,8 +156,7 @@ func (ld *Loader) Run(ctx context.Context) {
 	}
 	ld.first = nil
 	var fault lasting.Fault
-	// The watcher's first scan coincides with storing and checking the new zones, which makes much garbage.
-	for firstScan := true; ; {
+	for {
 		select {
 		case <-ctx.Done():
 			return
@@ -173,9 +174,7 @@ func (ld *Loader) Run(ctx context.Context) {
 		case <-ld.secondary.Listed:
 			ld.reviewAbsent()
 		case b := <-ld.watcher.Batches():
-			o := Options{ScanOptions: b, collect: firstScan}
-			firstScan = false
-			ld.loadBatch(o, &fault)
+			ld.loadBatch(Options{ScanOptions: b}, &fault)
 		}
 	}
 }

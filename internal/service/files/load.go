@@ -2,13 +2,9 @@ package files
 
 import (
 	"errors"
-	"runtime/debug"
-	"runtime/metrics"
 	"slices"
-	"sync"
 	"time"
 
-	"geodns/internal/base/garbage"
 	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/control"
@@ -27,9 +23,6 @@ type Options struct {
 	zonedir.ScanOptions
 	// Reapply applies a file even if it is unchanged, replacing later changes such as a rollback.
 	Reapply bool
-	// collect leaves the garbage collector running. Signing a zone makes 50 times its
-	// size in garbage.
-	collect bool
 }
 
 // Load reads zone files and publishes their zones. The caller holds the lock, except at startup.
@@ -39,9 +32,7 @@ func (ld *Loader) Load(o Options) (results []zonedir.Result, err error) {
 	}
 	ld.reapplying = o.Reapply
 	ld.confirming = o.Reapply && o.Force
-	if !o.collect {
-		defer ld.TuneGC()()
-	}
+	defer ld.Publisher.BeginLoading()()
 	defer func() {
 		ld.History.read(err)
 		ld.unread.Store(err != nil && ld.takingOver())
@@ -106,6 +97,14 @@ func (ld *Loader) Load(o Options) (results []zonedir.Result, err error) {
 	return results, nil
 }
 
+// accept is acceptZones for the files of one scan.
+func (ld *Loader) accept(list []*zonedir.Result) {
+	for _, r := range list {
+		ld.Publisher.Storage.NoteFile(r.Zone)
+	}
+	ld.acceptZones(list)
+}
+
 // reportRisks lets the judge warn about the files that were published.
 func (ld *Loader) reportRisks(results []zonedir.Result, before *snapshot.Table) {
 	var added []*snapshot.Served
@@ -158,44 +157,6 @@ func (ld *Loader) changeOf(r *zonedir.Result) (ch publish.Change, ok bool) {
 		return publish.Change{Apex: r.Apex, Vacant: true}, true
 	}
 	return ch, !ch.Vacant || !ld.store.RestoreLocal(r.Apex)
-}
-
-// reloadHeadroom is the minimum extra memory that a reload may use before garbage collection starts.
-const reloadHeadroom = 256 << 20
-
-// tuning is held while the collector's settings, which all servers in a process share, are changed.
-var tuning sync.Mutex
-
-// TuneGC tunes the garbage collector for loading zones, and returns a function that restores the
-// previous settings. It does nothing while another call is in force.
-//
-// At startup, GC runs often to keep peak memory low. While serving, a stop-the-world pause would
-// have to wait for the low-priority loader threads and delay queries, so GC is deferred until
-// loading finishes or memory use doubles.
-func (ld *Loader) TuneGC() (end func()) {
-	if !tuning.TryLock() {
-		return func() {}
-	}
-	percent, limit := 25, debug.SetMemoryLimit(-1)
-	if ld.Serving.Load() {
-		used := memoryInUse()
-		debug.SetMemoryLimit(min(limit, used+max(used, reloadHeadroom)))
-		percent = -1
-	}
-	collect := garbage.SetPercent(percent)
-	return func() {
-		defer tuning.Unlock()
-		garbage.SetPercent(collect)
-		debug.SetMemoryLimit(limit)
-	}
-}
-
-// memoryInUse returns the number of bytes that the runtime has obtained from the OS and not
-// released.
-func memoryInUse() int64 {
-	samples := []metrics.Sample{{Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"}}
-	metrics.Read(samples)
-	return int64(samples[0].Value.Uint64() - samples[1].Value.Uint64())
 }
 
 // logStaleLock logs a stale git lock once.

@@ -16,6 +16,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -331,9 +332,13 @@ func (e *entry) loaded(p public) *pair {
 // load returns the private half of one of the zone's keys.
 func (e *entry) load(f *Files, p public) (*pair, error) {
 	if e.loaded(p) == nil {
+		info, statErr := os.Stat(f.dir.path(p.fileName(e.state.Zone)) + ".private")
 		found, err := f.dir.loadKey(e.state.Zone, p)
 		if err != nil {
 			return nil, err
+		}
+		if statErr == nil {
+			e.intact = append(slices.Clip(e.intact), versionOf(info)) // the first check need not parse it again
 		}
 		e.private = append(e.private, found)
 		f.revision++

@@ -206,9 +206,9 @@ func (k *KeyKeeper) checkFiles(e *entry) {
 	e.reading.Lock()
 	defer e.reading.Unlock()
 	k.mu.Lock()
-	s := e.state
+	s, known := e.state, e.intact
 	k.mu.Unlock()
-	intact, lost := k.files.dir.check(&s, e.intact)
+	intact, lost := k.files.dir.check(&s, known)
 	k.mu.Lock()
 	e.intact, e.lost = intact, lost
 	k.mu.Unlock()

@@ -61,7 +61,7 @@ func (st *Store) CheckLost(apex wire.Domain) {
 	if st.Publisher.Serving(apex) != nil || !st.StoresUpdates(apex) {
 		return
 	}
-	if _, err := st.DB.LoadZone(apex); errors.Is(err, zonestore.ErrCorrupt) {
+	if err := st.DB.ReadZone(apex); errors.Is(err, zonestore.ErrCorrupt) {
 		st.noteLost(apex, err)
 	}
 }
@@ -167,7 +167,7 @@ func (st *Store) RestoreLocal(apex wire.Domain) bool {
 // transferred again, a dynamic zone waits for geodns zone restore, and any other zone is served
 // from its file with a newer serial.
 func (st *Store) RestoreZone(apex wire.Domain, report func([]steer.Problem)) {
-	z, err := st.DB.LoadZone(apex)
+	z, err := st.Publisher.Storage.Load(apex)
 	switch {
 	case errors.Is(err, zonestore.ErrNotFound):
 	case err != nil:

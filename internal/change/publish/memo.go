@@ -1,0 +1,160 @@
+package publish
+
+import (
+	"slices"
+	"sync"
+
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
+	"geodns/internal/steer"
+	"geodns/internal/zonestore"
+)
+
+// Restore, Check and Publish each work from their inputs alone, because those may change in between. A memo spares them
+// loading and compiling again what has not changed. Each result is used only after its inputs have been compared.
+
+// memo holds results while zone files are loaded, and is otherwise empty.
+type memo struct {
+	mu    sync.Mutex
+	users int
+	zones map[wire.Domain]*zoneMemo
+}
+
+// zoneMemo holds the results for one zone.
+type zoneMemo struct {
+	file *zone.Zone // see NoteFile
+
+	stored        *zone.Zone
+	storedVersion zonestore.Version
+
+	compiled []compilation // the newest is last
+	// lenders maps versions of the zone to the first one that lends alike. lent is the latest of those.
+	lenders map[*zone.Zone]*zone.Zone
+	lent    *zone.Zone
+}
+
+// compilation is a result of steer.Compile, with the options that the program itself does not show.
+type compilation struct {
+	program  *steer.Program
+	problems []steer.Problem
+	dynamic  bool
+	charged  int64
+}
+
+// keptCompilations has room for a zone's file, its stored version, and their merge.
+const keptCompilations = 3
+
+// BeginLoading makes the Publisher remember the versions that it loads and compiles, until end is called. Calls may overlap.
+func (p *Publisher) BeginLoading() (end func()) {
+	m := &p.memo
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.users++; m.users == 1 {
+		m.zones = map[wire.Domain]*zoneMemo{}
+	}
+	return func() {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		if m.users--; m.users == 0 {
+			m.zones = nil
+		}
+	}
+}
+
+// with calls f with a zone's results, unless no files are being loaded.
+func (m *memo) with(apex wire.Domain, f func(*zoneMemo)) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.zones == nil {
+		return
+	}
+	if m.zones[apex] == nil {
+		m.zones[apex] = &zoneMemo{}
+	}
+	f(m.zones[apex])
+}
+
+// NoteFile lets the stored version of a zone share the unchanged names with its file. It needs BeginLoading.
+func (st *Storage) NoteFile(file *zone.Zone) {
+	st.memo.with(file.Domain(), func(m *zoneMemo) { m.file = file })
+}
+
+// Load returns the newest version of a zone that is in the store.
+func (st *Storage) Load(apex wire.Domain) (*zone.Zone, error) {
+	var known zoneMemo
+	st.memo.with(apex, func(m *zoneMemo) { known = *m })
+	info, err := st.o.Store.Zone(apex) // first, so that a write in between cannot label an old version as new
+	if err == nil && known.stored != nil && info.Newest == known.storedVersion {
+		return known.stored, nil
+	}
+	z, err := st.o.Store.LoadZoneOn(known.file, apex)
+	st.memo.with(apex, func(m *zoneMemo) { m.stored, m.storedVersion = z, info.Newest })
+	return z, err
+}
+
+// compile is like steer.Compile.
+func (m *memo) compile(z *zone.Zone, o steer.Options) (*steer.Program, []steer.Problem) {
+	if o.Lenient { // the result also depends on the previous policies
+		return steer.Compile(z, o)
+	}
+	var known []compilation
+	m.with(z.Domain(), func(m *zoneMemo) { known = m.compiled })
+	for _, c := range slices.Backward(known) {
+		if !c.hasOptions(&o) {
+			continue
+		}
+		if program := c.program.For(z); program != nil {
+			return program, slices.Clone(c.problems)
+		}
+	}
+	program, problems := steer.Compile(z, o)
+	if program != nil {
+		c := compilation{program, slices.Clone(problems), o.Dynamic, o.Charged}
+		known = slices.Concat(known[max(0, len(known)+1-keptCompilations):], []compilation{c})
+		m.with(z.Domain(), func(m *zoneMemo) { m.compiled = known })
+	}
+	return program, problems
+}
+
+func (c *compilation) hasOptions(o *steer.Options) bool {
+	return c.dynamic == o.Dynamic && c.charged == o.Charged && c.program.Rankings() == o.Rankings && resolvesAlike(c.program, o.With)
+}
+
+// resolvesAlike reports whether with returns the versions that a program was compiled with.
+func resolvesAlike(program *steer.Program, with func(wire.Domain) *zone.Zone) bool {
+	for i, apex := range program.With() {
+		if with(apex) != program.CompiledWith(i) {
+			return false
+		}
+	}
+	return true
+}
+
+// lender returns the version that with= resolves to in place of z, which may be nil. A zone's stored version, its file and
+// its next version mostly differ only in generated records, and its dependents need not be compiled for each. Programs keep
+// that version in memory, so a large zone stands only for itself.
+func (m *memo) lender(z *zone.Zone) *zone.Zone {
+	if z == nil || z.Names() > largeZone {
+		return z
+	}
+	m.with(z.Domain(), func(m *zoneMemo) {
+		if m.lenders == nil {
+			m.lenders = map[*zone.Zone]*zone.Zone{}
+		}
+		if m.lenders[z] == nil {
+			if m.lent == nil || !steer.LendAlike(m.lent, z) {
+				m.lent = z
+			}
+			m.lenders[z] = m.lent
+		}
+		z = m.lenders[z]
+	})
+	return z
+}
+
+// hasLent reports whether with= has been resolved to a zone during this load.
+func (m *memo) hasLent(apex wire.Domain) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.zones[apex] != nil && m.zones[apex].lent != nil
+}
