@@ -44,6 +44,9 @@
 //   - file-edit, "reload", "transfer", "check": a zone of 100,000 records (stands for ScaleFileEdit, Reload, Transfer)
 //   - start-*: a start with 100,000 records, 2,000 zones, or 1,000 steered zones (stands for Startup, ManyZones,
 //     SteeredStartup)
+//   - start-stored: a start with the store of the last run, and 600 steered domains of which 120 are signed
+//   - "pull": geodns pull, git and the server, for a commit that changes one record among those domains
+//   - reloads-memory: the peak after a start and five reloads of a zone with 5,000 steered names
 //   - sign-*: a start that signs 3,000 names, or 600 zones (stands for KnotSignLarge, KnotSignMany)
 //   - first-scrape, "status": the metrics of 1,000 zones, and the status of 2,000 (stands for ScaleScrape, ScaleStatus)
 //   - "probes", "failover": an HTTP probe, and a failover beside 2,000 zones (stands for Probes, ScaleVerdict)
