@@ -18,6 +18,11 @@ const (
 	tightPercent = 10
 	// flatStartPercent limits the peak of a start whose heap is mostly such arrays, as with one large zone.
 	flatStartPercent = 25
+	// A start with thousands of zones scans at least costlyScan each time, and gets more room: costlyStartPercent, but
+	// at most startHeadroom.
+	costlyScan         = 16 << 20
+	costlyStartPercent = 150
+	startHeadroom      = 128 << 20
 	// leastHeadroom is how much Hold lets even a small heap grow.
 	leastHeadroom = 256 << 20
 	// leastGoal is the size that the runtime assumes for a smaller heap.
@@ -70,6 +75,8 @@ func (p *pacer) apply() {
 		percent = firstPercent
 	case p.starting > 0 && p.last.isFlat():
 		percent = min(percent, p.needed, flatStartPercent)
+	case p.starting > 0 && p.last.scanned >= costlyScan:
+		percent = max(percent, min(costlyStartPercent, int(100*startHeadroom/p.last.live)))
 	default:
 		percent = min(percent, p.needed)
 	}
@@ -125,7 +132,8 @@ func (p *pacer) begin(count *int) (end func()) {
 	}
 }
 
-// Start marks the first loading of the zones, until end is called. No query waits yet, so the collector may run often where that is cheap.
+// Start marks the first loading of the zones, until end is called. No query waits yet, and the collector runs more often where that is cheap,
+// and less often where it is not.
 func Start() (end func()) {
 	pace.lock()
 	defer pace.Unlock()

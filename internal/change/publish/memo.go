@@ -4,9 +4,11 @@ import (
 	"slices"
 	"sync"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/steer"
+	"geodns/internal/steer/snapshot"
 	"geodns/internal/zonestore"
 )
 
@@ -18,6 +20,16 @@ type memo struct {
 	mu    sync.Mutex
 	users int
 	zones map[wire.Domain]*zoneMemo
+	// starting is true if nothing but the loader changes zones, settings or keys. begun is only set then.
+	starting bool
+	begun    *begun
+}
+
+// begun is a result of Publisher.begin, and the zones that were served at that time.
+type begun struct {
+	drafts   []draft
+	contents map[wire.Domain]*zone.Zone
+	served   *snapshot.Table
 }
 
 // zoneMemo holds the results for one zone.
@@ -56,9 +68,51 @@ func (p *Publisher) BeginLoading() (end func()) {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		if m.users--; m.users == 0 {
-			m.zones = nil
+			m.zones, m.starting, m.begun = nil, false, nil
 		}
 	}
+}
+
+// BeginFirstLoading is like BeginLoading at a server's start, while nothing else changes zones, settings or keys.
+// Publish then goes on from the drafts of Check, if all files have passed.
+func (p *Publisher) BeginFirstLoading() (end func()) {
+	end = p.BeginLoading()
+	p.memo.mu.Lock()
+	defer p.memo.mu.Unlock()
+	p.memo.starting = p.memo.zones != nil
+	return end
+}
+
+// keepDrafts saves copies of the results of begin for takeDrafts.
+func (m *memo) keepDrafts(drafts []*draft, contents map[wire.Domain]*zone.Zone, served *snapshot.Table) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.begun = nil
+	// A zone that waits for its keys may get them at the next attempt.
+	if m.starting && !slices.ContainsFunc(drafts, func(d *draft) bool { return d.err != nil || d.sign.err != nil }) {
+		m.begun = &begun{lists.Map(drafts, func(d *draft) draft { return *d }), contents, served}
+	}
+}
+
+// takeDrafts is like begin, but uses what keepDrafts has saved if it is for the same files.
+func (p *Publisher) takeDrafts(changes []Change) ([]*draft, map[wire.Domain]*zone.Zone) {
+	p.memo.mu.Lock()
+	b := p.memo.begun
+	p.memo.begun = nil
+	p.memo.mu.Unlock()
+	sameFile := func(d draft, c Change) bool {
+		c.Steering, c.Uncommitted = d.file.Steering, d.file.Uncommitted // they decide nothing in begin
+		return c == d.file && d.rules == p.o.Rules.ZoneSettings(d.apex)
+	}
+	if b == nil || b.served != p.conditions.Snapshot().Zones || !slices.EqualFunc(b.drafts, changes, sameFile) {
+		return p.begin(changes)
+	}
+	drafts := make([]*draft, len(changes))
+	for i, d := range b.drafts {
+		d.file, d.program = changes[i], changes[i].Steering
+		drafts[i] = &d
+	}
+	return drafts, b.contents
 }
 
 // with calls f with a zone's results, unless no files are being loaded.

@@ -84,6 +84,9 @@ func (h *hoster) restart() {
 // load reads a file for each of hostedZones, and returns what Check finds.
 func (h *hoster) load(files ...string) []Checked {
 	defer h.Storage.Flush()
+	if h.conditions.Snapshot().Zones.Len() == 0 {
+		defer h.BeginFirstLoading()()
+	}
 	defer h.BeginLoading()()
 	var changes, accepted []Change
 	for i, text := range files {

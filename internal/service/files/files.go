@@ -128,7 +128,10 @@ func (ld *Loader) LoadAll() error {
 	ld.restoreVacated()
 	copies := ld.expectZones()
 	restored := ld.restoreMembers()
-	if _, err := ld.Load(Options{ScanOptions: zonedir.ScanOptions{All: true}}); err != nil {
+	end := ld.Publisher.BeginFirstLoading()
+	_, err := ld.Load(Options{ScanOptions: zonedir.ScanOptions{All: true}})
+	end()
+	if err != nil {
 		return err
 	}
 	ld.store.ForgetRemoved()
