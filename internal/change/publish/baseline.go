@@ -126,7 +126,7 @@ func (d *draft) fileIsBaseline() bool {
 func (st *Storage) baselineFor(cur, file *zone.Zone) (before *zone.Zone, guessed bool, err error) {
 	k, stamp := st.last(cur.Domain()), lineage.Of(cur)
 	if k.baseline.stored {
-		before, _, err = st.o.Store.ContentZoneOn(file, cur.Domain(), zonestore.Seed)
+		before, err = st.readBaseline(file, k.baseline)
 		if err != nil || k.ownsBaseline(stamp) || before.Digest() == stamp.Baseline() {
 			return before, false, err
 		}

@@ -39,6 +39,9 @@ type zoneMemo struct {
 	stored        *zone.Zone
 	storedVersion zonestore.Version
 
+	baseline       *zone.Zone
+	baselineStored storedBaseline
+
 	compiled []compilation // the newest is last
 	// lenders maps versions of the zone to the first one that lends alike. lent is the latest of those.
 	lenders map[*zone.Zone]*zone.Zone
@@ -143,6 +146,18 @@ func (st *Storage) Load(apex wire.Domain) (*zone.Zone, error) {
 	}
 	z, err := st.o.Store.LoadZoneOn(known.file, apex)
 	st.memo.with(apex, func(m *zoneMemo) { m.stored, m.storedVersion = z, info.Newest })
+	return z, err
+}
+
+// readBaseline returns the records of a zone's stored baseline b, which share the unchanged names with file.
+func (st *Storage) readBaseline(file *zone.Zone, b storedBaseline) (*zone.Zone, error) {
+	var known zoneMemo
+	st.memo.with(file.Domain(), func(m *zoneMemo) { known = *m })
+	if known.baseline != nil && known.baselineStored == b && known.baseline.Digest() == b.digest {
+		return known.baseline, nil
+	}
+	z, _, err := st.o.Store.ContentZoneOn(file, file.Domain(), zonestore.Seed)
+	st.memo.with(file.Domain(), func(m *zoneMemo) { m.baseline, m.baselineStored = z, b })
 	return z, err
 }
 

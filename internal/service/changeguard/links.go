@@ -87,19 +87,20 @@ type targetReader struct {
 	z *zone.Zone
 	// parsed has the targets of steering records by their data, because most names of a zone repeat a few policies.
 	parsed map[string][]wire.Domain
+	// lower holds one target at a time. A local array would be allocated for each RRset.
+	lower [wire.MaxName]byte
 }
 
 func readTargets(z *zone.Zone) *targetReader {
-	return &targetReader{z, map[string][]wire.Domain{}}
+	return &targetReader{z: z, parsed: map[string][]wire.Domain{}}
 }
 
 // each calls f with each name that an RRset points to, in lower case. f must not keep the name.
 func (r *targetReader) each(owner []byte, s *zone.RRset, f func(target []byte)) {
 	switch s.Type {
 	case wire.TypeNS, wire.TypeMX, wire.TypeSRV, wire.TypeCNAME:
-		var lower [wire.MaxName]byte
 		for data := range wire.Records(s.Records) {
-			f(wire.AppendLower(lower[:0], wire.Target(s.Type, data)))
+			f(wire.AppendLower(r.lower[:0], wire.Target(s.Type, data)))
 		}
 	case wire.TypeDNAME: // it points to all names below its target
 		if all := wire.AppendLower([]byte(wildcardLabel), s.First()); len(all) <= wire.MaxName {
