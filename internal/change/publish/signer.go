@@ -295,7 +295,7 @@ func (s *Signer) renew(apex wire.Domain, z *zone.Zone, keys *dnssec.Keys, r rene
 		return again, s.publishPass(apex, r, "DNSSEC records changed", false)
 	}
 	signaturesDue := len(r.names) > 0
-	if !signaturesDue && !r.tables {
+	if !signaturesDue && (!r.tables || s.hasTables(apex, keys)) {
 		return again, nil
 	}
 	r.optional = !signaturesDue // the tables may turn out to be unchanged

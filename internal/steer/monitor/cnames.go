@@ -32,7 +32,7 @@ func (x cnameIndex) applyChanges(old, snap *snapshot.Snapshot) (affected map[str
 	snap.Zones.EachChanged(old.Zones, func(was, is *snapshot.Served) {
 		apex := string(is.Apex())
 		var owner []byte
-		zone.EachChanged(was.Zone, is.Zone, func(rel []byte) {
+		eachCandidate(was.Zone, is.Zone, func(rel []byte) {
 			owner = append(append(owner[:0], rel...), apex...)
 			before := readCNAME(was.Zone, owner)
 			after := readCNAME(is.Zone, owner)
@@ -60,6 +60,19 @@ func (x cnameIndex) applyChanges(old, snap *snapshot.Snapshot) (affected map[str
 		}
 	}
 	return affected
+}
+
+// eachCandidate is like zone.EachChanged, but spares a new zone the look-ups of its names without a CNAME.
+func eachCandidate(was, is *zone.Zone, f func(rel []byte)) {
+	if was != nil || is == nil {
+		zone.EachChanged(was, is, f)
+		return
+	}
+	is.EachNode(func(n zone.Node) {
+		if n.HasCNAME() {
+			f(n.Rel())
+		}
+	})
 }
 
 // markChain marks a name, and the names to which its CNAMEs lead.
