@@ -126,6 +126,7 @@ func (h *Handlers) routes() map[string]route {
 		pathPromote: post(h, "promote", Commands.Promote, `{"force": false, "dry-run": false}, or empty`, func(o *PromoteRequest) []any {
 			return []any{"force", o.Force, "dry-run", o.DryRun, "new-etcd", o.NewEtcd}
 		}),
+		pathVersion:   get(func(*http.Request) (any, error) { return versioned{h.Version}, nil }),
 		pathUpgrade:   {http.MethodPost, h.upgrade},
 		pathDrill:     {http.MethodPost, h.drill},
 		pathDrillPlan: {http.MethodPost, h.drillPlan},

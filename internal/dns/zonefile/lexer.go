@@ -8,7 +8,7 @@ import (
 // Buffer sizes, in octets. The buffer starts small because a server may load a hundred thousand
 // small files, and grows for larger ones.
 const (
-	firstBuffer = 8 << 10
+	firstBuffer = 2 << 10
 	usualBuffer = 256 << 10
 	maxEntry    = 1 << 20 // maximum entry size, and therefore maximum buffer size
 )

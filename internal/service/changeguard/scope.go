@@ -17,7 +17,7 @@ type Scope struct {
 	Names []string
 	// AllAnswers is true if the answers for the zone's other names must be tested too.
 	AllAnswers bool
-	// Mail has the zone's names with MX records or SPF look-ups, if AllAnswers is true.
+	// Mail has the zone's other names whose MX records or SPF look-ups the change may affect, if AllAnswers is true.
 	Mail []string
 	// Empties is true if an update takes the last address from a name that an ALIAS or a pool may need.
 	Empties bool
@@ -41,6 +41,8 @@ type reach struct {
 	subtrees []string
 	// declarations is true if steering records have changed.
 	declarations bool
+	// cnames is true if a changed name has a CNAME, or had one.
+	cnames bool
 }
 
 func reachOf(p *publish.Proposal, changed nameSet) reach {
@@ -52,6 +54,7 @@ func reachOf(p *publish.Proposal, changed nameSet) reach {
 			r.declarations = r.declarations || !publish.IsStateName(after, owner)
 			continue
 		}
+		r.cnames = r.cnames || hasCNAME(before, owner) || hasCNAME(after, owner)
 		if parent, wildcard := strings.CutPrefix(name, wildcardLabel); wildcard {
 			r.subtrees = append(r.subtrees, parent)
 		}
@@ -97,6 +100,8 @@ func exists(z *zone.Zone, name []byte) bool {
 	_, found := z.Find(name)
 	return found
 }
+
+func hasCNAME(z *zone.Zone, name []byte) bool { return z.Set(name, wire.TypeCNAME).Records != nil }
 
 // redirects reports whether a name is a delegation or has a DNAME.
 func redirects(z *zone.Zone, name []byte) bool {

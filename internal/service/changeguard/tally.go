@@ -54,7 +54,11 @@ func (j *Judge) Replaced(apex wire.Domain) { j.tallies.Edit(apex, func(t **tally
 func (j *Judge) tallyFor(p *publish.Proposal, r reach) *tally {
 	z := p.Before.Zone
 	if p.Kind != publish.KindUpdate && r.subtrees == nil {
-		return newTally(z, r.names)
+		t := newTally(z, r.names)
+		if r.declarations || r.cnames { // other changes reach an MX record only through its pointer
+			t.addMailDomains(z)
+		}
+		return t
 	}
 	if p.Kind != publish.KindUpdate {
 		return newTally(z, nil)
@@ -75,7 +79,7 @@ func (j *Judge) sizeOf(z *zone.Zone) int {
 	return int(t.size.Load())
 }
 
-// newTally reads a zone. If only is not nil, it may omit the pointers to other names.
+// newTally reads a zone. If only is not nil, it may omit the pointers to other names. It then leaves MX records to addMailDomains.
 func newTally(z *zone.Zone, only nameSet) *tally {
 	t := &tally{mail: nameSet{}}
 	size := 0
@@ -125,7 +129,7 @@ func isChallenge(owner, text string) bool {
 }
 
 func (t *tally) link(r *targetReader, owner []byte, s *zone.RRset, only nameSet) {
-	if dependsOnMailHosts(s) {
+	if hasSPFLookups(s) || (s.Type == wire.TypeMX && only == nil) {
 		t.mail[string(owner)] = true
 	}
 	r.each(owner, s, func(target []byte) {
@@ -136,7 +140,15 @@ func (t *tally) link(r *targetReader, owner []byte, s *zone.RRset, only nameSet)
 	})
 }
 
-func dependsOnMailHosts(s *zone.RRset) bool {
+func (t *tally) addMailDomains(z *zone.Zone) {
+	for owner, s := range z.Each {
+		if s.Type == wire.TypeMX {
+			t.mail[string(owner)] = true
+		}
+	}
+}
+
+func hasSPFLookups(s *zone.RRset) bool {
 	if s.Type == wire.TypeTXT {
 		for data := range wire.Records(s.Records) {
 			if spf.NeedsLookups(data) {
@@ -144,7 +156,7 @@ func dependsOnMailHosts(s *zone.RRset) bool {
 			}
 		}
 	}
-	return s.Type == wire.TypeMX
+	return false
 }
 
 func changedNames(p *publish.Proposal) nameSet {

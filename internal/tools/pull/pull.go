@@ -7,6 +7,7 @@
 package pull
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -38,6 +39,9 @@ type Job struct {
 
 	repository
 	zones string
+	// parsed is the last result of settings, for the text parsedFrom.
+	parsed     *config.Config
+	parsedFrom []byte
 	// warnings are those of the reload. They are printed last, because acceptHeld may remove their cause.
 	warnings []string
 	// unswitched is why the checkout cannot follow the default branch. The run fails, but still applies the old branch.
@@ -90,12 +94,20 @@ func (j *Job) Run(ctx context.Context) error {
 	return cmp.Or(gitdir.Record(j.dir, "", time.Time{}), j.asServer(j.readable), j.reportRefused(ctx))
 }
 
+// settings returns the configuration as it is now. It parses each text once, because that takes long with many zones.
 func (j *Job) settings() (*config.Config, error) {
 	data, err := os.ReadFile(j.Config)
 	if err != nil {
 		return nil, fmt.Errorf("%w; specify the configuration with --config", err)
 	}
-	return config.Parse(j.Config, data)
+	if j.parsed != nil && bytes.Equal(data, j.parsedFrom) {
+		return j.parsed, nil
+	}
+	cfg, err := config.Parse(j.Config, data)
+	if err == nil {
+		j.parsed, j.parsedFrom = cfg, data
+	}
+	return cfg, err
 }
 
 // update fetches, checks and fast-forwards.
