@@ -26,7 +26,8 @@ func noteUnwitnessedFailovers(c *checker) {
 	for _, r := range c.steering.program.Rules() {
 		// A database says itself whether it is the writer.
 		leader, _ := r.Leader()
-		if r.Shared() && r.Probed() && !r.Spec.ByHand && !r.Traits().Writer && leader == "" {
+		isDecidedElsewhere := r.Spec.ByHand || r.Traits().Writer || leader != ""
+		if r.Shared() && r.Probed() && !isDecidedElsewhere {
 			rules = append(rules, r)
 		}
 	}

@@ -86,7 +86,9 @@ func (f *Files) loadChanges(old *Files) (ok bool) {
 		return false
 	}
 	p.Publish(lists.Map(list, (*zonedir.Result).Change))
-	f.Results, f.finder, f.unaffected = results, dir.Finder, u
+	f.Results = results
+	f.finder = dir.Finder
+	f.unaffected = u
 	return true
 }
 

@@ -26,7 +26,12 @@ func AppendNew[T comparable](list []T, item T) []T {
 	return append(list, item)
 }
 
-// Filter returns a new list of the items that are wanted.
-func Filter[T any](list []T, wanted func(T) bool) []T {
-	return slices.DeleteFunc(slices.Clone(list), func(item T) bool { return !wanted(item) })
+// Filter returns a new list of the items that are wanted, or nil.
+func Filter[T any](list []T, wanted func(T) bool) (kept []T) {
+	for _, item := range list {
+		if wanted(item) {
+			kept = append(kept, item)
+		}
+	}
+	return kept
 }

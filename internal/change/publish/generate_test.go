@@ -77,10 +77,7 @@ func (s *server) compareWithCompiled(origin, when string) {
 	got := s.served(origin).Program()
 	want, _ := s.Programs.Compile(got.Zone(), nil)
 	parts := func(p *steer.Program) map[string]any {
-		var list []*steer.Rule
-		for _, r := range p.Rules() {
-			list = append(list, r)
-		}
+		list := slices.Clone(p.Rules())
 		commands := zonefile.Lines(p.CommandRecords(), steer.MaxDrains)
 		slices.Sort(commands)
 		return map[string]any{

@@ -71,7 +71,9 @@ func (p *Publisher) BeginLoading() (end func()) {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		if m.users--; m.users == 0 {
-			m.zones, m.starting, m.begun = nil, false, nil
+			m.zones = nil
+			m.starting = false
+			m.begun = nil
 		}
 	}
 }

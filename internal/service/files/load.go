@@ -290,7 +290,8 @@ func (ld *Loader) affectedFiles(before *settings.Zones) map[string]bool {
 		keepsList := s.Zone != "" && ld.keepsList(ld.Snapshot.Load().Zones.Named(apex))
 		reconfigured := before.Settings(apex) != now.Settings(apex)
 		untested := gated && ld.hasNewTests(s.File, apex)
-		if conflicted || unpublished || relisted || keepsList || reconfigured || untested {
+		hasOtherSettings := relisted || keepsList || reconfigured
+		if conflicted || unpublished || hasOtherSettings || untested {
 			files[ld.Dir.Name(s.File)] = true
 		}
 	}

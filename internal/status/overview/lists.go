@@ -9,13 +9,8 @@ import (
 
 func first[T any](list []T, n int) []T { return list[:min(n, len(list))] }
 
-func where[T any](list []T, keep func(T) bool) (kept []T) {
-	for _, x := range list {
-		if keep(x) {
-			kept = append(kept, x)
-		}
-	}
-	return kept
+func where[T any](list []T, keep func(T) bool) []T {
+	return lists.Filter(list, keep)
 }
 
 // gather joins the parts of all entries.

@@ -104,7 +104,9 @@ func (t *target) refresh() {
 	if n := b.successes - t.turn.counted; n > 0 {
 		t.turn.counted = b.successes
 		t.turn.dueAt = b.dueAt
-		t.last, t.lastAt, t.lastBegan = t.borrowed(b.last), b.at, b.began
+		t.last = t.borrowed(b.last)
+		t.lastAt = b.at
+		t.lastBegan = b.began
 		t.judged.Seen = due.Later(t.judged.Seen, b.at)
 		t.judged.Successes += n
 		t.flaky.own = t.flaky.own.WithSuccesses(n, t.flakyRule())
@@ -152,7 +154,9 @@ func (ro *probeGroup) lendToBundles(r *probe.Result, began, now time.Time) {
 		if !now.Before(b.dueAt) {
 			b.dueAt = b.targets[0].nextLoan(now)
 			b.successes++
-			b.last, b.began, b.at = *r, began, now
+			b.last = *r
+			b.began = began
+			b.at = now
 		}
 	}
 }

@@ -32,7 +32,8 @@ func planText(w *term.Printer, p *drill.Plan, most int) {
 	}
 	if c := &p.Worst; c.Total > 0 {
 		but := ""
-		if p.Lost > 0 || p.Unnoticed > 0 || p.Waiting > 0 || p.Vital > 0 || len(p.ListFrozen())+len(p.ListDoubtful()) > 0 {
+		marked := p.Lost + p.Unnoticed + p.Waiting + p.Vital + len(p.ListFrozen()) + len(p.ListDoubtful())
+		if marked > 0 {
 			but = ", except for the names marked ! above"
 		}
 		w.Printf("\nin the worst case, clients stop using %s after %s%s: %s until the answers for %s change, plus their TTL of %ds\n",
