@@ -221,7 +221,7 @@ func TestRestoreNamed(t *testing.T) {
 func TestZoneOfWithMended(t *testing.T) {
 	infra := harness.ZoneText(1, 4) + "lon._site 60 TXT \"v=site1; net=192.0.2.0/24\"\n"
 	db := harness.ZoneText(1, 4) + "db 60 A 192.0.2.1\ndb._steer 60 TXT \"v=steer2; policy=failover; order=lon; with=infra.example.; check=none\"\n"
-	s := withOthers(t, "", [2]string{"zones/infra.example.zone", infra}, [2]string{"zones/db.example.zone", db})
+	s := withOthers(t, "risky-changes: warn\n", [2]string{"zones/infra.example.zone", infra}, [2]string{"zones/db.example.zone", db})
 	s.write("zones/infra.example.zone", strings.Replace(infra, "lon", "london", 1))
 	s.geodns("reload")
 	s.write("zones/db.example.zone", db+"new 60 A 192.0.2.2\n")

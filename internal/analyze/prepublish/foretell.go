@@ -200,6 +200,11 @@ func (r *rehearsal) acceptZones(files []*zonedir.Result, held []wire.Domain) {
 		keepsAccess := r.Snapshot.Load().Zones.Named(file.Apex).Restriction().Equal(r.Settings.Zones().Zone(file.Apex).Access)
 		return was != nil && was.Source == file.Source && keepsAccess
 	})
+	for _, file := range changed {
+		if r.accepted[file.Name] == nil && len(r.accepted) > 0 && r.before.IsRevision() { // a commit adds it
+			file.Gate = publish.SameTests
+		}
+	}
 	zonedir.Check(r.Publisher, changed, held...)
 	for _, file := range changed {
 		if was := r.accepted[file.Name]; was != nil && was.Ineffective == nil && r.Settings.Config().RefusesRisky() {

@@ -9,7 +9,8 @@ import (
 	"geodns/internal/dns/zone"
 )
 
-// zonesAtOnce limits the zones whose generated versions enter one Snapshot. Their updates wait meanwhile.
+// zonesAtOnce limits the zones whose generated versions enter one Snapshot. Meanwhile their updates wait, and those of the zones
+// that share a lock with them.
 const zonesAtOnce = 128
 
 // planner returns a version that this server makes by itself, without its Zone and without the change of the SOA,

@@ -14,10 +14,10 @@ const RuleRisky = "risky-change"
 
 // refuseRisk rejects a version that has a Risk, or that removes its file's zone against KeepZones.
 func (s *scan) refuseRisk(f *file, r *reading) {
-	if r.Zone == nil || s.o.Force {
+	if r.Zone == nil || (s.o.Force && !r.needsOwnConfirmation()) {
 		return
 	}
-	if s.KeepZones && f.loaded && f.apex != r.Apex && f.successor() != r.Apex {
+	if !s.o.Force && s.KeepZones && f.loaded && f.apex != r.Apex && f.successor() != r.Apex {
 		r.Risk = &publish.RiskError{
 			Harm:   "replaces the zone " + f.apex.String() + " with " + r.Apex.String(),
 			Remedy: "correct the file, or accept the change with " + publish.ConfirmCommand(f.apex.String()),
@@ -27,6 +27,12 @@ func (s *scan) refuseRisk(f *file, r *reading) {
 		r.Refuse(RuleRisky, "this change "+r.Risk.Harm, r.Risk.Remedy)
 		r.Held = true
 	}
+}
+
+// needsOwnConfirmation reports whether only a command that names the zone accepts its Risk. Whoever confirms a mass removal
+// does not mean to serve the mistakes that earlier commits have left in other zones.
+func (r *Result) needsOwnConfirmation() bool {
+	return r.Gate != publish.Unpulled && !r.Reapply && r.Risk != nil && (r.Risk.Faulty || r.Risk.Partial)
 }
 
 // limit returns the missing files that count as deleted. If too many are missing, the likely cause
@@ -45,6 +51,7 @@ func (t *reconciler) limit(away []string, readings []reading) (gone []string, re
 		return t.ServedElsewhere == nil || !t.ServedElsewhere(f.apex)
 	}
 	a := t.absenceOf(away, loses, undecided)
+	a.besideHeld = t.Pulled && len(t.listHeld(readings)) > 0
 	for _, name := range away {
 		f := t.files[name]
 		if !loses(f) {
@@ -77,6 +84,7 @@ func (t *reconciler) limit(away []string, readings []reading) (gone []string, re
 type absence struct {
 	lost, zones int // the zones that would be lost, and all that are loaded
 	tooMany     bool
+	besideHeld  bool // a zone is held, and its served version may need those that are removed
 }
 
 func (a absence) count() string {
@@ -129,8 +137,10 @@ func (t *reconciler) whyKept(f *file, user string, a absence) (why, remedy strin
 	case a.tooMany:
 		return a.count(), checkMount + "to remove the zone, " + confirm
 	case user != "" && (limited || t.KeepZones):
-		return ", but " + user + " still uses the zone in a with= setting, so secondaries need it",
+		return ", but " + user + " still uses the zone in a with= setting",
 			"restore the file, or remove the with= setting and " + confirm
+	case a.besideHeld && !t.KeepZones:
+		return ", but another zone is held, and may still need it", "correct the refused files, and then " + confirm
 	case t.KeepZones, limited && keptBefore:
 		return a.count(), "restore the file; to remove the zone, " + confirm
 	}

@@ -16,10 +16,9 @@ type reconciler struct {
 	held  map[string]file        // state of each file before its zone was detached
 }
 
-// settle compares the files just read with their previous state and returns the results to report.
+// settle compares the files just judged with their previous state and returns the results to report.
 // Each zone belongs to one file. If that file is refused, the zone keeps its last good version.
 func (t *reconciler) settle(readings []reading) (results []Result) {
-	t.judge(readings)
 	order := make([]*reading, 0, len(readings))
 	for i := range readings {
 		r := &readings[i]

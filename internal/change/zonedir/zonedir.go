@@ -80,6 +80,8 @@ type Dir struct {
 	// It is also how long a file must be missing to count as deleted. The first scan doesn't wait.
 	Quiet time.Duration
 
+	// Pulled is true if the files come from geodns pull. A zone is then removed only while no other is held.
+	Pulled bool
 	// Postpone, if not nil, is called when a scan has found changes. If it returns true, the scan ends with ErrPostponed.
 	Postpone func() bool
 	// Accept, if not nil, is called to validate the zone versions that a scan has read. It may set
@@ -298,13 +300,16 @@ func (d *Dir) Scan(o ScanOptions) ([]Result, error) {
 		d.git.scanned = s.listed.index
 	}
 	t := &reconciler{s, map[wire.Domain]string{}, map[string]file{}}
+	t.judge(readings)
 	away, results := t.limit(missing, readings)
 	for _, name := range away {
 		t.forget(name)
 	}
 	results = append(results, t.settle(readings)...)
 	for more := s.freed(); len(more) > 0; more = s.freed() {
-		results = append(results, t.settle(s.read(more))...)
+		readings := s.read(more)
+		t.judge(readings)
+		results = append(results, t.settle(readings)...)
 	}
 	results = append(results, t.gone()...)
 	d.scanned = true

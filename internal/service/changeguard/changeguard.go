@@ -84,6 +84,9 @@ func (j *Judge) Review(p *publish.Proposal) (served func(), err error) {
 	scope.Empties = empties(p, scope)
 
 	c := j.inspect(p, scope)
+	if p.Kind == publish.KindFile {
+		c.After.Flaws = append(c.After.Flaws, j.findEmptied(p, names)...)
+	}
 	if size < int(t.size.Load()) { // a zone that stays too small has been judged already
 		c.Before.Sizes = records(t.baseline(size))
 		c.After.Sizes = records(size)

@@ -46,7 +46,8 @@ func (j *Judge) ReviewNew(p *publish.Proposal) error {
 	}
 	scope := Scope{Names: slices.Sorted(maps.Keys(names)), AllAnswers: true}
 	var c riskychange.Change
-	c.After = riskychange.Version{Sizes: records(z.Records()), Flaws: j.inspector.Flaws(p.After, fileOf(p), scope)}
+	c.After.Sizes = records(z.Records())
+	c.After.Flaws = slices.Concat(j.inspector.Flaws(p.After, fileOf(p), scope), j.findEmptied(p, names), findHidden(p))
 	policy := j.policyFor(p)
 	faults := findFaults(policy, riskychange.Decide(c, policy).Flaws)
 	if len(faults) == 0 {

@@ -5,6 +5,7 @@ import (
 
 	"geodns/internal/base/riskychange"
 	"geodns/internal/change/publish"
+	"geodns/internal/dns/zone"
 	"geodns/internal/steer/snapshot"
 )
 
@@ -31,9 +32,13 @@ func (j *Judge) awaitsTarget(p *publish.Proposal, f riskychange.Flaw) bool {
 	if p.Kind != publish.KindFile {
 		return true
 	}
-	z := p.After.Zone
+	return j.grantsAddressesOf(p.After.Zone, []byte(f.MissingTarget))
+}
+
+// grantsAddressesOf reports whether a key may add the addresses of a name in z.
+func (j *Judge) grantsAddressesOf(z *zone.Zone, name []byte) bool {
 	for _, grants := range j.Settings.Zones().Zone(z.Domain()).Granted {
-		if grants.NameAddressesOf(z, []byte(f.MissingTarget)) {
+		if grants.NameAddressesOf(z, name) {
 			return true
 		}
 	}

@@ -132,22 +132,13 @@ func (x *partial) zoneOf(name []byte) wire.Domain {
 // isLost reports whether a target lacks what a pointer of some type needs. last is the zone in which its CNAMEs end.
 func (x *partial) isLost(t wire.Type, target []byte, last wire.Domain) bool {
 	losesAddresses := x.after.LacksAddress(target) && !x.before.LacksAddress(target)
-	return losesAddresses || x.isEmpty(&x.after, t, target, last)
+	isInRefusedNewZone := x.held[last] && versionIn(x.after.Zones, last) == nil && closestZone(x.after.Zones, []byte(last)) == nil
+	return losesAddresses || isInRefusedNewZone || leadsNowhere(&x.after, t, target)
 }
 
+// wasLost is like isLost for the zones before the change.
 func (x *partial) wasLost(t wire.Type, target []byte, last wire.Domain) bool {
-	return x.isEmpty(&x.before, t, target, last)
-}
-
-// isEmpty reports whether a target has nothing for a pointer. A CNAME or an SPF record may need other types than addresses.
-func (x *partial) isEmpty(zones *snapshot.Snapshot, t wire.Type, target []byte, last wire.Domain) bool {
-	_, end := zones.Records(target, wire.TypeA)
-	s := closestZone(zones.Zones, end)
-	if s == nil || s.Zone == nil {
-		return x.held[last] && wire.Below(end, []byte(last)) // the zone is new
-	}
-	needsAddress := t != wire.TypeCNAME && t != wire.TypeSPF
-	return zones.LacksAddress(target) && (needsAddress || !HasOwnRecords(s.Zone, end))
+	return closestZone(x.before.Zones, []byte(last)) == nil || leadsNowhere(&x.before, t, target)
 }
 
 // checkParent holds a change that gives names to a new zone, because that zone is held.
@@ -175,8 +166,8 @@ func (x *partial) hold(apex, held wire.Domain, harm string) {
 	}
 	if x.waiting[apex] == nil {
 		x.waiting[apex] = &publish.RiskError{
-			Harm: harm + ", while the file of " + held.String() + " is not accepted", Summary: "needs a zone that is held",
-			Remedy: "correct the file of " + held.String() + " first, or accept this change alone with " + publish.ConfirmCommand(apex.String()),
+			Harm: harm + ", while " + held.String() + " is held", Summary: "needs a zone that is held", Partial: true,
+			Remedy: "correct the file that geodns status lists first, or accept this change alone with " + publish.ConfirmCommand(apex.String()),
 		}
 	}
 	x.waiting[apex].Awaits = lists.AppendNew(x.waiting[apex].Awaits, held)

@@ -75,7 +75,7 @@ type zoneState struct {
 	merged                  *mergedRecords
 	ineffective             string // truncated or misnamed steering records
 	opening                 string // what became of the updates when the zone was opened
-	tests                   string // see noteTests
+	tests                   tests  // see noteTests
 	held                    hold
 	vouched                 [2]zone.Digest // see Vouch
 	committed               zone.Digest    // see Committed
@@ -276,9 +276,9 @@ func (ld *Loader) recordsOfFile(z *zonestore.ZoneInfo) int {
 }
 
 // replicatedDependents returns the zones that refer to apex in with=, or nil if transfers are disabled.
-// Their drains reach secondaries through the zone at apex, so it must stay in service.
+// Their drains reach secondaries through the zone at apex, so it must stay in service. A commit must not break them either.
 func (ld *Loader) replicatedDependents(apex wire.Domain) (list []wire.Domain) {
-	if ld.Settings.Zones().Shares {
+	if ld.Settings.Zones().Shares || ld.scan.gated {
 		for _, name := range ld.Publisher.Programs.Dependents(apex) {
 			list = append(list, zonefile.Apex(name))
 		}

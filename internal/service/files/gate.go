@@ -3,7 +3,11 @@ package files
 import (
 	"errors"
 	"fmt"
+	"io"
 	"slices"
+	"strings"
+
+	"github.com/cespare/xxhash/v2"
 
 	"geodns/internal/change/gitdir"
 	"geodns/internal/change/publish"
@@ -19,12 +23,13 @@ import (
 // scanState is what the Loader knows about the scan in progress.
 type scanState struct {
 	gated bool // see isGated
-	// tests has the identifyTests of the files that were read.
-	tests map[wire.Domain]string
+	// tests has the expectations of the files that were read.
+	tests map[wire.Domain]tests
 }
 
 func (ld *Loader) beginScan() {
-	ld.scan = scanState{gated: ld.isGated(), tests: map[wire.Domain]string{}}
+	ld.scan = scanState{gated: ld.isGated(), tests: map[wire.Domain]tests{}}
+	ld.Dir.Pulled = ld.scan.gated
 }
 
 // isGated reports whether the files come from geodns pull, and this server has zones already. A server without any cannot tell
@@ -48,19 +53,18 @@ func (ld *Loader) isGated() bool {
 
 // chooseGate returns the gate for a file that has just been read.
 func (ld *Loader) chooseGate(r *zonedir.Result) publish.Gate {
-	tests := identifyTests(r.File, r.Apex)
-	ld.scan.tests[r.Apex] = tests
-	s := ld.Snapshot.Load().Zones.Named(r.Apex)
-	lacksData := ld.store.Lost(r.Apex) != nil || (s != nil && s.Zone == nil) // any version is better than SERVFAIL
-	if !ld.scan.gated || r.Uncommitted || lacksData {
-		return publish.Unpulled
-	}
 	accepted := ld.zones.Get(r.Apex).tests
 	if accepted == "" && ld.store.DB != nil {
-		accepted = ld.store.DB.Tested(r.Apex)
+		accepted = tests(ld.store.DB.Tested(r.Apex))
 	}
+	now := identifyTests(r.File, r.Apex, accepted)
+	ld.scan.tests[r.Apex] = now
+	s := ld.Snapshot.Load().Zones.Named(r.Apex)
+	lacksData := ld.store.Lost(r.Apex) != nil || (s != nil && s.Zone == nil) // any version is better than SERVFAIL
 	switch {
-	case accepted == tests, tests == noTests:
+	case !ld.scan.gated || lacksData:
+		return publish.Unpulled
+	case now == noTests, now.hash() == accepted.hash():
 		return publish.SameTests
 	case accepted == "":
 		return publish.UnknownTests
@@ -68,31 +72,48 @@ func (ld *Loader) chooseGate(r *zonedir.Result) publish.Gate {
 	return publish.NewTests
 }
 
-// noTests identifies the absence of an expectation file.
-const noTests = "none"
+// tests identifies an expectation file as "HASH STAMP". The stamp has its size and time, and only spares reading it again.
+type tests string
 
-// identifyTests returns a text that changes with the expectations beside a zone's file. git writes only the files that it changes.
-func identifyTests(file string, apex wire.Domain) string {
-	_, info := zonedir.FindExpectations(file, apex)
+// noTests stands for the absence of the file.
+const noTests tests = "none"
+
+func (t tests) hash() string {
+	hash, _, _ := strings.Cut(string(t), " ")
+	return hash
+}
+
+// identifyTests identifies the expectations beside a zone's file. last is an earlier result, or "".
+func identifyTests(file string, apex wire.Domain, last tests) tests {
+	path, info := zonedir.FindExpectations(file, apex)
 	if info == nil {
 		return noTests
 	}
-	return fmt.Sprint(info.Size(), info.ModTime().UnixNano())
+	stamp := fmt.Sprintf(" %d %d", info.Size(), info.ModTime().UnixNano())
+	if strings.HasSuffix(string(last), stamp) {
+		return last
+	}
+	sum := xxhash.New()
+	if f, err := zonedir.Open(path); err == nil { // the judge reports a file that cannot be read
+		_, _ = io.Copy(sum, f)
+		_ = f.Close()
+	}
+	return tests(fmt.Sprintf("%x%s", sum.Sum64(), stamp))
 }
 
 // noteTests notes the expectations with which a file has been accepted. Publishing saves the note.
 func (ld *Loader) noteTests(apex wire.Domain) {
-	tests := ld.scan.tests[apex]
-	ld.zones.Edit(apex, func(z *zoneState) { z.tests = tests })
+	accepted := ld.scan.tests[apex]
+	ld.zones.Edit(apex, func(z *zoneState) { z.tests = accepted })
 	if ld.store.DB != nil {
-		ld.store.DB.NoteTested(apex, tests)
+		ld.store.DB.NoteTested(apex, string(accepted))
 	}
 }
 
-// hasNewTests reports whether the expectations of an accepted file have changed since.
+// hasNewTests reports whether the expectations of an accepted file have been written since.
 func (ld *Loader) hasNewTests(file string, apex wire.Domain) bool {
 	accepted := ld.zones.Get(apex).tests
-	return accepted != "" && accepted != identifyTests(file, apex)
+	return accepted != "" && accepted != identifyTests(file, apex, accepted)
 }
 
 // staysOut reports whether a zone whose file is refused leaves no trace in the answers, because a commit has only just added it.

@@ -150,6 +150,8 @@ func (ld *Loader) changeOf(r *zonedir.Result) (ch publish.Change, ok bool) {
 	switch {
 	case r.Apex == "", ld.Settings.Zones().Lists(r.Apex), ld.replaced(r):
 		return ch, false // the zone is not served from a file
+	case r.Gone && ld.zones.Get(r.Apex).held == notHeld && ld.staysOut(r.Apex):
+		return ch, false
 	case r.Gone && ld.zones.Get(r.Apex).held != notHeld:
 		ld.noteHold(r.Apex, notHeld)
 		return ch, ld.Publisher.Serving(r.Apex) != nil || ld.store.Lost(r.Apex) != nil

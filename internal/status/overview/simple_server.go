@@ -205,6 +205,9 @@ func findDegradation(s *survey) (list []control.Incident) {
 			list[0].Headline = count + " are missing or have held changes."
 			b.Todo.Short = "Restore the files, or confirm the changes. The first one:"
 		}
+		if isHeld := func(z control.Zone) bool { return z.Confirm != "" }; broken[0].Confirm == "" && slices.ContainsFunc(broken, isHeld) {
+			list[0].Headline = count + " have errors or held changes."
+		}
 		list[0].Headline += " The first is that of " + short(broken[0].Name) + "."
 		list[0].Advice = b.list()
 		list[0].Brief = control.Brief{}

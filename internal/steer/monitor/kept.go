@@ -1,8 +1,10 @@
 package monitor
 
 import (
+	"net/netip"
 	"time"
 
+	"geodns/internal/base/due"
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/health"
 )
@@ -32,7 +34,16 @@ func newKeptVerdicts(s *startup) *keptVerdicts {
 // restore replaces the verdicts with saved ones.
 func (k *keptVerdicts) restore(list []SavedVerdict) {
 	k.verdicts = make(map[Key]health.Target, len(list))
+	lastPass := map[netip.Addr]time.Time{}
 	for _, v := range list {
+		if isPassing(v.Target) {
+			lastPass[v.Key.Addr] = due.Later(lastPass[v.Key.Addr], v.Target.Seen)
+		}
+	}
+	for _, v := range list {
+		if isPassing(v.Target) { // the successes that a bundle borrows are saved only at a clean stop
+			v.Target.Seen = lastPass[v.Key.Addr]
+		}
 		if old, twice := k.verdicts[v.Key]; twice && old.State != v.Target.State {
 			v.Target = health.Target{} // discard conflicting verdicts for the same key; see Key.Near
 		}
@@ -42,6 +53,8 @@ func (k *keptVerdicts) restore(list []SavedVerdict) {
 		}
 	}
 }
+
+func isPassing(t health.Target) bool { return t.State == health.Up && t.Fails == 0 }
 
 func (k *keptVerdicts) restoreAgents(list []SavedAgent) {
 	k.agents = map[Key]agentRequest{}

@@ -47,6 +47,28 @@ func TestRecall(t *testing.T) {
 	}
 }
 
+// After a crash, only the names that had their own probe lately have a recent verdict in the store.
+func TestPassingNamesShareTheAgeOfTheirNode(t *testing.T) {
+	now := time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
+	keyOf := func(addr, host string) Key {
+		return Key{Addr: netip.MustParseAddr(addr), Check: "v=check2; type=http; host=" + host}
+	}
+	old := now.Add(-time.Hour)
+	saved := []SavedVerdict{
+		{Key: keyOf("192.0.2.1", "probed"), Target: health.Target{State: health.Up, Seen: now}},
+		{Key: keyOf("192.0.2.1", "bundled"), Target: health.Target{State: health.Up, Seen: old}},
+		{Key: keyOf("192.0.2.1", "failing"), Target: health.Target{State: health.Up, Fails: 1, Seen: old}},
+		{Key: keyOf("192.0.2.2", "bundled"), Target: health.Target{State: health.Up, Seen: old}},
+	}
+	kept := newKeptVerdicts(newStartup())
+	kept.restore(saved)
+	for i, want := range []bool{true, true, false, false} {
+		if _, fresh := kept.recall(&target{key: saved[i].Key, rule: health.Rule{Every: 10 * time.Second}}, now); fresh != want {
+			t.Errorf("%v is fresh: %t, want %t", saved[i].Key, fresh, want)
+		}
+	}
+}
+
 // Regression: removing and re-adding a zone reset its nodes to unknown, so dead ones got clients
 // until the next probe.
 func TestReturn(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"geodns/internal/base/fold"
@@ -30,12 +31,19 @@ func (j *Job) reportRefused(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	refused, err := j.connect(cfg.Control).RefusedFiles(ctx)
+	server, hadNews := j.connect(cfg.Control), j.reloaded
+	refused, err := server.RefusedFiles(ctx)
+	if err == nil && !hadNews && slices.ContainsFunc(refused, isFaulty) { // the cause may have been a file that is not in git
+		if err := j.reload(ctx, true); err != nil {
+			return err
+		}
+		refused, err = server.RefusedFiles(ctx)
+	}
 	if err != nil {
 		return nil // the reload has reported a server that is stopped or stuck, and one that awaits its upgrade lacks the request
 	}
-	faulty := lists.Filter(refused, func(z control.Zone) bool { return z.Faulty })
-	if j.reloaded {
+	faulty := lists.Filter(refused, isFaulty)
+	if hadNews {
 		for _, text := range describeRefusals(lists.Filter(refused, func(z control.Zone) bool { return !z.Faulty })) {
 			j.Note(text)
 		}
@@ -46,6 +54,8 @@ func (j *Job) reportRefused(ctx context.Context) error {
 	return FaultError{fmt.Sprintf("commit %.8s is applied, except for %s:\n%s", j.resolve(ctx, "HEAD"),
 		countFiles(refused), strings.Join(describeRefusals(faulty), "\n"))}
 }
+
+func isFaulty(z control.Zone) bool { return z.Faulty }
 
 func countFiles(refused []control.Zone) string {
 	names := lists.Map(refused, func(z control.Zone) string { return cmp.Or(z.Name, z.File) })

@@ -258,6 +258,12 @@ func TestJoinDownloadsGeolocationData(t *testing.T) {
 	term.changesNothing("join $url")
 }
 
+func TestJoinOnlyWarnsOfAZonesMistake(t *testing.T) {
+	term := newJoinTerminal(t)
+	term.says("url=/run/git/dns.git; echo 'bad A nonsense' >> zones/*.zone; push; join $url",
+		"(?s)Warning: /etc/geodns/zones/example.org.zone:6.*Started the server")
+}
+
 func TestJoinProtectsAMember(t *testing.T) {
 	term := newJoinTerminal(t)
 	term.Expect(`url=/run/git/dns.git; echo http://127.0.0.1:9/ > chat.secret; geodns seal chat.secret > /dev/null 2>&1; rm -f chat.secret
@@ -322,8 +328,8 @@ func TestJoinNamesTheCause(t *testing.T) {
 	term.fails("join $url", "the repository is empty")
 	term.fails("push; echo $new | geodns join $url", "not this fleet's")
 	term.fails("join $url --name ns9", `no entry named "ns9"`)
-	term.fails("echo 'bad A nonsense' >> zones/*.zone; push; join $url", `fail the check:\n/etc/geodns/zones/example.org.zone:6`)
-	term.Expect("sed -i /^bad/d zones/*.zone; echo 'keys: [{name: a., algorithm: hmac-sha256, secret-file: a.secret}]' >> geodns.yaml; push", "")
+	term.fails("echo 'nonsense: 1' >> geodns.yaml; push; join $url", `geodns.yaml:.*nonsense`)
+	term.Expect("sed -i /^nonsense/d geodns.yaml; echo 'keys: [{name: a., algorithm: hmac-sha256, secret-file: a.secret}]' >> geodns.yaml; push", "")
 	term.Expect("install -m 600 $home/fleet.key /etc/geodns/a.secret", "")
 	term.fails("join $url", "permission denied")
 	term.Expect("chown root:geodns /etc/geodns/a.secret; chmod 640 /etc/geodns/a.secret; echo '# mine' >> /etc/geodns/geodns.yaml", "")

@@ -285,6 +285,51 @@ func TestPullKeepsNamesOfFaultyChild(t *testing.T) {
 	term.Expect("ask www.shop", "192.0.2.2")
 }
 
+// newPullTerminalWithCustomer serves a second zone, whose www and bare domain point to the first.
+func newPullTerminalWithCustomer(t *testing.T, settings string) pullTerminal {
+	term := newPullTerminal(t)
+	term.serve()
+	term.Expect(`shop=zones/shop.example.zone; head='$TTL 60\n@ SOA ns.example.org. h 1 3600 600 604800 60\n@ NS ns.example.org.\n'
+		shop() { dig @127.0.0.1 -p $port +short ${1:+$1.}shop.example; }`, "")
+	term.accepts(`push 'echo "` + settings + `" >> geodns.yaml; echo "web.eu A 192.0.2.5" >> $zone
+		printf "$head@ ALIAS web.eu.example.org.\nwww CNAME www.example.org.\n" > $shop'`)
+	return term
+}
+
+func TestPullHoldsPointersToNowhere(t *testing.T) {
+	term := newPullTerminalWithCustomer(t, "")
+	for _, typo := range []string{"s/CNAME www/CNAME wwww/", "/CNAME/s/[.]$//", "s/ALIAS web/ALIAS wwb/"} {
+		term.holds(`push 'sed -i "`+typo+`" $shop'`, "empties a name")
+		term.Expect("shop; shop www", "192.0.2.5\nwww.example.org.")
+		term.accepts(`push 'git revert -n HEAD'`)
+	}
+	term.holds(`push 'printf "$head@ ALIAS wwb.example.org.\n" > zones/new.example.zone'`, "new.example. would lead to wwb.example.org.")
+	term.accepts(`push 'echo "wwb A 192.0.2.6" >> $zone; echo "soon CNAME later.example.org." >> $shop'`)
+	term.holds(`push 'printf "$head" > zones/eu.example.org.zone'`, "hides web.eu.example.org.")
+	term.Expect("shop", "192.0.2.5")
+	term.accepts(`push 'echo "web A 192.0.2.5" >> zones/eu.example.org.zone'`)
+}
+
+func TestHoldOutlastsOtherCommands(t *testing.T) {
+	term := newPullTerminalWithCustomer(t, "risky-changes: warn")
+	term.holds(`push 'printf "bad A 192.0.2.9\n@ MX 1 gone\n" >> $shop'`, "gone.shop.example")
+	term.Refuses("touch $shop; geodns reload --force --config $config", "held")
+	term.Expect("shop bad", "")
+	// The held version still needs the zone that the commit removes.
+	term.holds(`push 'git rm -q $zone; printf "$head@ A nonsense\n" > $shop; printf "$head" | tee zones/a.example.zone > zones/b.example.zone'`, "nonsense")
+	term.Expect("shop; ask www", "192.0.2.5\n192.0.2.1")
+}
+
+func TestMistypedExpectationBlocksNoOtherZone(t *testing.T) {
+	term := newPullTerminalWithCustomer(t, "")
+	term.holds(`push 'echo "world @ A includes 192.0.2.55" > zones/shop.example.expect'`, "shop.example.expect:1")
+	term.holds(`push 'echo "web.eu A 192.0.2.6" >> $zone'`, "shop.example.expect:1")
+	term.Expect("ask web.eu | sort", "192.0.2.5\n192.0.2.6")
+	// A confirmed line stays confirmed in a fresh clone.
+	term.accepts("geodns zone reload shop.example --force --config $config")
+	term.accepts(`touch zones/*; push 'echo "new A 192.0.2.7" >> $shop'`)
+}
+
 func TestPullStrictAndJSON(t *testing.T) {
 	term := newPullTerminal(t)
 	term.Refuses("pull --strict", "no server is running that could accept it")

@@ -66,7 +66,7 @@ func (f *firm) watchNames() (stop func()) {
 			select {
 			case <-done:
 				return
-			case <-time.After(2 * time.Millisecond):
+			case <-time.After(2 * time.Millisecond): // paces the queries
 			}
 		}
 	})

@@ -57,7 +57,7 @@ func TestRestoredFileOpensNothing(t *testing.T) {
 	f.Clone.Write(corpFile, formatCorp(1, "secret"))
 	requireText(t, f.pushAndPull(), "opens a private zone")
 	f.Members[0].Restart()
-	requireText(t, f.dig(f.Members[0], outsider, "db.corp.example TXT"), "SERVFAIL")
+	requireText(t, f.dig(f.Members[0], outsider, "db.corp.example TXT"), "REFUSED")
 	f.confirmCorp()
 	f.requireLeaseGone("secret")
 }

@@ -83,11 +83,11 @@ func TestNotifyNameServers(t *testing.T) {
 		})
 	}
 	awaitNotify(byBIND, 1, inZone, delegated, outside, refused)
-	awaitNotify(byGeodns, 1, inZone, delegated, outside)
+	awaitNotify(byGeodns, 2, inZone, delegated, outside) // the import has raised the serial
 	file := filepath.Join(out, "zones/example.org.zone")
 	write(t, file, read(t, file)+"new A 192.0.2.1\n")
 	geodns("reload")
-	awaitNotify(byGeodns, 2, inZone, delegated, outside)
+	awaitNotify(byGeodns, 3, inZone, delegated, outside)
 
 	eventually(t, func() string {
 		status := geodns("status --long")

@@ -73,7 +73,7 @@ func TestDiffForetellsHolds(t *testing.T) {
 		{"closing", "warn", files{"geodns.yaml": closed}, cli.ExitFailure, `refuses the zone's clients(?s:.*) geodns zone reload b.example. --force\n`},
 		{"closed copy", "warn", files{"geodns.yaml": strings.Replace(closed, "b.example", "copy.example", 1)}, cli.ExitOK, eachServer},
 		{"secondary zone", "strict", files{"geodns.yaml": "\n"}, cli.ExitOK, eachServer},
-		{"expectation", "strict", files{"zones/c.example.zone": holdTop}, cli.ExitFailure, `fails geodns test.*\n.*geodns pull may reject`},
+		{"expectation", "strict", files{"zones/c.example.zone": holdTop}, cli.ExitFailure, `fails geodns test.*\n.*geodns pull will fail`},
 		{"geolocation", "strict", files{"feed.csv": "5.0.0.0/16,DE,,,\n"}, cli.ExitOK, "feed.csv loses 11 of 12 networks"},
 	} {
 		t.Run(c.name, func(t *testing.T) { geodns.Expect(t, diffAfter(t, c.level, c.change), c.exit, c.want) })
