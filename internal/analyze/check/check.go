@@ -53,7 +53,7 @@ type Options struct {
 	Rankings *steer.Rankings
 	// Signing is nil if no configuration is checked.
 	Signing Signing
-	// Dynamic, if not nil, reports whether a zone accepts updates.
+	// Dynamic, if not nil, reports whether updates may add hosts to a zone.
 	Dynamic func(zone string) bool
 	// Registers, if not nil, reports whether machines add their own addresses to a name, by updates.
 	Registers func(z *zone.Zone, name []byte) bool

@@ -152,7 +152,25 @@ func (ps *Programs) recompile(z *zone.Zone, old *steer.Program, others map[wire.
 func (ps *Programs) compile(
 	z *zone.Zone, others map[wire.Domain]*zone.Zone, old *steer.Program, lenient bool,
 ) (*steer.Program, []steer.Problem) {
-	return ps.memo.compile(z, ps.options(z, others, old, lenient))
+	o := ps.options(z, others, old, lenient)
+	program, problems := ps.memo.compile(z, o)
+	if !o.Dynamic && slices.ContainsFunc(problems, lacksRecords) && ps.hasHostsOfFormerKey(z.Domain()) {
+		o.Dynamic = true
+		return ps.memo.compile(z, o)
+	}
+	return program, problems
+}
+
+func lacksRecords(p steer.Problem) bool { return p.Rule == steer.RuleNoRecords && !p.Warning }
+
+// hasHostsOfFormerKey reports whether a stored zone may have hosts from a key that has lost its grant. If a key for
+// ACME challenges remains, nothing else may have compared the zone with its file.
+func (ps *Programs) hasHostsOfFormerKey(apex wire.Domain) bool {
+	if !ps.o.Rules.ZoneSettings(apex).Updates {
+		return false
+	}
+	newest := ps.storage.loadNewest(apex)
+	return newest != nil && ps.storage.HasLastingUpdates(newest)
 }
 
 func (ps *Programs) options(z *zone.Zone, others map[wire.Domain]*zone.Zone, old *steer.Program, lenient bool) steer.Options {
@@ -170,7 +188,7 @@ func (ps *Programs) options(z *zone.Zone, others map[wire.Domain]*zone.Zone, old
 		},
 	}
 	ungranted, _ := ps.storage.lastComparison(z.Domain())
-	o.Dynamic = ps.o.Rules.ZoneSettings(z.Domain()).Updates || ungranted.differs
+	o.Dynamic = ps.o.Rules.ZoneSettings(z.Domain()).MayGainHosts || ungranted.lasting
 	if lenient {
 		o.Last = ps.formers(z.Domain(), old)
 	}
