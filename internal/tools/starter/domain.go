@@ -31,6 +31,8 @@ type Domain struct {
 	Edited, Unsigned bool
 	// Parent is nil unless the fleet serves a zone above the new one.
 	Parent *Parent
+	// Broken lists the zone files that were skipped because they have errors.
+	Broken []string
 }
 
 // Parent is the zone that must delegate a new one.
@@ -65,12 +67,13 @@ func (s *Setup) AddDomain(c *config.Config) (d Domain, err error) {
 		// A subdomain, or a domain above our zones, is no customer like the others.
 		isOrdinary := parent == nil && len(s.Children) == 0 && !s.IsSubdomain()
 		if isOrdinary && len(s.Web) == 0 {
-			s.Include = s.findInclude()
+			s.Include = s.findInclude(served)
 		}
 		switch {
 		case s.Include != nil:
 			first = s.Include.neighbour
 			d.Shared = s.Include.Path
+			s.expectInclude(served)
 		case len(s.Web) == 0:
 			shared := cmp.Or(s.findWebSubzone(served), first)
 			d.Shared = hostName(shared.Apex())
@@ -81,6 +84,13 @@ func (s *Setup) AddDomain(c *config.Config) (d Domain, err error) {
 		}
 		d.First = hostName(first.Apex())
 		s.Servers = s.chooseNameServers(first, c.Fleet.Servers)
+	}
+	for _, r := range s.broken {
+		if len(s.broken) >= len(served) || s.mayNeed(hostName([]byte(r.Apex))) {
+			return d, fmt.Errorf("%s has errors, so nothing was written; to see them, run geodns check --no-secrets --config %s",
+				r.File, s.ConfigFile())
+		}
+		d.Broken = append(d.Broken, r.File)
 	}
 	sharesWeb := len(s.Aliases) > 0 || s.Include != nil
 	if sharesWeb && s.WebHost != "" {
@@ -112,6 +122,12 @@ func (s *Setup) AddDomain(c *config.Config) (d Domain, err error) {
 		d.Unsigned = !d.Edited
 	}
 	return d, nil
+}
+
+// mayNeed reports whether the new zone might differ if another zone could be read: its parent, its child, or the first zone.
+func (s *Setup) mayNeed(other string) bool {
+	hasNameServer := slices.ContainsFunc(s.Servers, func(x Server) bool { return isBelow(x.Name, other) })
+	return isBelow(s.Zone, other) || isBelow(other, s.Zone) || (hasNameServer && s.Include == nil)
 }
 
 // RefuseJoined returns an error if dir is in a checkout that geodns join has made. Its key cannot push, and a
@@ -147,9 +163,8 @@ func (s *Setup) readZones(c *config.Config) (served []*zone.Zone, parent *Parent
 			if isBelow(s.Zone, name) && isNearer {
 				parent = &Parent{Name: name, File: r.File, Signed: c.Signs(name + ".")}
 			}
-		case !s.System: // the broken file may be the first zone
-			return nil, nil, fmt.Errorf("%s has errors, so nothing was written; to see them, run geodns check --no-secrets --config %s",
-				r.File, s.ConfigFile())
+		case !s.System:
+			s.broken = append(s.broken, r)
 		}
 	}
 	return served, parent, nil

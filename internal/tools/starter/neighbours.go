@@ -24,24 +24,46 @@ type Include struct {
 	// Path starts at the zones directory.
 	Path                 string
 	HasSOA, HasNS, HasMX bool
-	hasWeb               bool
+	// web has "@" and "www", if the file gives them web servers.
+	web map[string]bool
 	// neighbour is a zone that includes the file, and has the usual name servers.
 	neighbour *zone.Zone
 }
 
-// findInclude returns the file with web servers that most zones include, or nil. One zone alone is no pattern.
-func (s *Setup) findInclude() *Include {
+// findInclude returns the file with web servers that most customers include, or nil. One zone alone is no pattern, and
+// a file that only a few zones include may be one customer's own.
+func (s *Setup) findInclude(served []*zone.Zone) *Include {
+	customers := countCustomers(served)
 	byUse := func(a, b string) int { return cmp.Or(len(s.includers[b])-len(s.includers[a]), strings.Compare(a, b)) }
 	for _, file := range slices.SortedFunc(maps.Keys(s.includers), byUse) {
 		zones := s.includers[file]
-		if len(zones) < 2 {
+		if len(zones) < 2 || 2*len(zones) <= customers {
 			break
 		}
-		if in := s.readInclude(file, chooseUsual(zones)); in != nil && in.hasWeb {
+		if in := s.readInclude(file, chooseUsual(zones)); in != nil && len(in.web) > 0 {
 			return in
 		}
 	}
 	return nil
+}
+
+// countCustomers counts the zones that have a web site, and are not below another zone.
+func countCustomers(served []*zone.Zone) (count int) {
+	isServed := map[string]bool{}
+	for _, z := range served {
+		isServed[string(z.Apex())] = true
+	}
+	for _, z := range served {
+		isSubzone := false
+		for name := z.Apex(); len(name) > 1 && !isSubzone; {
+			name = wire.Parent(name)
+			isSubzone = isServed[string(name)]
+		}
+		if !isSubzone && (leadsToAddress(z, z.Apex()) || leadsToAddress(z, nameIn(z, "www"))) {
+			count++
+		}
+	}
+	return count
 }
 
 // chooseUsual returns a zone with the most common name servers, because some customers may have their own.
@@ -61,7 +83,7 @@ func (s *Setup) readInclude(file string, neighbour *zone.Zone) *Include {
 	if err != nil || readErr != nil {
 		return nil
 	}
-	in := &Include{Path: filepath.ToSlash(path), neighbour: neighbour}
+	in := &Include{Path: filepath.ToSlash(path), web: map[string]bool{}, neighbour: neighbour}
 	open := func(name string) (io.ReadCloser, error) { return os.Open(name) } // the scan has confined these files
 	o := zonefile.Options{File: file, Origin: neighbour.Apex(), SearchAbove: true, Open: open}
 	isAtApex := true
@@ -81,11 +103,13 @@ func (s *Setup) readInclude(file string, neighbour *zone.Zone) *Include {
 
 // note takes a record whose owner is the zone's name after a prefix.
 func (in *Include) note(prefix string, t wire.Type) {
+	host, isAlias := strings.CutSuffix(prefix, "_alias._steer.")
+	isWeb := isAlias || t == wire.TypeA || t == wire.TypeAAAA || t == wire.TypeCNAME
 	switch {
-	case prefix == "_alias._steer.", prefix == "www._alias._steer.":
-		in.hasWeb = true
-	case prefix == "" || prefix == "www.":
-		in.hasWeb = in.hasWeb || t == wire.TypeA || t == wire.TypeAAAA || t == wire.TypeCNAME
+	case isWeb && host == "":
+		in.web["@"] = true
+	case isWeb && host == "www.":
+		in.web["www"] = true
 	}
 	if prefix == "" {
 		in.HasSOA = in.HasSOA || t == wire.TypeSOA
@@ -123,6 +147,7 @@ func (s *Setup) shareMail(first *zone.Zone, served []*zone.Zone) {
 		}
 	}
 	s.Mail = records
+	s.Expected = append(s.Expected, Expectation{"@", "MX"})
 }
 
 // findAllTerm returns how an SPF record treats the senders that it does not list.

@@ -62,6 +62,7 @@ type Setup struct {
 	Mail []string
 
 	includers map[string][]*zone.Zone // the fleet's zones, by the files that they include
+	broken    []zonedir.Result        // the fleet's zone files that have errors
 
 	servesParent bool        // the fleet has a zone above this one
 	zones        string      // the directory of the zone files, if it is not the default

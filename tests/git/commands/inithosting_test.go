@@ -43,3 +43,47 @@ func TestInitSharesInclude(t *testing.T) {
 	term.Expect("git clean -qf; cat zones/include/{head,customer}.inc > zones/include/whole.inc; rm zones/include/head.inc; "+
 		"add a whole; add b whole; geodns init new.example > ../steps"+shown, "$INCLUDE include/whole.inc\nweb servers: those in zones/include/whole.inc")
 }
+
+// hostCustomers defines "add NAME INCLUDE" and "own NAME", which write a zone with and without an include.
+const hostCustomers = initClone + `> ../steps; mkdir zones/include
+	printf '%s\n' '@ 30 ALIAS www.example.org.' 'www CNAME www.example.org.' '@ MX 10 www.example.org.' > zones/include/customer.inc
+	begin() { printf '%s\n' '$TTL 300' '@ SOA ns1.example.org. hostmaster 1 3600 600 1209600 60' '@ NS '{ns1,ns2}.example.org.; }
+	add() { { begin; echo "\$INCLUDE include/$2.inc"; } > zones/$1.example.zone; }
+	own() { { begin; echo 'www A 203.0.113.7'; } > zones/$1.example.zone; }
+`
+
+func TestInitIgnoresIncludeOfFewZones(t *testing.T) {
+	term := inClone(t)
+	const count = "; git add .; geodns init new.example > ../steps; grep -c INCLUDE zones/new.example.zone; git clean -qf"
+	term.Expect(hostCustomers+"add a customer; add b customer; own c; own d"+count, "0")
+	term.Expect("add c customer"+count, "1")
+	// Zones without a web site, and subzones, are no customers.
+	term.Expect("own lb.a; own lb.b; for n in e f; do begin > zones/$n.example.zone; done"+count, "1")
+}
+
+func TestInitPassesOverBrokenCustomer(t *testing.T) {
+	term := inClone(t)
+	term.Expect(hostCustomers+"for n in a b c d; do add $n customer; done; git add .", "")
+	const initAfter = "git checkout -q zones; git clean -qf; try() { geodns init $1 2>&1 | grep -o 'warning: .*a.example.zone\\|nothing was written'; }; "
+	term.Expect(initAfter+"echo 'x A y' >> zones/a.example.zone; try new.example; grep INCLUDE zones/new.example.zone",
+		"warning: skipped the zone files with errors: zones/a.example.zone\n$INCLUDE include/customer.inc")
+
+	// The new zone would need these files.
+	term.Expect(initAfter+"echo 'x A y' >> zones/a.example.zone; try sub.a.example", "nothing was written")
+	term.Expect(initAfter+"echo 'x A y' >> zones/include/customer.inc; try new.example", "nothing was written")
+	term.Expect(initAfter+"own a; own b; own c; own d; echo 'x A y' >> zones/example.org.zone; try new.example", "nothing was written")
+}
+
+func TestInitGuardsSharedRecords(t *testing.T) {
+	term := inClone(t)
+	term.Expect(hostCustomers+"add a customer; add b customer; geodns init new.example > ../steps; git add .; "+passesReview, "")
+	for line, want := range map[string]string{"ALIAS": "@ A", "CNAME": "www A", "MX": "@ MX"} {
+		term.Expect("git checkout -q zones; sed -i /"+line+"/d zones/include/customer.inc; "+
+			"geodns test 2>&1 | sed -n 's/.*new.example.expect.*failed: world \\(.*\\) never.*/\\1/p'", want)
+	}
+
+	// A shared include without IPv4 must not fail the new zone's test.
+	term.Expect("git checkout -q zones; git rm -qf zones/new.*; echo 'six AAAA 2001:db8::1' >> zones/example.org.zone; "+
+		"sed -i s/www.example/six.example/ zones/include/customer.inc; geodns init new.example > ../steps; "+
+		"geodns test > ../log 2>&1 || cat ../log; grep -c AAAA zones/new.example.expect", "2")
+}

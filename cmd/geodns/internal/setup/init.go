@@ -17,6 +17,7 @@ import (
 	"geodns/cmd/geodns/internal/cli"
 	"geodns/cmd/geodns/internal/term"
 	"geodns/internal/base/fleetkey"
+	"geodns/internal/base/humanize"
 	"geodns/internal/config"
 	"geodns/internal/control"
 	"geodns/internal/dns/idn"
@@ -54,7 +55,7 @@ and address records. If /etc/geodns has a configuration, the new one is geodns.y
 
 If the directory already has a configuration with fleet.servers, geodns init ZONE adds a
 domain to that fleet. The zone gets the name servers and mail servers of the first zone,
-and without addresses also its web servers. If several zones get their web servers from one
+and without addresses also its web servers. If most zones get their web servers from one
 $INCLUDE, the new zone includes that file instead. To sign the zone, init may add an entry
 to the configuration. See docs/guide/domains.md and docs/many-domains.md.`,
 		Example: `  geodns init example.org 192.0.2.10 198.51.100.10 --dnssec --git \
@@ -71,7 +72,7 @@ to the configuration. See docs/guide/domains.md and docs/many-domains.md.`,
 				if fleet, err := findFleet(&s); err != nil {
 					return err
 				} else if fleet != nil {
-					return addDomain(cmd.OutOrStdout(), &s, fleet)
+					return addDomain(cmd.OutOrStdout(), cmd.ErrOrStderr(), &s, fleet)
 				}
 			}
 			if s.Git {
@@ -124,11 +125,15 @@ func initClone(out io.Writer, s *starter.Setup) error {
 	return printCloneSteps(out, s, deployKey)
 }
 
-func addDomain(out io.Writer, s *starter.Setup, fleet *config.Config) error {
+func addDomain(out, errOut io.Writer, s *starter.Setup, fleet *config.Config) error {
 	s.Git = !s.System && s.InClone()
 	domain, err := s.AddDomain(fleet)
 	if err != nil {
 		return err
+	}
+	if len(domain.Broken) > 0 {
+		term.Notef(errOut, "warning: skipped the zone files with errors: %s; to see the errors, run geodns check --no-secrets --config %s\n",
+			humanize.List(domain.Broken, humanize.MaxListed), s.ConfigFile())
 	}
 	return printDomainSteps(out, s, domain)
 }
