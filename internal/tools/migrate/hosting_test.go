@@ -180,3 +180,24 @@ dump.example. MX ( 10
 		t.Errorf("the report does not name the zones that keep their records:\n%s", report)
 	}
 }
+
+func TestShareGuardsItsRecords(t *testing.T) {
+	_, out := hoster(t, bind.Options{Share: "a.example"}, "", map[string]string{
+		"db.parked": customerHead + customerWeb + customerMail,
+		"db.own":    customerHead + customerWeb,
+	}, "a.example=db.parked", "b.example=db.parked", "own.example=db.own", "private.example=db.parked allow-query { 10.0.0.0/8; };")
+	const lines = "world  @  A  never NXDOMAIN NODATA\nworld  www  A  never NXDOMAIN NODATA\nworld  @  MX  never NXDOMAIN NODATA\n"
+	for name, want := range map[string]bool{"a": true, "b": true, "own": false, "private": false} {
+		data, _ := os.ReadFile(filepath.Join(out, "zones", name+".example.expect"))
+		if strings.HasSuffix(string(data), lines) != want {
+			t.Errorf("%s.example.expect has %q, want the lines %q: %t", name, data, lines, want)
+		}
+	}
+}
+
+func TestReportNamesTransferSource(t *testing.T) {
+	im, _ := hoster(t, bind.Options{}, "notify-source 192.0.2.53;", map[string]string{"db.a": customerHead}, "a.example=db.a")
+	if report := im.Format(10); !strings.Contains(report, "transfer.source") {
+		t.Errorf("the report does not mention transfer.source:\n%s", report)
+	}
+}

@@ -19,6 +19,8 @@ type Zone struct {
 	Comment string
 	// Source is the file that the zone was read from. Zones with the same Source share one include.
 	Source string
+	// Expect is the text of the zone's .expect file, if it gets one.
+	Expect string
 
 	file        string   // its name, once it is written
 	last        *include // see Include
@@ -163,6 +165,9 @@ func (w *zoneWriter) write(z *Zone) {
 		w.im.Settings.Set(Quote(z.file), "zone", z.Name(), "file")
 	}
 	w.im.files = append(w.im.files, file{name: name, text: text, mode: 0o644})
+	if z.Expect != "" {
+		w.im.files = append(w.im.files, file{name: strings.TrimSuffix(name, ".zone") + ".expect", text: z.Expect, mode: 0o644})
+	}
 }
 
 // format returns the text of a file that is in the given folder of zones/.

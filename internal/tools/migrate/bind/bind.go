@@ -225,6 +225,8 @@ func (c *config) sources(zones []*zone) {
 				first[a.Is4()], a)
 		default:
 			first[a.Is4()], list = a, append(list, a.String())
+			c.im.Note(s.at, "the top-level transfer.source has %s, which is an address of this BIND; "+
+				"remove that setting if geodns runs on another machine", a)
 		}
 	}
 	names := [...]string{"transfer-source", "transfer-source-v6", "notify-source", "notify-source-v6"}

@@ -1,6 +1,8 @@
 package bind
 
 import (
+	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -123,8 +125,48 @@ func (r *zoneReader) shareRecords(z *zone, out *migrate.Zone, d *dialect) (*migr
 	out, err := r.im.Rewrite(out.Apex, r.file(z), again, 0)
 	if err == nil {
 		c.members = append(c.members, out)
+		if z.queryACL == nil {
+			out.Expect = c.formatExpectations()
+		}
 	}
 	return out, err
+}
+
+// formatExpectations returns the tests that guard the shared records. Each zone needs its own, because a failed test
+// holds only that zone.
+func (c *commonRecords) formatExpectations() string {
+	var lines string
+	for _, e := range [...][2]string{{"@", c.findAddressType("@")}, {"www", c.findAddressType("www")}, {"@", c.findType("@", "MX")}} {
+		if e[1] != "" {
+			lines += fmt.Sprintf("world  %s  %s  never NXDOMAIN NODATA\n", e[0], e[1])
+		}
+	}
+	if lines == "" {
+		return ""
+	}
+	return "# The servers refuse a change after which these names have no records. See docs/review.md.\n" + lines
+}
+
+// findAddressType returns A or AAAA, or "" if a name may have no address.
+func (c *commonRecords) findAddressType(owner string) string {
+	for _, s := range c.records {
+		switch {
+		case s.owner != owner || s.kind != "CNAME":
+		case bytes.Equal(s.host, c.apex):
+			return c.findAddressType("@")
+		case !wire.HasSuffix(s.host, c.apex): // some zones may lack a host of their own
+			return cmp.Or(c.findAddressType("@"), "A")
+		}
+	}
+	return cmp.Or(c.findType(owner, "A"), c.findType(owner, "AAAA"))
+}
+
+// findType returns kind if a name has such a record, and otherwise "".
+func (c *commonRecords) findType(owner, kind string) string {
+	if slices.ContainsFunc(c.records, func(s sharedRecord) bool { return s.owner == owner && s.kind == kind }) {
+		return kind
+	}
+	return ""
 }
 
 // include writes the shared file, once all zones are read.
