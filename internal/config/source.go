@@ -26,6 +26,19 @@ func (s Sources) For(to netip.Addr) (best netip.Addr) {
 	return best
 }
 
+// ListMissing returns the addresses from which this machine cannot send now.
+func (s Sources) ListMissing() (missing Sources) {
+	for _, a := range s {
+		conn, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(a, 0)))
+		if err != nil {
+			missing = append(missing, a)
+			continue
+		}
+		_ = conn.Close()
+	}
+	return missing
+}
+
 // sources returns a field for a list of source addresses.
 func sources(name string, dst *Sources) field {
 	return listOf(name, (*[]netip.Addr)(dst), `[192.0.2.53, "2001:db8::53"]`, func(r *reader, key string, n ast.Node) (netip.Addr, bool) {
@@ -51,14 +64,9 @@ func (r *reader) checkSources(c *Config) {
 		return
 	}
 	check := func(key string, list Sources, what string) {
-		for _, a := range list {
-			conn, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(a, 0)))
-			if err != nil {
-				r.warnKey(key, "%s is not an address of this machine, so %s cannot be sent from it; add it to an interface, or correct it",
-					a, what)
-				continue
-			}
-			_ = conn.Close()
+		for _, a := range list.ListMissing() {
+			r.warnKey(key, "%s is not an address of this machine, so %s cannot be sent from it; add it to an interface, or correct it",
+				a, what)
 		}
 	}
 	check("transfer.source", c.Transfer.Source, "transfer requests and NOTIFY")

@@ -86,7 +86,8 @@ func (n Candidate) Locate(path string) string {
 func (n Candidate) JudgeSettings(configuration string) error {
 	cfg, err := config.LoadCopy(configuration, n.Locate)
 	if err == nil {
-		err = JudgeSettings(configuration, cfg, func() (*config.Config, error) { return config.Load(configuration) })
+		previous := func() (*config.Config, error) { return config.Load(configuration) }
+		err = cmp.Or(judgeSource(cfg, previous), JudgeSettings(configuration, cfg, previous))
 	} else {
 		err = cmp.Or(n.checkZonesDirectory(configuration), err)
 	}
