@@ -26,6 +26,7 @@ func TestManyDomains(t *testing.T) {
 	if h.typed > maxCommands {
 		t.Errorf("the move took %d commands, want at most %d", h.typed, maxCommands)
 	}
+	h.convertOtherNames()
 	h.turnOnCatalog()
 	h.addAndRemoveCustomer()
 	h.loseNodes(h.renumberNode())
@@ -107,6 +108,15 @@ func (h *hoster) turnOnFailover() {
 	h.clients.awaitAddresses(h.Web, h.mail)
 	h.clients.awaitAnswer(outsideMail, dns.TypeMX, "provider.org.")
 	h.clients.awaitRound()
+}
+
+func (h *hoster) convertOtherNames() {
+	file := "zones/" + outsideMail + ".zone"
+	h.Clone.Append(file, h.localize("webmail 3600 IN A 192.0.2.10\n* A 192.0.2.10 ; the rest\n"))
+	h.run(h.readNext("sed"))
+	h.Clone.Append(file, h.localize("ftp A 192.0.2.10\n"))
+	h.applyChange()
+	h.awaitOnProvider(strings.Join(h.Web, " "), outsideMail, "webmail."+outsideMail, "any."+outsideMail)
 }
 
 // awaitCalm waits until no member has a problem.
