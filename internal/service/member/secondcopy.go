@@ -22,8 +22,6 @@ import (
 )
 
 const (
-	// commandWait limits the wait for a second member, so that a command takes less than three seconds longer.
-	commandWait = 2800 * time.Millisecond
 	// askAgainAfter is the pause before a member that lacks a version is asked again.
 	askAgainAfter = 25 * time.Millisecond
 	// maxAsked limits the queries in flight to one member.
@@ -63,7 +61,7 @@ func (m *Member) SecondCopy() *SecondCopy {
 
 // AwaitCommands returns nil once a second member has the drains and failover decisions of some zones.
 func (sc *SecondCopy) AwaitCommands(zones []wire.Domain) error {
-	return runBriefly(func(ctx context.Context) error {
+	return runWhileProgressing(len(zones), func(ctx context.Context, confirmed func(int)) error {
 		if !fleetOf(sc.Settings).Leads {
 			return ErrNoVersion
 		}
@@ -71,8 +69,9 @@ func (sc *SecondCopy) AwaitCommands(zones []wire.Domain) error {
 		if len(carrying) == 0 {
 			return ErrNoVersion
 		}
+		confirmed(0) // the wait for the other member begins now
 		// A zone that cannot carry the command must not take the protection from the others.
-		err := sc.awaitMember(ctx, lists.Map(carrying, wire.Domain.String))
+		err := sc.awaitMember(ctx, lists.Map(carrying, wire.Domain.String), confirmed)
 		if err == nil && len(carrying) < len(zones) {
 			return UncarriedError(slices.DeleteFunc(slices.Clone(zones), func(apex wire.Domain) bool { return slices.Contains(carrying, apex) }))
 		}
@@ -82,28 +81,23 @@ func (sc *SecondCopy) AwaitCommands(zones []wire.Domain) error {
 
 // AwaitVersion returns nil once a second member has the served version of a local zone.
 func (sc *SecondCopy) AwaitVersion(name wire.Domain) error {
-	return runBriefly(func(ctx context.Context) error { return sc.awaitMember(ctx, []string{name.String()}) })
-}
-
-// runBriefly returns within commandWait, even if work is blocked by a lock or by the disk.
-func runBriefly(work func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(context.Background(), commandWait)
-	defer cancel()
-	result := make(chan error, 1)
-	go func() { result <- work(ctx) }()
-	select {
-	case err := <-result:
-		return err
-	case <-ctx.Done():
-		return ErrUnconfirmed
-	}
+	return runWhileProgressing(1, func(ctx context.Context, confirmed func(int)) error {
+		return sc.awaitMember(ctx, []string{name.String()}, confirmed)
+	})
 }
 
 // awaitMember waits for the standby, because a takeover need not hear any other member. Without one, any member will do.
-func (sc *SecondCopy) awaitMember(ctx context.Context, zones []string) error {
+func (sc *SecondCopy) awaitMember(ctx context.Context, zones []string, confirmed func(int)) error {
+	// The standby's answers show no progress until the last of their zones has arrived, so the members are polled meanwhile.
+	served := make(chan error, 1)
+	poll := sync.OnceFunc(func() {
+		go func() { served <- sc.awaitAny(ctx, sc.presentMembers(), zones, confirmed) }()
+	})
+	if len(zones) > 1 {
+		poll()
+	}
 	for {
-		present := sc.presentMembers()
-		if len(present) == 0 {
+		if len(sc.presentMembers()) == 0 {
 			return ErrAlone
 		}
 		err := role.ErrNoStandby
@@ -114,7 +108,8 @@ func (sc *SecondCopy) awaitMember(ctx context.Context, zones []string) error {
 		case err == nil:
 			return nil
 		case errors.Is(err, role.ErrNoStandby):
-			return sc.awaitAny(ctx, present, zones)
+			poll()
+			return <-served
 		case !due.Sleep(ctx, askAgainAfter):
 			return ErrUnconfirmed
 		}
@@ -132,10 +127,10 @@ func (sc *SecondCopy) presentMembers() (names []string) {
 }
 
 // awaitAny returns nil once one member serves all the zones. The queries to the others end with ctx.
-func (sc *SecondCopy) awaitAny(ctx context.Context, members, zones []string) error {
+func (sc *SecondCopy) awaitAny(ctx context.Context, members, zones []string, confirmed func(int)) error {
 	results := make(chan bool, len(members))
 	for _, name := range members {
-		go func() { results <- sc.awaitZones(ctx, name, zones) }()
+		go func() { results <- sc.awaitZones(ctx, name, zones, confirmed) }()
 	}
 	for range members {
 		if <-results {
@@ -145,26 +140,35 @@ func (sc *SecondCopy) awaitAny(ctx context.Context, members, zones []string) err
 	return ErrUnconfirmed
 }
 
-// awaitZones reports whether a member serves this server's versions of some zones before ctx is done.
-func (sc *SecondCopy) awaitZones(ctx context.Context, member string, zones []string) bool {
-	for some := range slices.Chunk(zones, maxAsked) {
-		var asking sync.WaitGroup
-		for _, name := range some {
-			z := sc.Publisher.Serving(zonefile.Apex(name))
-			asking.Go(func() {
-				for z != nil && !sc.hasVersion(ctx, member, z) {
-					if !due.Sleep(ctx, askAgainAfter) {
-						return
-					}
-				}
-			})
-		}
-		asking.Wait()
-		if ctx.Err() != nil {
+// awaitZones reports whether a member serves this server's versions of some zones before ctx is done. It asks about
+// the missing zones in turn, because the member fetches them in an order of its own.
+func (sc *SecondCopy) awaitZones(ctx context.Context, member string, zones []string, confirmed func(int)) bool {
+	missing := lists.Map(zones, func(name string) *zone.Zone { return sc.Publisher.Serving(zonefile.Apex(name)) })
+	for len(missing) > 0 {
+		n := min(len(missing), maxAsked)
+		lacking := sc.findLacking(ctx, member, missing[:n])
+		missing = append(missing[n:], lacking...)
+		confirmed(len(zones) - len(missing))
+		if len(lacking) > 0 && !due.Sleep(ctx, askAgainAfter) {
 			return false
 		}
 	}
 	return true
+}
+
+// findLacking returns the versions that a member does not serve. A version is nil if its zone was removed.
+func (sc *SecondCopy) findLacking(ctx context.Context, member string, versions []*zone.Zone) []*zone.Zone {
+	lacking := make([]*zone.Zone, len(versions))
+	var asking sync.WaitGroup
+	for i, z := range versions {
+		asking.Go(func() {
+			if z != nil && !sc.hasVersion(ctx, member, z) {
+				lacking[i] = z
+			}
+		})
+	}
+	asking.Wait()
+	return slices.DeleteFunc(lacking, func(z *zone.Zone) bool { return z == nil })
 }
 
 // hasVersion reports whether a member serves z, or a version that this server has made from z.

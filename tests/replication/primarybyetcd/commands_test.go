@@ -239,6 +239,27 @@ func TestPreviousReleaseConfirmsCommands(t *testing.T) {
 	})
 }
 
+// Regression: a drain of many zones warned after three seconds, although the other member was still fetching them.
+func TestCommandWaitsForManyZones(t *testing.T) {
+	for _, size := range []int{2, 3} {
+		t.Run(fmt.Sprint(size), func(t *testing.T) {
+			suite.Extra.Case(t, size == 3)
+			c := newMembers(t, size)
+			for i := range 300 {
+				c.writeSubject(i, "")
+			}
+			primary := c.startMembers()
+			primary.MustRun("status", "--wait-safe")
+			c.delay(30 * time.Millisecond)
+			for _, command := range []string{"drain", "undrain"} {
+				if out := primary.MustRun(command, atFirst); strings.Contains(out, onlyHere) {
+					t.Errorf("%s prints\n%swant no warning", command, out)
+				}
+			}
+		})
+	}
+}
+
 // TestCommandDelays logs how much longer a command takes than its dry run. GEODNS_TEST_SIZE sets the number of zones.
 func TestCommandDelays(t *testing.T) {
 	suite.Measurement(t)
