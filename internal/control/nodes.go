@@ -318,6 +318,8 @@ type Name struct {
 	Writer  bool         `json:"writer"`
 	Records Records      `json:"records"`
 	Sites   []SiteRecord `json:"sites"`
+	// FailedNodes lists its nodes that are down. The list may be truncated.
+	FailedNodes []string `json:"failed-nodes,omitempty"`
 	// Step is the failover step that answers point to.
 	Step StepRecord `json:"step,omitzero"`
 	// Stranded lists the sites that only=yes keeps some clients at, although they have no live record.

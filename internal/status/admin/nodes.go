@@ -11,14 +11,11 @@ import (
 	"geodns/internal/base/egress"
 	"geodns/internal/cluster/fleet"
 	"geodns/internal/control"
-	"geodns/internal/dns/wire"
 	"geodns/internal/health"
 	"geodns/internal/service/settings"
 	"geodns/internal/status/overview"
-	"geodns/internal/steer"
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/monitor"
-	"geodns/internal/steer/report"
 	"geodns/internal/steer/snapshot"
 )
 
@@ -194,74 +191,6 @@ func addPlaces(n *control.Nodes, places []conditions.Place, list health.Drains, 
 	}
 	slices.SortStableFunc(places, func(a, b conditions.Place) int { return cmp.Compare(rank(&a), rank(&b)) })
 	n.Places = placesOf(places[:min(len(places), limit)], list, now)
-}
-
-// nameList collects the steered names for the status. It formats only those that may be listed.
-type nameList struct{ well, ill, dead names }
-
-func newNameList(limit int) nameList {
-	return nameList{names{limit: limit}, names{limit: limit}, names{limit: limit}}
-}
-
-// visit implements overview.Input.Visit.
-func (l *nameList) visit(zone string, z *snapshot.Served, r *steer.Rule, c *report.Census, state control.NameState) {
-	to := &l.ill
-	switch state {
-	case control.NameWhole:
-		to = &l.well
-	case control.NameDead, control.NameBroken:
-		to = &l.dead
-	}
-	to.count++
-	if to.lastZone == "" || zone <= to.lastZone {
-		name := nameOf(zone, wire.NameString(slices.Concat(r.Owner, z.Apex())), r.PolicyName(), c)
-		name.State = state // only the overview can tell that a name is broken
-		to.add(name)
-	}
-}
-
-// addTo adds the names to n, those without a live record first, and then the other degraded ones.
-func (l *nameList) addTo(n *control.Nodes) {
-	n.NamesDegraded = l.dead.count + l.ill.count
-	n.NamesAll = n.NamesDegraded + l.well.count
-	n.Names = slices.Concat(l.dead.first(), l.ill.first(), l.well.first())
-	n.Names = n.Names[:min(len(n.Names), l.ill.limit)]
-}
-
-func nameOf(zone, name, policy string, c *report.Census) control.Name {
-	out := control.Name{
-		Name: name, Zone: zone, Type: wire.TypeString(c.Type), Policy: policy, State: overview.StateOf(c),
-		Stage: c.Stage.String(), Writer: c.Writer, Records: overview.RecordsOf(c.Count), Sites: []control.SiteRecord{}, Stranded: c.Stranded,
-		Unfiltered: c.Unfiltered, Unsignable: c.Unsignable,
-		Kept: c.Kept, Step: control.StepRecord{Name: c.Step.Name, Records: overview.RecordsOf(c.Step.Count)},
-	}
-	for i := range c.Sites {
-		out.Sites = append(out.Sites, control.SiteRecord{Site: c.Sites[i].Name, Records: overview.RecordsOf(c.Sites[i].Count)})
-	}
-	slices.SortFunc(out.Sites, func(a, b control.SiteRecord) int { return cmp.Compare(a.Site, b.Site) })
-	return out
-}
-
-// names collects steered names sorted by zone, name and type, and discards those beyond limit.
-type names struct {
-	limit, count int
-	lastZone     string // once the list is full, names in later zones are skipped
-	list         []control.Name
-}
-
-func (n *names) add(one control.Name) {
-	n.list = append(n.list, one)
-	if len(n.list)/2 >= n.limit {
-		n.lastZone = n.first()[n.limit-1].Zone
-	}
-}
-
-func (n *names) first() []control.Name {
-	slices.SortFunc(n.list, func(a, b control.Name) int {
-		return cmp.Or(cmp.Compare(a.Zone, b.Zone), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Type, b.Type))
-	})
-	n.list = n.list[:min(len(n.list), n.limit)]
-	return n.list
 }
 
 // addLoads adds the load of sites and nodes to n, busiest first, and any traffic ramp-ups in

@@ -56,7 +56,7 @@ func TestTruncatedNames(t *testing.T) {
 	listed := func(limit int) (n control.Nodes) {
 		list := newNameList(limit)
 		for _, r := range slices.Backward(z.Steering.Rules()) {
-			list.visit("a.example.", z, r, &report.CensusOf(z.Steering, r, nil, steer.NewChooser())[0], control.NameWhole)
+			list.visit("a.example.", z, r, &report.CensusOf(z.Steering, r, nil, steer.NewChooser())[0], control.NameWhole, nil)
 		}
 		list.addTo(&n)
 		return n

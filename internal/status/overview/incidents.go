@@ -56,17 +56,21 @@ func findIncidents(s *survey) (list []finding, limit int) {
 		findDeadNames(s, vacant), findDeadNames(s, awaitsCommand), findEmptyNames(s),
 		findDeadNames(s, noNode), findDeadNames(s, stuck), findDeadNames(s, lostFamily), findDeadNames(s, stranded),
 		withoutFacts(findOverload(s), findUnavailableZones(s)), findBogusZones(s), findSigningFaults(s),
-		findLostSites(s), findBusyNodes(s), broken,
+		findLostSites(s), findBusyNodes(s), broken, findFailedNodes(s), findFlakyNodes(s),
 		withoutFacts(findMissingPrimary(s)), findUnsteered(s), findSavedCopies(s),
-		withoutFacts(findSecondaryFaults(s)), findUnrefreshed(s), findSplits(s),
+		findSecondaryFaults(s), findUnrefreshed(s), findSplits(s),
 		withoutFacts(findSpills(s), findDegradation(s), findUnchecked(s.names), findUnprobed(s), findDrill(s)),
-		findDrains(s), withoutFacts(findLocalDrains(s)), findFailedNodes(s), findFlakyNodes(s),
+		findDrains(s), withoutFacts(findLocalDrains(s)),
 		withoutFacts(findDisputes(s), findMisaddressed(s), findFleetProblems(s), findStoppedServers(s)),
 		withoutFacts(findFailbacks(s), findRemovedNames(s), findWarnings(s)),
 		findAliasFaults(s), withoutFacts(findCutOff(s)), findEtcdFaults(s), findTableProblems(s),
 		withoutFacts(findLostKeyFiles(s)), unreachable, withoutFacts(findWaitingKeys(s), findUnneededCopies(s)),
-		findCheckEdits(s), // last of its level, because it affects no user
+		findCheckEdits(s),
 	)
+	// The first incident's answer to "Are users affected?" is read as the answer for all of them.
+	slices.SortStableFunc(list, func(a, b finding) int {
+		return trueFirst(!s.kinds[a.Kind].sparesUsers, !s.kinds[b.Kind].sparesUsers)
+	})
 	if len(list) == 0 {
 		list = []finding{{Incident: describeHealthy(s)}}
 	}

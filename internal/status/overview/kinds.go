@@ -98,6 +98,9 @@ const lostPrimary = "runbooks/lost-primary.md"
 // usualLag is how far any change may put a secondary behind.
 const usualLag = 10 * time.Second
 
+// refreshRate is the number of zones that BIND refreshes in a second, unless its serial-query-rate is raised.
+const refreshRate = 20
+
 // rightsMayRemain says how users are affected while a server lacks the latest configuration.
 const rightsMayRemain = "Unknown. Removed keys and permissions may still work there."
 
@@ -131,6 +134,8 @@ type kind struct {
 	unheard bool
 	// urgent is set if its remedy comes before that of its cause.
 	urgent bool
+	// sparesUsers is set if users notice nothing of it. Such incidents come last within their level.
+	sparesUsers bool
 	// explains lists the codes of the problems that it accounts for. kinds adds those whose rows raise it.
 	explains []problem.Code
 	// headline, if set, makes any of those problems an incident. affected says what users notice.
@@ -212,7 +217,7 @@ func declareKinds() map[string]kind {
 		kindDrill:      {level: planned, runbook: "drill.md"},
 
 		kindCheckEdit: {
-			level: critical, runbook: "health.md#an-edited-check-is-on-trial",
+			level: critical, runbook: "health.md#an-edited-check-is-on-trial", sparesUsers: true,
 		},
 		kindTLSA: {
 			level: warning, runbook: "health.md#tlsa-records",
@@ -285,21 +290,25 @@ func declareKinds() map[string]kind {
 			causes:   []string{kindRelayed, kindSiteDown, kindNodesDown, kindBusy},
 			patience: time.Minute, // the servers probe at different times
 		},
-		kindEtcd: {level: warning, runbook: unprotected, causes: networkOr(), explains: etcd, hides: []string{kindEtcdMember}},
+		kindEtcd: {
+			level: warning, runbook: unprotected, causes: networkOr(), explains: etcd, hides: []string{kindEtcdMember},
+			sparesUsers: true,
+		},
 		kindEtcdMember: {
 			level: warning, runbook: unprotected, causes: networkOr(kindSilent, kindStopped, kindRelayed, kindDrain),
-			explains: etcd, servers: etcdHosts,
+			explains: etcd, servers: etcdHosts, sparesUsers: true,
 		},
 		kindNoStandby: {
 			level: warning, runbook: unprotected, causes: networkOr(kindSilent, kindStopped),
-			servers:  otherServers,
+			servers: otherServers, sparesUsers: true,
 			headline: "No server can take over from the primary.", affected: "No. But updates would be lost with the primary.",
 		},
 		kindAtRisk: {
 			level: warning, runbook: unprotected,
 			causes: networkOr(kindEtcd, kindEtcdMember, kindSilent, kindAddress, kindRelayed, kindNoStandby, kindPrimary, kindStore,
 				kindStopped),
-			headline: "The fleet is not protected.", affected: "No. But the loss of a server can stop changes.",
+			sparesUsers: true,
+			headline:    "The fleet is not protected.", affected: "No. But the loss of a server can stop changes.",
 		},
 		kindLost: {
 			level: warning, runbook: fleet + "#acknowledged-updates-are-lost",
@@ -324,7 +333,7 @@ func declareKinds() map[string]kind {
 			affected: "Yes, unless the edit was intended.",
 		},
 		kindFileHeld: {
-			level: warning, runbook: lostPrimary + "#promoting-a-secondary",
+			level: warning, runbook: lostPrimary + "#promoting-a-secondary", sparesUsers: true,
 			headline: "The new primary ignores edits to a zone file.", affected: "No. It serves the former primary's version.",
 		},
 		kindDrifted: {
@@ -363,8 +372,10 @@ func declareKinds() map[string]kind {
 			headline: "A name server in a delegation does not answer.", affected: "Some wait until their resolver tries another server.",
 		},
 
-		kindZoneDown:      {level: critical, runbook: general + "#queries-get-servfail", about: ofThisServer},
-		kindZoneFile:      {level: warning, runbook: general + "#a-zone-file-is-broken", causes: []string{kindCopySaved}},
+		kindZoneDown: {level: critical, runbook: general + "#queries-get-servfail", about: ofThisServer},
+		kindZoneFile: {
+			level: warning, runbook: general + "#a-zone-file-is-broken", causes: []string{kindCopySaved}, sparesUsers: true,
+		},
 		kindDNSSECBogus:   {level: critical, runbook: signatures, hides: []string{kindDNSSECFailing}},
 		kindDNSSECFailing: {level: warning, runbook: signatures},
 		kindKeyFileLost:   {level: warning, runbook: signatures, about: ofThisServer},
@@ -390,11 +401,11 @@ func declareKinds() map[string]kind {
 			headline: "An update that looks like a mistake was refused.", affected: "Not by that update.",
 		},
 		kindStore: {
-			level: warning, about: ofThisServer,
+			level: warning, about: ofThisServer, sparesUsers: true,
 			headline: "This name server cannot write to its store.", affected: "No. But changes may be refused, or lost at a restart.",
 		},
 		kindDisk: {
-			level: warning, runbook: general + "#the-disk-is-almost-full", about: ofThisServer,
+			level: warning, runbook: general + "#the-disk-is-almost-full", about: ofThisServer, sparesUsers: true,
 			causes:   []string{kindStore},
 			headline: "This name server's disk is almost full.", affected: "No. But changes may be refused, or lost at a restart.",
 		},

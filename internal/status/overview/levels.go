@@ -29,6 +29,7 @@ type facts struct {
 
 	// Is it passing?
 	age               time.Duration
+	catchesUp         bool // a secondary is still working through a change of many zones
 	nodesReturn       bool // all failed nodes pass their probes again, and no name lacks them
 	answeredNodesPass bool // names have no live node, but the nodes in their answers pass their probes
 }
@@ -55,7 +56,7 @@ func chooseLevel(k kind, f facts) control.Level {
 		level = control.LevelCritical
 	case f.effect == sentToFailedNodes, f.effect == shortOfNodes, f.effect == missAliasTarget, f.effect == keptOnDrained:
 		level = control.LevelWarning
-	case k.stillWaits(f.age), f.outvoted, f.nodeRetired:
+	case k.stillWaits(f.age), f.catchesUp, f.outvoted, f.nodeRetired:
 		level = control.LevelNotice
 	case f.drainUnmatched:
 		level = control.LevelWarning

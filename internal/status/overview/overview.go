@@ -85,7 +85,7 @@ type Input struct {
 	PrimaryOf func(apex wire.Domain) string
 	// Visit, if not nil, receives the census of each name, so that the caller need not repeat it. The targets in Status then
 	// get their standings too.
-	Visit func(zone string, z *snapshot.Served, r *steer.Rule, census *report.Census, state control.NameState)
+	Visit func(zone string, z *snapshot.Served, r *steer.Rule, census *report.Census, state control.NameState, failedNodes []string)
 }
 
 // Incidents returns only Overview.Incidents. Like Build, it marks the retired drains in in.Status.

@@ -324,7 +324,10 @@ func hasZonesOfUsers(s *survey) bool {
 	return false
 }
 
-func findSecondaryFaults(s *survey) (list []control.Incident) {
+// raiseRefreshRate is the remedy for a secondary that is slow when many zones change at once.
+var raiseRefreshRate = fmt.Sprintf(`BIND refreshes only %d zones a second, unless "serial-query-rate 1000;" is set.`, refreshRate)
+
+func findSecondaryFaults(s *survey) (list []finding) {
 	for _, p := range s.Peers.Peers {
 		if fault, since := s.fleet.judgePeer(&p); fault != noPeerFault {
 			next := todo("Read that server's log.", "Check its network, its TSIG key, and transfer.allow on "+s.Server+". For details:",
@@ -335,6 +338,16 @@ func findSecondaryFaults(s *survey) (list []control.Incident) {
 			}
 			if fault == peerLags {
 				next.Long = "Check its disk, and stop that server if the disk hangs. " + next.Long
+			}
+			if fault == peerLags && p.Name == "" && p.Behind > refreshRate {
+				next.Short = "If it runs BIND, raise its serial-query-rate."
+				next.Long = raiseRefreshRate + " If that is not the cause, read that server's log. " + next.Long
+			}
+			if fault == peerCatchesUp {
+				next = todo("Wait.", "It is still fetching zones.")
+				if p.Name == "" {
+					next.Long = sentences(next.Long, raiseRefreshRate)
+				}
 			}
 			if fault == peerDiffers {
 				next = todo("Transfer the zones again.", "This shows which, and how:", s.CLI.Command("status", "--peers"))
@@ -352,7 +365,7 @@ func findSecondaryFaults(s *survey) (list []control.Incident) {
 			if s.OnlyFromNS != nil && s.OnlyFromNS(p.Address) {
 				next.Long = `If it is not your secondary, replace "ns" in transfer.notify with the secondaries' addresses. ` + next.Long
 			}
-			list = append(list, control.Incident{
+			x := control.Incident{
 				Kind: kindSecondary, Subjects: []string{s.fleet.peerName(&p)}, Since: since,
 				Headline: "The secondary " + p.Label() + " " + describePeer(&p, fault) + ".", Detail: sentence(p.Error),
 				Advice: []control.Advice{
@@ -360,7 +373,8 @@ func findSecondaryFaults(s *survey) (list []control.Incident) {
 					done("It keeps checking.", "A primary can announce changes, but cannot force a transfer."),
 					next,
 				},
-			})
+			}
+			list = append(list, finding{Incident: x, facts: facts{catchesUp: fault == peerCatchesUp}})
 		}
 	}
 	return list

@@ -154,6 +154,7 @@ const (
 	peerDiffers
 	peerAhead
 	peerLags
+	peerCatchesUp
 	peerUnchecked
 )
 
@@ -166,12 +167,23 @@ func (fv *fleetView) judgePeer(p *control.Peer) (fault peerFault, since time.Tim
 		return peerDiffers, time.Time{}
 	case p.Ahead > 0:
 		return peerAhead, time.Time{}
+	case lag > usualLag && fv.isCatchingUp(p, lag):
+		return peerCatchesUp, fv.Now.Add(-lag)
 	case lag > usualLag:
 		return peerLags, fv.Now.Add(-lag)
 	case p.Error != "" && p.Behind == 0:
 		return peerUnchecked, time.Time{}
 	}
 	return noPeerFault, time.Time{}
+}
+
+// isCatchingUp reports whether a secondary is still working through a change of many zones. The time for that is
+// limited, because the versions of a busy zone must not hide another zone that is stuck.
+func (fv *fleetView) isCatchingUp(p *control.Peer, lag time.Duration) bool {
+	// The pauses between polls double, so progress can show up to twice as late.
+	expected := usualLag + 2*time.Duration(p.Zones)*time.Second/refreshRate
+	progresses := fv.Now.Sub(p.Convergence.At) <= max(usualLag, lag/2)
+	return p.Error == "" && progresses && lag <= min(expected, control.PeerGracePeriod)
 }
 
 func (fv *fleetView) peerName(p *control.Peer) string {

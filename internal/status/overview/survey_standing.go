@@ -1,6 +1,7 @@
 package overview
 
 import (
+	"geodns/internal/base/lists"
 	"geodns/internal/control"
 	"geodns/internal/steer"
 	"geodns/internal/steer/report"
@@ -53,7 +54,7 @@ func (bd *builder) completeStatus() {
 		return
 	}
 	for _, n := range bd.names {
-		bd.Visit(n.zone, n.served, n.rule, n.census, n.State)
+		bd.Visit(n.zone, n.served, n.rule, n.census, n.State, sortedSet(lists.Map(n.failed, func(x *node) string { return x.Name })))
 	}
 	nodes := &bd.Status.Nodes
 	count := map[control.Standing]int{}

@@ -115,7 +115,7 @@ func zoneState(s *survey, z *control.Zone) (control.Level, string) {
 		default:
 			continue
 		}
-		if fault, _ := s.fleet.judgePeer(&p); fault != noPeerFault {
+		if fault, _ := s.fleet.judgePeer(&p); fault != noPeerFault && fault != peerCatchesUp {
 			level = control.LevelWarning
 		}
 	}

@@ -182,6 +182,7 @@ func describePeer(p *control.Peer, fault peerFault) string {
 		peerDiffers:   "has different records under the same serial",
 		peerAhead:     "has a newer version of " + zones,
 		peerLags:      "is out of date for " + zones,
+		peerCatchesUp: "is catching up on " + zones,
 		peerUnchecked: "cannot be checked",
 	}[fault]
 }

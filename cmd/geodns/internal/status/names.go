@@ -14,7 +14,7 @@ import (
 
 func namesTable(w *term.Printer, n *control.Nodes) {
 	groups := fold.ByName(n.Names, func(x control.Name) (domain, name, key string) {
-		return w.Foldable(x.Zone), x.Name, fmt.Sprint(x.Type, " ", x.Policy, x.Records, nameColour(&x), fromText(&x))
+		return w.Foldable(x.Zone), x.Name, fmt.Sprint(x.Type, " ", x.Policy, x.Records, x.FailedNodes, nameColour(&x), fromText(&x))
 	})
 	term.PrintTable(w, "NAME\tTYPE\tPOLICY\tLIVE\tANSWERED FROM", groups, n.NamesAll-len(n.Names), "names", func(g *fold.Group[control.Name]) {
 		x := g.First()
