@@ -7,7 +7,9 @@ import (
 	"slices"
 	"time"
 
+	"geodns/internal/base/fold"
 	"geodns/internal/base/humanize"
+	"geodns/internal/base/lists"
 	"geodns/internal/base/problem"
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
@@ -113,22 +115,33 @@ func (f *Follower) Problems() (list []problem.Problem) {
 }
 
 // Unresolved returns the warnings about the targets that give no address, for the output of a reload.
-func (f *Follower) Unresolved() (list []string) {
+// A mistake that many zones share is one warning.
+func (f *Follower) Unresolved() []string {
+	var list []problem.Problem
 	noted := f.absences.in(f.o.Snapshot.Load())
 	f.mu.Lock()
 	for _, t := range f.targets {
 		if x := f.describe(t, noted[t.host]); x.Error != "" && len(x.Addresses) == 0 {
-			list = append(list, problemOf(&x, f.o.Zones.Zones(t.host)).String())
+			list = append(list, problemOf(&x, f.o.Zones.Zones(t.host)))
 		}
 	}
 	f.mu.Unlock()
 	for _, p := range f.zoneProblems() {
 		if p.Code == problem.AliasEmpty {
-			list = append(list, p.String())
+			list = append(list, p)
 		}
 	}
-	slices.Sort(list)
-	return humanize.Top(list)
+	slices.SortFunc(list, func(a, b problem.Problem) int { return cmp.Compare(a.Text, b.Text) })
+	groups := fold.ByDomain(list, func(p problem.Problem) (domain, key string) { return p.Zone, p.String() })
+	warnings := humanize.Top(lists.Map(groups, func(g fold.Group[problem.Problem]) string {
+		p := g.First()
+		p.Text = g.Annotate(p.Text)
+		return p.String()
+	}))
+	if more := len(groups) - len(warnings); more > 0 {
+		warnings = append(warnings, humanize.Count(more, "more warning")+" about ALIAS targets")
+	}
+	return warnings
 }
 
 // zoneProblems returns the rules that the served aliases break.

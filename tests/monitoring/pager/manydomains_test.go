@@ -211,3 +211,43 @@ func TestOutageOfManyDomainsFitsAScreen(t *testing.T) {
 	_ = nodes[1].Close()
 	expectScreen(t, "the message about both sites", awaitMessage("no live node"), "concerns 301 domains")
 }
+
+// Regression: the names that shared a web server filled the table, and left no room for that of a mail server.
+func TestEachFailedNodeKeepsARow(t *testing.T) {
+	m := newHoster(t)
+	m.Replace("zones/example.org.zone", "mx A 127.0.1.1", "mx A 127.0.1.25") // nothing listens there
+	m.Replace("zones/example.org.zone", "www A 127.0.1.1", "www A 127.0.1.80")
+	l, err := net.Listen("tcp", "127.0.2.1:80")
+	if err != nil {
+		t.Fatal(err)
+	}
+	harness.AcceptProbes(t, l)
+	m.Start()
+	var status string
+	harness.Await(t, "all verdicts", func() bool {
+		status = m.MustShell(m.Binary + " status --socket " + m.Socket + " 2>&1 || true")
+		return strings.Contains(status, " 3 down, 0 unknown")
+	}, func() string { return status })
+	if !regexp.MustCompile(`\nmx\.example\.org\. +A +all +1/2`).MatchString(status) {
+		t.Errorf("the table of names has no row for mx:\n%s", status)
+	}
+}
+
+// Regression: a reload printed 20 warnings that differed only in the zone, and did not count the others.
+func TestTypoInSharedAliasIsOneWarning(t *testing.T) {
+	m := newHoster(t)
+	m.Set("risky-changes: warn")
+	m.MustShell("rm zones/*.expect")
+	run, _ := startHoster(t, m)
+	m.Replace("zones/shared.inc", "ALIAS www.", "ALIAS wwww.")
+	// A reload also prints the finding with its position, unless the server has noticed the edit first.
+	for _, c := range []struct {
+		command, count string
+		most           int
+	}{{"reload", "300 zones", 2}, {"status", "at least 20 zones", 1}} {
+		out := run(c.command)
+		if n := strings.Count(out, "has no A or AAAA records"); n > c.most || !strings.Contains(out, "(the same for "+c.count) {
+			t.Errorf("%s has %d warnings about the target, want one for %s:\n%s", c.command, n, c.count, humanize.Clip(out, 3000, "..."))
+		}
+	}
+}
