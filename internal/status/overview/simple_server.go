@@ -210,7 +210,7 @@ func findDegradation(s *survey) (list []control.Incident) {
 		list[0].Brief = control.Brief{}
 	}
 	texts, _ := problem.Lines(reasons)
-	for _, x := range messages(kindDegraded, "This name server is degraded.", texts) {
+	for _, x := range messages(kindDegraded, "This name server is degraded.", texts, 0) {
 		x.Failed = lists.Map(reasons, func(p problem.Problem) string { return string(p.Code) + humanize.Aside(subjectOf(p)) })
 		x.FailedTruncated = len(reasons) > humanize.MaxListed
 		x.Brief = control.Brief{Next: new(adviseOnProblem(reasons[0])), OmitsDetail: true}
@@ -226,23 +226,24 @@ func findDegradation(s *survey) (list []control.Incident) {
 }
 
 func findWarnings(s *survey) []control.Incident {
-	_, texts := problem.Lines(where(s.Status.Problems, func(p problem.Problem) bool {
-		return p.Code != problem.Unsteered && !hasOwnIncident(p)
-	}))
+	isPlain := func(p problem.Problem) bool { return p.Code != problem.Unsteered && !hasOwnIncident(p) }
+	isPlainWarning := func(p problem.Problem) bool { return isPlain(p) && (p.StaysReady || !p.Code.Audience().Unready) }
+	_, texts := problem.Lines(where(s.Status.Problems, isPlain))
+	unlisted := max(len(where(s.Status.AllProblems, isPlainWarning))-len(texts), 0)
 	if keys := s.Status.Restart; len(keys) > 0 {
 		texts = append(texts, "restart required for: "+strings.Join(keys, ", "))
 	}
-	return messages(kindWarnings, "This name server has "+humanize.Count(len(texts), "warning")+".", texts)
+	return messages(kindWarnings, "This name server has "+humanize.Count(len(texts)+unlisted, "warning")+".", texts, unlisted)
 }
 
 // messages turns status messages, which include their own remedies, into one incident.
-func messages(kind, headline string, texts []string) []control.Incident {
+func messages(kind, headline string, texts []string, unlisted int) []control.Incident {
 	if len(texts) == 0 {
 		return nil
 	}
 	x := control.Incident{Kind: kind, Headline: headline, Detail: texts[0]}
 	if len(texts) > 1 {
-		x.Advice = []control.Advice{todo(fmt.Sprintf("Start with the first of %d:", len(texts)), texts[0])}
+		x.Advice = []control.Advice{todo(fmt.Sprintf("Start with the first of %d:", len(texts)+unlisted), texts[0])}
 	}
 	return []control.Incident{x}
 }
