@@ -173,8 +173,9 @@ func decodeVerdicts(payload []byte) ([]Verdict, error) {
 	for range d.count() {
 		checks = append(checks, d.text())
 	}
-	var all []Verdict
-	for range d.count() {
+	count := d.count()
+	all := slices.Grow([]Verdict(nil), min(count, maxVerdicts))
+	for range count {
 		v, err := decodeVerdict(d.entry(), checks)
 		if err != nil {
 			return nil, err

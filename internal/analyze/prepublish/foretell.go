@@ -162,7 +162,7 @@ func (r *rehearsal) reloadZones() (holds []review.Hold, err error) {
 	r.Dir.Accept = r.acceptZones
 	r.Dir.Serving = r.Publisher.Serving
 	r.Dir.CompareWithAccepted = r.Publisher.CompareWithAccepted
-	r.Dir.ServedElsewhere = r.Settings.Zones().Lists
+	r.Dir.NeedsNoFile = r.Settings.Zones().Lists
 	var o zonedir.ScanOptions
 	if names, ok := r.listAffectedFiles(); ok {
 		r.Dir.Finder = r.after.Finder() // it knows the zone files already

@@ -43,12 +43,12 @@ func (t *reconciler) limit(away []string, readings []reading) (gone []string, re
 		return away, nil
 	}
 	made := t.defined(away, readings)
-	undecided := t.Undecided != nil && t.Undecided() // before ServedElsewhere, which may change meanwhile
+	undecided := t.Undecided != nil && t.Undecided() // before NeedsNoFile, which may change meanwhile
 	loses := func(f *file) bool {
 		if f.apex == "" || !f.loaded || made[f.apex] || made[f.successor()] {
 			return false
 		}
-		return t.ServedElsewhere == nil || !t.ServedElsewhere(f.apex)
+		return t.NeedsNoFile == nil || !t.NeedsNoFile(f.apex)
 	}
 	a := t.absenceOf(away, loses, undecided)
 	a.besideHeld = t.Pulled && len(t.listHeld(readings)) > 0
@@ -139,7 +139,7 @@ func (t *reconciler) whyKept(f *file, user string, a absence) (why, remedy strin
 	case user != "" && (limited || t.KeepZones):
 		return ", but " + user + " still uses the zone in a with= setting",
 			"restore the file, or remove the with= setting and " + confirm
-	case a.besideHeld && !t.KeepZones:
+	case a.besideHeld:
 		return ", but another zone is held, and may still need it", "correct the refused files, and then " + confirm
 	case t.KeepZones, limited && keptBefore:
 		return a.count(), "restore the file; to remove the zone, " + confirm

@@ -114,7 +114,7 @@ func (t *reconciler) validate(r *reading) {
 	t.places.set(name, r.deps)
 	if r.Zone == nil && f.loaded {
 		r.Apex, r.Kept = f.apex, true
-		if t.ServedElsewhere != nil && t.ServedElsewhere(f.apex) {
+		if t.NeedsNoFile != nil && t.NeedsNoFile(f.apex) {
 			f.records = 0 // the file's last version is no longer served
 		}
 	}

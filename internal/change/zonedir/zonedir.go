@@ -55,10 +55,10 @@ type Dir struct {
 	// set, the first scan keeps the zones of all missing files, regardless of ShrinkLimit's
 	// threshold.
 	KeepMissing bool
-	// ServedElsewhere, if not nil, reports whether a zone is served from another source and so needs no
-	// file. apex is in lower-case wire form.
-	ServedElsewhere func(apex wire.Domain) bool
-	// Undecided, if not nil, reports whether ServedElsewhere may be about to change. Missing files then
+	// NeedsNoFile, if not nil, reports whether a zone is served from another source, or not at all.
+	// apex is in lower-case wire form.
+	NeedsNoFile func(apex wire.Domain) bool
+	// Undecided, if not nil, reports whether NeedsNoFile may be about to change. Missing files then
 	// keep their zones until a later scan.
 	Undecided func() bool
 	// Dependants, if not nil, returns the apexes of the zones that depend on apex. Removing a zone

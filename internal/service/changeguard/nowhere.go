@@ -6,6 +6,7 @@ import (
 
 	"geodns/internal/base/riskychange"
 	"geodns/internal/change/publish"
+	"geodns/internal/dns/acme"
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -32,21 +33,26 @@ func leadsNowhere(zones *snapshot.Snapshot, t wire.Type, target []byte) bool {
 	return texts == nil && (s == nil || !HasOwnRecords(s.Zone, end))
 }
 
-// findEmptied returns the flaws of the CNAMEs and aliases among some names that a file points to a missing name.
-// A new name may have a CNAME that waits for its target. check.Names finds an ALIAS whose target is missing from its own zone.
+// findEmptied returns the flaws of the CNAMEs and aliases among some names that a file points to a missing name, or from a host
+// to a name without addresses. A new name may have a CNAME that waits for its target.
+// check.Names finds an ALIAS whose target is missing from its own zone.
 func (j *Judge) findEmptied(p *publish.Proposal, names nameSet) (flaws []riskychange.Flaw) {
 	z, was := p.After.Zone, p.Before.Zone
 	targets := readTargets(z)
 	names.each(z, func(owner []byte, set *zone.RRset) {
 		isRetargeted := set.Type == wire.TypeCNAME && was != nil && HasOwnRecords(was, owner) && !isSteering(z, owner)
 		isAlias := set.Type == wire.TypeTXT && isSteering(z, owner) && steertxt.IsAlias(set.First())
-		if !isRetargeted && !isAlias {
+		isChallenge := acme.IsChallengeName(z.Relative(owner), owner) // its target exists only while a certificate is issued
+		if (!isRetargeted && !isAlias) || isChallenge {
 			return
 		}
 		targets.each(owner, set, func(target []byte) {
 			zones := &snapshot.Snapshot{Zones: p.After.Others()}
 			isKnown := (isAlias && z.Contains(target)) || pointsTo(was, owner, target)
-			if !isKnown && leadsNowhere(zones, set.Type, target) && !j.mayAppear(zones, target) {
+			if isKnown || !zones.LacksAddress(target) || j.mayAppear(zones, target) {
+				return
+			}
+			if leadsNowhere(zones, set.Type, target) || p.Former().LeadsToAddress(owner) {
 				text := nameOfPointer(z, owner) + " would lead to " + wire.NameString(target) + ", which has no address"
 				flaws = append(flaws, riskychange.Flaw{Summary: emptiesName, ID: text, Text: text, AcrossZones: true, RefusedFrom: riskychange.Strict})
 			}
@@ -86,8 +92,8 @@ func findHidden(p *publish.Proposal) (flaws []riskychange.Flaw) {
 	}
 	for owner, set := range parent.Zone.Each {
 		leadsToHost := set.Type == wire.TypeA || set.Type == wire.TypeAAAA || set.Type == wire.TypeCNAME
-		if leadsToHost && wire.Below(owner, apex) && leadsNowhere(&after, wire.TypeCNAME, owner) {
-			text := "the zone hides " + wire.NameString(owner) + " of " + parent.Domain().String() + ", and lacks that name"
+		if leadsToHost && wire.Below(owner, apex) && leadsNowhere(&after, set.Type, owner) {
+			text := "the zone hides " + wire.NameString(owner) + " of " + parent.Domain().String() + ", and has no address for it"
 			flaws = append(flaws, riskychange.Flaw{Summary: emptiesName, ID: text, Text: text, AcrossZones: true, RefusedFrom: riskychange.Commits})
 		}
 	}

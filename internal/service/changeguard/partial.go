@@ -167,7 +167,7 @@ func (x *partial) hold(apex, held wire.Domain, harm string) {
 	if x.waiting[apex] == nil {
 		x.waiting[apex] = &publish.RiskError{
 			Harm: harm + ", while " + held.String() + " is held", Summary: "needs a zone that is held", Partial: true,
-			Remedy: "correct the file that geodns status lists first, or accept this change alone with " + publish.ConfirmCommand(apex.String()),
+			Remedy: "correct " + held.String() + " first, or accept this change alone with " + publish.ConfirmCommand(apex.String()),
 		}
 	}
 	x.waiting[apex].Awaits = lists.AppendNew(x.waiting[apex].Awaits, held)

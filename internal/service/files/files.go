@@ -103,7 +103,10 @@ func New(
 	ld.Dir.Accept, ld.Dir.Dependants = ld.accept, ld.replicatedDependents
 	ld.Dir.EstimateIncluded = ld.estimateIncluded
 	ld.Dir.CompareWithAccepted = func(c publish.Change) (publish.FileLoss, bool) { return ld.Publisher.CompareWithAccepted(c) }
-	ld.Dir.ServedElsewhere = func(apex wire.Domain) bool { return ld.Settings.Zones().Lists(apex) || sec.Catalogued(apex) }
+	ld.Dir.NeedsNoFile = func(apex wire.Domain) bool {
+		isLeftOut := ld.Serving.Load() && ld.Snapshot.Load().Zones.Named(apex) == nil // its file was held at a promotion
+		return isLeftOut || ld.Settings.Zones().Lists(apex) || sec.Catalogued(apex)
+	}
 	ld.Dir.Serving = func(apex wire.Domain) *zone.Zone { return ld.Publisher.Serving(apex) } // the Publisher is made later
 	ld.Dir.Undecided = func() bool { return sec.AwaitedCatalog() != "" }
 	return ld

@@ -45,6 +45,7 @@ func (ld *Loader) ZoneOf(s *zonedir.State) control.Zone {
 		path, _ := filepath.Abs(s.File) // the server's working directory is not the client's
 		z.Held = &control.Hold{Path: path}
 	}
+	isLeftOut := z.Name != "" && ld.Snapshot.Load().Zones.Named(zonefile.Apex(z.Name)) == nil
 	switch {
 	case s.Broken.IsZero() && held == heldUnlisted:
 		z.State = control.StateWaiting
@@ -52,9 +53,11 @@ func (ld *Loader) ZoneOf(s *zonedir.State) control.Zone {
 	case s.Broken.IsZero() && !served:
 		ld.describeUnavailable(&z)
 	case s.Broken.IsZero():
+	case isLeftOut: // a file that was held at a promotion counts as loaded
+		z.State, z.New = control.StateBroken, true
+		z.Serial, z.Records = 0, 0
 	case z.Loaded.IsZero() && !served:
 		z.State = control.StateBroken
-		z.New = z.Name != "" && ld.Snapshot.Load().Zones.Named(zonefile.Apex(z.Name)) == nil
 	default:
 		z.State = control.StateKept
 	}

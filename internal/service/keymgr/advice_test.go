@@ -2,6 +2,7 @@ package keymgr
 
 import (
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -32,6 +33,21 @@ func TestMistypedDS(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestSharedProblemIsOneWarning(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, n *internet) {
+		m := n.newMachine(`zone: {"*": {dnssec: on}}` + "\n")
+		for _, label := range strings.Fields("a b c d e f") {
+			m.zoneFiles[label+".test."] = strings.ReplaceAll(exampleFile, example, label+".test.")
+		}
+		must(0, os.WriteFile(filepath.Join(m.home, "keys"), nil, 0o600))
+		m.start()
+		if got := m.Warnings(); len(got) != 1 || !strings.Contains(got[0], "the same for 7 zones") {
+			t.Errorf("got the warnings %q, want one for all zones", got)
+		}
+	})
 }
 
 func TestReloadChecksKeyFiles(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/internal/base/due"
-	"geodns/internal/base/humanize"
+	"geodns/internal/base/lists"
 	"geodns/internal/change/publish"
 	"geodns/internal/dns/dnsclient"
 	"geodns/internal/dns/wire"
@@ -367,17 +367,13 @@ func (k *KeyKeeper) Start() {
 
 // Await waits a few seconds at most for the zones that have just come to the gate, and returns
 // warnings about those that did not pass.
-func (k *KeyKeeper) Await() (warnings []string) {
+func (k *KeyKeeper) Await() []string {
 	k.awaitAll()
-	for _, e := range k.entries() {
+	return k.warnings(lists.Filter(k.entries(), func(e *entry) bool {
 		k.mu.Lock()
-		refused := (e.refusal != nil && !e.gate.open) || (e.gate.seen != nil && k.Publisher.Serving(e.apex) == nil)
-		k.mu.Unlock()
-		if refused {
-			warnings = append(warnings, k.warnings(e)...)
-		}
-	}
-	return humanize.Top(warnings)
+		defer k.mu.Unlock()
+		return (e.refusal != nil && !e.gate.open) || (e.gate.seen != nil && k.Publisher.Serving(e.apex) == nil)
+	}))
 }
 
 func (k *KeyKeeper) awaitAll() {

@@ -8,7 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"geodns/internal/base/humanize"
 	"geodns/internal/base/lasting"
 	"geodns/internal/base/lists"
 	"geodns/internal/config"
@@ -295,9 +294,4 @@ func (k *KeyKeeper) Reconfigure() {
 }
 
 // Warnings returns the current problems of all zones, for the output of a reload.
-func (k *KeyKeeper) Warnings() (warnings []string) {
-	for _, e := range k.entries() {
-		warnings = append(warnings, k.warnings(e)...)
-	}
-	return humanize.Top(warnings)
-}
+func (k *KeyKeeper) Warnings() []string { return k.warnings(k.entries()) }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"geodns/internal/base/fold"
 	"geodns/internal/base/humanize"
 	"geodns/internal/base/problem"
 	"geodns/internal/change/publish"
@@ -438,11 +439,14 @@ func warning(s *control.Signing, problem string) string {
 	return "DNSSEC of " + s.Zone + ": " + problem
 }
 
-// warnings returns a line for each of a zone's problems.
-func (k *KeyKeeper) warnings(e *entry) (list []string) {
-	s := k.status(e, false)
-	for _, text := range s.Problems {
-		list = append(list, warning(&s, text))
+// warnings returns a line for each problem of some zones. A problem that many of them share is one line.
+func (k *KeyKeeper) warnings(zones []*entry) []string {
+	var lines []fold.Line
+	for _, e := range zones {
+		s := k.status(e, false)
+		for _, text := range s.Problems {
+			lines = append(lines, fold.Line{Domain: s.Zone, Text: warning(&s, text)})
+		}
 	}
-	return list
+	return humanize.Top(fold.Lines(lines))
 }

@@ -165,7 +165,7 @@ func (pr *Primary) notifyRemedy(list []omission) string {
 		items = append(items, "ns")
 	}
 	var steps []string
-	switch r := pr.Settings.Zones().All; {
+	switch r := pr.Settings.Zones().Any; {
 	case len(items) == 0:
 	case pr.hasOutsiders(r.Notify) || r.NotifyNS:
 		steps = append(steps, "add "+strings.Join(items, ", ")+" to transfer.notify")

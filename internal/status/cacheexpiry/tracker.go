@@ -218,9 +218,10 @@ func (tr *Tracker) examine() (work int) {
 
 // begin compares the first Snapshot with what was served before the restart.
 func (tr *Tracker) begin(w served) {
-	var s saved
-	before := map[Key]terms{}
 	all := offersOf(w.Snapshot, false, 0)
+	expected := min(len(all.offers), len(tr.earlier)) // the file mostly lists the same offers
+	s := saved{Offers: make([]Offer, 0, expected)}
+	before := make(map[Key]terms, expected)
 	if json.Unmarshal(tr.earlier, &s) != nil || s.Since.IsZero() {
 		s = saved{Since: tr.since}
 		before = all.offers

@@ -2,6 +2,7 @@ package monitor
 
 import (
 	"net/netip"
+	"slices"
 	"time"
 
 	"geodns/internal/dns/steertxt"
@@ -57,6 +58,7 @@ type LatestVerdict struct {
 func (m *Monitor) Latest() (list []LatestVerdict) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	list = slices.Grow(list, len(m.targets.bySlot))
 	for t := range m.targets.all {
 		current := t.judged.State != health.Unknown && !t.judged.Stale
 		if current && !t.isDrilled() {

@@ -31,6 +31,12 @@ func NewVersion(zones *snapshot.Table, statesOf func(apex wire.Domain) []*steer.
 // Zone returns the zone at an apex, or nil.
 func (v *Version) Zone(apex wire.Domain) *snapshot.Served { return v.snapshot.Zones.Named(apex) }
 
+// LeadsToAddress reports whether a name has an address in these zones, itself or through its CNAMEs.
+func (v *Version) LeadsToAddress(name []byte) bool {
+	found, _, _ := v.snapshot.HostAddresses(name)
+	return len(found[0])+len(found[1]) > 0
+}
+
 // route is where the clients of a name end up. Hosts are replaced by their addresses, as far as those are known.
 type route struct {
 	steer.Route

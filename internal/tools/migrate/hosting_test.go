@@ -186,7 +186,8 @@ func TestShareGuardsItsRecords(t *testing.T) {
 		"db.parked": customerHead + customerWeb + customerMail,
 		"db.own":    customerHead + customerWeb,
 	}, "a.example=db.parked", "b.example=db.parked", "own.example=db.own", "private.example=db.parked allow-query { 10.0.0.0/8; };")
-	const lines = "world  @  A  never NXDOMAIN NODATA\nworld  www  A  never NXDOMAIN NODATA\nworld  @  MX  never NXDOMAIN NODATA\n"
+	const lines = "world  @  A  never NXDOMAIN NODATA\nworld  www  A  never NXDOMAIN NODATA\nworld  @  MX  never NXDOMAIN NODATA\n" +
+		"world  @  TXT  never NXDOMAIN NODATA\n"
 	for name, want := range map[string]bool{"a": true, "b": true, "own": false, "private": false} {
 		data, _ := os.ReadFile(filepath.Join(out, "zones", name+".example.expect"))
 		if strings.HasSuffix(string(data), lines) != want {

@@ -50,6 +50,8 @@ type Job struct {
 	stale bool
 	// changed and reloaded are for Result.
 	changed, reloaded bool
+	// triedHeld is set if the server has judged the files that were held since a promotion.
+	triedHeld bool
 }
 
 // Run pulls, and records the result for the status. It waits for any other run to end.

@@ -31,9 +31,9 @@ func (j *Job) reportRefused(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	server, hadNews := j.connect(cfg.Control), j.reloaded
+	server, hadNews := j.connect(cfg.Control), j.reloaded || j.triedHeld
 	refused, err := server.RefusedFiles(ctx)
-	if err == nil && !hadNews && slices.ContainsFunc(refused, isFaulty) { // the cause may have been a file that is not in git
+	if err == nil && !j.reloaded && slices.ContainsFunc(refused, isFaulty) { // the cause may have been a file that is not in git
 		if err := j.reload(ctx, true); err != nil {
 			return err
 		}

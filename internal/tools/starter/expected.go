@@ -13,7 +13,7 @@ import (
 // maxTargets ends the search for an address, because aliases may form a loop.
 const maxTargets = 64
 
-// expectInclude expects the names of the include to keep an address, and the domain to keep its MX records.
+// expectInclude expects the names of the include to keep an address, and the domain to keep its MX and SPF records.
 func (s *Setup) expectInclude(served []*zone.Zone) {
 	in := s.Include
 	for _, name := range []string{"@", "www"} {
@@ -26,6 +26,9 @@ func (s *Setup) expectInclude(served []*zone.Zone) {
 	}
 	if in.HasMX {
 		s.Expected = append(s.Expected, Expectation{"@", "MX"})
+	}
+	if in.HasTXT {
+		s.Expected = append(s.Expected, Expectation{"@", "TXT"})
 	}
 }
 

@@ -22,8 +22,8 @@ import (
 // Include is a file that gives several zones their web servers.
 type Include struct {
 	// Path starts at the zones directory.
-	Path                 string
-	HasSOA, HasNS, HasMX bool
+	Path                         string
+	HasSOA, HasNS, HasMX, HasTXT bool
 	// web has "@" and "www", if the file gives them web servers.
 	web map[string]bool
 	// neighbour is a zone that includes the file, and has the usual name servers.
@@ -115,6 +115,7 @@ func (in *Include) note(prefix string, t wire.Type) {
 		in.HasSOA = in.HasSOA || t == wire.TypeSOA
 		in.HasNS = in.HasNS || t == wire.TypeNS
 		in.HasMX = in.HasMX || t == wire.TypeMX
+		in.HasTXT = in.HasTXT || t == wire.TypeTXT
 	}
 }
 

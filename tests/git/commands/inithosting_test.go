@@ -46,7 +46,7 @@ func TestInitSharesInclude(t *testing.T) {
 
 // hostCustomers defines "add NAME INCLUDE" and "own NAME", which write a zone with and without an include.
 const hostCustomers = initClone + `> ../steps; mkdir zones/include
-	printf '%s\n' '@ 30 ALIAS www.example.org.' 'www CNAME www.example.org.' '@ MX 10 www.example.org.' > zones/include/customer.inc
+	printf '%s\n' '@ 30 ALIAS www.example.org.' 'www CNAME www.example.org.' '@ MX 10 www.example.org.' '@ TXT "v=spf1 mx -all"' > zones/include/customer.inc
 	begin() { printf '%s\n' '$TTL 300' '@ SOA ns1.example.org. hostmaster 1 3600 600 1209600 60' '@ NS '{ns1,ns2}.example.org.; }
 	add() { { begin; echo "\$INCLUDE include/$2.inc"; } > zones/$1.example.zone; }
 	own() { { begin; echo 'www A 203.0.113.7'; } > zones/$1.example.zone; }
@@ -77,7 +77,7 @@ func TestInitPassesOverBrokenCustomer(t *testing.T) {
 func TestInitGuardsSharedRecords(t *testing.T) {
 	term := inClone(t)
 	term.Expect(hostCustomers+"add a customer; add b customer; geodns init new.example > ../steps; git add .; "+passesReview, "")
-	for line, want := range map[string]string{"ALIAS": "@ A", "CNAME": "www A", "MX": "@ MX"} {
+	for line, want := range map[string]string{"ALIAS": "@ A", "CNAME": "www A", "MX": "@ MX", "spf1": "@ TXT"} {
 		term.Expect("git checkout -q zones; sed -i /"+line+"/d zones/include/customer.inc; "+
 			"geodns test 2>&1 | sed -n 's/.*new.example.expect.*failed: world \\(.*\\) never.*/\\1/p'", want)
 	}

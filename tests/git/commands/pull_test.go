@@ -298,7 +298,7 @@ func newPullTerminalWithCustomer(t *testing.T, settings string) pullTerminal {
 
 func TestPullHoldsPointersToNowhere(t *testing.T) {
 	term := newPullTerminalWithCustomer(t, "")
-	for _, typo := range []string{"s/CNAME www/CNAME wwww/", "/CNAME/s/[.]$//", "s/ALIAS web/ALIAS wwb/"} {
+	for _, typo := range []string{"s/CNAME www/CNAME wwww/", "/CNAME/s/[.]$//", "s/CNAME www./CNAME /", "s/ALIAS web/ALIAS wwb/"} {
 		term.holds(`push 'sed -i "`+typo+`" $shop'`, "empties a name")
 		term.Expect("shop; shop www", "192.0.2.5\nwww.example.org.")
 		term.accepts(`push 'git revert -n HEAD'`)
@@ -308,6 +308,29 @@ func TestPullHoldsPointersToNowhere(t *testing.T) {
 	term.holds(`push 'printf "$head" > zones/eu.example.org.zone'`, "hides web.eu.example.org.")
 	term.Expect("shop", "192.0.2.5")
 	term.accepts(`push 'echo "web A 192.0.2.5" >> zones/eu.example.org.zone'`)
+	term.holds(`push 'printf "$head" > zones/wwb.example.org.zone'`, "hides wwb.example.org.")
+}
+
+func TestChallengeMayLeadToMissingName(t *testing.T) {
+	term := newPullTerminalWithCustomer(t, "")
+	term.accepts(`push 'echo "_acme-challenge CNAME shop.acme.example.net." >> $shop'`)
+	term.accepts(`push 'sed -i s/acme.example.net/acme.example.org/ $shop'`)
+}
+
+func TestRemediesNameTheHeldZone(t *testing.T) {
+	term := newPullTerminalWithCustomer(t, "")
+	term.holds(`push 'sed -i s/web.eu/web.de/ $zone $shop; echo "bad A nonsense" >> $shop'`, "nonsense")
+	term.Refuses("geodns reload --force --config $config", "correct shop.example. first")
+	term.holds(`push 'git rm -q $zone; printf "$head" | tee zones/a.example.zone > zones/b.example.zone'`, "nonsense")
+	term.Refuses("geodns reload --config $config", "another zone is held, and may still need it")
+}
+
+func TestReloadFoldsBrokenZones(t *testing.T) {
+	term := newPullTerminalWithCustomer(t, "")
+	term.accepts(`push 'touch zones/web.inc; for i in $(seq 8); do printf "$head%s web.inc\n" \$INCLUDE > zones/c$i.example.zone; done'`)
+	term.holds(`push 'echo "bad A nonsense" >> zones/web.inc; echo "bad A other" >> $shop'`, "nonsense")
+	term.Refuses("geodns reload --config $config", `(?s)c1.example.: broken.*the same for 8 zones.*shop.example.: broken`)
+	term.Expect("geodns reload --config $config 2>&1 | grep -c nonsense", "1")
 }
 
 func TestHoldOutlastsOtherCommands(t *testing.T) {
@@ -325,6 +348,7 @@ func TestMistypedExpectationBlocksNoOtherZone(t *testing.T) {
 	term.holds(`push 'echo "world @ A includes 192.0.2.55" > zones/shop.example.expect'`, "shop.example.expect:1")
 	term.holds(`push 'echo "web.eu A 192.0.2.6" >> $zone'`, "shop.example.expect:1")
 	term.Expect("ask web.eu | sort", "192.0.2.5\n192.0.2.6")
+	term.Refuses("pull", "if that is intended, change that line too")
 	// A confirmed line stays confirmed in a fresh clone.
 	term.accepts("geodns zone reload shop.example --force --config $config")
 	term.accepts(`touch zones/*; push 'echo "new A 192.0.2.7" >> $shop'`)

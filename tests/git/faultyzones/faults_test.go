@@ -51,7 +51,7 @@ func TestOneZoneIsHeld(t *testing.T) {
 func TestHoldSurvivesInPair(t *testing.T) {
 	t.Parallel()
 	startFirm(t, suite.Rand(t, 0), 2, "--dnssec").perform("wrong-address:customer+edit no-host:new promote edit " +
-		"rebuild rename promote mend rename-and-promote")
+		"rebuild rename promote no-host:new promote withdraw mend rename-and-promote")
 }
 
 func TestRandomHistory(t *testing.T) {
@@ -62,7 +62,7 @@ func TestRandomHistory(t *testing.T) {
 	random := suite.Rand(t, 0)
 	var acts []string
 	for range suite.Size(t, 40) {
-		act := pick(random, "edit", "edit", "edit+add", "edit+config", "rename", "mend", "mend+rename")
+		act := pick(random, "edit", "edit", "edit+add", "edit+config", "rename", "mend", "mend+rename", "withdraw")
 		if random.IntN(5) == 0 {
 			act += "+" + pick(random, slices.Sorted(maps.Keys(faults))...) + pick(random, ":hub", ":customer", ":customer", ":new")
 		}

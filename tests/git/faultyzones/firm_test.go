@@ -111,6 +111,8 @@ func (f *firm) edit(act string) {
 	switch {
 	case act == "add":
 		f.addCustomer()
+	case act == "withdraw":
+		f.withdraw()
 	case act == "config":
 		f.count++
 		f.Clone.Set(fmt.Sprintf("shrink-limit: %d%%", 60+f.count%30))
@@ -122,6 +124,16 @@ func (f *firm) edit(act string) {
 		f.change(f.addCustomer(), func(v *version) { v.fault = fault })
 	default:
 		f.editAll(act)
+	}
+}
+
+// withdraw deletes the newest zone, if it has never been served.
+func (f *firm) withdraw() {
+	last := len(f.zones) - 1
+	if _, served := f.served[f.zones[last]]; !served {
+		f.Clone.MustShell("rm zones/" + f.zones[last] + ".*")
+		delete(f.inGit, f.zones[last])
+		f.zones = f.zones[:last]
 	}
 }
 

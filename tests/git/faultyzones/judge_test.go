@@ -111,6 +111,11 @@ func (f *firm) checkStatus(m *harness.Machine) error {
 	if slices.Sort(got); !slices.Equal(got, slices.Sorted(slices.Values(want))) {
 		return fmt.Errorf("%s refuses the files of %v, want %v", m, got, want)
 	}
+	for _, z := range status.Broken {
+		if _, served := f.served[strings.TrimSuffix(z.Name, ".")]; z.New == served {
+			return fmt.Errorf("%s calls %s new: %t, want %t", m, z.Name, z.New, !served)
+		}
+	}
 	blame := []problem.Code{problem.PullFailed, problem.MemberPullFailed, problem.CheckoutDiffers, problem.FileHeld, problem.FileMissing}
 	if i := slices.IndexFunc(status.Problems, func(p problem.Problem) bool { return slices.Contains(blame, p.Code) }); i >= 0 {
 		return fmt.Errorf("%s has the problem %v, want none about its checkout", m, status.Problems[i])

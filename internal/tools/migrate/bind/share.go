@@ -136,7 +136,9 @@ func (r *zoneReader) shareRecords(z *zone, out *migrate.Zone, d *dialect) (*migr
 // holds only that zone.
 func (c *commonRecords) formatExpectations() string {
 	var lines string
-	for _, e := range [...][2]string{{"@", c.findAddressType("@")}, {"www", c.findAddressType("www")}, {"@", c.findType("@", "MX")}} {
+	for _, e := range [...][2]string{
+		{"@", c.findAddressType("@")}, {"www", c.findAddressType("www")}, {"@", c.findType("@", "MX")}, {"@", c.findType("@", "TXT")},
+	} {
 		if e[1] != "" {
 			lines += fmt.Sprintf("world  %s  %s  never NXDOMAIN NODATA\n", e[0], e[1])
 		}
