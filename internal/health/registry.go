@@ -26,6 +26,9 @@ func NewRegistry[Key comparable]() *Registry[Key] {
 // Acquire adds a reference to each target and returns their slots. added lists the slots that are
 // new or reassigned.
 func (r *Registry[Key]) Acquire(keys []Key) (slots, added []uint32) {
+	if len(r.used) == 0 { // the first zone may have thousands of names
+		r.slots, r.used = make(map[Key]uint32, len(keys)), make([]use[Key], 0, len(keys))
+	}
 	slots = make([]uint32, len(keys))
 	for i, k := range keys {
 		slot, ok := r.slots[k]

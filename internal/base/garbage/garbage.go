@@ -1,4 +1,4 @@
-// Package garbage sets the pace of the runtime's garbage collector, and nothing else in a server does. It keeps the collector out of
+// Package garbage sets the pace of the runtime's garbage collector, and nothing else does. It keeps the collector out of
 // a small server's start and away from threads of low priority, and leaves a quiet server little room for garbage.
 package garbage
 
@@ -18,13 +18,15 @@ const (
 	tightPercent = 10
 	// flatStartPercent limits the peak of a start whose heap is mostly such arrays, as with one large zone.
 	flatStartPercent = 25
-	// A start with thousands of zones scans at least costlyScan each time, and gets more room: costlyStartPercent, but
-	// at most startHeadroom.
-	costlyScan         = 16 << 20
+	// CostlyScan is what each collection scans at least, with thousands of zones.
+	CostlyScan = 16 << 20
+	// Such a start gets more room: costlyStartPercent, but at most startHeadroom.
 	costlyStartPercent = 150
 	startHeadroom      = 128 << 20
 	// leastHeadroom is how much Hold lets even a small heap grow.
 	leastHeadroom = 256 << 20
+	// batchHeadroom spares a command most collections of a small heap, which free little.
+	batchHeadroom = 32 << 20
 	// leastGoal is the size that the runtime assumes for a smaller heap.
 	leastGoal = 4 << 20
 )
@@ -33,12 +35,14 @@ const (
 type pacer struct {
 	sync.Mutex
 	postponed bool
-	// These count the calls of Tighten, Hold and Start that have not ended.
-	tightened, held, starting int
-	percent                   int // what Adapt, or else GOGC, has asked for
-	adapting                  bool
-	needed                    int // the percentage that the last collection called for, if adapting
-	last                      heap
+	// These count the calls of Tighten, Hold, Start and Batch that have not ended.
+	tightened, held, starting, batched int
+	percent                            int // what Adapt, or else GOGC, has asked for
+	batchPercent                       int
+	watching                           bool // noteCollection runs after each collection
+	adapting                           bool
+	needed                             int // the percentage that the last collection called for, if adapting
+	last                               heap
 }
 
 var pace pacer
@@ -46,7 +50,7 @@ var pace pacer
 // lock also learns the percentage from the runtime, as long as nothing here overrides it.
 func (p *pacer) lock() {
 	p.Lock()
-	if !p.adapting && p.tightened+p.held == 0 {
+	if !p.adapting && p.tightened+p.held+p.batched == 0 {
 		p.percent = percentInForce()
 	}
 }
@@ -70,12 +74,14 @@ func (p *pacer) apply() {
 	case p.held > 0:
 		live := max(Metric("/gc/heap/live:bytes"), leastGoal)
 		percent += int(100 * max(live, leastHeadroom) / live)
+	case p.batched > 0:
+		percent = p.batchPercent + int(100*batchHeadroom/max(Metric("/gc/heap/live:bytes"), leastGoal))
 	case !p.adapting:
 	case p.postponed:
 		percent = firstPercent
 	case p.starting > 0 && p.last.isFlat():
 		percent = min(percent, p.needed, flatStartPercent)
-	case p.starting > 0 && p.last.scanned >= costlyScan:
+	case p.starting > 0 && p.last.scanned >= CostlyScan:
 		percent = max(percent, min(costlyStartPercent, int(100*startHeadroom/p.last.live)))
 	default:
 		percent = min(percent, p.needed)
@@ -91,15 +97,21 @@ func (p *pacer) apply() {
 func Adapt(percent int) {
 	pace.lock()
 	defer pace.Unlock()
-	if !pace.adapting { // a server that resumes after a failed upgrade calls Adapt again
-		runtime.SetFinalizer(new(sentinel), noteCollection)
-	}
+	pace.watch()
 	pace.adapting = true
 	pace.percent = percent
 	pace.needed = percent
 	pace.last = readHeap()
 	pace.postponed = pace.tightened == 0 && pace.last.live <= smallHeap
 	pace.apply()
+}
+
+// watch lets each collection update the percentage. The caller holds the lock.
+func (p *pacer) watch() {
+	if !p.watching {
+		runtime.SetFinalizer(new(sentinel), noteCollection)
+	}
+	p.watching = true
 }
 
 // sentinel is never reachable, so each collection runs its finalizer. A large object is swept before the heap grows,
@@ -138,6 +150,15 @@ func Start() (end func()) {
 	pace.lock()
 	defer pace.Unlock()
 	return pace.begin(&pace.starting)
+}
+
+// Batch is for a command that keeps its zones until it exits. Until end is called, the heap may grow by a percentage, and by batchHeadroom.
+func Batch(percent int) (end func()) {
+	pace.lock()
+	defer pace.Unlock()
+	pace.watch()
+	pace.batchPercent = percent
+	return pace.begin(&pace.batched)
 }
 
 // Hold keeps the collector from running until end is called, or the heap has grown by its live size. It is for work at low priority:

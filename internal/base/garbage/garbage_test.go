@@ -53,6 +53,21 @@ func TestLargeHeapIsNotPostponed(t *testing.T) {
 	}
 }
 
+func TestBatchSparesOnlyASmallHeap(t *testing.T) {
+	begin(t)
+	end := Batch(25)
+	small := percentInForce()
+	sink = make([]byte, 4*batchHeadroom)
+	runtime.GC()
+	if !harness.Within(time.Minute, time.Millisecond, func() bool { return percentInForce() <= 50 }) {
+		t.Errorf("with a large heap, the pace is %d %%, want at most 50 %%", percentInForce())
+	}
+	end()
+	if got := percentInForce(); small < 400 || got != 70 {
+		t.Errorf("the pace is %d %% with a small heap and %d %% afterwards, want at least 400 %% and then 70 %%", small, got)
+	}
+}
+
 func TestOverlappingHoldsRestoreThePace(t *testing.T) {
 	begin(t)
 	endOne, endOther := Hold(), Hold()

@@ -80,8 +80,7 @@ func KeepCapabilities(mask uint64) error {
 
 // ReleaseStartupMemory returns garbage to the OS once the zones are stored and announced.
 func ReleaseStartupMemory() {
-	const cheapScan = 16 << 20
-	if garbage.Metric("/gc/scan/total:bytes") < cheapScan {
+	if garbage.Metric("/gc/scan/total:bytes") < garbage.CostlyScan {
 		runtime.GC() // sync.Pool buffers take two collections to free, and matter only in a small heap
 	}
 	debug.FreeOSMemory()

@@ -72,6 +72,13 @@ func (m *Monitor) Latest() (list []LatestVerdict) {
 	return list
 }
 
+// MakeRoomForLatest returns an empty list with room for the old process's verdicts, so that decoding them copies nothing.
+func (m *Monitor) MakeRoomForLatest() []LatestVerdict {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return make([]LatestVerdict, 0, len(m.targets.bySlot))
+}
+
 // Continue replaces the verdicts with the fresh ones of the process that has probed without a break. A
 // target that has just been found down here stays down.
 func (m *Monitor) Continue(list []LatestVerdict) {

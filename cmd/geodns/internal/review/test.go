@@ -16,6 +16,7 @@ import (
 	"geodns/internal/analyze/offline"
 	"geodns/internal/analyze/review"
 	"geodns/internal/base/fold"
+	"geodns/internal/base/garbage"
 	"geodns/internal/base/humanize"
 )
 
@@ -72,7 +73,7 @@ func (f *testFlags) run(cmd *cobra.Command, args []string) error {
 	case len(args) == 0:
 		args, f.source.Path = []string{cmp.Or(f.source.Path, ".")}, ""
 	}
-	spareCollector(32 << 20)
+	defer garbage.Batch(100)()
 	v, err := openVersion(cmd, f.source, args[0], ".")
 	if err != nil {
 		return err
