@@ -2,8 +2,11 @@ package monitor
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"time"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/steer"
 )
 
@@ -65,6 +68,23 @@ func (s *startup) cancelWait(t *target) {
 	}
 }
 
+// spareTurns deals with the names of a large probe group that were down before the start. Each would wait minutes for its
+// own turn. If all were down, the machine was to blame, so they may borrow results. Otherwise the start does not wait for them.
+func (s *startup) spareTurns(ro *probeGroup) {
+	unprobed := lists.Filter(slices.Collect(maps.Keys(ro.targets)), func(t *target) bool { return !t.turn.probed })
+	if len(unprobed) <= fewNames {
+		return
+	}
+	blamed := lists.Filter(unprobed, func(t *target) bool { return t.turn.blamed })
+	for _, t := range blamed {
+		if len(blamed) == len(unprobed) {
+			t.turn.blamed = false
+		} else {
+			s.endWait(t)
+		}
+	}
+}
+
 func (s *startup) countDown() {
 	s.missing--
 	if s.missing == 0 && !s.serving {
@@ -80,6 +100,9 @@ func (m *Monitor) AwaitFirstResults(ctx context.Context, most time.Duration) (la
 	defer cancel()
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	for _, ro := range m.probeGroups.byKey {
+		m.startup.spareTurns(ro)
+	}
 	for m.startup.missing > 0 && ctx.Err() == nil { // more zones may be bound while we wait
 		complete := m.startup.complete
 		m.mu.Unlock()

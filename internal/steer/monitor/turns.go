@@ -18,7 +18,8 @@ const (
 	// probationProbes is how many probes of its own a name must pass in a row after a failure, before it goes
 	// back to rare turns. Otherwise the successes that it borrows would hide that it is flaky.
 	probationProbes = 9
-	// fewNames is the size of a probe group up to which every name on trial runs its previous check itself.
+	// fewNames is the size of a probe group up to which every name soon has a turn. Each name on trial then runs its
+	// previous check itself.
 	fewNames = 16
 )
 
