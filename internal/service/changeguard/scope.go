@@ -1,12 +1,14 @@
 package changeguard
 
 import (
+	"iter"
 	"maps"
 	"slices"
 	"strings"
 
 	"geodns/internal/change/publish"
 	"geodns/internal/dns/dnssec"
+	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 )
@@ -41,8 +43,8 @@ type reach struct {
 	subtrees []string
 	// declarations is true if steering records have changed.
 	declarations bool
-	// cnames is true if a changed name has a CNAME, or had one.
-	cnames bool
+	// reroutesMail is true if the change may empty an MX host in a way that the MX record's pointer does not show.
+	reroutesMail bool
 }
 
 func reachOf(p *publish.Proposal, changed nameSet) reach {
@@ -51,10 +53,12 @@ func reachOf(p *publish.Proposal, changed nameSet) reach {
 	for name := range changed {
 		owner := []byte(name)
 		if isSteering(after, owner) {
-			r.declarations = r.declarations || !publish.IsStateName(after, owner)
+			isDeclaration := !publish.IsStateName(after, owner)
+			r.declarations = r.declarations || isDeclaration
+			r.reroutesMail = r.reroutesMail || (isDeclaration && mayRerouteMail(after, owner))
 			continue
 		}
-		r.cnames = r.cnames || hasCNAME(before, owner) || hasCNAME(after, owner)
+		r.reroutesMail = r.reroutesMail || hasCNAME(before, owner) || hasCNAME(after, owner)
 		if parent, wildcard := strings.CutPrefix(name, wildcardLabel); wildcard {
 			r.subtrees = append(r.subtrees, parent)
 		}
@@ -66,7 +70,24 @@ func reachOf(p *publish.Proposal, changed nameSet) reach {
 	}
 	slices.Sort(r.subtrees)
 	r.subtrees = slices.Compact(r.subtrees)
+	r.reroutesMail = r.reroutesMail || r.subtrees != nil
 	return r
+}
+
+// mayRerouteMail reports whether the steering records at a name can leave a host without addresses, or lead to another host.
+func mayRerouteMail(z *zone.Zone, name []byte) bool {
+	for data := range wire.Records(z.Set(name, wire.TypeTXT).Records) {
+		text, _ := wire.JoinText(data)
+		if steertxt.KindOf(text) != "steer" {
+			return true
+		}
+		policy, _ := steertxt.ParseSteer(text, steertxt.Origin{Apex: z.Apex(), Lenient: true})
+		leadsElsewhere := policy.Empty == steertxt.EmptyHost || policy.CNAMEs != nil || policy.Pool != nil
+		if policy.Empty == steertxt.EmptyNone || leadsElsewhere {
+			return true
+		}
+	}
+	return false
 }
 
 // addNewAncestors adds the names that begin to exist with a changed name. No wildcard matches at or below them
@@ -120,6 +141,17 @@ func HasOwnRecords(z *zone.Zone, name []byte) bool {
 	return false
 }
 
+// eachMailDomain yields the names that have MX records.
+func eachMailDomain(z *zone.Zone) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for owner, s := range z.Each {
+			if s.Type == wire.TypeMX && !yield(string(owner)) {
+				return
+			}
+		}
+	}
+}
+
 // scope follows the pointers within the zone.
 func (t *tally) scope(p *publish.Proposal, r reach) Scope {
 	s := Scope{AllAnswers: p.Kind != publish.KindUpdate}
@@ -147,7 +179,10 @@ func (t *tally) scope(p *publish.Proposal, r reach) Scope {
 	}
 	slices.Sort(s.Names)
 	if s.AllAnswers {
-		s.Mail = slices.Collect(maps.Keys(t.mail))
+		s.Mail = slices.Collect(maps.Keys(t.spf))
+	}
+	if s.AllAnswers && r.reroutesMail {
+		s.Mail = slices.AppendSeq(s.Mail, eachMailDomain(p.Before.Zone))
 	}
 	return s
 }

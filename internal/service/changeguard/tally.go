@@ -37,8 +37,8 @@ type tally struct {
 	past []peak
 	// pointers holds the owners of the records that point to each name in the zone.
 	pointers links[string]
-	// mail holds the names that have MX records or SPF look-ups, or once did.
-	mail nameSet
+	// spf holds the names that have SPF look-ups, or once did.
+	spf nameSet
 }
 
 type peak struct {
@@ -54,11 +54,7 @@ func (j *Judge) Replaced(apex wire.Domain) { j.tallies.Edit(apex, func(t **tally
 func (j *Judge) tallyFor(p *publish.Proposal, r reach) *tally {
 	z := p.Before.Zone
 	if p.Kind != publish.KindUpdate && r.subtrees == nil {
-		t := newTally(z, r.names)
-		if r.declarations || r.cnames { // other changes reach an MX record only through its pointer
-			t.addMailDomains(z)
-		}
-		return t
+		return newTally(z, r.names)
 	}
 	if p.Kind != publish.KindUpdate {
 		return newTally(z, nil)
@@ -79,9 +75,9 @@ func (j *Judge) sizeOf(z *zone.Zone) int {
 	return int(t.size.Load())
 }
 
-// newTally reads a zone. If only is not nil, it may omit the pointers to other names. It then leaves MX records to addMailDomains.
+// newTally reads a zone. If only is not nil, it may omit the pointers to other names.
 func newTally(z *zone.Zone, only nameSet) *tally {
-	t := &tally{mail: nameSet{}}
+	t := &tally{spf: nameSet{}}
 	size := 0
 	aliases := alias.Present(z)
 	targets := readTargets(z)
@@ -129,8 +125,8 @@ func isChallenge(owner, text string) bool {
 }
 
 func (t *tally) link(r *targetReader, owner []byte, s *zone.RRset, only nameSet) {
-	if hasSPFLookups(s) || (s.Type == wire.TypeMX && only == nil) {
-		t.mail[string(owner)] = true
+	if hasSPFLookups(s) {
+		t.spf[string(owner)] = true
 	}
 	r.each(owner, s, func(target []byte) {
 		wanted := only == nil || only[string(target)]
@@ -138,14 +134,6 @@ func (t *tally) link(r *targetReader, owner []byte, s *zone.RRset, only nameSet)
 			t.pointers.add(target, string(owner))
 		}
 	})
-}
-
-func (t *tally) addMailDomains(z *zone.Zone) {
-	for owner, s := range z.Each {
-		if s.Type == wire.TypeMX {
-			t.mail[string(owner)] = true
-		}
-	}
 }
 
 func hasSPFLookups(s *zone.RRset) bool {
@@ -247,8 +235,8 @@ func (t *tally) advance(p *publish.Proposal, changed nameSet, size int) {
 	z := p.After.Zone
 	targets := readTargets(z)
 	changed.each(z, func(owner []byte, s *zone.RRset) { t.link(targets, owner, s, nil) })
-	if max(t.pointers.count, len(t.mail)) > 2*z.Records() { // most of them are outdated
+	if max(t.pointers.count, len(t.spf)) > 2*z.Records() { // most of them are outdated
 		fresh := newTally(z, nil)
-		t.pointers, t.mail = fresh.pointers, fresh.mail
+		t.pointers, t.spf = fresh.pointers, fresh.spf
 	}
 }

@@ -25,6 +25,23 @@ type cnameIndex map[string][]cnameRecord
 
 type cnameRecord struct{ owner, apex string }
 
+func newCNAMEIndex(snap *snapshot.Snapshot) cnameIndex {
+	x := cnameIndex{}
+	for s := range snap.Zones.Each {
+		if s.Zone == nil {
+			continue
+		}
+		apex := string(s.Apex())
+		s.Zone.EachNode(func(n zone.Node) {
+			if set, ok := n.Set(wire.TypeCNAME); ok {
+				target := string(wire.AppendLower(nil, set.First()))
+				x[target] = append(x[target], cnameRecord{string(n.Rel()) + apex, apex})
+			}
+		})
+	}
+	return x
+}
+
 // applyChanges updates the index, and returns the names to which a changed record leads or led.
 func (x cnameIndex) applyChanges(old, snap *snapshot.Snapshot) (affected map[string]bool) {
 	affected = map[string]bool{}
@@ -32,7 +49,7 @@ func (x cnameIndex) applyChanges(old, snap *snapshot.Snapshot) (affected map[str
 	snap.Zones.EachChanged(old.Zones, func(was, is *snapshot.Served) {
 		apex := string(is.Apex())
 		var owner []byte
-		eachCandidate(was.Zone, is.Zone, func(rel []byte) {
+		zone.EachChanged(was.Zone, is.Zone, func(rel []byte) {
 			owner = append(append(owner[:0], rel...), apex...)
 			before := readCNAME(was.Zone, owner)
 			after := readCNAME(is.Zone, owner)
@@ -60,19 +77,6 @@ func (x cnameIndex) applyChanges(old, snap *snapshot.Snapshot) (affected map[str
 		}
 	}
 	return affected
-}
-
-// eachCandidate is like zone.EachChanged, but spares a new zone the look-ups of its names without a CNAME.
-func eachCandidate(was, is *zone.Zone, f func(rel []byte)) {
-	if was != nil || is == nil {
-		zone.EachChanged(was, is, f)
-		return
-	}
-	is.EachNode(func(n zone.Node) {
-		if n.HasCNAME() {
-			f(n.Rel())
-		}
-	})
 }
 
 // markChain marks a name, and the names to which its CNAMEs lead.

@@ -102,12 +102,12 @@ func (m *Monitor) updateVisits(snap *snapshot.Snapshot, added map[*cohort]bool) 
 		cs.cnames = nil
 		return
 	}
-	indexed := cs.snapshot
-	if cs.cnames == nil {
-		cs.cnames = cnameIndex{}
-		indexed = snapshot.New()
+	var affected map[string]bool
+	if cs.cnames == nil { // no cohort had visits, so all are among the added ones
+		cs.cnames = newCNAMEIndex(snap)
+	} else {
+		affected = cs.cnames.applyChanges(cs.snapshot, snap)
 	}
-	affected := cs.cnames.applyChanges(indexed, snap)
 	if len(added)+len(affected) == 0 {
 		return
 	}
