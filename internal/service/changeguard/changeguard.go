@@ -231,7 +231,7 @@ func (j *Judge) refuse(p *publish.Proposal, harms []*harm, faulty bool) error {
 	switch p.Kind {
 	case publish.KindFile:
 		if h.summary == riskychange.FailsTest { // after a forced change, geodns test would keep failing
-			e.Harm += "; if that is intended, change that line too"
+			e.Harm += "; if that is intended, change the expectations too"
 		}
 		e.Remedy = j.adviseOnFile(p.After.Zone.Domain())
 		e.Awaits = listUsedZones(p.After.Others(), p.After.Zone)

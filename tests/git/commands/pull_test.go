@@ -348,7 +348,7 @@ func TestMistypedExpectationBlocksNoOtherZone(t *testing.T) {
 	term.holds(`push 'echo "world @ A includes 192.0.2.55" > zones/shop.example.expect'`, "shop.example.expect:1")
 	term.holds(`push 'echo "web.eu A 192.0.2.6" >> $zone'`, "shop.example.expect:1")
 	term.Expect("ask web.eu | sort", "192.0.2.5\n192.0.2.6")
-	term.Refuses("pull", "if that is intended, change that line too")
+	term.Refuses("pull", "if that is intended, change the expectations too")
 	// A confirmed line stays confirmed in a fresh clone.
 	term.accepts("geodns zone reload shop.example --force --config $config")
 	term.accepts(`touch zones/*; push 'echo "new A 192.0.2.7" >> $shop'`)
