@@ -85,7 +85,7 @@ func (s *side) pacedUpdates(owner func(i int) string) (turn, error) {
 // updateBurst lets many clients update a small zone as fast as they can.
 func updateBurst(s *side) (turn, error) {
 	const clients, each = 64, 10
-	s.writeZones(1, zoneHead)
+	s.writeZones(1, hosts(clients)) // in an empty zone, the removals would exceed shrink-limit
 	srv, err := s.serve(updating, served(mainZone))
 	return func() ([]float64, error) {
 		used, err := srv.cost(func() error {
