@@ -151,14 +151,10 @@ conformance: ## as root: the long tests with a new seed, within BUDGET=50m; PART
 # The commands, whose tests run servers, and the packages that start goroutines. The race detector needs cgo, and so a C compiler.
 RACE ?= ./cmd/... $(sort $(dir $(shell grep -rlE --include='*.go' --exclude='*_test.go' '^\s*go |\.Go\b|\.AfterFunc\b' ./internal)))
 test-race test-race-quick: export CGO_ENABLED = 1
-# Go 1.26 gives all timers of a synctest bubble one context in the detector (timer.unlockAndRun in
-# runtime/time.go), which crashes if two threads fire timers at once. One thread still finds races,
-# because the detector looks for missing synchronisation, not for accesses at the same moment.
-RACE_FLAGS = -race -exec 'env GOMAXPROCS=1' -parallel $$(nproc)
 test-race: ## the race detector on the packages with goroutines (or RACE=./PACKAGE), and on three servers that lose their primary
 	scripts/deps
 	scripts/deps .ci/race-packages
-	RAPID_SEED=$(SEED) GEODNS_TEST_SEED=$(SEED) $(GO) test $(RACE_FLAGS) -vet=off -timeout 60m $(RACE)
+	RAPID_SEED=$(SEED) GEODNS_TEST_SEED=$(SEED) $(GO) test -race -vet=off -timeout 60m $(RACE)
 	GEODNS_TEST_BINARY= GEODNS_TEST_BUILDFLAGS=-race $(GO) test -race -vet=off -count=1 -timeout 30m -p 1 -parallel 1 -run 'TestSwitchoverAndLoss|TestFaults|TestNoTakeover' ./tests/replication/primarybyhand ./tests/replication/primarybyetcd
 
 # These tests mostly run on a fake clock, so the detector's slowness cannot make them time out.
@@ -166,7 +162,7 @@ RACE_QUICK := base/lowpriority base/handover service/member service/primary clus
 	transfer/refresh transfer/failoverreport change/update daemon/process steer/conditions steer/monitor
 test-race-quick: ## the race detector on the fast tests of a dozen packages with goroutines; part of .ci/run
 	scripts/deps .ci/race-packages
-	@$(QUICK_TEST) $(RACE_FLAGS) $(addprefix ./internal/,$(RACE_QUICK))
+	@$(QUICK_TEST) -race $(addprefix ./internal/,$(RACE_QUICK))
 
 test-packages: ## as root: test the packages and the container under a booted systemd
 	scripts/deps tests/install/packages/needs

@@ -10,7 +10,7 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 60
     container:
-      image: golang:1.26-bookworm # .ci/packages names the packages of Debian 12
+      image: golang:1.27-bookworm # .ci/packages names the packages of Debian 12
       # The tests create namespaces, load BPF programs, leave orphans to process 1, and listen on ::1.
       options: --privileged --init --sysctl net.ipv6.conf.all.disable_ipv6=0
     steps:
@@ -31,5 +31,5 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
       - run: make test-quick

@@ -12,7 +12,7 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 60
     container:
-      image: golang:1.26-bookworm # as in ci.yml
+      image: golang:1.27-bookworm # as in ci.yml
       options: --privileged --init --sysctl net.ipv6.conf.all.disable_ipv6=0
     steps:
       - uses: actions/checkout@v5
@@ -32,7 +32,7 @@ jobs:
   vulnerabilities:
     runs-on: ubuntu-latest
     timeout-minutes: 15
-    container: golang:1.26-bookworm # the Go of a release
+    container: golang:1.27-bookworm # the Go of a release
     steps:
       - uses: actions/checkout@v5
         with:

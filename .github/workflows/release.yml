@@ -10,7 +10,7 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 45
     container:
-      image: golang:1.26-bookworm # the tests check the manual's site with the MkDocs of Debian 12
+      image: golang:1.27-bookworm # the tests check the manual's site with the MkDocs of Debian 12
     steps:
       - uses: actions/checkout@v5
         with:

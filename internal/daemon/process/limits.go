@@ -28,7 +28,7 @@ func LimitMemory(configured int64) {
 		return
 	}
 	// GOMEMLIMIT takes precedence. No limit is set if the available memory is unknown.
-	_, _ = memlimit.SetGoMemLimitWithOpts(memlimit.WithRatio(0.9),
+	_, _ = memlimit.Set(memlimit.WithRatio(0.9),
 		memlimit.WithProvider(memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem)))
 }
 

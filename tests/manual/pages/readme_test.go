@@ -171,15 +171,15 @@ func TestMakeNeedsARecentGo(t *testing.T) {
 	term := terminal.WithBinary(t, target)()
 	source, err := filepath.Abs(project.Root())
 	must(t, err)
-	term.Expect("cp '"+source+"/Makefile' . && echo 'go 1.26.0' > go.mod", "")
+	term.Expect("cp '"+source+"/Makefile' . && echo 'go 1.27.0' > go.mod", "")
 	const build = "make VERSION=1 GO=./go "
-	term.Refuses(build, `needs Go 1.26 or later, but "./go version" failed.\nInstall Go as https://go.dev/doc/install`)
+	term.Refuses(build, `needs Go 1.27 or later, but "./go version" failed.\nInstall Go as https://go.dev/doc/install`)
 	install := func(version string) {
 		term.Expect("echo 'echo go version "+version+" linux/amd64' > go && chmod +x go", "")
 	}
 	install("go1.19.8")
-	term.Refuses(build+"run", `needs Go 1.26 or later, but ./go is Go 1.19.\n`)
-	for _, version := range []string{"go1.26.0", "go1.27rc1", "go1.100.1"} {
+	term.Refuses(build+"run", `needs Go 1.27 or later, but ./go is Go 1.19.\n`)
+	for _, version := range []string{"go1.27.0", "go1.28rc1", "go1.100.1"} {
 		install(version)
 		term.Expect(build+"-s go-version", "")
 	}
