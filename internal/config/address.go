@@ -93,12 +93,12 @@ func splitAddress(s string, examplePort uint16) (host, port string, err error) {
 	if a, err := netip.ParseAddr(s); err == nil {
 		return "", "", fmt.Errorf("%q has no port; use %s", s, netip.AddrPortFrom(a, examplePort))
 	}
-	i := strings.LastIndexByte(s, ':')
+	host, port, found := strings.CutLast(s, ":")
 	switch {
-	case i < 0:
+	case !found:
 		return "", "", fmt.Errorf("%q has no port; expected IP:PORT, such as 127.0.0.1:%d", s, examplePort)
-	case strings.Contains(s[:i], ":"):
-		return "", "", fmt.Errorf("%q needs brackets; use [%s]:%s", s, s[:i], s[i+1:])
+	case strings.Contains(host, ":"):
+		return "", "", fmt.Errorf("%q needs brackets; use [%s]:%s", s, host, port)
 	}
-	return s[:i], s[i+1:], nil
+	return host, port, nil
 }

@@ -226,7 +226,7 @@ func (f *findings) another(list []step) bool {
 
 // shrink removes the steps that are not needed to reproduce a failure.
 func shrink(t *testing.T, start func(string) actor, list []step, problem string) ([]step, string) {
-	for i := len(list) - 1; i >= 0; i-- {
+	for i := range slices.Backward(list) {
 		less := append(append([]step(nil), list[:i]...), list[i+1:]...)
 		if p, _ := play(t, start, less); p != "" {
 			list, problem = less, p

@@ -96,11 +96,11 @@ func cmdShare(ts *testscript.TestScript, neg bool, args []string) {
 	}
 	want := map[string]float64{}
 	for _, a := range args[3:] {
-		at := strings.LastIndexByte(a, '=')
-		if at < 0 {
+		data, share, found := strings.CutLast(a, "=")
+		if !found {
 			ts.Fatalf("%q is not DATA=SHARE", a)
 		}
-		want[a[:at]] = fraction(ts, a[at+1:])
+		want[data] = fraction(ts, share)
 	}
 	got, err := who.firsts(n, args[1], typ)
 	ts.Check(err)

@@ -62,8 +62,7 @@ func output(t *testing.T, name string, args ...string) []byte {
 	}
 	out, err := cmd.Output()
 	if err != nil {
-		var exit *exec.ExitError
-		if errors.As(err, &exit) {
+		if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 			t.Fatalf("running %s %s failed: %v\n%s", name, strings.Join(args, " "), err, exit.Stderr)
 		}
 		t.Fatal(err)

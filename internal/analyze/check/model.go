@@ -5,6 +5,7 @@ import (
 	"errors"
 	"hash/maphash"
 	"math"
+	"slices"
 
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -157,8 +158,8 @@ func (z *zoneData) enlist(n nameID, r recID) {
 
 // fileIndex returns the index of file in z.files, appending the file if it is new.
 func (z *zoneData) fileIndex(file string) uint16 {
-	for i := len(z.files) - 1; i >= 0; i-- {
-		if z.files[i] == file {
+	for i, v := range slices.Backward(z.files) {
+		if v == file {
 			return uint16(i)
 		}
 	}

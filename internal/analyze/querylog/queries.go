@@ -293,8 +293,8 @@ func readBIND(before, after string) (x logLine, err error) {
 		ecs, _, _ = strings.Cut(ecs, "]")
 		// The format is address/source/scope. A source length of 0 means that the client opted out
 		// of ECS.
-		if i := strings.LastIndexByte(ecs, '/'); i > 0 && !strings.HasSuffix(ecs[:i], "/0") {
-			client = ecs[:i]
+		if subnet, _, found := strings.CutLast(ecs, "/"); found && subnet != "" && !strings.HasSuffix(subnet, "/0") {
+			client = subnet
 		}
 	}
 	f := strings.Fields(after)

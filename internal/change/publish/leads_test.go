@@ -114,8 +114,7 @@ func TestLeadReturnsInTime(t *testing.T) {
 		s.turn("192.0.2.1")
 		s.turn()
 		s.want("a.example.", "db", "192.0.2.2")
-		time.Sleep(time.Second)
-		synctest.Wait()
+		synctest.Sleep(time.Second)
 		s.want("a.example.", "db", "192.0.2.1")
 	})
 }

@@ -375,8 +375,7 @@ func TestDrainsStay(t *testing.T) {
 		s.Programs.SetRankings(steer.NewRankings(s.Programs.Rankings().Table))
 		s.want("example.", "www", "198.51.100.1")
 		before := s.live.Load()
-		time.Sleep(time.Hour)
-		synctest.Wait()
+		synctest.Sleep(time.Hour)
 		s.want("example.", "www", "192.0.2.1")
 		if s.live.Load().Clock != 0 {
 			t.Error("Snapshot.Clock is set although no change is scheduled, want 0")
@@ -433,8 +432,7 @@ func TestCountdown(t *testing.T) {
 					t.Fatalf("a name that stays as it is has a TTL of %d", got)
 				}
 			}
-			time.Sleep(time.Second)
-			synctest.Wait()
+			synctest.Sleep(time.Second)
 		}
 	})
 }

@@ -158,8 +158,7 @@ func (x *twins) act(secondary bool) {
 			s.SetForeign("test.", drains)
 		}
 	default:
-		time.Sleep(4 * time.Second)
-		synctest.Wait()
+		synctest.Sleep(4 * time.Second)
 	}
 }
 

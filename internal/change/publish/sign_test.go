@@ -263,8 +263,7 @@ func TestAYearOfRenewals(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSigningServer(t, ZoneSettings{}, testKeys(1), hostsNamed("abcdef")+twoSites)
 		for range 365 / 2 {
-			time.Sleep(2 * day)
-			synctest.Wait()
+			synctest.Sleep(2 * day)
 			if st := s.Signer.Status(example); st.Err != nil || time.Until(st.Expires) < 7*day-time.Hour {
 				t.Fatalf("on %v: %+v", time.Now(), st)
 			}

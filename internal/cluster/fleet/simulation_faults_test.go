@@ -92,8 +92,7 @@ func (x *simulation) upTo(most time.Duration) time.Duration {
 // pass lets time pass under the oracle's eyes.
 func (x *simulation) pass(d time.Duration) {
 	for end := time.Now().Add(d); time.Now().Before(end); {
-		time.Sleep(min(lookEvery, time.Until(end)))
-		synctest.Wait()
+		synctest.Sleep(min(lookEvery, time.Until(end)))
 		x.cluster.transfer()
 		x.oracle.judge()
 	}

@@ -47,8 +47,7 @@ func playBlackout(t *testing.T, seed uint64) {
 		}
 	})
 	for began := time.Now(); time.Since(began).Seconds() < plan.Worst.Server+10; {
-		time.Sleep(50 * time.Millisecond)
-		synctest.Wait()
+		synctest.Sleep(50 * time.Millisecond)
 		x.cluster.transfer()
 		for _, n := range x.cluster.servers {
 			if n.number != lostServer {

@@ -50,8 +50,7 @@ func eachFirstStart(t *testing.T, first machine, test func(*testing.T, *firstSta
 func (x *firstStart) pass(d time.Duration, look func()) {
 	for end := time.Now().Add(d); time.Now().Before(end); {
 		look()
-		time.Sleep(20 * time.Millisecond) // shorter than a round trip to another site
-		synctest.Wait()
+		synctest.Sleep(20 * time.Millisecond) // shorter than a round trip to another site
 		x.cluster.transfer()
 	}
 }

@@ -92,8 +92,7 @@ func TestFlushWaitsOnlyForALogThatMoves(t *testing.T) {
 			if got := time.Since(began); got != tt.want {
 				t.Errorf("with %v for each line, Flush took %v, want %v", tt.perLine, got, tt.want)
 			}
-			time.Sleep(lines * tt.perLine) // lets the writer end
-			synctest.Wait()
+			synctest.Sleep(lines * tt.perLine) // lets the writer end
 		})
 	}
 }

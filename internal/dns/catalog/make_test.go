@@ -5,6 +5,7 @@ import (
 	"crypto/sha1"
 	"encoding/hex"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -267,9 +268,7 @@ func checkMade(r *rapid.T, z *zone.Zone, want map[wire.Domain]Member, labels map
 		next[m.Name] = m.ID
 	}
 	clear(labels)
-	for k, v := range next {
-		labels[k] = v
-	}
+	maps.Copy(labels, next)
 }
 
 func checkChanges(r *rapid.T, old, z *zone.Zone, c *zone.Changeset, exact bool) {

@@ -102,9 +102,7 @@ func TestReadersWhileApplying(t *testing.T) {
 
 	var readers sync.WaitGroup
 	for r := range 3 {
-		readers.Add(1)
-		go func() {
-			defer readers.Done()
+		readers.Go(func() {
 			old := current.Load()
 			for i := 0; !done.Load(); i++ {
 				z := current.Load()
@@ -119,7 +117,7 @@ func TestReadersWhileApplying(t *testing.T) {
 					return
 				}
 			}
-		}()
+		})
 	}
 	for n := 1; n <= 300; n++ {
 		base := current.Load()
@@ -129,11 +127,9 @@ func TestReadersWhileApplying(t *testing.T) {
 		var forks [2]*Zone
 		var writers sync.WaitGroup
 		for i := range forks {
-			writers.Add(1)
-			go func() {
-				defer writers.Done()
+			writers.Go(func() {
 				forks[i], _ = base.Apply(c)
-			}()
+			})
 		}
 		writers.Wait()
 		for _, f := range forks {

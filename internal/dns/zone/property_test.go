@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"flag"
+	"maps"
 	"os"
 	"strings"
 	"testing"
@@ -255,9 +256,7 @@ func conflicts(m *model, r *wire.RR) bool {
 	if string(r.Owner) != m.apex {
 		one.names[string(r.Owner)] = m.names[string(r.Owner)]
 	} else {
-		for id, s := range m.names[m.apex] {
-			one.names[m.apex][id] = s
-		}
+		maps.Copy(one.names[m.apex], m.names[m.apex])
 	}
 	if one.check() == nil {
 		return false

@@ -58,8 +58,7 @@ func TestOvertimeIsBounded(t *testing.T) {
 			},
 		})
 		go s.Run(t.Context())
-		time.Sleep(25 * time.Second)
-		synctest.Wait()
+		synctest.Sleep(25 * time.Second)
 		if n, got := open.Load(), results.Load(); n < maxOvertime || n > maxOvertime+1 || got < 125 || got > 139 {
 			t.Errorf("%d requests are open after %d results, want %d besides the current one, and one result for each probe", n, got, maxOvertime)
 		}

@@ -141,8 +141,7 @@ func (r *attempt) postgresConfig(e *Entry) (*pgconn.Config, error) {
 }
 
 func (r *attempt) postgresFailed(doing string, err error) error {
-	var serverErr *pgconn.PgError
-	if errors.As(err, &serverErr) {
+	if serverErr, ok := errors.AsType[*pgconn.PgError](err); ok {
 		if serverErr.Code == postgresNoPrivilege {
 			return r.postgresGrant(serverErr)
 		}

@@ -157,8 +157,7 @@ func addresses(n zone.Node) string {
 // after lets time pass, and checks the addresses of the apex.
 func (s *server) after(d time.Duration, want string) {
 	s.t.Helper()
-	time.Sleep(d)
-	synctest.Wait()
+	synctest.Sleep(d)
 	if got := addresses(s.zone().ApexNode()); got != want {
 		s.t.Fatalf("after %v: the apex has %q, want %q", d, got, want)
 	}
@@ -289,8 +288,7 @@ func TestChurn(t *testing.T) {
 		s.after(minInterval, "192.0.2.3")
 		versions := func(d time.Duration) uint32 {
 			before := s.zone().Serial()
-			time.Sleep(d)
-			synctest.Wait()
+			synctest.Sleep(d)
 			return s.zone().Serial() - before
 		}
 		if got := versions(time.Hour); got != 12 {
@@ -324,8 +322,7 @@ func TestChurnWithFailures(t *testing.T) {
 					return replyOf(qtype, 0, fmt.Sprint("192.0.2.", 1+n%199)), nil
 				})
 				before := s.zone().Serial()
-				time.Sleep(time.Hour)
-				synctest.Wait()
+				synctest.Sleep(time.Hour)
 				if got := s.zone().Serial() - before; got < 12 || got > 12+churning {
 					s.t.Errorf("%d versions in an hour, want one in five minutes", got)
 				}

@@ -63,8 +63,7 @@ func (r *rig) setPaused(paused bool) {
 // expect lets time pass, and compares the number of attempts and the status.
 func (r *rig) expect(span time.Duration, least, most int32, status string) {
 	r.t.Helper()
-	time.Sleep(span)
-	synctest.Wait()
+	synctest.Sleep(span)
 	if got := r.attempts.Swap(0); got < least || got > most {
 		r.t.Errorf("got %d attempts in %v, want %d to %d", got, span, least, most)
 	}

@@ -236,8 +236,7 @@ func TestRestartWithoutResolverSignsLater(t *testing.T) {
 		n.silent[secondaryAddr] = true // its unsigned copy would be an answer
 		m.text = on
 		m.start()
-		time.Sleep(10 * time.Minute)
-		synctest.Wait()
+		synctest.Sleep(10 * time.Minute)
 		if !m.serving(example).Signed() {
 			t.Fatalf("ten minutes after the restart: got %+v, want a signed zone", m.Brief())
 		}

@@ -86,8 +86,7 @@ func TestHostTable(t *testing.T) {
 			w.changes = 0
 			step.do()
 			w.Unlock()
-			time.Sleep(step.wait)
-			synctest.Wait()
+			synctest.Sleep(step.wait)
 			found := table.Get("ns")
 			if got := fmt.Sprint(found.addrs, " ", found.err); got != step.want || w.queries != step.queries || w.changes != step.changes {
 				t.Errorf("%s: got %q after %d queries and %d changes, want %q after %d and %d",

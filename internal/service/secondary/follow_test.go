@@ -97,8 +97,7 @@ type follower struct {
 // pass lets time pass, in which the suppliers are asked.
 func (f *follower) pass(d time.Duration) {
 	f.turns.Add(1)
-	time.Sleep(d)
-	synctest.Wait()
+	synctest.Sleep(d)
 }
 
 // supplied replaces the network by a follower's suppliers.

@@ -198,8 +198,7 @@ func TestChangesAgreeWithScans(t *testing.T) {
 					// A timer can change the answers meanwhile, and the oracle must note when.
 					for range pick(r, 1, 60) {
 						before := s.keeper.Snapshot()
-						time.Sleep(time.Second)
-						synctest.Wait()
+						synctest.Sleep(time.Second)
 						if s.keeper.Snapshot() != before {
 							compare()
 						}

@@ -109,8 +109,7 @@ func (s *service) expect(t *testing.T, level control.Level, span time.Duration, 
 		s.incidents = []control.Incident{{ID: strings.Repeat("x", 300), Kind: s.kind, NeedsPerson: s.kind == control.KindOpened, Level: level, Headline: strings.Repeat(`"<!here>`, 200)}}
 	}
 	s.mu.Unlock()
-	time.Sleep(span)
-	synctest.Wait()
+	synctest.Sleep(span)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !slices.Equal(s.got, want) {

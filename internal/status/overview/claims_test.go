@@ -315,8 +315,7 @@ func (m *simulation) pass(d time.Duration) {
 		}
 		time.Sleep(step - time.Millisecond)
 		m.fill()
-		time.Sleep(time.Millisecond)
-		synctest.Wait()
+		synctest.Sleep(time.Millisecond)
 		if !m.stuck {
 			m.secondary = m.primary
 			m.serial.Store(m.secondary.serial)

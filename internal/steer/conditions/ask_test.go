@@ -80,7 +80,7 @@ func TestAskedAfterCommand(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := wait(t)
 		w.serves(t, "at first", "192.0.2.1")
-		sleep(time.Minute)
+		synctest.Sleep(time.Minute)
 		w.states[0] = health.Down
 		if w.ApplyVerdicts(); w.asked != 1 {
 			t.Fatalf("asked %d times when the first step went down", w.asked)
@@ -91,7 +91,7 @@ func TestAskedAfterCommand(t *testing.T) {
 		w.serves(t, "on command", "192.0.2.3")
 		w.answer()
 		w.ApplyVerdicts()
-		sleep(time.Minute)
+		synctest.Sleep(time.Minute)
 		w.states[2] = health.Down
 		if w.ApplyVerdicts(); w.asked != 2 {
 			t.Errorf("asked %d times when the third step went down, too", w.asked)
@@ -110,7 +110,7 @@ func TestDrainedIsNotGone(t *testing.T) {
 			t.Fatalf("Drain = %+v, %v; want it accepted", out, err)
 		}
 		w.serves(t, "with all others down", "192.0.2.1")
-		sleep(time.Minute)
+		synctest.Sleep(time.Minute)
 		w.states[1] = health.Up
 		w.answer()
 		w.ApplyVerdicts()
@@ -142,14 +142,14 @@ func TestHalfReturned(t *testing.T) {
 			w.states[i] = health.Down
 		}
 		w.ApplyVerdicts()
-		sleep(time.Minute)
+		synctest.Sleep(time.Minute)
 		w.answer()
 		w.silent[1] = true // 192.0.2.1 under the second check
 		w.states[2], w.states[3] = health.Up, health.Up
 		w.ApplyVerdicts()
-		sleep(9 * time.Second)
+		synctest.Sleep(9 * time.Second)
 		w.serves(t, "after nine seconds", "192.0.2.1")
-		sleep(2 * time.Second)
+		synctest.Sleep(2 * time.Second)
 		w.serves(t, "after ten seconds", "192.0.2.2")
 	})
 }

@@ -65,9 +65,9 @@ func TestComparisonsFollowRevisions(t *testing.T) {
 		last := f.Snapshot().Zones.Get([]byte("\x01a\x07example\x00"))
 		f.Serve(snapshot.Change{Remove: []wire.Domain{last.Domain()}})
 		f.mon.Unbind(last.Steering.Slots)
-		sleep(time.Minute)
+		synctest.Sleep(time.Minute)
 		f.setFaults(nil)
-		sleep(time.Minute)
+		synctest.Sleep(time.Minute)
 		if got := f.setFaults(nil); got != 0 {
 			t.Errorf("got %d probes without a zone, want none", got)
 		}
@@ -111,7 +111,7 @@ func TestRateLimitIsNoEvidence(t *testing.T) {
 				f := startFarm(t)
 				f.setFaults(c.before)
 				f.serveZone("a.example.", steerNodes("lb", "check=http")+c.records)
-				sleep(time.Minute)
+				synctest.Sleep(time.Minute)
 				f.setFaults(c.after)
 				f.wantSteadyNodes(c.seconds, c.want)
 			})
@@ -159,10 +159,10 @@ func TestSelfSignedNodeNeverJoins(t *testing.T) {
 				web := steerNodes("lb", "check=http") + c.records
 				f.serveZone("a.example.", web)
 				f.mon.AwaitFirstResults(t.Context(), time.Minute)
-				sleep(time.Minute)
+				synctest.Sleep(time.Minute)
 				f.serveZone("a.example.", web+"lb A 192.0.2.4\n")
 				if joins := strings.HasSuffix(c.want, "4"); joins {
-					sleep(4 * time.Second)
+					synctest.Sleep(4 * time.Second)
 				}
 				f.wantSteadyNodes(20, c.want)
 			})
@@ -187,9 +187,9 @@ func TestInferiorNodeStaysOutAfterRestart(t *testing.T) {
 				old.serveZone("a.example.", c.records)
 				old.wantNodes(time.Minute, "lb", "2 3")
 				saved := old.mon.Export()
-				sleep(2 * time.Minute)
+				synctest.Sleep(2 * time.Minute)
 				f := startFarm(t)
-				sleep(0)
+				synctest.Sleep(0)
 				f.setFaults(c.faults)
 				f.mon.Restore(saved)
 				f.serveZone("a.example.", c.records)

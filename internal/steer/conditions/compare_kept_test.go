@@ -24,7 +24,7 @@ func TestFaultsThatRemoveNoNodeAreReported(t *testing.T) {
 			f := startFarm(t)
 			f.serveZone("a.example.", c.records)
 			f.setFaults(c.faults)
-			sleep(30 * time.Second)
+			synctest.Sleep(30 * time.Second)
 			if got := f.mon.KeptFaults(); len(got) != c.want {
 				t.Errorf("%s: got the warnings %v, want %d", c.name, got, c.want)
 			}
@@ -37,13 +37,13 @@ func TestScatteredErrorsOfCNAMEsKeepTheCalmRate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := startFarm(t)
 		f.serveZone("a.example.", steerNodes("lb", "check=http")+repeatRecords(20, "shop# CNAME lb\n"))
-		sleep(time.Minute)
+		synctest.Sleep(time.Minute)
 		f.setFaults(nil)
 		const seconds = 120
 		probes := 0
 		for second := range seconds {
 			probes += f.setFaults([]faults{{"1 shop": badGateway}, nil, nil}[second%3])
-			sleep(time.Second)
+			synctest.Sleep(time.Second)
 		}
 		if rate := float64(probes) / seconds / 3; rate > 2 {
 			t.Errorf("each node gets %.1f probes a second, want at most 2", rate)

@@ -125,7 +125,7 @@ func (f *farm) findArrivals(s *snapshot.Served) func() []steer.Arrival {
 // wantNodes waits, and then checks the nodes that a label of a.example is answered with.
 func (f *farm) wantNodes(wait time.Duration, label, want string) {
 	f.t.Helper()
-	sleep(wait)
+	synctest.Sleep(wait)
 	snap := f.Snapshot()
 	p, rules := snap.Rules(fmt.Appendf(nil, "%c%s\x01a\x07example\x00", len(label), label))
 	_, list := report.Answers(p, rules[0], steer.V4, snap.Verdicts, steer.NewChooser())
@@ -209,14 +209,14 @@ func TestNodesAreCompared(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f := startFarm(t)
 				f.serveZone("a.example.", c.records)
-				sleep(time.Minute)
+				synctest.Sleep(time.Minute)
 				f.setFaults(c.faults)
 				f.wantNodes(2*time.Minute, "lb", c.want)
 				for range 20 {
 					f.wantNodes(time.Second, "lb", c.want)
 				}
 				f.setFaults(nil)
-				sleep(2 * time.Minute)
+				synctest.Sleep(2 * time.Minute)
 				if got := f.mon.Counts(); got.Up != got.Targets {
 					t.Errorf("after the repair: got %+v, want all targets up", got)
 				}
@@ -237,7 +237,7 @@ func TestMXHostsAreCompared(t *testing.T) {
 		f.setFaults(faults{"1 mx1.a.example": newKey})
 		hosts := repeatRecords(2, "@ MX 10 mx#\nmx# A 192.0.2.#\n_25._tcp.mx# CNAME dane\n")
 		f.serveZone("a.example.", signedApex+hosts+"dane TLSA 3 0 0 01\n_steer TXT \"v=steer2; type=MX; check=smtp\"\n")
-		sleep(time.Minute)
+		synctest.Sleep(time.Minute)
 		if list, counts := f.mon.Targets(1); counts.Down != 1 || !strings.Contains(list[0].Last.Reason, "matches no TLSA record") {
 			t.Errorf("got %d hosts down and the reason %q, want one for its TLSA record", counts.Down, list[0].Last.Reason)
 		}
@@ -265,9 +265,9 @@ func TestCNAMEsFollowEdits(t *testing.T) {
 			f.wantNodes(0, "www", "1 2 3")
 		}
 		f.serveZone("a.example.", "")
-		sleep(time.Minute)
+		synctest.Sleep(time.Minute)
 		f.setFaults(nil)
-		sleep(time.Minute)
+		synctest.Sleep(time.Minute)
 		if got := f.setFaults(nil); got != 0 {
 			t.Errorf("got %d probes without a policy, want none", got)
 		}
@@ -307,9 +307,9 @@ func TestCNAMEsCostFewProbes(t *testing.T) {
 		broken := faults{"1 n1": badGateway}
 		countProbes := func(cnames int) int {
 			f.serveZone("a.example.", steerNodes("lb", "check=http")+repeatRecords(cnames, "n# CNAME lb\n"))
-			sleep(time.Minute)
+			synctest.Sleep(time.Minute)
 			f.setFaults(broken)
-			sleep(100 * time.Second)
+			synctest.Sleep(100 * time.Second)
 			return f.setFaults(broken)
 		}
 		without := countProbes(0)
@@ -323,7 +323,7 @@ func TestInferiorNodeAmongFewNames(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := startFarm(t)
 		f.serveZone("a.example.", repeatRecords(4, steerNodes("n#", "check=http"))+"www CNAME n1\n")
-		sleep(time.Minute)
+		synctest.Sleep(time.Minute)
 		f.setFaults(faults{"1 n0": selfSigned, "2 www": badGateway})
 		f.wantNodes(8*time.Second, "n0", "2 3")
 		f.wantNodes(2*time.Second, "n1", "1 3")
@@ -340,7 +340,7 @@ func TestSilentWWWHidesNoKeptFault(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := startFarm(t)
 		f.serveZone("a.example.", steerNodes("lb", "check=http")+"www CNAME lb\n")
-		sleep(time.Minute)
+		synctest.Sleep(time.Minute)
 		f.setFaults(faults{"1 www": badGateway, "2 www": badGateway, "3 www": {Silent: true}})
 		f.wantNodes(2*time.Minute, "lb", "1 2 3")
 		if got := f.mon.KeptFaults(); len(got) != 2 {

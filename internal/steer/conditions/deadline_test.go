@@ -110,17 +110,17 @@ func TestFailoverDeadline(t *testing.T) {
 					c := &cluster{hangs: hangs}
 					c.start(t, anchors, slog.New(slog.DiscardHandler))
 					c.serve(t, fmt.Sprintf("web._check TXT \"v=check2; type=tcp; port=80; %s\"\nwww._steer TXT \"v=steer2; %s; check=web\"\n", tags, policy))
-					sleep(2 * check.every)
+					synctest.Sleep(2 * check.every)
 					// Phase 0, just after a probe began, is the worst.
 					for c.mon.Target(0).Next.IsZero() {
-						sleep(ms)
+						synctest.Sleep(ms)
 					}
-					sleep(time.Until(c.mon.Target(0).Next) + phase*check.every/phases)
+					synctest.Sleep(time.Until(c.mon.Target(0).Next) + phase*check.every/phases)
 					if !slices.Contains(c.answers(), c.first) {
 						t.Fatalf("%s, %s: the live node is not in the answer", tags, policy)
 					}
 					c.dead.Store(true)
-					sleep(limit)
+					synctest.Sleep(limit)
 					if got := fmt.Sprint(c.answers()); got != "[192.0.2.2]" {
 						t.Fatalf("%s, %s, hangs %t, %d anchors, phase %d/%d: the answer is %s, %v after 192.0.2.1 died", tags, policy, hangs, anchors, phase, phases, got, limit)
 					}
@@ -147,7 +147,7 @@ www._state TXT "v=state1; active=192.0.2.1; turns=1"
 			s.Steering.Copy, s.Steering.Slots = true, c.mon.Bind(s.Steering.Program, nil)
 			c.Serve(snapshot.Change{Put: []*snapshot.Served{s}})
 			for _, want := range []bool{false, dead} {
-				sleep(900 * time.Millisecond)
+				synctest.Sleep(900 * time.Millisecond)
 				if side := activeSteps(c)[0]; side.Step != "192.0.2.1" || side.Alarm.IsZero() == want {
 					t.Errorf("the writer is dead: %t; %+v", dead, side.FailoverState)
 				}

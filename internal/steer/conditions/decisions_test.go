@@ -69,8 +69,7 @@ func TestLossyStandbyTakesOver(t *testing.T) {
 		w := wait(t)
 		w.states[0], w.states[2] = health.Down, health.Down
 		for i := range 13 {
-			time.Sleep(time.Second)
-			synctest.Wait()
+			synctest.Sleep(time.Second)
 			w.silent[1] = i%4 == 0
 			w.answer()
 			w.ApplyLinks("\x01a\x07example\x00")

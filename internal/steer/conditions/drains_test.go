@@ -88,11 +88,6 @@ func (b *bench) foreign() health.Drains {
 	return foreign
 }
 
-func sleep(d time.Duration) {
-	time.Sleep(d)
-	synctest.Wait()
-}
-
 func clock() time.Time { return time.Now().Round(0) }
 
 // A scheduled drain starts and ends on time, and TTLs count down to it.
@@ -109,27 +104,27 @@ func TestSpan(t *testing.T) {
 		if out.Drains[0] != want || s.known.Drains[0] != want {
 			t.Errorf("drained %+v and stored %+v, want %+v", out.Drains[0], s.known.Drains, want)
 		}
-		sleep(10*time.Minute - time.Second)
+		synctest.Sleep(10*time.Minute - time.Second)
 		if b.drained("a.example.", "lon") {
 			t.Error("lon is drained a second before the drain starts")
 		}
 		if left := b.Snapshot().Clock - clock().UnixMilli(); left < 1000 || left > 1100 {
 			t.Errorf("answers count down from %d ms later", left)
 		}
-		sleep(time.Second)
+		synctest.Sleep(time.Second)
 		if !b.drained("a.example.", "lon") || b.drained("b.example.", "lon") {
 			t.Error("at the drain's start, lon is not drained in a.example, or also in b.example")
 		}
-		sleep(time.Hour - time.Second)
+		synctest.Sleep(time.Hour - time.Second)
 		if len(b.list()) != 1 || !b.drained("a.example.", "lon") {
 			t.Error("the drain has ended a second early")
 		}
-		sleep(time.Second)
+		synctest.Sleep(time.Second)
 		if b.Save(); len(b.list()) != 0 || b.drained("a.example.", "lon") || len(s.known.Drains) != 0 {
 			t.Errorf("after the drain's end, %v are listed and %v stored; want none, and lon in service", b.list(), s.known.Drains)
 		}
 		before := b.Snapshot()
-		sleep(10 * time.Hour)
+		synctest.Sleep(10 * time.Hour)
 		if b.Snapshot() != before {
 			t.Error("the Snapshot was replaced although no drain is scheduled")
 		}
@@ -163,7 +158,7 @@ func TestClockSetBack(t *testing.T) {
 		if b.drained("a.example.", "lon") {
 			t.Error("the drain is in force before its start")
 		}
-		sleep(7 * 24 * time.Hour)
+		synctest.Sleep(7 * 24 * time.Hour)
 		if !b.drained("a.example.", "lon") {
 			t.Error("the drain did not start again when its time came")
 		}
@@ -189,7 +184,7 @@ func TestRefused(t *testing.T) {
 			t.Errorf("Drain with Force = %+v, %v; want nyc drained", out, err)
 		}
 		// A drain without an end time stays active.
-		sleep(1000 * time.Hour)
+		synctest.Sleep(1000 * time.Hour)
 		if !b.drained("a.example.", "nyc") {
 			t.Error("a drain without a duration ended within 1,000 hours")
 		}
@@ -292,7 +287,7 @@ func TestStore(t *testing.T) {
 		if strings.Count(b.log.String(), "event=conditions-store-failed") != 1 {
 			t.Errorf("want the store's failure logged once, got: %s", b.log)
 		}
-		sleep(time.Hour)
+		synctest.Sleep(time.Hour)
 		if b.drained("a.example.", "lon") || !b.drained("a.example.", "web1") {
 			t.Error("after an hour on a full disk, lon is still drained or web1 is not")
 		}
@@ -319,7 +314,7 @@ func TestForeign(t *testing.T) {
 		if _, err := b.Drain(DrainOrder{Name: "web1", For: 2 * time.Hour}); err != nil {
 			t.Fatal(err)
 		}
-		sleep(time.Minute)
+		synctest.Sleep(time.Minute)
 		if !b.drained("a.example.", "lon") || !b.drained("a.example.", "web1") || b.drained("b.example.", "lon") {
 			t.Errorf("in force: %+v", b.Places())
 		}
@@ -333,7 +328,7 @@ func TestForeign(t *testing.T) {
 		if b.SetForeign("a.example.", slices.Clone(theirs)); b.Snapshot() != before {
 			t.Error("SetForeign with the same drains made a new Snapshot")
 		}
-		sleep(time.Hour)
+		synctest.Sleep(time.Hour)
 		if b.drained("a.example.", "lon") || !b.drained("a.example.", "web1") || len(b.foreign()) != 0 {
 			t.Errorf("after its time: %+v, theirs %+v", b.Places(), b.foreign())
 		}
@@ -363,12 +358,12 @@ func TestIsolated(t *testing.T) {
 		b.cut.Store(true)
 		drain(DrainOrder{Name: "lon"}, true)
 		drain(DrainOrder{Name: "web1", For: 2 * time.Hour}, true)
-		sleep(30 * time.Minute)
+		synctest.Sleep(30 * time.Minute)
 		if !b.drained("a.example.", "lon") || len(s.known.Drains) != 1 {
 			t.Errorf("in force %v, stored %v", b.list(), s.known.Drains)
 		}
 		b.cut.Store(false)
-		sleep(time.Second)
+		synctest.Sleep(time.Second)
 		if b.drained("a.example.", "lon") || !b.drained("a.example.", "web1") {
 			t.Errorf("connected again: %v", b.list())
 		}

@@ -38,10 +38,10 @@ www._steer TXT "v=steer2; policy=failover; order=192.0.2.1,192.0.2.2; check=web;
 `))
 				s.Steering.Slots = c.mon.Bind(s.Steering.Program, nil)
 				c.Serve(snapshot.Change{Put: []*snapshot.Served{s}})
-				sleep(2500 * time.Millisecond)
+				synctest.Sleep(2500 * time.Millisecond)
 				c.wantAnswer(t, "failback="+failback+", while the first node fails", "[192.0.2.2]")
 			}
-			sleep(30 * time.Second)
+			synctest.Sleep(30 * time.Second)
 			steps := activeSteps(c)
 			if got, want := fmt.Sprintln(steps[0].Step, steps[1].Step), "192.0.2.1 192.0.2.1\n"; got != want {
 				t.Errorf("failback=%s: the active steps are %q, want %q", failback, got, want)

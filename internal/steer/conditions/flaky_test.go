@@ -33,9 +33,9 @@ func withFlakyStandby(t *testing.T, test func(*testing.T, *cluster)) {
 				c.serve(t, fmt.Sprintf(`web._check TXT "v=check2; type=tcp; port=80; every=%v; fall=3; rise=2%s"
 www._steer TXT "v=steer2; policy=failover; order=192.0.2.1,192.0.2.2; check=web; failback=%s"
 `, flakyEvery, flaky, failback))
-				sleep(flakyEvery)
+				synctest.Sleep(flakyEvery)
 				c.cutOff.Store(false)
-				sleep(20 * flakyEvery)
+				synctest.Sleep(20 * flakyEvery)
 				test(t, c)
 			})
 		})
@@ -45,7 +45,7 @@ www._steer TXT "v=steer2; policy=failover; order=192.0.2.1,192.0.2.2; check=web;
 func TestDeadStepIsLeftForFlakyOne(t *testing.T) {
 	withFlakyStandby(t, func(t *testing.T, c *cluster) {
 		c.dead.Store(true)
-		sleep(12 * flakyEvery)
+		synctest.Sleep(12 * flakyEvery)
 		c.wantAnswer(t, "after the active step died", "[192.0.2.2]")
 	})
 }
@@ -56,7 +56,7 @@ func TestCommonOutageDoesNotMoveToFlakyStep(t *testing.T) {
 			for _, dead := range []bool{true, false} {
 				c.dead.Store(dead)
 				c.cutOff.Store(dead)
-				sleep(probes * flakyEvery)
+				synctest.Sleep(probes * flakyEvery)
 				c.wantAnswer(t, fmt.Sprintf("%d probes after both steps became dead: %t", probes, dead), "[192.0.2.1]")
 			}
 		})

@@ -39,11 +39,11 @@ func TestHeldSetOfBusyServer(t *testing.T) {
 			c.serve(t, `web._check TXT "v=check2; type=tcp; port=80; every=800ms; timeout=800ms; fall=3"
 www._steer TXT "v=steer2; empty=hold; check=web"
 `)
-			sleep(time.Minute)
+			synctest.Sleep(time.Minute)
 			c.dead.Store(true)
-			sleep(test.secondDiesAfter)
+			synctest.Sleep(test.secondDiesAfter)
 			secondDead.Store(true)
-			sleep(time.Minute)
+			synctest.Sleep(time.Minute)
 			if got := fmt.Sprint(c.answers()); got != test.want {
 				t.Errorf("%s: the held answer is %s, want %s", name, got, test.want)
 			}

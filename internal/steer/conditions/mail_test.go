@@ -127,7 +127,7 @@ func TestMailIsSentOnlyWhereItCanAddAnAddress(t *testing.T) {
 	for _, tags := range []string{"policy=all", mailFailover + "; failover=manual", mailFailover + "; failback=manual"} {
 		synctest.Test(t, func(t *testing.T) {
 			f := startMailFarm(t, probe.MailFull, steerNodes("mx", "check=smtp; "+tags))
-			sleep(2 * time.Minute)
+			synctest.Sleep(2 * time.Minute)
 			f.wantAsked(0, 0)
 		})
 	}
@@ -139,7 +139,7 @@ func TestSlowReplyToMailDelaysNoVerdict(t *testing.T) {
 		f.delay.Store(int64(12 * time.Second)) // twice the timeout
 		f.serveZone("a.example.", steerNodes("mx", "check=smtp; "+mailFailover))
 		for second := range 120 {
-			sleep(time.Second)
+			synctest.Sleep(time.Second)
 			if got := f.mon.Verdicts().State(0); got != health.Up {
 				t.Fatalf("after %d s, the verdict is %s, want up", second+1, got)
 			}

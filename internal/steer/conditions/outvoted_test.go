@@ -36,7 +36,7 @@ www._steer TXT "v=steer2; policy=failover; order=192.0.2.1,192.0.2.2; failback=m
 			for _, r := range test.reports {
 				one := health.Count{}.With(r.state)
 				c.mon.SetTallies([]health.TargetID{c.mon.Target(0).ID}, []health.Tally{health.Tally{}.WithSite(one, false).WithSite(one, false)})
-				sleep(r.lasts)
+				synctest.Sleep(r.lasts)
 			}
 			if got := fmt.Sprint(c.answers()); got != test.want {
 				t.Errorf("%s: the answer is %s, want %s", name, got, test.want)
@@ -64,14 +64,14 @@ www._steer TXT "v=steer2; policy=failover; order=192.0.2.1,192.0.2.2; failback=m
 			}
 			c.cutOff.Store(cutOff)
 			c.mon.SetTallies([]health.TargetID{c.mon.Target(0).ID, c.mon.Target(1).ID}, []health.Tally{tally(active), tally(health.Up)})
-			sleep(lasts)
+			synctest.Sleep(lasts)
 		}
 		report(health.Up, false, time.Minute)
 		report(health.Up, true, 25*time.Second)
 		report(health.Down, true, 10*time.Minute)
 		report(health.Down, false, 11*time.Second)
 		c.ApplyVerdicts() // a node with a faster check has recovered
-		sleep(19 * time.Second)
+		synctest.Sleep(19 * time.Second)
 		report(health.Up, false, time.Minute)
 		if got := fmt.Sprint(c.answers()); got != "[192.0.2.1]" {
 			t.Errorf("the failover moved to %s when the partition ended", got)

@@ -39,11 +39,11 @@ spare._node TXT "v=node2; addr=192.0.2.3; drain=yes"
 web._check TXT "v=check2; type=tcp; port=80; every=1s; fall=6"
 www._steer TXT "v=steer2; policy=failover; order=lon,192.0.2.2; check=web; failback=`+failback+`"
 `)
-			sleep(time.Minute)
+			synctest.Sleep(time.Minute)
 			c.dead.Store(true)
-			sleep(3 * time.Second)
+			synctest.Sleep(3 * time.Second)
 			c.cutOff.Store(true)
-			sleep(time.Minute)
+			synctest.Sleep(time.Minute)
 			c.wantAnswer(t, "failback="+failback+", after both sites failed", "[192.0.2.1]")
 		})
 	}
@@ -66,11 +66,11 @@ func TestTieDoesNotHoldUnsharedFailover(t *testing.T) {
 		c.serve(t, timedFailover)
 		peerReaches := health.Tally{}.WithSite(health.Count{Up: 1}, false)
 		c.mon.SetTallies([]health.TargetID{c.mon.Target(0).ID, c.mon.Target(1).ID}, []health.Tally{peerReaches, peerReaches})
-		sleep(time.Minute)
+		synctest.Sleep(time.Minute)
 		loseOne.Store(true)
-		sleep(5 * time.Second)
+		synctest.Sleep(5 * time.Second)
 		c.dead.Store(true)
-		sleep(5 * time.Second)
+		synctest.Sleep(5 * time.Second)
 		c.wantAnswer(t, "after this server lost the active step", "[192.0.2.2]")
 	})
 }
@@ -84,15 +84,15 @@ func TestStatusNamesTheWaitForProof(t *testing.T) {
 		peersReach := health.Tally{Sites: health.Count{Up: 2}, Servers: health.Count{Up: 2}}
 		c.mon.SetTallies([]health.TargetID{c.mon.Target(1).ID}, []health.Tally{peersReach})
 		c.cutOff.Store(true)
-		sleep(time.Minute)
+		synctest.Sleep(time.Minute)
 		c.dead.Store(true)
-		sleep(4 * time.Second)
+		synctest.Sleep(4 * time.Second)
 		step := activeSteps(c)[0]
 		const want = "another choice is up; switches when new probes show that it works and that 192.0.2.1 still fails"
 		if got := report.SwitchCondition(step.Rule, &step.FailoverState); got != want {
 			t.Errorf("while only the peers reach the standby, the status says %q, want %q", got, want)
 		}
-		sleep(6 * time.Second)
+		synctest.Sleep(6 * time.Second)
 		c.wantAnswer(t, "after the peers' next probes", "[192.0.2.2]")
 	})
 }
@@ -111,13 +111,13 @@ func TestFencedWriterStaysOut(t *testing.T) {
 www._steer TXT "v=steer2; policy=failover; order=192.0.2.1,192.0.2.2; failback=manual; check=sql"
 `)
 		fenced := health.Tally{Sites: health.Count{Down: 2}, Servers: health.Count{Down: 2}}
-		sleep(time.Minute)
+		synctest.Sleep(time.Minute)
 		c.mon.SetTallies([]health.TargetID{c.mon.Target(0).ID}, []health.Tally{fenced})
 		promoted.Store(true)
-		sleep(time.Minute)
+		synctest.Sleep(time.Minute)
 		c.wantAnswer(t, "after the promotion", "[192.0.2.2]")
 		promoted.Store(false)
-		sleep(time.Minute)
+		synctest.Sleep(time.Minute)
 		c.wantAnswer(t, "while the new writer is read-only", "[192.0.2.2]")
 	})
 }

@@ -68,7 +68,7 @@ func TestAgentsDrainOutlivesEdit(t *testing.T) {
 		})
 		before := b.m.Bind(program(t, agent+"1s", addr(1)), nil)
 		b.serve()
-		sleep(10 * time.Second)
+		synctest.Sleep(10 * time.Second)
 		if !b.m.Verdicts().Drained(before[0]) {
 			t.Fatal("the agent's drain is not in the verdicts")
 		}

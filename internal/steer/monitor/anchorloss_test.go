@@ -20,16 +20,16 @@ func TestAnchorsLost(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			b := run(t, nil, anchored(""), func(b *bench, _ *options) { b.silence(true, c.always...) })
 			b.m.Bind(program(t, "v=check2; type=tcp; port=80; every=30s", addr(1)), nil)
-			sleep(time.Minute)
+			synctest.Sleep(time.Minute)
 			b.silence(true, c.later...)
 			for after := time.Duration(0); after < 2*time.Minute; after += 100 * time.Millisecond {
 				if got := b.m.AnchorsLost(); got != c.want && (got || after > 8600*time.Millisecond) {
 					t.Fatalf("%v after losing %s: AnchorsLost is %t", after, name, got)
 				}
-				sleep(100 * time.Millisecond)
+				synctest.Sleep(100 * time.Millisecond)
 			}
 			b.silence(false, c.later...)
-			if sleep(2 * anchorEvery); b.m.AnchorsLost() {
+			if synctest.Sleep(2 * anchorEvery); b.m.AnchorsLost() {
 				t.Errorf("AnchorsLost is still true after the return of %s", name)
 			}
 		})

@@ -22,13 +22,13 @@ func TestAskDuringProbe(t *testing.T) {
 		})
 		slots := b.m.Bind(program(t, webCheck, addr(1)), nil)
 		b.serve()
-		sleep(time.Minute)
+		synctest.Sleep(time.Minute)
 		for b.m.schedules.network.Next(b.m.targets.bySlot[slots[0]].task) != (time.Time{}) {
-			sleep(10 * time.Millisecond)
+			synctest.Sleep(10 * time.Millisecond)
 		}
 		asked := time.Now()
 		b.m.Ask(slots)
-		sleep(time.Second)
+		synctest.Sleep(time.Second)
 		list := b.publications()
 		if last := list[len(list)-1].at; last.Before(asked.Add(200 * time.Millisecond)) {
 			t.Errorf("the last publication came %s after Ask, want one after the new probe's 200ms", last.Sub(asked))
@@ -49,10 +49,10 @@ func TestAskEnds(t *testing.T) {
 				b := run(t, nil, func(b *bench, _ *options) { prepare(b) })
 				slots := b.m.Bind(program(t, webCheck, node), nil)
 				b.serve()
-				sleep(time.Minute)
+				synctest.Sleep(time.Minute)
 				before := len(b.publications())
 				b.m.Ask(slots)
-				sleep(time.Minute)
+				synctest.Sleep(time.Minute)
 				if got := len(b.publications()) - before; got != 1 {
 					t.Errorf("Ask caused %d publications, want 1", got)
 				}

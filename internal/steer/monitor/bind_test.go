@@ -56,7 +56,7 @@ func TestExtendAndRetire(t *testing.T) {
 			}
 			b.checkTable()
 			b.set(r.IntN(4) == 0, addr(r.IntN(40)))
-			sleep(300 * time.Millisecond)
+			synctest.Sleep(300 * time.Millisecond)
 			list, _ := b.m.Targets(0)
 			_, want := used[n]
 			if got := slices.ContainsFunc(list, func(x Target) bool { return x.Addr == addr(n) }); got != (want || n < 2) {

@@ -178,9 +178,9 @@ func TestIdleWorkFollowsTheNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const names, most = 2000, 100
 		h := host(t, names, always(fine))
-		sleep(2 * time.Minute)
+		synctest.Sleep(2 * time.Minute)
 		h.m.Export()
-		sleep(10 * time.Second)
+		synctest.Sleep(10 * time.Second)
 		if changed := len(h.m.ExportChanged()); changed > most {
 			t.Errorf("%d of %d names were judged in 10 idle seconds, want at most %d", changed, names, most)
 		}

@@ -79,20 +79,20 @@ func TestDrillOfNamesThatTakeTurns(t *testing.T) {
 				check := &p.Checks[0]
 				h.slots = h.m.Bind(p, nil)
 				h.serve()
-				sleep(5 * check.Every)
+				synctest.Sleep(5 * check.Every)
 
 				h.drilled.Store(true)
-				sleep(tt.promise)
+				synctest.Sleep(tt.promise)
 				h.wantAll(health.Down, "at the promised time")
 				if tt.edit != "" {
 					h.edit(namesOf(t, tt.edit, 0, tt.names))
 				}
-				sleep(20 * check.Every)
+				synctest.Sleep(20 * check.Every)
 
 				h.drilled.Store(false)
 				close(h.over)
 				h.m.ProbeDrilled()
-				sleep(check.Every/health.Turns + time.Second)
+				synctest.Sleep(check.Every/health.Turns + time.Second)
 				h.wantAll(health.Up, "one turn after the drill")
 			})
 		})

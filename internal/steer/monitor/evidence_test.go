@@ -29,9 +29,9 @@ func TestPeerMustReachForAWhile(t *testing.T) {
 		b.serve()
 		b.onePeerReaches(slot)
 		b.set(true, addr(1))
-		sleep(2 * time.Second)
+		synctest.Sleep(2 * time.Second)
 		b.wantReached(slot, false, "while the peer may be about to find it down too")
-		sleep(6 * time.Second)
+		synctest.Sleep(6 * time.Second)
 		b.wantReached(slot, true, "after the peer's next probes")
 		b.tell(slot, health.Down)
 		b.wantReached(slot, false, "once nobody reaches it")
@@ -57,11 +57,11 @@ func TestDampedTargetIsReached(t *testing.T) {
 		b.serve()
 		for _, dead := range []bool{true, false, true} {
 			b.set(dead, addr(1))
-			sleep(10 * time.Second)
+			synctest.Sleep(10 * time.Second)
 		}
 		b.wantReached(slot, false, "while it is dead")
 		b.set(false, addr(1))
-		sleep(3 * time.Second)
+		synctest.Sleep(3 * time.Second)
 		b.wantReached(slot, true, "after rise= good probes")
 	})
 }
@@ -75,9 +75,9 @@ func TestFlakyTargetIsReachedUntilItDies(t *testing.T) {
 		b.serve()
 		probeOnce := func(fails bool) {
 			b.set(fails, addr(1))
-			sleep(time.Until(b.m.Target(slot).Next))
+			synctest.Sleep(time.Until(b.m.Target(slot).Next))
 		}
-		sleep(time.Minute)
+		synctest.Sleep(time.Minute)
 		probeOnce(false)
 		b.wantReached(slot, false, "after one good probe")
 		for i := range 16 {
@@ -101,13 +101,13 @@ func TestTargetStaysReachedWhenDampingEnds(t *testing.T) {
 		b.serve()
 		for _, dead := range []bool{true, false, true} {
 			b.set(dead, addr(1))
-			sleep(10 * time.Second)
+			synctest.Sleep(10 * time.Second)
 		}
 		b.tell(slot, health.Down)
 		b.set(false, addr(1))
-		sleep(3 * time.Second)
+		synctest.Sleep(3 * time.Second)
 		for b.m.Target(slot).Judged.State != health.Up {
-			sleep(time.Second)
+			synctest.Sleep(time.Second)
 		}
 		b.wantReached(slot, true, "once it is up for this server")
 	})

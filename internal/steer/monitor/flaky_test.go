@@ -44,14 +44,14 @@ func TestEveryCheckReportsFlakyAndOneTagKeepsItIn(t *testing.T) {
 			slot := b.m.Bind(program(t, webCheck+tags, addr(1)), nil)[0]
 			b.serve()
 			failing.Store(true)
-			sleep(10 * time.Second)
+			synctest.Sleep(10 * time.Second)
 			b.wantFlaky(slot, false, false, "after five failures")
-			sleep(10 * time.Second)
+			synctest.Sleep(10 * time.Second)
 			b.wantFlaky(slot, true, avoided, "after ten failures")
 			failing.Store(false)
-			sleep(20 * time.Second)
+			synctest.Sleep(20 * time.Second)
 			b.wantFlaky(slot, true, avoided, "after 20 good probes")
-			sleep(12 * time.Second)
+			synctest.Sleep(12 * time.Second)
 			b.wantFlaky(slot, false, false, "after 30 good probes")
 		})
 	}
@@ -64,10 +64,10 @@ func TestAddingTheTagKeepsTheHistory(t *testing.T) {
 		old := b.m.Bind(program(t, webCheck, addr(1)), nil)
 		b.serve()
 		failing.Store(true)
-		sleep(20 * time.Second)
+		synctest.Sleep(20 * time.Second)
 		slot := b.m.Bind(program(t, webCheck+"; flaky=out", addr(1)), nil)[0]
 		b.m.Unbind(old)
-		sleep(2 * quiet)
+		synctest.Sleep(2 * quiet)
 		b.wantFlaky(slot, true, true, "at once")
 	})
 }
@@ -100,7 +100,7 @@ func TestFlakyNeedsMostSites(t *testing.T) {
 			}
 			b.m.SetTallies(roster[1:], []health.Tally{tally})
 			failing.Store(c.flakyHere)
-			sleep(30 * time.Second)
+			synctest.Sleep(30 * time.Second)
 			b.wantFlaky(slot, c.flakyHere || c.avoided, c.avoided, c.name)
 			want := []health.State{health.Up, steady}
 			if c.flakyHere {
@@ -121,9 +121,9 @@ func TestIsolationMakesNoNodeFlaky(t *testing.T) {
 		b.serve()
 		outside := append(slices.Clone(anchorAddrs), addr(1))
 		for range 3 {
-			sleep(4 * time.Second)
+			synctest.Sleep(4 * time.Second)
 			b.silence(true, outside...)
-			sleep(9 * time.Second)
+			synctest.Sleep(9 * time.Second)
 			b.wantFlaky(slot, false, false, "while the uplink is cut")
 			b.silence(false, outside...)
 		}
@@ -138,11 +138,11 @@ func TestAnAgentCheckInheritsNoFlakiness(t *testing.T) {
 		old := b.m.Bind(program(t, webCheck, addr(1)), nil)
 		b.serve()
 		failing.Store(true)
-		sleep(20 * time.Second)
+		synctest.Sleep(20 * time.Second)
 		failing.Store(false)
 		slot := b.m.Bind(program(t, "v=check2; type=agent; port=81; every=1s", addr(1)), nil)[0]
 		b.m.Unbind(old)
-		sleep(5 * time.Second)
+		synctest.Sleep(5 * time.Second)
 		b.wantFlaky(slot, false, false, "after the edit")
 	})
 }

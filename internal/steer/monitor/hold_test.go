@@ -81,7 +81,7 @@ func hold(t *testing.T) *holding {
 func TestHeldDeath(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := hold(t)
-		sleep(12 * time.Second)
+		synctest.Sleep(12 * time.Second)
 		// Each probe opens a new connection and closes the previous one.
 		lines := h.all()
 		n := len(lines)
@@ -90,7 +90,7 @@ func TestHeldDeath(t *testing.T) {
 		}
 		h.dead.Store(true)
 		lines[n-1].died("reset")
-		sleep(time.Millisecond)
+		synctest.Sleep(time.Millisecond)
 		if got := h.m.Verdicts().State(h.slot); got != health.Down {
 			t.Errorf("a millisecond after the connection died, the target is %s", got)
 		}
@@ -102,16 +102,16 @@ func TestHeldDeath(t *testing.T) {
 func TestHeldIdle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := hold(t)
-		sleep(time.Second)
+		synctest.Sleep(time.Second)
 		lines := h.all()
 		lines[len(lines)-1].died("closed")
-		sleep(time.Second)
+		synctest.Sleep(time.Second)
 		if got, probes := h.m.Verdicts().State(h.slot), len(h.all())-len(lines); got != health.Up || probes != 1 {
 			t.Errorf("the target is %s after %d probes, want up after one", got, probes)
 		}
 		// A later failure does not trigger back-to-back probes.
 		h.dead.Store(true)
-		sleep(5 * time.Second)
+		synctest.Sleep(5 * time.Second)
 		if got := h.m.Verdicts().State(h.slot); got != health.Up {
 			t.Error("one failed probe takes the target down")
 		}
@@ -124,7 +124,7 @@ func TestHeldClosedAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := hold(t)
 		h.closes.Store(true)
-		sleep(time.Minute)
+		synctest.Sleep(time.Minute)
 		if n := len(h.all()); n < 10 || n > 26 {
 			t.Errorf("%d connections in a minute with every=5s", n)
 		}
@@ -138,9 +138,9 @@ func TestHeldClosedAtOnce(t *testing.T) {
 func TestHeldGone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := hold(t)
-		sleep(time.Second)
+		synctest.Sleep(time.Second)
 		h.m.Unbind([]uint32{h.slot})
-		sleep(time.Minute)
+		synctest.Sleep(time.Minute)
 		for i, l := range h.all() {
 			if !l.closed.Load() {
 				t.Errorf("connection %d is still open", i+1)

@@ -110,7 +110,7 @@ func uplinkCut(t *testing.T, reloaded bool) {
 			slots = b.m.Bind(p, nil)
 			b.m.Unbind(before)
 		}
-		sleep(10 * time.Second)
+		synctest.Sleep(10 * time.Second)
 		if i := b.m.Isolation(); !i.Since.IsZero() || len(i.Anchors) != 2 || !i.Anchors[0].Last.OK {
 			t.Fatalf("before the cut, Isolation = %+v, want no isolation and two anchors, the first up", i)
 		}
@@ -118,7 +118,7 @@ func uplinkCut(t *testing.T, reloaded bool) {
 
 		outside := append([]netip.Addr{far, dying}, anchorAddrs...)
 		b.silence(true, outside...)
-		sleep(5 * time.Second)
+		synctest.Sleep(5 * time.Second)
 		i := b.m.Isolation()
 		if i.Since.IsZero() || i.Until.Sub(i.Since) != health.HoldFor || i.Held != 2 {
 			t.Fatalf("five seconds after the cut, Isolation = %+v, want 2 verdicts deferred for HoldFor", i)
@@ -127,20 +127,20 @@ func uplinkCut(t *testing.T, reloaded bool) {
 			t.Errorf("during isolation, the target is %+v, want it up and deferred after 3 failures", list[0])
 		}
 		b.set(true, near)
-		sleep(5 * time.Second)
+		synctest.Sleep(5 * time.Second)
 		b.want(slots[0], health.Down, "of the own site, and dead")
-		sleep(5 * time.Minute)
+		synctest.Sleep(5 * time.Minute)
 		b.steady(before, slots[1], health.Up)
 		b.steady(before, slots[2], health.Up)
 
 		ended := time.Now()
 		b.silence(false, append(anchorAddrs, far)...)
-		sleep(2 * time.Second)
+		synctest.Sleep(2 * time.Second)
 		if i := b.m.Isolation(); !i.Since.IsZero() || i.Held != 0 {
 			t.Errorf("after the network returned, Isolation = %+v, want it ended", i)
 		}
 		b.want(slots[2], health.Up, "it has not failed three times since")
-		sleep(5 * time.Second)
+		synctest.Sleep(5 * time.Second)
 		b.want(slots[1], health.Up, "it answers")
 		b.want(slots[2], health.Down, "it is dead")
 		b.steady(before, slots[1], health.Up)
@@ -171,14 +171,14 @@ func TestSiteLoss(t *testing.T) {
 				p := program(t, tt.check, addr(1), addr(2))
 				slots := b.m.Bind(p, nil)
 				b.serve()
-				sleep(20 * time.Second)
+				synctest.Sleep(20 * time.Second)
 				before, lost := len(b.publications()), time.Now()
 				if tt.silent {
 					b.silence(true, addr(1), addr(2))
 				} else {
 					b.set(true, addr(1), addr(2))
 				}
-				sleep(10 * time.Second)
+				synctest.Sleep(10 * time.Second)
 				rule := p.Checks[0].Check
 				most := time.Duration(rule.Fall)*rule.Every + anchorRTT + quiet
 				if tt.silent {
@@ -206,7 +206,7 @@ func TestAskedAhead(t *testing.T) {
 		b.serve()
 		anchor := Key{Addr: anchorAddrs[0]}
 		before := b.count(anchor)
-		sleep(10 * time.Second) // later, jitter could move a routine probe into the steps below
+		synctest.Sleep(10 * time.Second) // later, jitter could move a routine probe into the steps below
 		if n := b.count(anchor) - before; n < 2 || n > 3 {
 			t.Errorf("an anchor was asked %d times in 10 s, want each %v", n, anchorEvery)
 		}
@@ -216,24 +216,24 @@ func TestAskedAhead(t *testing.T) {
 			return list[0]
 		}
 		for one().Judged.Fails < 2 {
-			sleep(time.Millisecond)
+			synctest.Sleep(time.Millisecond)
 		}
 		before = b.count(anchor)
 		next := one().Next
-		sleep(time.Until(next) - time.Millisecond)
+		synctest.Sleep(time.Until(next) - time.Millisecond)
 		if n := b.count(anchor); n > before+1 {
 			t.Errorf("asked %d times before the third probe", n-before)
 		}
 		before = b.count(anchor)
-		sleep(2 * time.Millisecond)
+		synctest.Sleep(2 * time.Millisecond)
 		if n := b.count(anchor); n != before+1 {
 			t.Errorf("asked %d times when the third probe began, want once", n-before)
 		}
-		sleep(495 * time.Millisecond)
+		synctest.Sleep(495 * time.Millisecond)
 		if x := one(); x.Judged.State != health.Up || x.Held {
 			t.Errorf("before the third probe ends, the target is %+v, want up and not deferred", x)
 		}
-		sleep(5 * time.Millisecond)
+		synctest.Sleep(5 * time.Millisecond)
 		if x := one(); x.Judged.State != health.Down {
 			t.Errorf("after the third failure, the target is %+v, want down at once", x)
 		}
@@ -248,10 +248,10 @@ func TestSilentAnchors(t *testing.T) {
 		b.silence(true, anchorAddrs...)
 		slots := b.m.Bind(program(t, webCheck, addr(1), addr(2)), nil)
 		b.serve()
-		sleep(20 * time.Second)
+		synctest.Sleep(20 * time.Second)
 		before, died := len(b.publications()), time.Now()
 		b.set(true, addr(1))
-		sleep(10 * time.Second)
+		synctest.Sleep(10 * time.Second)
 		if took := b.downAt(before, slots[0]).Sub(died); took > 4*time.Second+quiet {
 			t.Errorf("down after %v: the other node answers each second", took)
 		}
@@ -269,15 +269,15 @@ func TestUnderWayAtTheEnd(t *testing.T) {
 		b := run(t, nil, anchored(""))
 		slot := b.m.Bind(program(t, "v=check2; type=tcp; port=80; every=5s; timeout=4500ms; fall=1; rise=1", addr(1)), nil)[0]
 		b.serve()
-		sleep(20 * time.Second)
+		synctest.Sleep(20 * time.Second)
 		before := len(b.publications())
 		b.silence(true, append(anchorAddrs, addr(1))...)
-		sleep(30 * time.Second)
+		synctest.Sleep(30 * time.Second)
 		if b.m.Isolation().Since.IsZero() {
 			t.Fatal("the server is cut off, but no isolation is reported")
 		}
 		b.silence(false, append(anchorAddrs, addr(1))...)
-		sleep(30 * time.Second)
+		synctest.Sleep(30 * time.Second)
 		if !b.m.Isolation().Since.IsZero() {
 			t.Fatal("the isolation has not ended")
 		}
@@ -292,24 +292,24 @@ func TestTenMinutes(t *testing.T) {
 		b := run(t, nil, anchored(""))
 		slots := b.m.Bind(program(t, webCheck, addr(1), addr(2)), nil)
 		b.serve()
-		sleep(10 * time.Second)
+		synctest.Sleep(10 * time.Second)
 		before := len(b.publications())
 		b.silence(true, append(anchorAddrs, addr(1), addr(2))...)
-		sleep(10 * time.Second)
+		synctest.Sleep(10 * time.Second)
 		since := b.m.Isolation().Since
 		if since.IsZero() {
 			t.Fatal("the server is cut off, but no isolation is reported")
 		}
-		sleep(time.Until(since.Add(health.HoldFor - time.Second)))
+		synctest.Sleep(time.Until(since.Add(health.HoldFor - time.Second)))
 		b.steady(before, slots[0], health.Up)
-		sleep(3 * time.Second)
+		synctest.Sleep(3 * time.Second)
 		b.want(slots[0], health.Down, "after ten minutes")
 		b.want(slots[1], health.Down, "after ten minutes")
 		if i := b.m.Isolation(); !i.Since.Equal(since) || i.Held != 0 {
 			t.Errorf("after ten minutes, Isolation = %+v, want the same start and nothing deferred", i)
 		}
 		b.silence(false, anchorAddrs...)
-		sleep(3 * time.Second)
+		synctest.Sleep(3 * time.Second)
 		if i := b.m.Isolation(); !i.Since.IsZero() {
 			t.Errorf("after an anchor responded, Isolation = %+v, want it ended", i)
 		}
@@ -329,10 +329,10 @@ func TestIsolatedStart(t *testing.T) {
 			t.Errorf("startup lacked %d results after %v, want all within the time of an anchor's probe", late, time.Since(began))
 		}
 		b.want(slot, health.Unknown, "nothing is known of it")
-		sleep(time.Minute)
+		synctest.Sleep(time.Minute)
 		b.want(slot, health.Unknown, "nothing is known of it yet")
 		b.silence(false, anchorAddrs...)
-		sleep(11 * time.Second)
+		synctest.Sleep(11 * time.Second)
 		b.want(slot, health.Down, "it is dead, and that is known now")
 	})
 }
@@ -358,16 +358,16 @@ func TestNothingCanBeAsked(t *testing.T) {
 		b := run(t, nil, anchored(""))
 		slot := b.m.Bind(program(t, webCheck, addr(1)), nil)[0]
 		b.serve()
-		sleep(10 * time.Second)
+		synctest.Sleep(10 * time.Second)
 		before := len(b.publications())
 		b.unaskable(true, append(anchorAddrs, addr(1))...)
-		sleep(5 * time.Minute)
+		synctest.Sleep(5 * time.Minute)
 		b.steady(before, slot, health.Up)
 		if i := b.m.Isolation(); i.Since.IsZero() {
 			t.Error("the server is cut off, but no isolation is reported")
 		}
 		b.unaskable(false, append(anchorAddrs, addr(1))...)
-		sleep(10 * time.Second)
+		synctest.Sleep(10 * time.Second)
 		b.steady(before, slot, health.Up)
 		if i := b.m.Isolation(); !i.Since.IsZero() {
 			t.Errorf("Isolation = %+v, want none", i)
@@ -381,16 +381,16 @@ func TestStoodStill(t *testing.T) {
 		b := run(t, nil)
 		slot := b.m.Bind(program(t, webCheck, addr(1)), nil)[0]
 		b.serve()
-		sleep(10 * time.Second)
+		synctest.Sleep(10 * time.Second)
 		b.unaskable(true, addr(1))
 		// Simulate a one-minute pause right after the last sweep.
 		b.m.mu.Lock()
 		b.m.pauses.swept = time.Now().Add(-time.Minute)
 		b.m.targets.bySlot[slot].judged.Seen = time.Now().Add(-time.Minute)
 		b.m.mu.Unlock()
-		sleep(2 * sweep)
+		synctest.Sleep(2 * sweep)
 		b.want(slot, health.Up, "it stood still, and no result has come since")
-		sleep(5 * time.Second)
+		synctest.Sleep(5 * time.Second)
 		b.want(slot, health.Unknown, "it runs again, and no result comes")
 	})
 }
@@ -414,15 +414,15 @@ func TestForeignClaims(t *testing.T) {
 		victim.Sites, tenant.Sites = sites(near, far), sites(far, near)
 		slots, theirs := b.m.Bind(victim, nil), b.m.Bind(tenant, nil)
 		b.serve()
-		sleep(10 * time.Second)
+		synctest.Sleep(10 * time.Second)
 		before := len(b.publications())
 		b.silence(true, append(anchorAddrs, far)...)
-		sleep(time.Minute)
+		synctest.Sleep(time.Minute)
 		b.steady(before, slots[1], health.Up)
 		b.want(theirs[1], health.Down, "as they say, a neighbour")
 		b.m.Unbind(theirs)
 		b.set(true, near)
-		sleep(5 * time.Second)
+		synctest.Sleep(5 * time.Second)
 		b.want(slots[0], health.Down, "a neighbour")
 		b.steady(before, slots[1], health.Up)
 	})

@@ -78,23 +78,23 @@ func TestReturn(t *testing.T) {
 		p := program(t, webCheck, addr(1), addr(2))
 		slots := b.m.Bind(p, nil)
 		b.serve()
-		sleep(10 * time.Second)
+		synctest.Sleep(10 * time.Second)
 		for _, tt := range []struct {
 			away time.Duration
 			want health.State
 		}{{time.Second, health.Down}, {time.Minute, health.Unknown}} {
 			b.m.Unbind(slots)
-			sleep(tt.away)
+			synctest.Sleep(tt.away)
 			b.silence(true, addr(2)) // otherwise the first result could arrive before the check
 			slots = b.m.Bind(p, nil)
 			if got := b.m.Verdicts().State(slots[1]); got != tt.want {
 				t.Errorf("a dead node that was away for %v is %v, want %v", tt.away, got, tt.want)
 			}
 			b.silence(false, addr(2))
-			sleep(10 * time.Second)
+			synctest.Sleep(10 * time.Second)
 		}
 		b.m.Unbind(slots)
-		sleep(time.Minute)
+		synctest.Sleep(time.Minute)
 		if len(b.m.kept.verdicts)+len(b.m.kept.expiry) > 0 {
 			t.Error("the verdicts of removed targets did not expire")
 		}
@@ -129,7 +129,7 @@ func TestInherit(t *testing.T) {
 				b.m.Bind(alien, nil)
 				before := b.m.Bind(program(t, webCheck, live, dead), nil)
 				b.serve()
-				sleep(10 * time.Second)
+				synctest.Sleep(10 * time.Second)
 
 				p := program(t, tt.check, live, dead)
 				p.Checks[0].Name, p.Checks[0].Zone = tt.label, tt.zone
@@ -138,9 +138,9 @@ func TestInherit(t *testing.T) {
 				b.m.Unbind(before)
 				b.want(after[0], tt.up, "answered before")
 				b.want(after[1], tt.down, "was dead before")
-				sleep(2 * time.Second)
+				synctest.Sleep(2 * time.Second)
 				b.want(after[0], tt.up, "has not failed three times")
-				sleep(2 * time.Second)
+				synctest.Sleep(2 * time.Second)
 				b.want(after[0], health.Down, "has failed three times")
 			})
 		})
@@ -187,7 +187,7 @@ func TestRecallAfterLong(t *testing.T) {
 				if !b.m.Verdicts().Troubled(slot) {
 					t.Error("Troubled = false after a recent change of health, want a short TTL")
 				}
-				sleep(10 * time.Second)
+				synctest.Sleep(10 * time.Second)
 				b.want(slot, tt.later, "after ten seconds")
 			})
 		})

@@ -137,12 +137,6 @@ func (b *bench) want(slot uint32, want health.State, when string) {
 	}
 }
 
-// sleep advances the clock and waits for any work that is due.
-func sleep(d time.Duration) {
-	time.Sleep(d)
-	synctest.Wait()
-}
-
 // However many nodes change state, verdicts are published immediately and then at most every 20 ms.
 func TestBurst(t *testing.T) {
 	suite.Slow(t)
@@ -157,13 +151,13 @@ func TestBurst(t *testing.T) {
 		if late := b.serve(); late != 0 {
 			t.Fatalf("%d targets have no first result", late)
 		}
-		sleep(10 * time.Second)
+		synctest.Sleep(10 * time.Second)
 		if v := b.m.Verdicts(); !v.Quiet() {
 			t.Fatal("some targets are down although all respond")
 		}
 		before := len(b.publications())
 		b.set(true, addrs...)
-		sleep(10 * time.Second)
+		synctest.Sleep(10 * time.Second)
 		list := b.publications()[before:]
 		if len(list) < 2 {
 			t.Fatalf("%d publications, want some", len(list))
@@ -199,12 +193,12 @@ func TestDamping(t *testing.T) {
 		b.serve()
 		back := func() int {
 			b.set(true, a)
-			sleep(6 * time.Second)
+			synctest.Sleep(6 * time.Second)
 			b.want(slot, health.Down, "dead")
 			before := b.count(Key{Addr: a, Check: program(t, webCheck, a).Checks[0].Check.String()})
 			b.set(false, a)
 			for b.m.Verdicts().State(slot) != health.Up {
-				sleep(10 * time.Millisecond)
+				synctest.Sleep(10 * time.Millisecond)
 			}
 			return b.count(Key{Addr: a, Check: program(t, webCheck, a).Checks[0].Check.String()}) - before
 		}
@@ -221,7 +215,7 @@ func TestDamping(t *testing.T) {
 		if counts.Damped != 1 || list[0].SuccessesNeeded != 32 || !list[0].Troubled {
 			t.Errorf("a flapping target gives %+v and %+v, want it damped, troubled and in need of 32 successes", counts, list[0])
 		}
-		sleep(11 * time.Minute)
+		synctest.Sleep(11 * time.Minute)
 		if _, counts := b.m.Targets(0); counts.Damped != 0 {
 			t.Error("the target is still damped after ten stable minutes")
 		}
@@ -254,7 +248,7 @@ func TestJoining(t *testing.T) {
 			t.Errorf("%d joining, want 2; %d unknown, want 0", c.Joining, c.Unknown)
 		}
 		// After the timeout plus one second, a target that could not be probed counts as live.
-		sleep(1500*time.Millisecond + sweep)
+		synctest.Sleep(1500*time.Millisecond + sweep)
 		b.want(slots[1], health.Down, "its first result was bad")
 		b.want(slots[2], health.Unknown, "nothing is known of it")
 		if p := b.publications(); p[len(p)-1].v.State(slots[2]) != health.Unknown {
@@ -291,14 +285,14 @@ func TestExpire(t *testing.T) {
 		b.set(true, down)
 		slots := b.m.Bind(program(t, webCheck, up, down), nil)
 		b.serve()
-		sleep(5 * time.Second)
+		synctest.Sleep(5 * time.Second)
 		b.want(slots[0], health.Up, "it answers")
 		b.mu.Lock()
 		b.local[up], b.local[down] = true, true
 		b.mu.Unlock()
-		sleep(3 * time.Second)
+		synctest.Sleep(3 * time.Second)
 		b.want(slots[0], health.Up, "not heard of for a moment")
-		sleep(3 * time.Second)
+		synctest.Sleep(3 * time.Second)
 		b.want(slots[0], health.Unknown, "not heard of for long")
 		b.want(slots[1], health.Down, "was down, and not heard of for long")
 		list, c := b.m.Targets(0)
@@ -335,19 +329,19 @@ func TestShared(t *testing.T) {
 		}
 		b.serve()
 		k := Key{Addr: a, Check: one.Checks[0].Check.String()}
-		sleep(20 * time.Second)
+		synctest.Sleep(20 * time.Second)
 		if n := b.count(k); n < 20 || n > 24 {
 			t.Errorf("probed %d times in 20 s, want some 21", n)
 		}
 		b.m.Unbind(first)
 		before := b.count(k)
-		sleep(10 * time.Second)
+		synctest.Sleep(10 * time.Second)
 		if b.count(k) < before+9 {
 			t.Error("probing stopped, although a zone still uses the target")
 		}
 		b.m.Unbind(second)
 		before = b.count(k)
-		sleep(10 * time.Second)
+		synctest.Sleep(10 * time.Second)
 		if n := b.count(k); n != before {
 			t.Errorf("%d probes of a target that no zone uses, want 0", n-before)
 		}
@@ -415,9 +409,9 @@ func TestTargets(t *testing.T) {
 		b.set(true, addrs[7], addrs[3])
 		b.m.Bind(program(t, webCheck, addrs...), nil)
 		b.serve()
-		sleep(100 * time.Millisecond)
+		synctest.Sleep(100 * time.Millisecond)
 		b.set(true, addrs[5])
-		sleep(1100 * time.Millisecond) // one failure, not enough to change the state
+		synctest.Sleep(1100 * time.Millisecond) // one failure, not enough to change the state
 		list, c := b.m.Targets(4)
 		var got []string
 		for i := range list {
@@ -469,7 +463,7 @@ func TestOwnAddress(t *testing.T) {
 		b.m.Bind(program(t, webCheck, a), nil)
 		b.serve()
 		state := func() (Target, Counts) {
-			sleep(10 * time.Second)
+			synctest.Sleep(10 * time.Second)
 			list, counts := b.m.Targets(0)
 			return list[0], counts
 		}

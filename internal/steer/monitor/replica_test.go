@@ -51,15 +51,15 @@ func TestReplicaWhileIsolated(t *testing.T) {
 		slot := b.m.Bind(program(t, writerCheck, addr(1)), nil)[0]
 		b.serve()
 		b.silence(true, uplink(addr(1))...)
-		sleep(time.Minute)
+		synctest.Sleep(time.Minute)
 		b.verdict(slot, "ineligible", "during isolation")
 		if i := b.m.Isolation(); i.Held != 1 {
 			t.Errorf("the replica's failures are not deferred: %+v", i)
 		}
 		b.silence(false, anchorAddrs...)
-		sleep(3 * time.Second)
+		synctest.Sleep(3 * time.Second)
 		b.verdict(slot, "ineligible", "just after isolation")
-		sleep(10 * time.Second)
+		synctest.Sleep(10 * time.Second)
 		b.verdict(slot, "down", "when it stays silent")
 	})
 }
@@ -83,7 +83,7 @@ func TestReplicaChanges(t *testing.T) {
 		} {
 			was, began := b.m.Target(slot).Judged, time.Now()
 			b.set(tt.dead, addr(1))
-			sleep(tt.wait)
+			synctest.Sleep(tt.wait)
 			b.verdict(slot, tt.verdict, "after "+tt.wait.String())
 			if since := b.m.Target(slot).Judged.Since; since.After(began) != (was.Verdict() != tt.verdict) {
 				t.Errorf("%s since %v, %s at %v", tt.verdict, since, was.Verdict(), began)
@@ -116,9 +116,9 @@ func TestReplicaAfterRestart(t *testing.T) {
 				b.m.Bind(p, nil)
 				b.serve()
 				b.set(true, addr(1))
-				sleep(tt.failing)
+				synctest.Sleep(tt.failing)
 				kept := b.stored()
-				sleep(tt.stop)
+				synctest.Sleep(tt.stop)
 				for range 2 { // these runs end before their first result
 					b = run(t, nil, replicas)
 					b.silence(true, addr(1))
@@ -142,14 +142,14 @@ func TestStartedWhileIsolated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := run(t, nil, anchored("lon"))
 		b.silence(true, uplink(addr(1))...)
-		sleep(time.Second) // the first anchor probes may have begun before the cut
+		synctest.Sleep(time.Second) // the first anchor probes may have begun before the cut
 		slot := b.m.Bind(program(t, "v=check2; type=tcp; port=80; every=10s; timeout=1s; fall=3", addr(1)), nil)[0]
 		b.serve()
-		sleep(time.Minute)
+		synctest.Sleep(time.Minute)
 		b.silence(false, anchorAddrs...)
-		sleep(17 * time.Second)
+		synctest.Sleep(17 * time.Second)
 		b.verdict(slot, "unknown", "after at most two new failures")
-		sleep(20 * time.Second)
+		synctest.Sleep(20 * time.Second)
 		b.verdict(slot, "down", "after three")
 	})
 }
@@ -162,11 +162,11 @@ func TestRestartedWhileIsolated(t *testing.T) {
 			p := program(t, webCheck, addr(1))
 			b.silence(true, addr(1))
 			b.silence(cut, anchorAddrs...)
-			sleep(time.Second) // the first anchor probes may have begun before the cut
+			synctest.Sleep(time.Second) // the first anchor probes may have begun before the cut
 			b.m.Restore([]SavedVerdict{{Key: Key{Addr: addr(1), Check: p.Checks[0].Check.String()}, Target: health.Target{State: health.Down, Fails: 9, Seen: time.Now().Add(-time.Second)}}})
 			b.m.Bind(p, nil)
 			b.serve()
-			sleep(10 * time.Second)
+			synctest.Sleep(10 * time.Second)
 			if i := b.m.Isolation(); i.Since.IsZero() == cut {
 				t.Errorf("with the server cut off (%t), Isolation disagrees: %+v", cut, i)
 			}

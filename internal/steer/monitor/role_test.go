@@ -52,26 +52,26 @@ func TestRolesAreNotDamped(t *testing.T) {
 				t.Errorf("%s it is %v, want %v", when, got, s)
 			}
 		}
-		sleep(10 * time.Second)
+		synctest.Sleep(10 * time.Second)
 		for range 6 {
 			want("writable,", health.Up)
 			db.set(steertxt.RoleReplica, false)
-			sleep(1100 * time.Millisecond)
+			synctest.Sleep(1100 * time.Millisecond)
 			want("a probe after it became read-only,", health.Down)
 			db.set(steertxt.RoleWritable, false)
-			sleep(1100 * time.Millisecond)
+			synctest.Sleep(1100 * time.Millisecond)
 		}
 		want("writable again,", health.Up)
 		// A database that stops responding must meet the rise threshold, whichever role it returns
 		// in.
 		db.set(steertxt.RoleWritable, true)
-		sleep(4 * time.Second)
+		synctest.Sleep(4 * time.Second)
 		want("dead,", health.Down)
 		db.set(steertxt.RoleReplica, false)
-		sleep(1100 * time.Millisecond)
+		synctest.Sleep(1100 * time.Millisecond)
 		db.set(steertxt.RoleWritable, false)
 		want("back as a replica,", health.Down)
-		sleep(10 * time.Second)
+		synctest.Sleep(10 * time.Second)
 		want("promoted,", health.Up)
 	})
 }
@@ -87,7 +87,7 @@ func TestRolesOutliveProcess(t *testing.T) {
 			b := run(t, nil, db.install)
 			b.m.Bind(program(t, writer, addr(1)), nil)
 			b.serve()
-			sleep(10 * time.Second)
+			synctest.Sleep(10 * time.Second)
 			var kept []SavedVerdict
 			for _, k := range b.m.Export() {
 				x := &k.Target // keep only the fields that the store saves
@@ -98,7 +98,7 @@ func TestRolesOutliveProcess(t *testing.T) {
 			b.m.Restore(kept)
 			slots := b.m.Bind(program(t, writer, addr(1)), nil)
 			b.serve()
-			sleep(100 * time.Millisecond)
+			synctest.Sleep(100 * time.Millisecond)
 			if up := b.m.Verdicts().State(slots[0]) == health.Up; up == dead {
 				t.Errorf("dead before: %t; up at the first answer: %t", dead, up)
 			}
@@ -116,14 +116,14 @@ func TestPromotionIsNotDamped(t *testing.T) {
 		slot := b.m.Bind(program(t, quickWriterCheck, addr(1)), nil)[0]
 		b.serve()
 		for range 4 {
-			sleep(30 * time.Second)
+			synctest.Sleep(30 * time.Second)
 			db.set(steertxt.RoleReplica, true)
-			sleep(2 * time.Second)
+			synctest.Sleep(2 * time.Second)
 			db.set(steertxt.RoleReplica, false)
 		}
-		sleep(1100 * time.Millisecond)
+		synctest.Sleep(1100 * time.Millisecond)
 		db.set(steertxt.RoleWritable, false)
-		sleep(1100 * time.Millisecond)
+		synctest.Sleep(1100 * time.Millisecond)
 		if got := b.m.Verdicts().State(slot); got != health.Up {
 			t.Errorf("one probe after its promotion the database is %v, want up", got)
 		}
@@ -156,7 +156,7 @@ func TestVoteOnWriter(t *testing.T) {
 			for i, m := range moments {
 				db.set(m.role, m.role == steertxt.RoleAny)
 				b.tell(slot, m.peers)
-				sleep(m.lasts)
+				synctest.Sleep(m.lasts)
 				if got := b.m.Verdicts().State(slot); got != m.want {
 					t.Errorf("%s, moment %d: the database is %v, want %v", name, i, got, m.want)
 				}

@@ -35,7 +35,7 @@ func TestSameCheckOfCrowdedZone(t *testing.T) {
 		b.m.Bind(many, nil)
 		p := checked(t, "other.example.", webCheck, addr(1))
 		b.m.Bind(p, nil)
-		sleep(20 * time.Second)
+		synctest.Sleep(20 * time.Second)
 		if n := b.count(Key{Addr: addr(1), Check: p.Checks[0].Check.String()}); n < 19 {
 			t.Errorf("probed %d times in 20 s, want each second", n)
 		}
@@ -63,7 +63,7 @@ func TestZonesShareCommands(t *testing.T) {
 		b.m.Bind(checked(t, "hostile.example.", exec, addrs...), nil)
 		p := checked(t, "other.example.", exec, addr(1))
 		b.m.Bind(p, nil)
-		sleep(20 * time.Second)
+		synctest.Sleep(20 * time.Second)
 		if n := b.count(Key{Addr: addr(1), Check: p.Checks[0].Check.String()}); n < 19 || most.Load() > probe.MaxRunning {
 			t.Errorf("probed %d times in 20 s, with %d programs at once; want each second, and %d at most", n, most.Load(), probe.MaxRunning)
 		}

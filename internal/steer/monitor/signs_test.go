@@ -51,7 +51,7 @@ func TestSignsSayHowANodeFails(t *testing.T) {
 			h.m.Bind(namesOf(t, c.tags, 0, 1), nil)
 			for _, r := range c.replies {
 				h.change(always(r))
-				sleep(5 * time.Second)
+				synctest.Sleep(5 * time.Second)
 			}
 			if got := h.signsOf(h.slots[0]); !slices.Equal(got, c.want) {
 				t.Errorf("%s: the marks are %v, want %v", c.name, got, c.want)
@@ -97,11 +97,11 @@ func TestRateLimitOnProbesIsNoFailure(t *testing.T) {
 			h := host(t, names, always(fine))
 			h.change(oneASecond(fine))
 			for range 30 {
-				sleep(5 * time.Second)
+				synctest.Sleep(5 * time.Second)
 				h.wantAll(health.Up, "while one probe a second gets through")
 			}
 			h.change(always(throttled))
-			sleep(10 * time.Second)
+			synctest.Sleep(10 * time.Second)
 			h.wantAll(health.Down, "while no probe gets through")
 		})
 	}
@@ -114,9 +114,9 @@ func TestRateLimitHidesNoFailure(t *testing.T) {
 		for _, worksFor := range []time.Duration{2 * time.Second, time.Minute} {
 			synctest.Test(t, func(t *testing.T) {
 				h := host(t, names, always(fine))
-				sleep(worksFor)
+				synctest.Sleep(worksFor)
 				h.change(oneASecond(unavailable))
-				sleep(20 * time.Second)
+				synctest.Sleep(20 * time.Second)
 				h.wantAll(health.Down, "while the probes that get through fail after "+worksFor.String())
 			})
 		}
@@ -138,7 +138,7 @@ func TestRateLimitConfirmsNoFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := host(t, 1, always(fine))
 		h.change(inTurn(timedOut, throttled, throttled, fine))
-		sleep(20 * time.Second)
+		synctest.Sleep(20 * time.Second)
 		h.wantAll(health.Up, "after one lost probe, whose repeats were throttled")
 	})
 }
@@ -146,7 +146,7 @@ func TestRateLimitConfirmsNoFailure(t *testing.T) {
 func TestLocalFailureDoesNotWaitForItsTurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := host(t, 4, always(fine))
-		sleep(5 * time.Second)
+		synctest.Sleep(5 * time.Second)
 		stall := probe.Result{Reason: "stalled", Local: true}
 		stalls := 3
 		h.change(func(name int) probe.Result {
@@ -156,7 +156,7 @@ func TestLocalFailureDoesNotWaitForItsTurn(t *testing.T) {
 			stalls--
 			return stall
 		})
-		sleep(20 * time.Second)
+		synctest.Sleep(20 * time.Second)
 		h.wantAll(health.Up, "after three failures on this machine")
 	})
 }
@@ -167,9 +167,9 @@ func TestWrittenIntervalHoldsWhileItsZoneIsBound(t *testing.T) {
 		written := h.m.Bind(namesOf(t, "; every=1s", 0, 2), nil)
 		h.m.Bind(namesOf(t, "", 0, 2), nil)
 		expectRate := func(want int) {
-			sleep(5 * time.Second)
+			synctest.Sleep(5 * time.Second)
 			before := h.m.Stats().Types[0].OK
-			sleep(10 * time.Second)
+			synctest.Sleep(10 * time.Second)
 			if got := int(h.m.Stats().Types[0].OK-before+5) / 10; got != want {
 				t.Errorf("the node gets %d probes a second, want %d", got, want)
 			}
@@ -185,7 +185,7 @@ func TestAnotherCheckExcusesNoRateLimit(t *testing.T) {
 		h := host(t, 1, always(fine))
 		h.m.Bind(namesOf(t, "; path=/exempt", 1, 1), nil)
 		h.change(func(name int) probe.Result { return []probe.Result{throttled, fine}[name] })
-		sleep(10 * time.Second)
+		synctest.Sleep(10 * time.Second)
 		h.wantAll(health.Down, "while only another check's probes get through")
 	})
 }

@@ -25,7 +25,7 @@ func TestStallLeavesAnchorsUsable(t *testing.T) {
 		slot := b.m.Bind(program(t, webCheck, addr(1)), nil)[0]
 		b.serve()
 		b.silence(true, addr(1))
-		sleep(time.Minute)
+		synctest.Sleep(time.Minute)
 		b.want(slot, health.Up, "nothing responds")
 		if b.m.Isolation().Since.IsZero() {
 			t.Error("the server is cut off, but no isolation is reported")
@@ -47,7 +47,7 @@ func TestStallIsNotLoggedAsUnusableAnchor(t *testing.T) {
 				failing("forbidden", probe.Result{Reason: "no permission", Local: true}),
 			}
 		})
-		sleep(time.Minute)
+		synctest.Sleep(time.Minute)
 	})
 	if got := log.String(); strings.Count(got, "anchor-unusable") != 1 || !strings.Contains(got, "anchor=forbidden") {
 		t.Errorf("want one warning, for the forbidden anchor:\n%s", got)

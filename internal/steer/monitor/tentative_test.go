@@ -40,16 +40,16 @@ func TestFailuresCountAfterAPass(t *testing.T) {
 			if late := b.serve(); late != 0 {
 				t.Errorf("%s: the start has waited in vain for %d verdicts, want none", name, late)
 			}
-			sleep(time.Minute)
+			synctest.Sleep(time.Minute)
 			b.wantNeverPassed(slot, name+", behind a firewall")
 			if !b.m.Verdicts().Quiet() {
 				t.Errorf("%s: the verdicts are troubled, want the usual TTL", name)
 			}
 			b.set(false, a)
-			sleep(2 * time.Second)
+			synctest.Sleep(2 * time.Second)
 			b.want(slot, health.Up, name+", without the firewall")
 			b.set(true, a)
-			sleep(5 * time.Second)
+			synctest.Sleep(5 * time.Second)
 			b.want(slot, health.Down, name+", dead")
 		})
 	}
@@ -76,7 +76,7 @@ func TestPassIsRemembered(t *testing.T) {
 			slots := b.m.Bind(program(t, check, privateNode, walled), nil)
 			b.m.resumeTrials()
 			b.serve()
-			sleep(10 * time.Second)
+			synctest.Sleep(10 * time.Second)
 			b.want(slots[0], health.Down, "dead after "+name)
 			b.wantNeverPassed(slots[1], "after "+name)
 		})
@@ -92,7 +92,7 @@ func TestServerBehindAFirewallFollowsTheVote(t *testing.T) {
 		b.serve()
 		for _, peers := range []health.State{health.Up, health.Down, health.Up, health.Unknown} {
 			b.tell(slot, peers)
-			sleep(10 * time.Second)
+			synctest.Sleep(10 * time.Second)
 			b.wantVote(slot, peers, health.Unknown, "the peers report "+peers.String())
 			if _, disputes := b.m.Disputes(1); disputes > 0 {
 				t.Errorf("the peers report %v: the servers disagree, want an abstention", peers)
@@ -111,13 +111,13 @@ func TestDrillIsNoPass(t *testing.T) {
 			b.serve()
 			b.tell(slot, peers)
 			b.drilled.Store(true)
-			sleep(10 * time.Second)
+			synctest.Sleep(10 * time.Second)
 			if got, want := b.m.Verdicts().State(slot) == health.Down, peers == health.Up; got != want {
 				t.Errorf("the peers report %v: the drill moves clients: %t, want %t as in an outage", peers, got, want)
 			}
 			b.drilled.Store(false)
 			b.tell(slot, health.Unknown)
-			sleep(10 * time.Second)
+			synctest.Sleep(10 * time.Second)
 			b.wantNeverPassed(slot, "after the drill")
 		})
 	}
@@ -141,7 +141,7 @@ func TestPassCountsForTheAddressAndPort(t *testing.T) {
 			old := b.m.Bind(first(), nil)
 			b.serve()
 			b.set(true, privateNode, walled)
-			sleep(10 * time.Second)
+			synctest.Sleep(10 * time.Second)
 			restart := func(programs ...*steer.Program) (slots [][]uint32) {
 				saved := b.m.Export()
 				for i := range saved {
@@ -165,7 +165,7 @@ func TestPassCountsForTheAddressAndPort(t *testing.T) {
 				slots = restart(same, first())[0]
 			case "after a pause":
 				b.m.Unbind(old)
-				sleep(time.Minute)
+				synctest.Sleep(time.Minute)
 				fallthrough
 			default:
 				slots = b.m.Bind(same, nil)
@@ -176,7 +176,7 @@ func TestPassCountsForTheAddressAndPort(t *testing.T) {
 			other := program(t, onPort("81"), privateNode)
 			other.Checks[0].Name = "other"
 			otherPort := b.m.Bind(other, nil)[0]
-			sleep(10 * time.Second)
+			synctest.Sleep(10 * time.Second)
 			b.want(slots[0], health.Down, "another name, "+when)
 			b.wantNeverPassed(slots[1], "another address, "+when)
 			b.wantNeverPassed(otherPort, "another port, "+when)

@@ -20,7 +20,7 @@ func (e *edited) restart(p *steer.Program) *edited {
 	next.slots = next.m.Bind(p, nil)
 	go next.m.Run(e.t.Context())
 	next.serve()
-	sleep(10 * time.Second)
+	synctest.Sleep(10 * time.Second)
 	return next
 }
 
@@ -100,11 +100,11 @@ func TestTrialSurvivesRestarts(t *testing.T) {
 		"all nodes are down": func(e *edited) {
 			e.edit(onPort("81"))
 			e.set(true, addr(1), addr(2))
-			sleep(10 * time.Second)
+			synctest.Sleep(10 * time.Second)
 			next := e.restart(both(e, onPort("81")))
 			next.expect("after the restart", down, down, "")
 			e.set(false, addr(1), addr(2))
-			sleep(10 * time.Second)
+			synctest.Sleep(10 * time.Second)
 			next.expect("after the repair", up, up, "port=81")
 		},
 		"host= is removed": func(e *edited) {
@@ -122,7 +122,7 @@ func TestTrialSurvivesRestarts(t *testing.T) {
 			e.bind(forName(both(e, page), "www.example"))
 			e.bind(forName(both(e, pageTypo), "www.example"))
 			slots := e.m.Bind(forName(both(e, pageTypo), "shop.example"), nil)
-			sleep(10 * time.Second)
+			synctest.Sleep(10 * time.Second)
 			e.want(slots[0], up, "the new name")
 			previous := forName(both(e, page), "shop.example").Checks[0].String()
 			if e.count(Key{Addr: addr(1), Check: previous}) == 0 {

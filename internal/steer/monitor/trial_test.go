@@ -40,7 +40,7 @@ func (e *edited) bind(p *steer.Program) {
 	e.slots = e.m.Bind(p, nil)
 	e.m.Unbind(old)
 	e.serve()
-	sleep(10 * time.Second)
+	synctest.Sleep(10 * time.Second)
 }
 
 // expect checks both verdicts, and the text of the trial; "" means that none is reported.
@@ -62,7 +62,7 @@ func TestTrial(t *testing.T) {
 	for name, play := range map[string]func(*edited){
 		"lasts": func(e *edited) {
 			e.edit(onPort("81"))
-			sleep(time.Hour)
+			synctest.Sleep(time.Hour)
 			e.expect("after an hour", up, up, "(port=81, was port=80): 192.0.2.1: connection refused; the edit is not in force")
 			if _, outcome := e.m.LastProbe(e.slots[0]); outcome != health.Passed || !e.m.Verdicts().Quiet() {
 				e.t.Errorf("failovers or TTLs see the failures: outcome %v", outcome)
@@ -78,7 +78,7 @@ func TestTrial(t *testing.T) {
 		"an update adds a node": func(e *edited) {
 			e.edit(onPort("81"))
 			e.slots = e.m.Extend(e.slots, program(e.t, onPort("81"), addr(1), addr(2), addr(3)), nil)
-			sleep(10 * time.Second)
+			synctest.Sleep(10 * time.Second)
 			e.want(e.slots[2], up, "the new node")
 		},
 		"second edit and undo": func(e *edited) {
@@ -94,10 +94,10 @@ func TestTrial(t *testing.T) {
 		"a node dies and returns": func(e *edited) {
 			e.edit("v=check2; type=tcp; port=81; every=1h; fall=50")
 			e.set(true, addr(1))
-			sleep(4 * time.Second)
+			synctest.Sleep(4 * time.Second)
 			e.expect("after the death", down, up, "port=81")
 			e.set(false, addr(1))
-			sleep(4 * time.Second)
+			synctest.Sleep(4 * time.Second)
 			e.expect("after the return", up, up, "port=81")
 		},
 		"one node passes": func(e *edited) {
@@ -126,7 +126,7 @@ func TestTrial(t *testing.T) {
 			p.Checks = append(p.Checks, program(e.t, onPort("81")).Checks...)
 			p.Targets = append(p.Targets, steer.Target{Addr: addr(1), Check: 1, Own: true})
 			e.slots = e.m.Bind(p, nil)
-			sleep(10 * time.Second)
+			synctest.Sleep(10 * time.Second)
 			e.expect("with both", up, down, "")
 		},
 		"restart": func(e *edited) {
@@ -147,7 +147,7 @@ func TestTrial(t *testing.T) {
 				next.m.Restore(list)
 				next.slots = next.m.Bind(program(e.t, onPort("81"), addr(1), addr(2)), nil)
 				go next.m.Run(e.t.Context())
-				sleep(10 * time.Second)
+				synctest.Sleep(10 * time.Second)
 				next.expect(when, up, up, "port=81, was port=80")
 			}
 		},

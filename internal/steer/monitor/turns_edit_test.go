@@ -40,10 +40,10 @@ func TestTrialBesideABrokenName(t *testing.T) {
 		t.Run(fmt.Sprint(names), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				h := host(t, names, only(2, gateway))
-				sleep(20 * time.Second)
+				synctest.Sleep(20 * time.Second)
 				h.edit(namesOf(t, "; path=/typo", 0, names))
 				for range 45 {
-					sleep(time.Second)
+					synctest.Sleep(time.Second)
 					if down, v := h.in(health.Down), h.m.Verdicts(); !slices.Equal(down, []int{2}) || v.Any(health.Flaky) {
 						t.Fatalf("the names %v are down, and one is flaky: %t; want only name 2 down", down, v.Any(health.Flaky))
 					}
@@ -57,9 +57,9 @@ func TestNameThatBreaksDuringATrialLeaves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := host(t, 10, always(fine))
 		h.edit(namesOf(t, "; path=/typo", 0, 10))
-		sleep(10 * time.Second)
+		synctest.Sleep(10 * time.Second)
 		h.change(func(name int) probe.Result { return [...]probe.Result{gateway, fine}[name%2] })
-		sleep(10 * time.Second)
+		synctest.Sleep(10 * time.Second)
 		if down := h.in(health.Down); !slices.Equal(down, []int{0, 2, 4, 6, 8}) {
 			t.Errorf("the names %v are down, want the even ones", down)
 		}
@@ -70,13 +70,13 @@ func TestNameThatBreaksDuringATrialLeaves(t *testing.T) {
 func TestRecoveryContinuesAfterARestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := host(t, 10, always(timedOut))
-		sleep(10 * time.Second)
+		synctest.Sleep(10 * time.Second)
 		h.change(always(fine))
-		sleep(20 * time.Second)
+		synctest.Sleep(20 * time.Second)
 		saved := h.m.Export()
-		sleep(25 * time.Second)
+		synctest.Sleep(25 * time.Second)
 		h = restarted(t, saved, namesOf(t, "", 0, 10), always(fine))
-		sleep(5 * time.Second)
+		synctest.Sleep(5 * time.Second)
 		h.wantAll(health.Up, "5 s after the restart")
 	})
 }
@@ -86,9 +86,9 @@ func TestAddedHostInheritsTheBestVerdict(t *testing.T) {
 	for broken := range 3 {
 		synctest.Test(t, func(t *testing.T) {
 			h := host(t, 3, only(broken, gateway))
-			sleep(5 * time.Second)
+			synctest.Sleep(5 * time.Second)
 			h.edit(program(t, "v=check2; type=http; host=n7", addr(1)))
-			sleep(time.Second)
+			synctest.Sleep(time.Second)
 			h.wantAll(health.Up, fmt.Sprint("after the edit, when name ", broken, " was down"))
 		})
 	}
@@ -98,7 +98,7 @@ func TestNameAddedWhileStoppedIsNoEdit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		saved := host(t, 1, always(fine)).m.Export()
 		h := restarted(t, saved, namesOf(t, "", 1, 1), only(1, gateway))
-		sleep(5 * time.Second)
+		synctest.Sleep(5 * time.Second)
 		h.wantAll(health.Down, "although the removed name worked")
 	})
 }
@@ -108,9 +108,9 @@ func TestAddedHostIsOnTrial(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := host(t, 1, only(7, gateway))
 		h.edit(namesOf(t, "; path=/ready", 0, 1))
-		sleep(2 * time.Second)
+		synctest.Sleep(2 * time.Second)
 		h.edit(program(t, "v=check2; type=http; path=/ready; host=n7", addr(1)))
-		sleep(10 * time.Second)
+		synctest.Sleep(10 * time.Second)
 		h.wantAll(health.Up, "during the trial")
 	})
 }
@@ -126,10 +126,10 @@ func TestMachineReturnsDuringATrial(t *testing.T) {
 	}
 	synctest.Test(t, func(t *testing.T) {
 		h := restarted(t, nil, withSecondNode(""), func(name int) probe.Result { return [...]probe.Result{timedOut, fine}[name/names] })
-		sleep(15 * time.Second)
+		synctest.Sleep(15 * time.Second)
 		h.edit(withSecondNode("; path=/typo"))
 		h.change(always(fine))
-		sleep(time.Minute)
+		synctest.Sleep(time.Minute)
 		h.wantAll(health.Up, "a minute after the machine came back")
 	})
 }

@@ -30,7 +30,7 @@ func TestMachineThatFailsAtOnceLeavesAllNames(t *testing.T) {
 						defer h.mu.Unlock()
 						return left < 0
 					})
-					sleep(8 * time.Second) // as in TestDeadMachineLeavesAllNames
+					synctest.Sleep(8 * time.Second) // as in TestDeadMachineLeavesAllNames
 					h.wantAll(health.Down, "8 s after the machine failed")
 				})
 			})
@@ -41,7 +41,7 @@ func TestMachineThatFailsAtOnceLeavesAllNames(t *testing.T) {
 // restart returns a new server with the verdicts of h, which are a minute old.
 func (h *hoster) restart(t *testing.T, reply func(int) probe.Result) *hoster {
 	saved := h.m.Export()
-	sleep(time.Minute)
+	synctest.Sleep(time.Minute)
 	next := startHoster(t, 0, reply)
 	next.m.Restore(saved)
 	next.slots = next.m.Bind(namesOf(t, "", 0, len(h.slots)), nil)
@@ -54,13 +54,13 @@ func TestMachineThatWasDownAtTheStartReturnsToItsNames(t *testing.T) {
 		refused := always(probe.Result{Reason: "connection refused", Closed: true})
 		h := host(t, 500, always(fine))
 		h.change(refused)
-		sleep(20 * time.Second)
+		synctest.Sleep(20 * time.Second)
 		h = h.restart(t, refused)
 		h.serve()
-		sleep(20 * time.Second)
+		synctest.Sleep(20 * time.Second)
 		h.wantAll(health.Down, "while the machine is down")
 		h.change(always(fine))
-		sleep(time.Minute)
+		synctest.Sleep(time.Minute)
 		h.wantAll(health.Up, "a minute after the repair")
 	})
 }
@@ -75,12 +75,12 @@ func TestStartDoesNotWaitForBrokenNames(t *testing.T) {
 			return fine
 		}
 		h := host(t, 200, someFail)
-		sleep(10 * time.Minute)
+		synctest.Sleep(10 * time.Minute)
 		h = h.restart(t, someFail)
 		if late := h.serve(); late > 0 {
 			t.Errorf("the start has waited in vain for %d names, want none", late)
 		}
-		sleep(time.Minute)
+		synctest.Sleep(time.Minute)
 		if got := h.in(health.Down); !slices.Equal(got, []int{49, 99, 149, 199}) {
 			t.Errorf("the names %v are down, want the four broken ones", got)
 		}

@@ -133,15 +133,15 @@ func TestDeadMachineLeavesAllNames(t *testing.T) {
 			t.Run(fmt.Sprint(names, " ", fault.Reason), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					h := host(t, names, always(fine))
-					sleep(20 * time.Second)
+					synctest.Sleep(20 * time.Second)
 					h.wantAll(health.Up, "while the machine works")
 					h.change(always(fault))
-					sleep(8 * time.Second)
+					synctest.Sleep(8 * time.Second)
 					h.wantAll(health.Down, "8 s after the machine failed")
-					sleep(10 * time.Second)
+					synctest.Sleep(10 * time.Second)
 					h.change(always(fine))
 					// Each name that got an error meanwhile needs a turn, and then 30 good results.
-					sleep(90 * time.Second)
+					synctest.Sleep(90 * time.Second)
 					h.wantAll(health.Up, "90 s after the machine came back")
 					if most := h.busiestSecond(); most > 10 {
 						t.Errorf("the machine got %d probes in one second, want at most 10", most)
@@ -172,11 +172,11 @@ func TestBrokenNamesLeaveAlone(t *testing.T) {
 					first = partly
 				}
 				h := host(t, names, first)
-				sleep(20 * time.Second)
+				synctest.Sleep(20 * time.Second)
 				h.change(partly)
-				sleep(100 * time.Second)
+				synctest.Sleep(100 * time.Second)
 				for range 20 {
-					sleep(time.Second)
+					synctest.Sleep(time.Second)
 					if up, down := h.in(health.Up), h.in(health.Down); len(down) != c.broken || len(up) != names-c.broken || down[0] != len(up) {
 						t.Fatalf("the names %v are up and %v are down, want the last %d down and the others up", up, down, c.broken)
 					}
@@ -185,10 +185,10 @@ func TestBrokenNamesLeaveAlone(t *testing.T) {
 					t.Errorf("%d verdicts are stale, want none", stale)
 				}
 				h.change(always(timedOut))
-				sleep(8 * time.Second)
+				synctest.Sleep(8 * time.Second)
 				h.wantAll(health.Down, "8 s after the machine failed")
 				h.change(always(fine))
-				sleep(3 * time.Minute)
+				synctest.Sleep(3 * time.Minute)
 				h.wantAll(health.Up, "after the repair")
 			})
 		})
@@ -206,7 +206,7 @@ func TestFlakyMachineIsFlakyForAllNames(t *testing.T) {
 			}
 			return fine
 		})
-		sleep(2 * time.Minute)
+		synctest.Sleep(2 * time.Minute)
 		v := h.m.Verdicts()
 		for name, slot := range h.slots {
 			if !v.Flaky(slot) && v.State(slot) != health.Down {
@@ -220,10 +220,10 @@ func TestFlakyMachineIsFlakyForAllNames(t *testing.T) {
 func TestEditOfManyNamesIsOnTrial(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := host(t, 40, always(fine))
-		sleep(5 * time.Second)
+		synctest.Sleep(5 * time.Second)
 		h.edit(namesOf(t, "; path=/typo", 0, 40))
 		for range 30 {
-			sleep(time.Second)
+			synctest.Sleep(time.Second)
 			if down := h.in(health.Down); down != nil {
 				t.Fatalf("the names %v are down, want none", down)
 			}
@@ -235,7 +235,7 @@ func TestEditOfManyNamesIsOnTrial(t *testing.T) {
 			t.Errorf("the machine got %d probes in one second, want at most 10 for each of the two checks", most)
 		}
 		h.change(always(timedOut))
-		sleep(8 * time.Second)
+		synctest.Sleep(8 * time.Second)
 		h.wantAll(health.Down, "8 s after the machine failed")
 	})
 }
@@ -245,7 +245,7 @@ func TestNewNameHasItsOwnVerdict(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := host(t, 1, only(0, gateway))
 		added := h.m.Bind(namesOf(t, "", 1, 1), nil)
-		sleep(time.Second)
+		synctest.Sleep(time.Second)
 		h.want(h.slots[0], health.Down, "the broken name")
 		h.want(added[0], health.Up, "the new name")
 	})
@@ -267,7 +267,7 @@ func TestBetterThanDead(t *testing.T) {
 			{fine, health.Down, true},
 		} {
 			h.change(always(step.reply))
-			sleep(11 * time.Second)
+			synctest.Sleep(11 * time.Second)
 			v, slot := h.m.Verdicts(), h.slots[0]
 			if v.State(slot) != step.state || v.Reached(slot) != step.reached {
 				t.Fatalf("after 11 s of %q, the node is %s, reached %t; want %s, %t",
@@ -289,14 +289,14 @@ func TestProbesNeededAfterRenewal(t *testing.T) {
 			want  int
 		}{{expired, 3}, {gateway, 30}} {
 			h.change(always(step.reply))
-			sleep(11 * time.Second)
+			synctest.Sleep(11 * time.Second)
 			h.change(always(fine))
-			sleep(1500 * time.Millisecond)
+			synctest.Sleep(1500 * time.Millisecond)
 			if got := h.m.Target(h.slots[0]); !got.Judged.Dead() || got.SuccessesNeeded != step.want {
 				t.Errorf("after %q, the node is %s and needs %d good probes, want down and %d",
 					step.reply.Reason, got.Judged.State, got.SuccessesNeeded, step.want)
 			}
-			sleep(health.DampingWindow + time.Minute)
+			synctest.Sleep(health.DampingWindow + time.Minute)
 		}
 	})
 }
@@ -306,7 +306,7 @@ func TestEditOfSeveralNamesWhileStopped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		saved := host(t, 2, always(fine)).m.Export()
 		h := restarted(t, saved, namesOf(t, "; path=/typo", 0, 2), always(fine))
-		sleep(10 * time.Second)
+		synctest.Sleep(10 * time.Second)
 		h.wantAll(health.Up, "during the trial")
 		trials := h.m.Trials()
 		before := wire.RR{
@@ -323,7 +323,7 @@ func TestEachNamePassesAnEditItself(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := host(t, 3, always(fine))
 		h.edit(namesOf(t, "; path=/only-first", 0, 3))
-		sleep(10 * time.Second)
+		synctest.Sleep(10 * time.Second)
 		h.wantAll(health.Up, "during the trial")
 		if trials := h.m.Trials(); len(trials) != 1 || !strings.Contains(trials[0].Problem().Text, "for n1.example") {
 			t.Errorf("the trials are %+v, want one that names n1.example", trials)
@@ -335,12 +335,12 @@ func TestEachNamePassesAnEditItself(t *testing.T) {
 func TestAskProbesTheNameItself(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := host(t, 40, always(fine))
-		sleep(20 * time.Second)
+		synctest.Sleep(20 * time.Second)
 		for _, broken := range []int{7, 21} {
 			h.change(only(broken, gateway))
 			asked := time.Now()
 			h.m.Ask(h.slots[broken : broken+1])
-			sleep(1500 * time.Millisecond)
+			synctest.Sleep(1500 * time.Millisecond)
 			if began, outcome := h.m.LastProbe(h.slots[broken]); began.Before(asked) || outcome != health.Failed {
 				t.Errorf("the last probe of name %d began %s after the question with outcome %d, want a new failure", broken, began.Sub(asked), outcome)
 			}
@@ -370,9 +370,9 @@ func TestFlakyNameStaysOut(t *testing.T) {
 			probes++
 			return [...]probe.Result{fine, gateway}[probes%2]
 		})
-		sleep(time.Minute)
+		synctest.Sleep(time.Minute)
 		for range 60 {
-			sleep(time.Second)
+			synctest.Sleep(time.Second)
 			v := h.m.Verdicts()
 			if !v.Flaky(h.slots[1]) || v.Flaky(h.slots[2]) {
 				t.Fatalf("the failing name is flaky: %t, and another: %t; want true and false", v.Flaky(h.slots[1]), v.Flaky(h.slots[2]))

@@ -23,7 +23,7 @@ func TestVersion1OnlyReportsAFlakyNode(t *testing.T) {
 			slot := b.m.Bind(program(t, firstWebCheck+tags, addr(1)), nil)[0]
 			b.serve()
 			failing.Store(true)
-			sleep(20 * time.Second)
+			synctest.Sleep(20 * time.Second)
 			b.wantFlaky(slot, true, avoided, "after ten failures")
 		})
 	}

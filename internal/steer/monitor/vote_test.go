@@ -216,8 +216,7 @@ func TestOnlyALateFirstContactDoubtsVerdicts(t *testing.T) {
 			b.set(true, addr(1))
 			slot := b.m.Bind(program(t, webCheck, addr(1)), nil)[0]
 			b.serve()
-			time.Sleep(alone)
-			synctest.Wait()
+			synctest.Sleep(alone)
 			ids := []health.TargetID{b.m.Target(slot).ID}
 			b.m.mu.Lock() // the ballot is read before the new probe can end the doubt
 			b.m.setTallies(ids, []health.Tally{{Sites: health.Count{Up: 2}, Servers: health.Count{Up: 2}}})

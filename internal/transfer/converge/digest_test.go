@@ -37,8 +37,7 @@ func TestSerialReachedFromBehind(t *testing.T) {
 		go w.Run(ctx)
 		expect := func(after time.Duration, inSync, differs, unknown int) {
 			t.Helper()
-			time.Sleep(after)
-			synctest.Wait()
+			synctest.Sleep(after)
 			p := w.Status(1).Peers[0]
 			if _, late := w.Reached(zoneA, time.Now()); p.InSync != inSync || p.Differs != differs || p.Unknown != unknown || late.IsValid() != (inSync == 0) {
 				t.Fatalf("peer = %+v, late: %v; want %d in sync, %d different and %d unknown", p, late, inSync, differs, unknown)

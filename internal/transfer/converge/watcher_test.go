@@ -126,8 +126,7 @@ func (h *house) change(f func()) {
 }
 
 func (h *house) sleep(d time.Duration) {
-	time.Sleep(d)
-	synctest.Wait()
+	synctest.Sleep(d)
 }
 
 // status returns the status of one server.
@@ -212,8 +211,7 @@ func TestStart(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan struct{})
 		go func() { w.Run(ctx); close(done) }()
-		time.Sleep(time.Second)
-		synctest.Wait()
+		synctest.Sleep(time.Second)
 		if p := w.Status(1).Peers; len(p) != 1 || p[0].InSync != 1 || p[0].Convergence.Samples != 0 || p[0].Address != "192.0.2.1:53" {
 			t.Errorf("peers after the start = %+v, want 192.0.2.1:53 in sync, without a measured delay", p)
 		}

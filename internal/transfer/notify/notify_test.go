@@ -155,8 +155,7 @@ func TestAcknowledged(t *testing.T) {
 	run(t, Options{}, func(t *testing.T, w *world, n *Notifier) {
 		w.answer = accept
 		n.Notify(apex, soa(7), []Peer{{Addr: one}, {Addr: two}, {Addr: one}, {Addr: netip.MustParseAddrPort("[::ffff:192.0.2.1]:53")}})
-		time.Sleep(time.Second)
-		synctest.Wait()
+		synctest.Sleep(time.Second)
 		if len(w.sent) != 2 || n.Pending() != 0 || !slices.Equal(w.opened, []string{"udp4", "udp6"}) {
 			t.Fatalf("%d messages, %d pending, sockets %v; want 2, none, and one socket for each family", len(w.sent), n.Pending(), w.opened)
 		}
@@ -197,13 +196,11 @@ func TestRetries(t *testing.T) {
 				return nil, one
 			}
 			n.Notify(apex, soa(7), []Peer{{Addr: one}})
-			time.Sleep(30 * time.Second)
-			synctest.Wait()
+			synctest.Sleep(30 * time.Second)
 			if s := n.Status(apex)[0]; s.Pending != (tt.answered == 0) || s.Known == s.Pending {
 				t.Errorf("with a response to attempt %d (0: none), status = %+v, want it pending only without a response", tt.answered, s)
 			}
-			time.Sleep(2 * time.Second)
-			synctest.Wait()
+			synctest.Sleep(2 * time.Second)
 			s := n.Status(apex)[0]
 			if got := seconds(w.times(one)); got != tt.want || s.Pending || s.Known != (tt.answered > 0) || strings.Contains(s.Error, "no answer after 5 attempts") != (tt.answered == 0) {
 				t.Errorf("answered %d: sent at %s, want %s; %+v", tt.answered, got, tt.want, s)
@@ -234,8 +231,7 @@ func TestAgain(t *testing.T) {
 		n.Resend(apex, one) // no NOTIFY was ever sent for this zone
 		n.Notify(apex, soa(7), []Peer{{Addr: one}, {Addr: two}})
 		sleep := func(d time.Duration) {
-			time.Sleep(d)
-			synctest.Wait()
+			synctest.Sleep(d)
 		}
 		sleep(8 * time.Second) // the next attempt is due at 15s
 		n.Resend(apex, one)
@@ -279,8 +275,7 @@ func TestNewerReplaces(t *testing.T) {
 		w.mu.Lock()
 		w.answer = accept
 		w.mu.Unlock()
-		time.Sleep(5 * time.Second)
-		synctest.Wait()
+		synctest.Sleep(5 * time.Second)
 		if at := fmt.Sprint(w.times(one)); at != "[0s 100ms]" || w.sent[1].serial() != 50 || w.sent[1].msg.Id == w.sent[0].msg.Id {
 			t.Errorf("sent at %s: %v; want 0s, and serial 50 with a new ID at 100ms", at, w.sent)
 		}
@@ -289,8 +284,7 @@ func TestNewerReplaces(t *testing.T) {
 		}
 		// A command may request the same NOTIFY again.
 		n.Notify(apex, soa(50), peers)
-		time.Sleep(time.Second)
-		synctest.Wait()
+		synctest.Sleep(time.Second)
 		if len(w.sent) != 3 {
 			t.Errorf("%d messages were sent, want 3", len(w.sent))
 		}
@@ -308,8 +302,7 @@ func TestPeersGo(t *testing.T) {
 		}
 		n.Forget(apex)
 		n.Forget(apex)
-		time.Sleep(time.Minute)
-		synctest.Wait()
+		synctest.Sleep(time.Minute)
 		if len(n.Status(apex)) > 0 || n.Pending() != 0 || len(n.asked) != 0 || len(w.times(one)) != 1 || len(w.times(two)) != 2 {
 			t.Errorf("after forgetting the zone: %d pending, sent at %v and %v; want no further attempt", n.Pending(), w.times(one), w.times(two))
 		}
@@ -350,8 +343,7 @@ func TestForeignAnswers(t *testing.T) {
 				return tt.change(s, out)
 			}
 			n.Notify(apex, soa(1), []Peer{{Addr: one}})
-			time.Sleep(500 * time.Millisecond)
-			synctest.Wait()
+			synctest.Sleep(500 * time.Millisecond)
 			if s := n.Status(apex)[0]; s.Known != tt.ends || s.Pending == tt.ends {
 				t.Errorf("%s: status = %+v, want acknowledged: %t", tt.name, s, tt.ends)
 			}
@@ -365,8 +357,7 @@ func TestRefused(t *testing.T) {
 		run(t, Options{}, func(t *testing.T, w *world, n *Notifier) {
 			w.answer = func(s *sent) ([]byte, netip.AddrPort) { return reply(s, code), one }
 			n.Notify(apex, soa(1), []Peer{{Addr: one}})
-			time.Sleep(time.Minute)
-			synctest.Wait()
+			synctest.Sleep(time.Minute)
 			if s := n.Status(apex)[0]; s.Known || s.Pending || len(w.sent) != 1 || !strings.Contains(s.Error, "returned "+want) {
 				t.Errorf("after RCODE %d: status %+v, %d sent; want one attempt that fails with %s", code, s, len(w.sent), want)
 			}
@@ -419,8 +410,7 @@ func TestSigned(t *testing.T) {
 		run(t, Options{Settings: fixed{keys: keys()}}, func(t *testing.T, w *world, n *Notifier) {
 			w.answer = tt.answer
 			n.Notify(apex, soa(9), []Peer{{Addr: one, Key: tt.key}})
-			time.Sleep(time.Minute)
-			synctest.Wait()
+			synctest.Sleep(time.Minute)
 			s := n.Status(apex)[0]
 			if len(w.sent) != tt.sent || s.Pending || s.Known != (tt.want == "") || !strings.Contains(s.Error, tt.want) {
 				t.Errorf("%s: %d sent, status %+v; want %d, with the error %q", tt.name, len(w.sent), s, tt.sent, tt.want)
@@ -438,8 +428,7 @@ func TestSigned(t *testing.T) {
 			return first, one
 		}
 		n.Notify(apex, soa(9), []Peer{{Addr: one, Key: "xfer."}})
-		time.Sleep(2 * time.Second)
-		synctest.Wait()
+		synctest.Sleep(2 * time.Second)
 		if s := n.Status(apex)[0]; !s.Known || s.Attempts != 2 {
 			t.Errorf("status of a signed NOTIFY = %+v, want it acknowledged at the second attempt", s)
 		}
@@ -451,16 +440,14 @@ func TestSendingFails(t *testing.T) {
 	run(t, Options{}, func(t *testing.T, w *world, n *Notifier) {
 		w.broken = errors.New("network is unreachable")
 		n.Notify(apex, soa(1), []Peer{{Addr: one}})
-		time.Sleep(2 * time.Second)
-		synctest.Wait()
+		synctest.Sleep(2 * time.Second)
 		if s := n.Status(apex)[0]; !s.Pending || s.Error != "cannot send NOTIFY: network is unreachable" {
 			t.Errorf("status without a network = %+v, want a pending NOTIFY with that error", s)
 		}
 		w.mu.Lock()
 		w.broken, w.answer = nil, accept
 		w.mu.Unlock()
-		time.Sleep(2 * time.Second)
-		synctest.Wait()
+		synctest.Sleep(2 * time.Second)
 		if s := n.Status(apex)[0]; !s.Known || s.Error != "" || s.Attempts != 3 {
 			t.Errorf("status after the network returned = %+v, want an acknowledgement at the third attempt", s)
 		}
@@ -472,8 +459,7 @@ func TestSendingFails(t *testing.T) {
 		done := make(chan struct{})
 		go func() { n.Run(ctx); close(done) }()
 		n.Notify(apex, soa(1), []Peer{{Addr: two}})
-		time.Sleep(time.Minute)
-		synctest.Wait()
+		synctest.Sleep(time.Minute)
 		if s := n.Status(apex)[0]; s.Pending || !strings.Contains(s.Error, "no IPv6 here") {
 			t.Errorf("status after a minute without IPv6 = %+v, want an abandoned NOTIFY with that error", s)
 		}
@@ -489,8 +475,7 @@ func TestLongNames(t *testing.T) {
 	rr := wire.RR{Type: wire.TypeSOA, TTL: 1, Data: append(slices.Concat(long, long), make([]byte, 20)...)}
 	run(t, Options{Settings: fixed{keys: keys()}}, func(t *testing.T, w *world, n *Notifier) {
 		n.Notify(wire.Domain(long), rr, []Peer{{Addr: one, Key: "xfer."}, {Addr: two}})
-		time.Sleep(time.Millisecond)
-		synctest.Wait()
+		synctest.Sleep(time.Millisecond)
 		for _, s := range w.sent {
 			if len(s.raw) > 512 || len(s.msg.Answer) != 0 || len(s.msg.Question) != 1 {
 				t.Errorf("the NOTIFY has %d octets, want at most 512 and no SOA: %v", len(s.raw), s.msg)
@@ -526,8 +511,7 @@ func TestMany(t *testing.T) {
 		for i := range zones {
 			n.Notify(name(i), soa(3), list)
 		}
-		time.Sleep(10 * time.Second)
-		synctest.Wait()
+		synctest.Sleep(10 * time.Second)
 		acked := 0
 		for i := range zones {
 			for _, s := range n.Status(name(i)) {
@@ -539,8 +523,7 @@ func TestMany(t *testing.T) {
 		if acked != zones*peers/2 || n.Pending() != zones*peers/2 {
 			t.Errorf("%d NOTIFYs are acknowledged and %d pending, want half each", acked, n.Pending())
 		}
-		time.Sleep(10 * time.Minute)
-		synctest.Wait()
+		synctest.Sleep(10 * time.Minute)
 		if n.Pending() != 0 || len(n.asked) != 0 || len(w.sent) != zones*peers/2*(1+attempts) {
 			t.Errorf("%d pending, %d IDs in use, %d sent", n.Pending(), len(n.asked), len(w.sent))
 		}

@@ -12,11 +12,6 @@ import (
 
 func numbered(i int) wire.Domain { return wire.Domain(fmt.Appendf(nil, "\x05%05d\x00", i)) }
 
-func settle(d time.Duration) {
-	time.Sleep(d)
-	synctest.Wait()
-}
-
 // A silent peer costs the same for any number of zones. New changes overtake its backlog, which is
 // sent as soon as it responds.
 func TestSilentPeer(t *testing.T) {
@@ -25,18 +20,18 @@ func TestSilentPeer(t *testing.T) {
 			for i := range zones {
 				n.Notify(numbered(i), soa(1), []Peer{{Addr: one}})
 			}
-			settle(20 * time.Second)
+			synctest.Sleep(20 * time.Second)
 			if most := 2*windowSize + 20*silentWindowSize; len(n.asked) > most || len(w.sent) > most*attempts || n.Pending() != zones {
 				t.Errorf("%d zones: %d in flight, %d sent, %d pending", zones, len(n.asked), len(w.sent), n.Pending())
 			}
 			n.Notify(apex, soa(1), []Peer{{Addr: one}})
-			if settle(time.Second); n.Status(apex)[0].Attempts == 0 {
+			if synctest.Sleep(time.Second); n.Status(apex)[0].Attempts == 0 {
 				t.Error("a new change waits for the backlog")
 			}
 			w.mu.Lock()
 			w.answer = accept
 			w.mu.Unlock()
-			if settle(2 * time.Second); n.Pending() != len(n.asked) {
+			if synctest.Sleep(2 * time.Second); n.Pending() != len(n.asked) {
 				t.Errorf("%d NOTIFYs still wait for a slot", n.Pending()-len(n.asked))
 			}
 		})
@@ -55,7 +50,7 @@ func TestWindowLosesNothing(t *testing.T) {
 			case 1:
 				n.Resend(numbered(i), one)
 			case 2:
-				settle(10 * time.Millisecond)
+				synctest.Sleep(10 * time.Millisecond)
 			default:
 				n.Notify(numbered(i), soa(serial), []Peer{{Addr: one}})
 				want[i] = serial
@@ -64,7 +59,7 @@ func TestWindowLosesNothing(t *testing.T) {
 		w.mu.Lock()
 		w.answer = accept
 		w.mu.Unlock()
-		settle(time.Minute)
+		synctest.Sleep(time.Minute)
 		for i, serial := range want {
 			if s := n.Status(numbered(i))[0]; !s.Known || s.Acknowledged != serial {
 				t.Fatalf("zone %d: %+v, want serial %d", i, s, serial)
@@ -86,8 +81,7 @@ func TestRetryAfterClockStep(t *testing.T) {
 			target.flight.signed = target.flight.signed.Add(-48 * time.Hour)
 		}
 		n.mu.Unlock()
-		time.Sleep(time.Minute)
-		synctest.Wait()
+		synctest.Sleep(time.Minute)
 		if _, err := keys().Verify(w.sent[1].raw, time.Now()); err != nil {
 			t.Error(err)
 		}

@@ -289,8 +289,7 @@ func (h *house) underWay() int {
 
 // sleep advances the clock and waits for goroutines to settle.
 func (h *house) sleep(d time.Duration) {
-	time.Sleep(d)
-	synctest.Wait()
+	synctest.Sleep(d)
 }
 
 // happened returns the events since the last call.

@@ -159,11 +159,11 @@ func parseSite(arg string) (coverage.Site, error) {
 	if !named {
 		name, where = "", arg
 	}
-	comma := strings.LastIndexByte(where, ',')
-	if comma < 0 {
+	first, second, found := strings.CutLast(where, ",")
+	if !found {
 		return coverage.Site{}, errors.New("missing location; use NAME=LAT,LON or CITY,COUNTRY, such as fra=50.11,8.68 or Singapore,SG")
 	}
-	first, second := strings.TrimSpace(where[:comma]), strings.TrimSpace(where[comma+1:])
+	first, second = strings.TrimSpace(first), strings.TrimSpace(second)
 	if lat, err := strconv.ParseFloat(first, 64); err == nil {
 		lon, err := strconv.ParseFloat(second, 64)
 		if err != nil || !(math.Abs(lat) <= 90 && math.Abs(lon) <= 180) {
