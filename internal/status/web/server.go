@@ -172,9 +172,11 @@ func (src *Sources) handler(open *connections) http.Handler {
 		})
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		open.handling(r.Context().Value(connKey{}).(net.Conn))
-		if r.ContentLength != 0 {
+		if r.ContentLength == 0 {
+			open.handling(r.Context().Value(connKey{}).(net.Conn))
+		} else {
 			// No endpoint takes a body, and waiting for one would hold the connection's slot.
+			// net/http lingers for half a second after an unread body, so the connection stays evictable.
 			_ = http.NewResponseController(w).SetReadDeadline(time.Now())
 			w.Header().Set("Connection", "close")
 		}
