@@ -6,24 +6,18 @@ package geo
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"unicode/utf8"
 
 	"github.com/oschwald/maxminddb-golang/v2"
 	"github.com/oschwald/maxminddb-golang/v2/mmdbdata"
 )
 
-// dataSection checks a database's metadata and returns its data section, which lies between the 16
-// zeros after the search tree and the metadata.
+// dataSection returns a database's data section, which lies between the 16 zeros after the search
+// tree and the metadata. The library has checked the format, the IP version and the record size.
 func dataSection(content []byte, m *maxminddb.Metadata) ([]byte, error) {
 	start := m.NodeCount*m.RecordSize/4 + 16
 	end := uint(bytes.LastIndex(content, []byte("\xab\xcd\xefMaxMind.com")))
-	knownIPVersion := m.IPVersion == 4 || m.IPVersion == 6
-	knownRecordSize := m.RecordSize == 24 || m.RecordSize == 28 || m.RecordSize == 32
-	switch {
-	case m.BinaryFormatMajorVersion != 2 || !knownIPVersion || !knownRecordSize:
-		return nil, fmt.Errorf("unknown format %d, IP version %d or record size %d", m.BinaryFormatMajorVersion, m.IPVersion, m.RecordSize)
-	case m.NodeCount == 0 || m.NodeCount > end || start > end || [16]byte(content[start-16:]) != [16]byte{}:
+	if m.NodeCount == 0 || m.NodeCount > end || start > end || [16]byte(content[start-16:]) != [16]byte{} {
 		return nil, errors.New("the search tree does not have the stated size")
 	}
 	return content[start:end], nil

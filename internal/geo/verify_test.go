@@ -66,7 +66,10 @@ func damagedDatabases(tb testing.TB) map[string][][]byte {
 		"has a cycle":       {rawDatabase(tb, 0, good)},
 		"separator":         {rawDatabase(tb, 2, good), rawDatabase(tb, 16, good)},
 		"the stated size":   {edited("\x00\x00\x00"+good, "\x00\x00\x01"+good), edited("node_count\xc1\x01", "node_count\xc1\x02")},
-		"unknown format":    {edited("ip_version\xa1\x04", "ip_version\xa1\x05"), edited("major_version\xa1\x02", "major_version\xa1\x03")},
+		"unsupported": {
+			edited("ip_version\xa1\x04", "ip_version\xa1\x05"), edited("major_version\xa1\x02", "major_version\xa1\x03"),
+			edited("record_size\xa1\x20", "record_size\xa1\x10"),
+		},
 		"is corrupt": {
 			rawDatabase(tb, 1<<32-1, good), rawDatabase(tb, 17+uint32(len(good)), good), // records beyond the data
 			beside(rawPointer(2000)), beside(rawPointer(19)), // a pointer beyond the data, and one to itself
