@@ -38,8 +38,8 @@ func findClock(program string) (int64, error) {
 	if now := table.LookupFunc("time.now"); now != nil {
 		code := make([]byte, now.End-now.Entry)
 		_, err := text.ReadAt(code, int64(now.Entry-text.Addr))
-		// RET; MOVQ $SYS_clock_gettime, AX
-		if i := bytes.Index(code, []byte("\xc3\x48\xc7\xc0\xe4\x00\x00\x00")); i >= 0 {
+		// RET; MOVL $SYS_clock_gettime, AX
+		if i := bytes.Index(code, []byte("\xc3\xb8\xe4\x00\x00\x00")); i >= 0 {
 			return int64(now.Entry) + int64(i), err
 		}
 	}
