@@ -55,6 +55,7 @@ func ReadRecipients(path string) (Recipients, error) {
 }
 
 func (to *Recipients) add(line string) error {
+	//lint:ignore SA1019 the format of sealed files has ssh-ed25519 keys, and every release must open them
 	key, err := agessh.ParseRecipient(line)
 	if err != nil {
 		return err
