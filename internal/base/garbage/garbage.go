@@ -152,7 +152,7 @@ func Start() (end func()) {
 	return pace.begin(&pace.starting)
 }
 
-// Batch is for a command that keeps its zones until it exits. Until end is called, the heap may grow by a percentage, and by batchHeadroom.
+// Batch is for work that keeps most of what it allocates, such as a check or a reload. Until end is called, the heap may grow by a percentage, and by batchHeadroom.
 func Batch(percent int) (end func()) {
 	pace.lock()
 	defer pace.Unlock()

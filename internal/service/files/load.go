@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"geodns/internal/base/garbage"
 	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/control"
@@ -17,6 +18,10 @@ import (
 
 // maxReported limits each list of zones in a reload result.
 const maxReported = 1000
+
+// reloadGrowth is how far the heap may grow during a reload, in percent. It leaves room for a second version of each zone,
+// because a collection beside the judging of that version would leave queries too little of a core.
+const reloadGrowth = 100
 
 // Options specifies which files to read, and how.
 type Options struct {
@@ -32,6 +37,9 @@ func (ld *Loader) Load(o Options) (results []zonedir.Result, err error) {
 	}
 	ld.reapplying = o.Reapply
 	ld.confirming = o.Reapply && o.Force
+	if ld.Serving.Load() {
+		defer garbage.Batch(reloadGrowth)()
+	}
 	ld.beginScan()
 	defer ld.Publisher.BeginLoading()()
 	defer func() {
