@@ -135,11 +135,10 @@ func TestDrillWithThePreviousRelease(t *testing.T) {
 	f := newFleet(t)
 	old := f.Members[2]
 	old.Binary = previous
+	f.Clone.Replace("geodns.yaml", "\nfleet:\n", "\nfleet:\n  relay-commands: true\n") // that release's default is false
 	f.start()
 	got := f.startDrill("--fleet --for 1s")()
-	if !strings.Contains(harness.MustRun(t, previous, "drill", "run", "--help"), "--fleet") {
-		wantMissing(t, got, old, "too old")
-	} else if len(got.Members) != 3 || got.Members[2].Error != "" {
+	if len(got.Members) != 3 || got.Members[2].Error != "" {
 		t.Errorf("the drill printed\n%s\nwant a report from %s", got.text, old)
 	}
 }

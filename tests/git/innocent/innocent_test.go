@@ -106,6 +106,9 @@ func TestRandomReboots(t *testing.T) {
 	t.Parallel()
 	random := suite.Rand(t, 0)
 	c := startCompany(t, drawSetup(random, pick(random, 1, 2, 2, 3, 3)), random, previous)
+	if previous != "" {
+		c.perform("in-service") // without it, that release leaves a drained node in the provider's copy of an ALIAS
+	}
 	c.perform("drain")
 	if previous != "" {
 		c.perform("upgrade")

@@ -79,7 +79,7 @@ var roleCases = []remedy{
 		r.run("geodns pull")
 		r.runOn(ns1, "geodns pull")
 	}},
-	{code: problem.CheckoutDiffers, variant: "removal refused", play: func(l *lab) {
+	{code: problem.FileBroken, variant: "removed in a fleet", play: func(l *lab) {
 		ns1, ns2, ns3 := l.members("risky-changes: strict")
 		l.checkOut(ns1.otherZone("a.example"), ns2, ns3)
 		l.begin()
@@ -87,9 +87,9 @@ var roleCases = []remedy{
 		for _, s := range l.servers {
 			s.sh("geodns pull")
 		}
-		ns2.eventually("geodns status | grep 'a.example. has no file here; ns1 has the same commit'")
-		ns2.reports().runOn(ns1, "geodns status")
-		ns1.sh("geodns reload --force")
+		r := ns1.reports()
+		ns2.eventually("! geodns status --long | grep 'has no file here'") // the primary reports it for all
+		r.run("geodns zone reload a.example. --force")
 	}},
 	{code: problem.FileHeld, variant: "pulled", play: func(l *lab) {
 		ns1, ns2, ns3 := l.members()
@@ -216,12 +216,16 @@ var roleCases = []remedy{
 		ns2.sh("git -C zones remote set-url origin ~/remote; geodns pull")
 	}},
 	{code: problem.MemberPullFailed, variant: "reverted", play: func(l *lab) {
-		ns1, ns2, ns3 := l.members()
+		const networks = "10.1.0.0/16,DE,,,\n"
+		ns1, ns2, ns3 := l.members("geo: {database: world.mmdb, networks: zones/offices.csv}")
+		ns1.Write("zones/offices.csv", networks)
 		push := l.checkOut(ns1, ns2, ns3)
 		l.begin()
-		push("www A 192.0.2")
+		ns1.sh("rm work/offices.csv") // a mistake in a zone would only hold that zone
+		push()
 		ns2.sh("! geodns pull")
 		ns1.reports().says("or in the repository")
+		ns1.Write("work/offices.csv", networks)
 		push()
 		ns1.sh("geodns pull") // the timer of ns2 has yet to fire
 		ns2.eventually("! geodns status --long | grep 'has been failing'")
