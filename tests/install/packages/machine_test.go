@@ -206,7 +206,8 @@ func (m *machine) upgrade(version string) {
 func (m *machine) allowUpdates() {
 	m.run(`openssl rand -base64 32 >secret; install -m 640 -g geodns secret /etc/geodns/
 		echo 'keys: [{name: key., algorithm: hmac-sha256, secret-file: secret}]' >>/etc/geodns/geodns.yaml
-		echo 'zone: {example.org: {updates: [{key: key.}]}}' >>/etc/geodns/geodns.yaml
+		grep -q '^zone:' /etc/geodns/geodns.yaml || echo 'zone:' >>/etc/geodns/geodns.yaml # an older package has none
+		sed -i '/^zone:/a\  example.org: {updates: [{key: key.}]}' /etc/geodns/geodns.yaml
 		systemctl reload geodns`)
 }
 

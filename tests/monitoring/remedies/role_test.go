@@ -216,16 +216,15 @@ var roleCases = []remedy{
 		ns2.sh("git -C zones remote set-url origin ~/remote; geodns pull")
 	}},
 	{code: problem.MemberPullFailed, variant: "reverted", play: func(l *lab) {
-		const networks = "10.1.0.0/16,DE,,,\n"
-		ns1, ns2, ns3 := l.members("geo: {database: world.mmdb, networks: zones/offices.csv}")
-		ns1.Write("zones/offices.csv", networks)
+		ns1, ns2, ns3 := l.members(officesInGit)
+		ns1.Write("zones/offices.csv", offices)
 		push := l.checkOut(ns1, ns2, ns3)
 		l.begin()
-		ns1.sh("rm work/offices.csv") // a mistake in a zone would only hold that zone
+		ns1.sh("rm work/offices.csv")
 		push()
 		ns2.sh("! geodns pull")
 		ns1.reports().says("or in the repository")
-		ns1.Write("work/offices.csv", networks)
+		ns1.Write("work/offices.csv", offices)
 		push()
 		ns1.sh("geodns pull") // the timer of ns2 has yet to fire
 		ns2.eventually("! geodns status --long | grep 'has been failing'")

@@ -152,18 +152,27 @@ var zoneCases = []remedy{
 		ns2.reports().run("geodns reload")
 	}},
 	{code: problem.PullFailed, play: func(l *lab) {
-		s := l.server()
+		s := l.server(officesInGit)
+		s.Write("zones/offices.csv", offices)
 		push := l.checkOut(s)
-		push("www A 192.0.2")
+		s.sh("rm work/offices.csv")
+		push()
 		s.start().sh("! geodns pull")
-		s.reports().says("shop.example.zone:5")
-		push("www A 192.0.2.1")
+		s.reports().says("offices.csv")
+		s.Write("work/offices.csv", offices)
+		push()
 		s.sh("geodns pull") // the timer's next run
 	}},
 	{code: problem.DNSSEC, play: func(l *lab) {
 		importKeys(l.server(signed).start().loseKeys().reports())
 	}},
 }
+
+// A commit without this file is rejected, whereas a mistake in a zone only holds that zone.
+const (
+	officesInGit = "geo: {database: world.mmdb, networks: zones/offices.csv}"
+	offices      = "10.1.0.0/16,DE,,,\n"
+)
 
 // withReplacedAddress returns a server on which updates have replaced oldAddress, which is in its file.
 func (l *lab) withReplacedAddress() *server {
