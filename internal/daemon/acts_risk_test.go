@@ -108,7 +108,8 @@ func (x *stage) confirmEdits() {
 	s, err := x.control().Status(x.ctx, false)
 	for _, z := range x.zones {
 		isHeld := func(b control.Zone) bool { return b.Name == z.name && b.Confirm != "" }
-		if err == nil && !z.copied && z.disk != z.text && slices.ContainsFunc(s.Broken, isHeld) {
+		isBroken := z.file.broken && z.disk != "" // while its directory is not mounted, that would confirm a removal
+		if err == nil && !z.copied && !isBroken && z.disk != z.text && slices.ContainsFunc(s.Broken, isHeld) {
 			_, _ = x.control().ReloadZone(x.ctx, z.name, true) // the comparison shows an edit that stays held
 		}
 	}
