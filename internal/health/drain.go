@@ -82,17 +82,42 @@ func (l Drains) With(d Drain, now time.Time) Drains {
 	return append(out, d).Sorted()
 }
 
+// Continue returns d with the start of the active drains that it extends, whoever set them.
+func (l Drains) Continue(d Drain, now time.Time) Drain {
+	if !d.Active(now) {
+		return d
+	}
+	for i := range l {
+		old := &l[i]
+		extends := d.hasScopeOf(old) && old.Isolated == d.Isolated && old.Active(now) && d.lastsAsLong(old)
+		// With the same start, d would replace a longer drain of its own token.
+		shortens := slices.ContainsFunc(l, func(own Drain) bool {
+			return d.hasScopeOf(&own) && own.Token == d.Token && own.From.Equal(old.From) && !d.lastsAsLong(&own)
+		})
+		if extends && !shortens && old.From.Before(d.From) {
+			d.From = old.From
+		}
+	}
+	return d
+}
+
+func (d *Drain) hasScopeOf(other *Drain) bool {
+	return other.Name == d.Name && other.Owner == d.Owner && strings.EqualFold(other.Zone, d.Zone)
+}
+
+func (d *Drain) lastsAsLong(other *Drain) bool {
+	return d.Until.IsZero() || (!other.Until.IsZero() && !d.Until.Before(other.Until))
+}
+
 // replaces reports whether d takes the place of an earlier drain; see Drains.With.
 func (d *Drain) replaces(old *Drain, now time.Time) bool {
-	sameScope := old.Name == d.Name && old.Owner == d.Owner && strings.EqualFold(old.Zone, d.Zone)
-	if !sameScope || old.Token != d.Token {
+	if !d.hasScopeOf(old) || old.Token != d.Token {
 		return false
 	}
 	if d.Isolated && !old.Isolated {
 		return false // d ends with the isolation, and old must outlast that
 	}
-	lastsAsLong := d.Until.IsZero() || (!old.Until.IsZero() && !d.Until.Before(old.Until))
-	prolongs := old.Active(now) && d.Active(now) && lastsAsLong
+	prolongs := old.Active(now) && d.Active(now) && d.lastsAsLong(old)
 	return prolongs || old.From.Equal(d.From)
 }
 

@@ -91,3 +91,37 @@ func TestTurn(t *testing.T) {
 		t.Errorf("after the last drain, NextTransition = %s, want zero", got)
 	}
 }
+
+// Regression: an extended drain began again, and so did the time since which its nodes could be switched off.
+func TestContinue(t *testing.T) {
+	at := func(minutes int) time.Time { return start.Add(time.Duration(minutes) * time.Minute) }
+	lon := func(token string, from, until int) Drain {
+		return Drain{Name: "lon", Token: token, From: at(from), Until: at(until)}
+	}
+	tests := []struct {
+		name string
+		has  Drains
+		add  Drain // added at minute 10
+		want Drains
+	}{
+		{"a longer one", Drains{lon("", 0, 60)}, lon("", 10, 90), Drains{lon("", 0, 90)}},
+		{"a shorter one", Drains{lon("", 0, 60)}, lon("", 10, 30), Drains{lon("", 0, 60), lon("", 10, 30)}},
+		{"one that outlasts two", Drains{lon("", 0, 60), lon("", 5, 30)}, lon("", 10, 90), Drains{lon("", 0, 90)}},
+		{"one for later", Drains{lon("", 0, 60)}, lon("", 20, 90), Drains{lon("", 0, 60), lon("", 20, 90)}},
+		{"one after the end", Drains{lon("", 0, 10)}, lon("", 10, 90), Drains{lon("", 0, 10), lon("", 10, 90)}},
+		{"that of a token", Drains{lon("ci", 0, 60)}, lon("", 10, 90), Drains{lon("ci", 0, 60), lon("", 0, 90)}},
+		{
+			"that of a token, after a longer extension", Drains{lon("ci", 0, 60), lon("", 0, 200)}, lon("", 10, 90),
+			Drains{lon("ci", 0, 60), lon("", 0, 200), lon("", 10, 90)},
+		},
+		{
+			"one for a single zone", Drains{lon("", 0, 60)}, Drain{Zone: "a.", Name: "lon", From: at(10)},
+			Drains{lon("", 0, 60), {Zone: "a.", Name: "lon", From: at(10)}},
+		},
+	}
+	for _, tt := range tests {
+		if got := tt.has.With(tt.has.Continue(tt.add, at(10)), at(10)); !slices.Equal(got, tt.want) {
+			t.Errorf("%s: %v, want %v", tt.name, got, tt.want)
+		}
+	}
+}

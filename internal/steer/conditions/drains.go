@@ -241,8 +241,9 @@ func (k *SnapshotKeeper) Drain(o DrainOrder) (out Drained, err error) {
 			return false
 		}
 		list := n.local
-		for _, one := range out.Drains {
-			list = list.With(one, n.clock)
+		for i := range out.Drains {
+			out.Drains[i] = list.Continue(out.Drains[i], n.clock)
+			list = list.With(out.Drains[i], n.clock)
 		}
 		if err = n.checkScheduled(o.By, list); err != nil {
 			return false
