@@ -13,8 +13,6 @@ type Overview struct {
 	Version string    `json:"version"`
 	At      time.Time `json:"at"`
 	CLI     CLI       `json:"cli"`
-	// Here is CLI for the commands that would otherwise follow the primary. Only the page uses it.
-	Here CLI `json:"-"`
 	// Incidents is sorted worst first. If nothing is wrong, it has one entry with LevelOK.
 	Incidents   []Incident  `json:"incidents"`
 	Changes     []Event     `json:"changes"` // newest first
@@ -167,6 +165,8 @@ type SiteView struct {
 	Zones []string `json:"zones,omitempty"`
 	// Secondary is set if secondary zones use the site, so that it should be drained on the primary.
 	Secondary bool `json:"secondary,omitempty"`
+	// Drain says how to drain the site, or how to cancel what drains it. Only the page uses it.
+	Drain Advice `json:"-"`
 	// Nodes is sorted by name. If it is truncated, healthy nodes are omitted first.
 	Nodes    []NodeView `json:"nodes"`
 	NodesUp  int        `json:"nodes-up"`

@@ -23,7 +23,7 @@ func findLostSites(s *survey) []finding {
 		s.recovery.noteWaiting(&f, m.dead)
 		oldAnswersFail := !f.nodesReturn && findTies(s, m.nodes) == nil && !mayBeBeyondCut(s, m.nodes)
 		if oldAnswersFail && m.endsWithCaches(s.Now) {
-			f.Until = m.expires
+			f.Until = s.clock.roundUp(m.expires) // as in the headline
 		}
 		noteExpiry(s, &m, at.Name)
 		f.describe = func(x *control.Incident) { describeLostSite(s, x, at, &m) }

@@ -95,7 +95,7 @@ func Incidents(in *Input) []control.Incident { return incidents(newSurvey(in)) }
 func Build(in *Input) control.Overview {
 	s := newSurvey(in)
 	o := control.Overview{
-		Server: in.Server, Version: in.Status.Version, At: in.Now, CLI: in.CLI, Here: s.adviser.here(),
+		Server: in.Server, Version: in.Status.Version, At: in.Now, CLI: in.CLI,
 		Incidents: incidents(s), Next: upcoming(s), Fleet: placedFleet(s),
 		Sites: []control.SiteView{}, SitesAll: len(s.sites),
 		Names: []control.NameView{}, NamesAll: len(s.names), ZonesAll: zoneCount(in),
@@ -104,6 +104,7 @@ func Build(in *Input) control.Overview {
 	s.addResponseTimes()
 	ids := map[siteKey]string{}
 	for _, x := range first(s.sites, maxSites) {
+		x.Drain = adviseOnSite(s, x)
 		o.Sites, ids[x.key] = append(o.Sites, x.view()), x.ID
 	}
 	for _, n := range first(s.names, maxNames) {

@@ -87,6 +87,12 @@ func (bd *builder) addNames(z *snapshot.Served) {
 			for _, u := range report.Uses(m, r, c.Type) {
 				bd.addUse(n, bd.node(&u), &u)
 			}
+			for j := range c.Sites {
+				if at := &c.Sites[j]; c.NeedsSite(r, at) {
+					x := bd.site(&m.Sites[m.SiteOf(r, at.Site)])
+					x.neededBy = append(x.neededBy, n)
+				}
+			}
 			if r.Kind() == steer.Aliases {
 				for _, at := range c.Sites {
 					x := bd.site(&m.Sites[m.SiteOf(r, at.Site)])

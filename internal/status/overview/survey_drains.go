@@ -43,6 +43,17 @@ func (dl *drainList) zoneFlag(d *control.Drain) string {
 	return d.Zone
 }
 
+// zoneToExtend is like zoneFlag, for the command that extends a drain. Without its zone, that command would begin a new drain.
+func (dl *drainList) zoneToExtend(d *control.Drain) string {
+	inOtherZone := func(o control.Drain) bool {
+		return o.Primary && o.Name == d.Name && o.Until.Equal(d.Until) && o.Zone != d.Zone
+	}
+	if d.AllZones || slices.ContainsFunc(dl.Status.Nodes.Drains, inOtherZone) {
+		return dl.zoneFlag(d)
+	}
+	return d.Zone
+}
+
 // inForce returns the active drains. Overlapping ones of the same thing count as the one that ends last,
 // with the earliest start.
 func (dl *drainList) inForce() (list []control.Drain) {
@@ -85,6 +96,15 @@ func (dl *drainList) drained(d *control.Drain) ([]*node, []*site) {
 		nodes = where(nodes, func(n *node) bool { return n.drained || !n.hostHas(d) })
 	}
 	return nodes, where(dl.byLabel[d.Name], func(x *site) bool { return x.coveredBy(d) })
+}
+
+// findKeepingOut returns the active drains of a whole site. If all its nodes are drained, it adds their drains.
+func (dl *drainList) findKeepingOut(x *site) []control.Drain {
+	return where(dl.list, func(d control.Drain) bool {
+		ofWholeSite := d.Owner == "" && x.coveredBy(&d)
+		ofNodes := x.Health == control.HealthDrained && slices.ContainsFunc(x.nodes, func(n *node) bool { return n.coveredBy(&d) })
+		return d.Active && (ofWholeSite || ofNodes)
+	})
 }
 
 // missedAddresses returns the addresses that a drain for all names may have missed.

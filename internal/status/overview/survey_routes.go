@@ -42,6 +42,7 @@ func (bd *builder) route(n *name) {
 			for _, from := range where(bd.sitesOf(usual), func(x *site) bool { return !slices.Contains(to, x) }) {
 				for _, x := range to {
 					from.movedTo = lists.AppendNew(from.movedTo, x)
+					from.movedOf = lists.AppendNew(from.movedOf, n)
 				}
 			}
 		}

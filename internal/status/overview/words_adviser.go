@@ -149,14 +149,20 @@ func (ad *adviser) cliToDrain(x *site) (cli control.CLI, on string) {
 	return control.OnPrimary(), ad.onPrimary(zones...)
 }
 
-// drainCommand returns a command line that drains a site, but nothing else with the same label, and
-// where to run it.
+// drainCommand returns a command line that drains a site for its repair, and where to run it.
 func (ad *adviser) drainCommand(x *site) (line, on string) {
 	cli, on := ad.cliToDrain(x)
-	in := func(zone string) string {
-		return command(cli, "drain", x.Label, zone, "--for", "6h", "--reason", "repair")
+	flags := []string{"--for", "6h", "--reason", "repair"}
+	if len(x.neededBy) > 0 {
+		flags = append(flags, "--force")
 	}
-	return cmp.Or(strings.Join(lists.Map(x.Zones, in), "; "), in("")), on
+	return commandToDrain(cli, x, flags...), on
+}
+
+// commandToDrain returns a command line that drains a site, but nothing else with the same label.
+func commandToDrain(cli control.CLI, x *site, flags ...string) string {
+	in := func(zone string) string { return command(cli, "drain", x.Label, zone, flags...) }
+	return cmp.Or(strings.Join(lists.Map(x.Zones, in), "; "), in(""))
 }
 
 // nextPrimary returns the server that should replace a lost primary, and the command line for it.

@@ -47,7 +47,7 @@ func describeDrain(s *survey, x *control.Incident, d *control.Drain, state *drai
 	if !d.Until.IsZero() {
 		hours := fmt.Sprintf("%dh", int(d.Until.Sub(s.Now).Hours())+3)
 		fix = todo("Finish by "+s.clock.format(d.Until)+".", "Or extend the drain"+on+", or end it early:",
-			commandOn(cli, "drain", d, s.drains.zoneFlag(d), "--for", hours, "--reason", cmp.Or(d.Reason, "maintenance")),
+			commandOn(cli, "drain", d, s.drains.zoneToExtend(d), "--for", hours, "--reason", cmp.Or(d.Reason, "maintenance")),
 			fix.Commands[0])
 	}
 	notes := roleWarnings(s, d)

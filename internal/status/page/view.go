@@ -40,8 +40,9 @@ func newView(o control.Overview) *view {
 			v.Main = append(v.Main, site{SiteView: s, View: v, Squares: len(v.Main) < shownRows})
 		}
 	}
-	if v.Verdict().Level == control.LevelPlanned {
-		v.Tone = control.LevelPlanned
+	// Traffic stays on the map for a minute after the drain or outage that moved it.
+	if level := v.Verdict().Level; level == control.LevelPlanned || level == control.LevelOK {
+		v.Tone = level
 	}
 	return v
 }
@@ -103,6 +104,29 @@ func (v *view) Others() folded[incident] {
 // Sentences splits the headline, so that it wraps between sentences.
 func (in incident) Sentences() []string { return strings.SplitAfter(in.Headline, ". ") }
 
+// EffectList returns the consequences for the wall, which cannot scroll.
+func (in incident) EffectList() folded[string] { return fold(in.Effects(), shownEvents-1) }
+
+// wallIncidents holds the outages on the wall besides the verdict.
+type wallIncidents struct {
+	Headlines, Smaller []incident
+	More               int
+}
+
+// WallOthers gives a headline to each outage that has the verdict's level or kind.
+func (v *view) WallOthers() (w wallIncidents) {
+	verdict, others := v.Verdict(), v.Others()
+	w.More = len(others.More)
+	for _, in := range others.Shown {
+		if in.Level == verdict.Level || in.Kind == verdict.Kind {
+			w.Headlines = append(w.Headlines, in)
+		} else {
+			w.Smaller = append(w.Smaller, in)
+		}
+	}
+	return w
+}
+
 type countdown struct {
 	From, To, Left string
 	Percent        int
@@ -115,8 +139,11 @@ func (in incident) Countdown() *countdown {
 	if in.Since.IsZero() || left <= 0 {
 		return nil
 	}
-	c := &countdown{v.Clock(in.Since), v.Clock(in.Until), humanize.Span(left), max(1, int(share(float64(total-left), float64(total))))}
-	if total < 2*time.Minute {
+	c := &countdown{
+		From: v.Clock(in.Since), To: v.Clock(in.Until), Left: humanize.Span(left + time.Second - 1),
+		Percent: max(1, int(share(float64(total-left), float64(total)))),
+	}
+	if left < 10*time.Minute { // the headline has seconds too
 		c.From, c.To = in.Since.UTC().Format(time.TimeOnly), in.Until.UTC().Format(time.TimeOnly)
 	}
 	return c
@@ -153,23 +180,6 @@ func (s site) Bar() (bar struct{ Own, Moved int }) {
 
 func (s site) History() []control.Event {
 	return slices.DeleteFunc(slices.Clone(s.View.Changes), func(e control.Event) bool { return e.Site != s.ID })
-}
-
-// Command returns the command that drains the site, or cancels its drain.
-func (s site) Command() string {
-	verb, args := "drain", []string{"--for", "1h"}
-	if s.Health == control.HealthDrained {
-		verb, args = "undrain", nil
-	}
-	cli := s.View.Here
-	if s.Secondary {
-		cli = control.OnPrimary()
-	}
-	var commands []string
-	for _, zone := range s.Zones {
-		commands = append(commands, cli.CommandOn(verb, s.Label, append(args, "--zone", zone)...))
-	}
-	return cmp.Or(strings.Join(commands, "; "), cli.CommandOn(verb, s.Label, args...))
 }
 
 // trouble groups nodes that are out of service, or flaky, for the same reason.

@@ -128,6 +128,21 @@ func (c *Census) LosesLastNode(before *Census) bool {
 	return slices.ContainsFunc(c.Stranded, func(site string) bool { return !slices.Contains(before.Stranded, site) })
 }
 
+// NeedsSite reports whether some clients of a rule would lose their last live record if one of Sites were drained.
+func (c *Census) NeedsSite(r *steer.Rule, at *SiteCount) bool {
+	// A drain moves neither a manual failover nor a writable database, and a CNAME has its default.
+	if at.Up == 0 || r.Spec.ByHand || c.Writer || c.Type == wire.TypeCNAME {
+		return false
+	}
+	if at.Up == c.Up {
+		return true
+	}
+	return r.Confines() && slices.ContainsFunc(r.Map().Confined, func(group []steer.SiteID) bool {
+		standsIn := func(s SiteCount) bool { return s.Site != at.Site && s.Up > 0 && slices.Contains(group, s.Site) }
+		return slices.Contains(group, at.Site) && !slices.ContainsFunc(c.Sites, standsIn)
+	})
+}
+
 // CensusOf counts a rule's records by type. It skips failover records that are in no step, since they
 // are never returned. c may be any idle Chooser.
 func CensusOf(b *steer.LiveProgram, r *steer.Rule, v *health.Verdicts, c *steer.Chooser) (list []Census) {
