@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/http"
 	"net/netip"
+	"net/url"
 	"strconv"
 	"strings"
 	"time"
@@ -78,9 +79,11 @@ type explanation struct {
 	At               time.Time
 	Headline, Detail string
 	Diagrams         []diagram
+	Similar          []control.Question // steered names, if the name was not found
 }
 
 func (h *Handler) explainPage(q control.Question, v *view) *response {
+	q.Name = hostOf(q.Name)
 	e, status := &explanation{View: v, Form: form{q, v.Names}, At: time.Now()}, http.StatusOK
 	if q.Name == "" {
 		e.Headline, e.Detail = "Which answer does a client get, and why?", "Enter a name and the address of a client or its resolver."
@@ -90,8 +93,25 @@ func (h *Handler) explainPage(q control.Question, v *view) *response {
 		status = http.StatusBadRequest
 	} else {
 		e.describe(r)
+		if notFound := r.Answer.Rcode == "NXDOMAIN" && len(r.Path) == 1; notFound || r.Zone == nil {
+			e.Similar = h.src.Similar(q)
+		}
 	}
 	return newResponse(status, typeHTML, []byte(h.renderer().render("explain", e)))
+}
+
+// hostOf returns the host of a pasted URL, which may lack its scheme. It returns other text unchanged.
+func hostOf(text string) string {
+	address := text
+	if !strings.Contains(text, "://") {
+		address = "//" + text
+	}
+	u, err := url.Parse(address)
+	// Names in classless reverse zones have a slash too (RFC 2317).
+	if err != nil || u.Hostname() == "" || strings.HasSuffix(strings.ToLower(strings.TrimSuffix(text, ".")), ".arpa") {
+		return text
+	}
+	return u.Hostname()
 }
 
 func (e *explanation) describe(r *explain.Report) {

@@ -12,6 +12,8 @@ import (
 	"fmt"
 	"net/http"
 	"net/netip"
+	"net/url"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -39,6 +41,8 @@ type Sources struct {
 	Status   func() control.Status
 	Peers    func() control.Peers
 	Explain  func(control.Question) (*explain.Report, error)
+	// Similar returns the steered names that a user may have meant, each with a type that is steered.
+	Similar func(control.Question) []control.Question
 	// Allow returns the networks that may use the page and the API.
 	Allow func() []netip.Prefix
 	// ProbeAgent is the User-Agent that health checks send. Requests with this prefix are refused.
@@ -75,6 +79,8 @@ func newHandler(src Sources, cpu func() time.Duration) *Handler {
 	h.mux.Handle("GET /{$}", cached(h.snapshots, func(s *snapshot) *response { return s.index.document() }))
 	h.mux.Handle("GET /wall", cached(h.snapshots, func(s *snapshot) *response { return s.wall.document() }))
 	h.mux.Handle("GET /explain", h.explained(h.explainPage))
+	h.mux.HandleFunc("GET /wall/{$}", dropSlash)
+	h.mux.HandleFunc("GET /explain/{$}", dropSlash)
 	h.mux.HandleFunc("GET /events", h.events)
 	h.mux.HandleFunc("GET /assets/{name}", h.asset)
 	h.mux.Handle("GET /api/v1/overview", cached(h.snapshots, func(s *snapshot) *response { return s.json() }))
@@ -114,6 +120,14 @@ func (s *Sources) Refusal(r *http.Request) string {
 		return "other websites may link to the status page, but may not load or embed it"
 	}
 	return ""
+}
+
+// dropSlash redirects to the path without its final slash. http.Redirect would make the URL absolute, and so lose a
+// reverse proxy's prefix.
+func dropSlash(w http.ResponseWriter, r *http.Request) {
+	to := url.URL{Path: "../" + path.Base(r.URL.Path), RawQuery: r.URL.RawQuery}
+	w.Header().Set("Location", to.String())
+	w.WriteHeader(http.StatusFound)
 }
 
 func peerOf(r *http.Request) netip.Addr {

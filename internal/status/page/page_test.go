@@ -225,3 +225,21 @@ func TestPinnedChangeNeedsNoClick(t *testing.T) {
 		}
 	})
 }
+
+func TestCountdownHasTheSecondsOfTheHeadline(t *testing.T) {
+	now := time.Date(2026, 11, 20, 2, 14, 0, 5e8, time.UTC)
+	x := control.Incident{Since: now.Add(-5 * time.Minute), Until: now.Add(time.Second / 2)}
+	c := newView(control.Overview{At: now, Incidents: []control.Incident{x}}).Verdict().Countdown()
+	if c.To != "02:14:01" || c.Left != "1 second" {
+		t.Errorf("the countdown is %+v, want 1 second left until 02:14:01", c)
+	}
+}
+
+// Regression: the title ended at the first full stop, even within a name.
+func TestTitle(t *testing.T) {
+	x := control.Incident{Level: control.LevelWarning, Headline: "St. Louis is down."}
+	const want = "WARNING: St. Louis is down · ns1 · geodns"
+	if got := newView(control.Overview{Server: "ns1", Incidents: []control.Incident{x}}).Title(); got != want {
+		t.Errorf("Title() = %q, want %q", got, want)
+	}
+}

@@ -15,7 +15,7 @@ func (v *view) Title() string {
 	worst := v.Verdict()
 	state := "OK"
 	if worst.Level != control.LevelOK {
-		state = strings.ToUpper(string(worst.Level)) + ": " + strings.TrimRight(worst.Sentences()[0], ". ")
+		state = strings.ToUpper(string(worst.Level)) + ": " + strings.TrimSuffix(worst.Headline, ".")
 	}
 	return state + " · " + v.Server + " · geodns"
 }

@@ -130,9 +130,10 @@ func (e *Endpoint) StopAccepting() {
 func SourcesOf(ad *admin.Admin) Sources {
 	from := page.Sources{
 		Overview: ad.Incidents.Overview, Explain: ad.Explainer.Report, Reached: ad.Reached, ProbeAgent: probe.UserAgent,
-		Status: func() control.Status { return ad.Incidents.Status(false) },
-		Peers:  func() control.Peers { return ad.Commands.Peers(false) },
-		Allow:  func() []netip.Prefix { return ad.Settings.Config().PageAllow },
+		Similar: ad.Explainer.FindSimilar,
+		Status:  func() control.Status { return ad.Incidents.Status(false) },
+		Peers:   func() control.Peers { return ad.Commands.Peers(false) },
+		Allow:   func() []netip.Prefix { return ad.Settings.Config().PageAllow },
 	}
 	return Sources{
 		Metrics: metrics.NewRegistry(ad), Snapshot: ad.Snapshot, Page: page.New(from), Health: ad.Readiness.Health,

@@ -1,8 +1,8 @@
 // Live updates and Copy buttons. The server renders everything else.
 "use strict";
 
-const STALE = 10000; // ms until the age of the data is highlighted
-const LOST = 30000; // ms without contact until the verdict is withdrawn
+const STALE = 10000; // ms until the page says that its data is old
+const LOST = 30000; // ms without contact until advice replaces the verdict
 const RETRY = 2000;
 const root = document.documentElement;
 const { events, revision } = document.body.dataset;
@@ -10,6 +10,7 @@ let stream, opened;
 let contact = Date.now();
 let built = contact;
 let confirmed = false; // the server has reported the age of the data
+let shown = contact; // when the tab last became visible
 
 const keyOf = (node) => `${node.nodeName} ${node.dataset?.key}`;
 
@@ -76,27 +77,50 @@ function connect() {
     contact = Date.now();
     built = contact - age;
     confirmed = true;
-    root.classList.remove("lost");
-    showAge();
+    showContact();
   });
 }
 
-function showAge() {
-  const age = Date.now() - built;
-  const s = Math.floor(age / 1000);
-  const text = s < 120 ? `${s} s` : s < 7200 ? `${Math.floor(s / 60)} min` : `${Math.floor(s / 3600)} h`;
-  document.title = document.querySelector(root.classList.contains("lost") ? "#lost" : "[data-title]").dataset.title;
+function formatSpan(ms) {
+  const s = Math.floor(ms / 1000);
+  return s < 120 ? `${s} s` : s < 7200 ? `${Math.floor(s / 60)} min` : `${Math.floor(s / 3600)} h`;
+}
+
+// since also counts the time by which the clock was set back, so that this cannot hide a silence.
+const since = (time) => Math.abs(Date.now() - time);
+
+function showContact() {
+  const age = since(built);
+  const silent = since(contact) > STALE;
+  const reconnecting = document.hidden || since(shown) < RETRY;
   root.classList.toggle("stale", age > STALE);
-  document.getElementById("age").textContent = age > STALE ? `Data is ${text} old` : !confirmed ? "" : s < 2 ? " · live" : ` · ${text} ago`;
+  root.classList.toggle("silent", silent);
+  root.classList.toggle("lost", since(contact) > LOST && !reconnecting);
+  document.getElementById("silent-for").textContent = formatSpan(since(contact));
+  document.getElementById("age").textContent =
+    age > STALE ? `Data is ${formatSpan(age)} old` : !confirmed ? "" : age < 2000 ? " · live" : ` · ${formatSpan(age)} ago`;
+  // A browser may stop a hidden tab's scripts at any time, so its title must stay true without them.
+  const server = document.getElementById("silence").dataset.title;
+  if (document.hidden) document.title = `Paused · ${server}`;
+  else if (silent) document.title = `No data · ${server}`;
+  else document.title = document.querySelector("main [data-title]").dataset.title;
+  if (root.classList.contains("wall")) fitWall();
+}
+
+// fitWall shrinks the wall's text until long names and many incidents fit on the screen.
+function fitWall() {
+  const overflows = (e) => e.scrollHeight > e.clientHeight + 1;
+  for (let percent = 100; percent >= 50; percent -= 5) {
+    root.style.setProperty("--fit", percent / 100);
+    if (![...document.querySelectorAll("main, .board")].some(overflows)) return;
+  }
 }
 
 function watch() {
   if (document.hidden) return;
-  const now = Date.now();
-  showAge();
-  if (now - contact > LOST) root.classList.add("lost");
+  showContact();
   // A connection can also die silently.
-  if (now - Math.max(contact, opened) > (stream.readyState === EventSource.CLOSED ? RETRY : STALE)) connect();
+  if (Math.min(since(contact), since(opened)) > (stream.readyState === EventSource.CLOSED ? RETRY : STALE)) connect();
 }
 
 async function copy({ target }) {
@@ -116,10 +140,12 @@ async function copy({ target }) {
 root.classList.add("scripted");
 document.addEventListener("click", copy);
 if (events) {
-  document.addEventListener("visibilitychange", () => {
-    contact = Math.max(contact, Date.now() - LOST + RETRY); // allow time to reconnect
+  const resume = () => {
+    shown = Date.now();
     connect();
-  });
-  connect();
+    showContact();
+  };
+  document.addEventListener("visibilitychange", resume);
+  resume();
   setInterval(watch, 500);
 }
