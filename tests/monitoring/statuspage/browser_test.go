@@ -29,7 +29,7 @@ const inspect = `axe.run({resultTypes: ["violations"], preload: false}).then(res
 	...problems,
 	...result.violations.map(v => v.id + ": " + v.nodes[0].html + ": " + v.nodes[0].failureSummary),
 	...document.documentElement.scrollWidth > innerWidth ? ["the page scrolls sideways"] : [],
-	...[...document.querySelectorAll(".wall, .board")].filter(e => e.scrollHeight > e.clientHeight + 1).map(() => "the wall does not fit"),
+	...[...document.querySelectorAll(".wall, .wall main, .board")].filter(e => e.scrollHeight > e.clientHeight + 1).map(() => "the wall does not fit"),
 	...document.body.innerHTML.match(/cannot render this section.{200}|ZgotmplZ|NaN/) ?? [],
 ])`
 
@@ -41,8 +41,10 @@ type screen struct {
 var (
 	light = screen{1280, 800, "light"}
 	dark  = screen{1280, 800, "dark"}
-	phone = screen{390, 844, "light"}
+	phone = screen{360, 740, "light"}
 	wall  = screen{1920, 1080, "dark"}
+	// upright is a wall display that is turned by 90 degrees.
+	upright = screen{1080, 1920, "light"}
 )
 
 type browser struct {
@@ -123,6 +125,22 @@ func (b *browser) await(selector, pattern string) {
 		}
 		return ""
 	})
+}
+
+// awaitTrue waits until a script returns true.
+func (b *browser) awaitTrue(script string) {
+	b.t.Helper()
+	eventually(b.t, func() string {
+		if holds, err := chromedp.Run(b.ctx, chromedp.Evaluate[bool](script)); !holds {
+			return fmt.Sprintf("%s is false (%v) on the page with the title %q", script, err, eval[string](b, "document.title"))
+		}
+		return ""
+	})
+}
+
+func (b *browser) awaitTitle(start string) {
+	b.t.Helper()
+	b.awaitTrue(fmt.Sprintf("document.title.startsWith(%q)", start))
 }
 
 // audit checks the accessibility, CSP, layout and uncompressed size of the current state.

@@ -116,6 +116,13 @@ func TestExplain(t *testing.T) {
 		"typo.example.org":                     "gets NXDOMAIN",
 		"example.com":                          "has no zone for example.com",
 		"":                                     "Enter a name",
+		"ww.example.org":                       `gets NXDOMAIN for ww.example.org. Did you mean www.example.org \?`,
+		"www":                                  `Did you mean www.example.org \?`,
+		"shpo.example.org.":                    `Did you mean shop.example.org \?`,
+		"www.example.com":                      `Did you mean www.example.org \?`,
+		"https://www.example.org:8443/a%3Fb":   "gets London, the nearest site",
+		"www.example.org/cart":                 "gets London, the nearest site",
+		"1.0/25.2.0.192.in-addr.arpa":          "has no zone for 1.0/25.2.0.192.in-addr.arpa",
 	} {
 		c.expect("explain?name="+query+"&client="+inLondon, http.StatusOK, want)
 	}

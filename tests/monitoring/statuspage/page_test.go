@@ -5,9 +5,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"net/http/httptest"
-	"net/http/httputil"
-	"net/url"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -22,8 +19,9 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/tests/harness"
-
+	"geodns/tests/harness/needs"
 	"geodns/tests/harness/suite"
+	"geodns/tests/harness/thirdparty"
 )
 
 // The page follows a cluster through its incidents, and passes the audit in each.
@@ -34,6 +32,8 @@ func TestStates(t *testing.T) {
 	t.Run("incidents", func(t *testing.T) { followIncidents(t, b.in(t), takesPictures()) })
 	t.Run("demo", func(t *testing.T) { showsTheDemo(t, b.in(t)) })
 	t.Run("large cluster", func(t *testing.T) { showsALargeCluster(t, b.in(t)) })
+	t.Run("contact", func(t *testing.T) { losesContact(t, b.in(t)) })
+	t.Run("wall", func(t *testing.T) { fitsTheWall(t, b.in(t)) })
 	t.Run("live", func(t *testing.T) { staysLive(t, b.in(t)) }) // last, because it turns scripts off
 }
 
@@ -60,11 +60,16 @@ func followIncidents(t *testing.T, b *browser, thorough bool) {
 	c.geodns("drain", "tyo", "--for", "30m", "--reason", "new switch")
 	b.await("h1", "Tokyo is drained")
 	b.await(".countdown", "minutes left")
+	b.awaitTrue(`!!document.querySelector(".arc.planned")`)
 	pose()
 	b.audit("drain", light)
 	auditAlso("drain-dark", dark)
 	c.run("sh", "-c", eval[string](b, `document.querySelector("[data-key=tyo] .command code").textContent`))
 	b.await("h1", "All sites are up")
+	if eval[bool](b, `!!document.querySelector(".arc.warning")`) {
+		t.Error("the map has amber arcs, although all sites are up")
+	}
+	auditAlso("after-drain", light)
 	stop()
 
 	c = newCluster(t, 3, "") // without the drain's traffic on the map
@@ -77,13 +82,7 @@ func followIncidents(t *testing.T, b *browser, thorough bool) {
 	b.await("[data-key=lon] .problem", "refused")
 	b.await(".verdict .runbook", "runbooks/lost-data-centre.md")
 	b.await("[data-key=nyc] .chips", `nyc1 · \S+ ms`)
-	eventually(t, func() string {
-		const want = "WARNING: London is down"
-		if got := eval[string](b, "document.title"); !strings.HasPrefix(got, want) {
-			return fmt.Sprintf("the title is %q, want %q", got, want)
-		}
-		return ""
-	})
+	b.awaitTitle("WARNING: London is down")
 	b.await("#map .down", "London down")
 	b.await("#names", "nyc was lon")
 	pose()
@@ -93,7 +92,7 @@ func followIncidents(t *testing.T, b *browser, thorough bool) {
 	b.open(c.url("explain?name=www.example.org&client=" + inLondon))
 	b.await("h1", `^This client gets New York, because London is down\.$`)
 	auditAlso("explain", light)
-	b.audit("explain-phone", screen{390, 844, "dark"})
+	b.audit("explain-phone", screen{360, 740, "dark"})
 	b.open(c.url("wall"))
 	b.audit("wall", wall)
 
@@ -118,8 +117,8 @@ func showsTheDemo(t *testing.T, b *browser) {
 	pose()
 	b.await(".verdict:not(.ok), .others, .tag, .problem", "^$") // every place for a warning
 	b.audit("healthy", light)
-	b.use(phone)
-	b.photograph("demo-phone")
+	b.audit("demo-phone", phone)
+	extendsADrainInAFleet(t, demo)
 }
 
 // withFreshData returns a copy of geodns whose built-in geolocation data is dated today. Otherwise the demo would have a
@@ -172,16 +171,25 @@ func showsALargeCluster(t *testing.T, b *browser) {
 	b.audit("300-nodes", light)
 }
 
-// staysLive reaches the page through a proxy's prefix.
+// startNginx puts nginx with its default settings in front of the page, and returns the page's URL, which has a prefix.
+func startNginx(t *testing.T, c *cluster) (page string) {
+	needs.Programs(t, "nginx")
+	address := harness.FreePort(t).String()
+	server := fmt.Sprintf("server { listen %s; location /dns/ { proxy_pass http://%s/; } }", address, c.http)
+	harness.StartServer(t, "nginx", thirdparty.Nginx{Dir: t.TempDir(), HTTP: server})
+	proxy := &cluster{t: t, http: address}
+	proxy.expect("dns/wall/", http.StatusOK, "Next")
+	proxy.expect("dns/explain/?name=www.example.org", http.StatusOK, "This client gets")
+	return proxy.url("dns/")
+}
+
+// staysLive reaches the page through nginx.
 func staysLive(t *testing.T, b *browser) {
 	c := newCluster(t, 2, "")
 	addStuckSecondary(t, c) // early, because a short lag is tolerated
-	forward := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: c.http})
-	proxy := httptest.NewServer(http.StripPrefix("/dns", forward))
-	t.Cleanup(proxy.Close)
-	t.Cleanup(proxy.CloseClientConnections) // the browser outlives this test, and Close would wait for its event streams
+	page := startNginx(t, c)
 	for _, step := range []func(*testing.T, *cluster, *browser){numbersAgree, secondaryIsBehind, updatesKeepState, serverIsLost, worksWithoutScript} {
-		b.open(proxy.URL + "/dns/")
+		b.open(page)
 		step(t, c, b)
 	}
 }
@@ -254,11 +262,12 @@ func updatesKeepState(t *testing.T, c *cluster, b *browser) {
 func serverIsLost(_ *testing.T, c *cluster, b *browser) {
 	b.await("#age", "live")
 	c.stop()
-	eval[int](b, `window.skipping = setInterval(() => skipped += 10000, 100)`)
+	slowDown := b.hurry()
 	b.await("h1", `^No data from \S+ since [\d:]+\.$`)
 	b.await("#age", "^Data is .* old$")
 	b.await("#lost .detail", "Tokyo is down")
-	eval[bool](b, `clearInterval(skipping); true`)
+	b.awaitTitle("No data")
+	slowDown()
 	b.audit("no-contact", dark)
 	c.startNode("tyo1")
 	c.startNode("tyo2")

@@ -53,6 +53,15 @@ func (b *browser) photograph(name string) {
 	}
 }
 
+// photographScreen saves only the part of the page that is in view.
+func (b *browser) photographScreen(name string) {
+	if suite.KeepsArtifacts() {
+		data, err := chromedp.Run(b.ctx, chromedp.CaptureScreenshot())
+		check(b.t, err)
+		check(b.t, os.WriteFile(filepath.Join(b.t.ArtifactDir(), name+".png"), data, 0o644))
+	}
+}
+
 // reduce crops a picture and limits it to 256 colours: the most frequent of each similar shade.
 func reduce(full image.Image, height int) image.Image {
 	small := image.NewPaletted(image.Rect(0, 0, full.Bounds().Dx(), height), nil)
