@@ -76,7 +76,7 @@ func newRoot() *cobra.Command {
 	addSection(root, "change", "Check and apply changes:",
 		review.NewCheck(), review.NewTest(), review.NewDiff(), zones.NewReload(), zones.NewPull(), zones.NewZone())
 	addSection(root, "inspect", "Find out what is happening:",
-		status.NewStatus(), inspect.NewExplain(), inspect.NewLog(), inspect.NewNotifications())
+		status.NewStatus(), inspect.NewHistory(), inspect.NewExplain(), inspect.NewLog(), inspect.NewNotifications())
 	addSection(root, "traffic", "Move traffic, and handle outages:",
 		traffic.NewDrain(), traffic.NewUndrain(), traffic.NewFailback(), traffic.NewPromote(), traffic.NewRoute(), drill.NewDrill())
 	fleet := keys.NewFleet()

@@ -18,6 +18,8 @@ type Commands interface {
 	Peers(all bool) Peers
 	// Explain returns a JSON-encodable report of how a query is answered.
 	Explain(Question) (any, error)
+	// Story returns what happened in a period, and the availability.
+	Story(StoryRequest) (Story, error)
 	// Reload reloads the configuration and any changed zones.
 	Reload(ReloadRequest) Reload
 	// Upgrade starts replacing the process, and calls reply before the old one exits.
@@ -103,6 +105,7 @@ func (h *Handlers) routes() map[string]route {
 				Name: v.Get("name"), Type: v.Get("type"), Client: v.Get("client"), ECS: v.Get("ecs"), Draw: v.Get("draw"),
 			})
 		}),
+		pathStory:  get(h.story),
 		pathReload: {http.MethodPost, h.reload},
 		"/v1/drain": post(h, "drain", Commands.Drain, `{"name": "lon", "zone": "example.org."}`, func(o *DrainRequest) []any {
 			return []any{"name", o.Name, "zone", o.Zone, "force", o.Force, "dry-run", o.DryRun}

@@ -225,6 +225,8 @@ type Target struct {
 	Reason  string    `json:"reason"`
 	Seconds float64   `json:"seconds"`
 	At      time.Time `json:"at"`
+	// Turned is when the probes began to give the result that they give now, or zero.
+	Turned time.Time `json:"-"`
 	// HTTPStatus is the code of the last probe's HTTP response, or 0.
 	HTTPStatus int `json:"http-status,omitempty"`
 	// Expired is set if the last probe failed only because the certificate has expired.

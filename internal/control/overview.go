@@ -19,6 +19,8 @@ type Overview struct {
 	Next        []Event     `json:"next"`    // soonest first
 	NameServers NameServers `json:"name-servers"`
 	Fleet       *Fleet      `json:"fleet,omitempty"`
+	// Past is omitted while the history is being read for the first time.
+	Past *Past `json:"history,omitempty"`
 
 	// The lists are truncated, with problems first. Each has a separate field for its total count.
 	Sites    []SiteView `json:"sites"`
@@ -117,7 +119,7 @@ type Advice struct {
 	NamesServer bool `json:"-"`
 }
 
-// Event is a past or expected change. Subject and Text together form a sentence.
+// Event is a past or expected change. Subject, which may be empty, and Text together form a sentence.
 type Event struct {
 	At time.Time `json:"at,omitzero"`
 	// When is At as text, or a condition such as "once up" if the time is unknown.
@@ -126,12 +128,7 @@ type Event struct {
 	Text    string `json:"text"`
 	By      string `json:"by,omitempty"`   // the user or mechanism that made the change
 	Site    string `json:"site,omitempty"` // the ID of the affected site
-	// Pinned is set for a change that the page must show without a click.
-	Pinned bool `json:"-"`
 }
-
-// ByIncident is the Event.By of the start, change or end of an incident. Such an event has no Subject.
-const ByIncident = "incident"
 
 // NameServers describes whether the name servers serve the same zone versions.
 type NameServers struct {

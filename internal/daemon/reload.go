@@ -15,7 +15,7 @@ import (
 	"geodns/internal/daemon/identity"
 	"geodns/internal/daemon/process"
 	"geodns/internal/service/settings"
-	"geodns/internal/status/overview"
+	"geodns/internal/status/record"
 )
 
 // aliasWait is how long a reload waits for the first look-up of a new ALIAS target, so that it can report a typo.
@@ -142,12 +142,12 @@ func (d *instance) reloadConfig(r *control.Reload, force bool) (followed func(),
 			d.judge.Accept()
 		}
 	}
-	return followed, d.apply(cfg, r, overview.CauseReload)
+	return followed, d.apply(cfg, r, record.CauseReload)
 }
 
 // Apply implements member.Reloader.
 func (d *instance) Apply(cfg *config.Config) error {
-	return d.apply(cfg, &control.Reload{}, overview.CauseRole)
+	return d.apply(cfg, &control.Reload{}, record.CauseRole)
 }
 
 // apply puts cfg in force. cause is logged with the keys that have changed.

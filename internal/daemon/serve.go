@@ -40,6 +40,7 @@ import (
 	"geodns/internal/status/admin"
 	"geodns/internal/status/api"
 	"geodns/internal/status/overview"
+	"geodns/internal/status/record"
 	"geodns/internal/status/web"
 	"geodns/internal/steer/snapshot"
 	"geodns/internal/transfer"
@@ -82,9 +83,11 @@ func Run(ctx context.Context, o Options) error {
 // instance holds the components of a running server.
 type instance struct {
 	service.Parts
-	o       Options
-	level   slog.LevelVar
-	journal overview.Journal
+	o     Options
+	level slog.LevelVar
+	// listener takes the record's events from the log.
+	listener    record.Listener
+	recentZones overview.RecentZones
 
 	// The services, in the order in which they start.
 	geography *geography.Data
@@ -146,7 +149,7 @@ func (d *instance) prepare() (err error) {
 		// The first exec checks run before setUpProcess, which also reports any error.
 		_ = process.KeepCapabilities(math.MaxUint64)
 	}
-	d.Log = slog.New(d.journal.Tap(process.NewLogger(d.o.Stderr, d.o.Terminal, cfg.Log, &d.level).Handler()))
+	d.Log = slog.New(d.listener.Tap(process.NewLogger(d.o.Stderr, d.o.Terminal, cfg.Log, &d.level).Handler()))
 	for _, w := range cfg.Warnings {
 		d.Log.Warn("configuration warning", "event", "config-warning", "warning", w.Error())
 	}
@@ -265,7 +268,7 @@ func (d *instance) serve(ctx context.Context) error {
 	d.member.Start(alive, &d.work.WaitGroup)
 	d.work.Go(func() { d.admin.Notifications.Run(alive) })
 	d.work.Go(func() { d.admin.Incidents.ShareCritical(alive) })
-	d.work.Go(func() { d.admin.Incidents.LogIncidents(alive, d.Log) })
+	d.work.Go(func() { d.admin.Historian.KeepRecord(alive, d.predecessor != nil) })
 	d.work.Go(func() { d.admin.Delegations.Run(alive) })
 	d.awaitOtherServer(alive)
 	d.runWhen(func() bool { return d.member.AwaitBuiltIn(alive) }, d.startOver)

@@ -31,7 +31,7 @@
 //
 // # Layouts
 //
-// The version is MAJOR.MINOR, currently 1.21. A release opens any file whose major version it
+// The version is MAJOR.MINOR, currently 1.22. A release opens any file whose major version it
 // knows. These rules make it always possible to downgrade by one release:
 //
 //   - Additions that can be ignored raise the minor version: a new bucket, a new key, or fields at
@@ -67,4 +67,5 @@
 //     The mark of the peers never says that their copies are free of hidden records, and the file of sent versions never says so either.
 //   - Before 1.20, the steering memory has no checks on trial, and no table signs parts of a large MX or SRV set.
 //     A baseline can have records of type 65303, which are ignored. The notes of an ALIAS never say that it has joined its target's choice.
+//   - Before 1.22, there is no history beside the store. The time before its first line is unknown.
 package zonestore

@@ -17,6 +17,8 @@ const (
 	Sent File = ".sent"
 	// Delegations has the zones that were delegated to this server.
 	Delegations File = ".delegations"
+	// History is the directory of the record of what happened, with a file for each day.
+	History File = ".history"
 	// Geography is the directory with a copy of each accepted geolocation file, for a start while the file is held.
 	Geography File = ".geo"
 	// ServerName says which entry of fleet.servers this machine is. geodns join and operators write it too.
@@ -87,6 +89,7 @@ func ListItems() []Item {
 		{File: Notified, Writer: "status/notification", Backup: Omitted, Encoding: "JSON, by receiver and incident; see savedRecord"},
 		{File: Sent, Writer: "service/persist", Backup: Omitted, Encoding: "JSON, with the store's inode and ctime; see sentFile"},
 		{File: Delegations, Writer: "service/delegation", Backup: Copied, Encoding: "JSON; see memory.go"},
+		{File: History, Writer: "status/record", Backup: Copied, Encoding: "lines with a checksum and JSON; see Line"},
 		{File: Geography, Writer: "geo", Backup: Unneeded, Encoding: "a line with count, size and checksum, then the file; see copies.go"},
 		{File: ServerName, Writer: "daemon/identity", Backup: Omitted, Encoding: "one line with the name"},
 		{File: Withdrawn, Writer: "status/admin", Backup: Omitted, Encoding: "empty; its modification time says since when"},

@@ -11,6 +11,9 @@ const topicDirectMessage = "letter"
 // topicCommand marks a message about a relayed command.
 const topicCommand = "command"
 
+// topicRecord marks a message about the history. It goes only to servers that have announced that they keep one.
+const topicRecord = "record"
+
 // These limit the messages that wait to be read. Later ones are dropped.
 const (
 	maxDirectMessages  = 16
@@ -43,6 +46,11 @@ func (f *Fleet) SendCommand(name string, at netip.AddrPort, data []byte) error {
 	return f.sendDirectMessage(topicCommand, name, at, data)
 }
 
+// SendRecordMessage is like Send, for a message that arrives in RecordMessages.
+func (f *Fleet) SendRecordMessage(name string, at netip.AddrPort, data []byte) error {
+	return f.sendDirectMessage(topicRecord, name, at, data)
+}
+
 func (f *Fleet) sendDirectMessage(topic, name string, at netip.AddrPort, data []byte) error {
 	var m message
 	f.locked(func() {
@@ -56,6 +64,9 @@ func (f *Fleet) Inbox() <-chan DirectMessage { return f.messages }
 
 // Commands returns the messages about relayed commands that arrive.
 func (f *Fleet) Commands() <-chan DirectMessage { return f.commands }
+
+// RecordMessages returns the messages about the history that arrive.
+func (f *Fleet) RecordMessages() <-chan DirectMessage { return f.records }
 
 // receiveDirectMessage queues a message. Fleet.mu is held.
 func (p *peer) receiveDirectMessage(m *message, inbox chan<- DirectMessage) {

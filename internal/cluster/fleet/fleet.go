@@ -90,6 +90,7 @@ type Fleet struct {
 	joinNow   due.Signal
 	messages  chan DirectMessage
 	commands  chan DirectMessage
+	records   chan DirectMessage
 	counting  sync.Mutex // keeps tallies in order on their way to the Voter
 
 	// mu is taken in the engine's callbacks, so the engine must not be called while it is held.
@@ -120,8 +121,9 @@ func Open(o Options, inherited *handover.Sockets) (*Fleet, error) {
 	f := &Fleet{
 		o: o, problems: problems{log: o.Log}, keyring: &memberlist.Keyring{}, stop: func() {}, lookUpHost: net.DefaultResolver.LookupNetIP,
 		reportNow: due.NewSignal(), countNow: due.NewSignal(), joinNow: due.NewSignal(), messages: make(chan DirectMessage, maxDirectMessages),
-		commands: make(chan DirectMessage, maxCommandMessages), listeners: map[string]due.Signal{},
-		boot: rand.Uint64(), named: map[string]*peer{}, dirty: map[*roster][]bool{}, stops: map[string]Stop{},
+		commands: make(chan DirectMessage, maxCommandMessages), records: make(chan DirectMessage, maxDirectMessages),
+		listeners: map[string]due.Signal{},
+		boot:      rand.Uint64(), named: map[string]*peer{}, dirty: map[*roster][]bool{}, stops: map[string]Stop{},
 		renewals: renewals{sent: map[string]sentPacket{}},
 		joins:    joins{resolved: map[string][]netip.AddrPort{}, resolving: map[string]bool{}, conflicts: map[conflict]bool{}},
 	}

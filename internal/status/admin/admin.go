@@ -27,6 +27,7 @@ import (
 	"geodns/internal/status/api"
 	"geodns/internal/status/notification"
 	"geodns/internal/status/overview"
+	"geodns/internal/status/record"
 	"geodns/internal/steer/monitor"
 	"geodns/internal/transfer"
 )
@@ -68,7 +69,8 @@ type Services struct {
 	Keys         *keymgr.KeyKeeper
 	Member       *member.Member // nil without fleet.servers
 	Exchanger    *transfer.Exchanger
-	Journal      *overview.Journal
+	Listener     *record.Listener
+	RecentZones  *overview.RecentZones
 }
 
 // Admin holds the parts of this package, and only wires them. Each part names the services and the other parts that it
@@ -85,6 +87,7 @@ type Admin struct {
 	Explainer   *Explainer
 	Problems    *ProblemCollector
 	Incidents   *IncidentFinder
+	Historian   *Historian
 	Drills      *drill.Runner
 
 	// Commands is what the control socket and the API call. Local is only for the control socket.

@@ -3,14 +3,14 @@ package admin
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"net/netip"
 	"strings"
 	"time"
 
 	"geodns/internal/control"
-	"geodns/internal/status/incidentlog"
+	"geodns/internal/status/history"
 	"geodns/internal/status/overview"
+	"geodns/internal/status/record"
 	"geodns/internal/steer/snapshot"
 )
 
@@ -24,6 +24,7 @@ type IncidentFinder struct {
 	peers    *peerReader
 	surveyor *Surveyor
 	status   *statusReader
+	past     *history.PageCache
 
 	prompt   promptStatus
 	critical criticalExchange
@@ -50,6 +51,7 @@ func (fi *IncidentFinder) Overview() control.Overview {
 	reported := fi.critical.fetchReports()
 	in := fi.surveyor.overviewInput(new(fi.status.readStatus(false)))
 	in.Reported = reported
+	in.Past = fi.past.Get()
 	o := overview.Build(in)
 	o.Notes = fi.listNotes(in.Snapshot)
 	return o
@@ -112,10 +114,9 @@ func (fi *IncidentFinder) findAftermath(q control.AftermathQuery) control.Afterm
 	return overview.FindAftermath(fi.surveyor.overviewInput(new(fi.prompt.readStatus())), q)
 }
 
-// LogIncidents logs when incidents begin, change and end, until ctx is done.
-func (fi *IncidentFinder) LogIncidents(ctx context.Context, log *slog.Logger) {
-	incidentlog.Run(ctx, incidentlog.Uses{
-		Log: log, Stopping: fi.status.Stopping, LastChange: fi.surveyor.Journal.LastChange,
-		Incidents: func() []control.Incident { return fi.findIncidents(fi.prompt.readStatus(), false) },
-	})
+// observe implements incidentlog.Uses.Survey.
+func (fi *IncidentFinder) observe() ([]control.Incident, *record.Sight) {
+	in := fi.surveyor.overviewInput(new(fi.prompt.readStatus()))
+	in.Reported = fi.critical.heardReports()
+	return fi.routine.Observe(*in)
 }

@@ -122,6 +122,7 @@ func TargetOf(t *monitor.Target) control.Target {
 	}
 	out.Damped = t.SuccessesNeeded > t.Rule.Rise
 	out.Held = t.Held
+	out.Turned = t.TurnedAt
 	out.Drilled = t.Drilled
 	out.AwaitsPeers = t.AwaitsPeers
 	out.HTTPStatus = t.Last.Status
@@ -136,6 +137,7 @@ func TargetOf(t *monitor.Target) control.Target {
 		out.FromPeers = true
 		out.Verdict = t.Voted.String()
 		out.Since = t.VotedSince
+		out.Turned = t.VotedSince
 		out.Local = false
 		out.Reason = "as the other name servers report; " + describeBlindness(t)
 	} else if t.NeverPassed {

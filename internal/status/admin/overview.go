@@ -37,7 +37,7 @@ type Surveyor struct {
 	Primary    *primary.Primary
 	Secondary  *secondary.Secondary
 	Files      *files.Loader
-	Journal    *overview.Journal
+	Recent     *overview.RecentZones
 	Drills     *drill.Runner
 
 	meter *overview.Meter
@@ -53,7 +53,7 @@ func (sv *Surveyor) overviewInput(s *control.Status) *overview.Input {
 		Server: sv.Settings.Start.ServerName(), CLI: control.CLI{Program: os.Args[0]},
 		Snapshot: sv.Snapshot.Load(), Status: s, Peers: sv.peers.neededSecondaries(), Now: time.Now(),
 		Target: func(slot uint32) control.Target { return TargetOf(new(sv.Monitor.Target(slot))) },
-		Zones:  sv.zones.zonesIn, Versions: sv.newestVersions, Journal: sv.Journal, Meter: sv.meter, Reports: drainReports(sv.Fleet),
+		Zones:  sv.zones.zonesIn, Versions: sv.newestVersions, Recent: sv.Recent, Meter: sv.meter, Reports: drainReports(sv.Fleet),
 		Own: sv.Settings.OwnAddresses(), Secondaries: sv.peers.secondariesOf, Ask: sv.peers.askSecondary, LookedUp: sv.Primary.LookedUp,
 		PrimaryOf: sv.Settings.PrimaryOf, Catalog: sv.Settings.Config().Fleet.Catalog, OnlyFromNS: sv.Primary.OnlyFromNS,
 		Unneeded:            sv.Primary.Watcher().ListUnneeded(),

@@ -22,7 +22,7 @@ func needs(t *config.Token, path string) (key string, has bool) {
 		return "drain", len(t.Drain) > 0
 	case "/v1/failback":
 		return "failback", t.Failback
-	case "/v1/status", "/v1/peers", "/v1/explain":
+	case "/v1/status", "/v1/peers", "/v1/explain", "/v1/history":
 		return "status", t.Status
 	}
 	return "", false

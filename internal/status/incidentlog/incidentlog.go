@@ -1,5 +1,5 @@
 // Package incidentlog owns the log lines about incidents: one when a warning or a critical incident begins, changes its
-// level, or ends. It logs only what this server sees itself, needs no receiver, and stores nothing.
+// level, or ends. It logs only what this server sees itself, and needs no receiver. Its surveys also feed the record.
 //
 // Invariant: an incident that another one only hides has not ended.
 package incidentlog
@@ -14,6 +14,7 @@ import (
 	"geodns/internal/base/due"
 	"geodns/internal/control"
 	"geodns/internal/status/overview"
+	"geodns/internal/status/record"
 )
 
 // A state gets its line once it has lasted for one of these waits.
@@ -117,6 +118,23 @@ func (r *recorder) needsCloseWatch(now time.Time) bool {
 		}
 	}
 	return false
+}
+
+// addTo adds the logged incidents to a sight, unless it describes their faults itself.
+func (r *recorder) addTo(s *record.Sight) {
+	for id, e := range r.entries {
+		subject := record.Subject{Kind: record.Incident, ID: id}
+		isCritical := e.worst.Level == control.LevelCritical
+		switch {
+		case overview.IsOnRecordOtherwise(e.latest.Kind), e.logged == absent:
+		case e.worst.Cause != "" && !isCritical: // its cause says all
+		case e.level == absent: // it has ended, unless it returns before its line is due
+			s.Recovered[subject] = record.TimeOf(e.changed)
+		default:
+			details := record.Details{Reason: e.worst.Headline, Critical: isCritical, Caused: e.worst.Cause != ""}
+			s.Faults[subject] = record.Fault{Since: record.TimeOf(e.began), Details: details}
+		}
+	}
 }
 
 func causesFirst(a, b *entry) int {

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"geodns/internal/control"
+	"geodns/internal/status/record"
 )
 
 // phase is a time during which the status lists the same incidents.
@@ -37,6 +38,7 @@ type server struct {
 	surveyTakes time.Duration
 	unannounced bool // no phase counts as a change
 	surveys     int
+	sights      []*record.Sight
 }
 
 func (s *server) play(t *testing.T, phases ...phase) (lines []string) {
@@ -52,10 +54,11 @@ func (s *server) play(t *testing.T, phases ...phase) (lines []string) {
 			Run(ctx, Uses{
 				Log: slog.New(slog.NewJSONHandler(&log, nil)), Stopping: new(atomic.Bool),
 				LastChange: func() time.Time { return *changed.Load() },
-				Incidents: func() []control.Incident {
+				See:        func(sight *record.Sight) { s.sights = append(s.sights, sight) },
+				Survey: func() ([]control.Incident, *record.Sight) {
 					s.surveys++
 					time.Sleep(s.surveyTakes)
-					return current.Load().incidents
+					return current.Load().incidents, record.NewSight(record.TimeOf(time.Now()))
 				},
 			})
 		})

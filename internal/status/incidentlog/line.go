@@ -6,7 +6,6 @@ import (
 
 	"geodns/internal/base/humanize"
 	"geodns/internal/control"
-	"geodns/internal/status/overview"
 )
 
 // writeLine always logs a warning, so that a filter which shows the start also shows the end.
@@ -16,15 +15,15 @@ func (r *recorder) writeLine(e *entry, all []control.Incident) {
 	var event, text string
 	switch {
 	case e.logged == absent:
-		event = overview.EventIncidentStarted
+		event = "incident-started"
 		text = "Began (" + string(x.Level) + "): " + describe(&x)
 		e.worst = x
 	case e.level == absent:
-		event = overview.EventIncidentEnded
+		event = "incident-ended"
 		x = e.worst
 		text = "Ended after " + e.formatAge(e.changed) + humanize.Aside(e.describeRecovery()) + ": " + x.Headline + describeRest(&x, all)
 	default:
-		event = overview.EventIncidentChanged
+		event = "incident-changed"
 		text = "Changed to " + string(x.Level) + " after " + e.formatAge(e.changed) + ": " + describe(&x)
 		e.worst = slices.MinFunc([]control.Incident{e.worst, x}, func(a, b control.Incident) int { return control.WorstFirst(a.Level, b.Level) })
 	}

@@ -328,7 +328,7 @@ func (m *simulation) pass(d time.Duration) {
 func (m *simulation) overview() control.Overview {
 	z := m.snapshot.Zones.Get([]byte(simApex))
 	in := &Input{
-		Now: time.Now(), Snapshot: m.snapshot, Status: &control.Status{}, Journal: &Journal{}, Meter: &Meter{CacheTracker: m.cacheTracker},
+		Now: time.Now(), Snapshot: m.snapshot, Status: &control.Status{}, Recent: &RecentZones{}, Meter: &Meter{CacheTracker: m.cacheTracker},
 		Zones: func(map[string]bool) []control.Zone { return nil }, Copies: func() []*control.TransferStatus { return nil },
 		Own: func(a netip.Addr) bool { return a.String() == "10.9.0.1" },
 		Target: func(slot uint32) control.Target {

@@ -62,8 +62,10 @@ type Input struct {
 	// Zones returns the status of the named zones, and Versions the newest edits of one.
 	Zones    func(names map[string]bool) []control.Zone
 	Versions func(zone string) []control.Version
-	Journal  *Journal
-	Meter    *Meter
+	// Past is the history for the page, or nil while it is being read.
+	Past   *control.Past
+	Recent *RecentZones
+	Meter  *Meter
 	// Own reports whether this server has an address. Secondaries returns the monitored secondaries of a
 	// zone, and Ask queries one for a client. Copies returns the state of all secondary zones.
 	Own         func(netip.Addr) bool
@@ -98,7 +100,7 @@ func Build(in *Input) control.Overview {
 		Server: in.Server, Version: in.Status.Version, At: in.Now, CLI: in.CLI,
 		Incidents: incidents(s), Next: upcoming(s), Fleet: placedFleet(s),
 		Sites: []control.SiteView{}, SitesAll: len(s.sites),
-		Names: []control.NameView{}, NamesAll: len(s.names), ZonesAll: zoneCount(in),
+		Names: []control.NameView{}, NamesAll: len(s.names), ZonesAll: zoneCount(in), Past: in.Past,
 	}
 	o.Regions = lists.Map(regions(), func(r region) control.Region { return r.Region })
 	s.addResponseTimes()

@@ -23,8 +23,7 @@ type survey struct {
 	clock    clock
 	adviser  adviser
 	// expiries lists when old answers expire, where the incidents could tell.
-	expiries  []control.Event
-	userNames map[string]string // by uid
+	expiries []control.Event
 	// survivors is the survey without lostWithSites, on first use.
 	survivors *survey
 }
@@ -44,7 +43,6 @@ func assembleSurvey(tp *topology) *survey {
 	s := &survey{
 		topology: tp, kinds: kinds(), problems: problemList{tp.Input}, fleet: fleetView{Input: tp.Input}, drains: listDrains(tp),
 		recovery: recovery{topology: tp}, moves: recentMoves{tp.Now}, ids: alertIDs{tp}, clock: clock{tp.Now},
-		userNames: map[string]string{},
 	}
 	s.poll = serverPoll{topology: tp, fleet: &s.fleet, clock: s.clock}
 	s.tracer = tracer{topology: tp, fleet: &s.fleet, poll: &s.poll, problems: s.problems}

@@ -34,7 +34,7 @@ func listedZones(s *survey) map[string]bool {
 	}
 	// The fleet's catalog is not counted as a zone, so it is listed only if it has a problem.
 	isCatalog := func(name string) bool { return name == s.Catalog }
-	add(slices.DeleteFunc(s.Journal.recentZones(), isCatalog)...)
+	add(slices.DeleteFunc(s.Recent.list(), isCatalog)...)
 	for z := range s.Snapshot.Zones.Each {
 		if name := wire.NameString(z.Apex()); !isCatalog(name) && !add(name) {
 			break

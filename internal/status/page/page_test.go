@@ -213,19 +213,6 @@ func TestServersOnTheMap(t *testing.T) {
 	}
 }
 
-// Regression: in the morning, the night's outage was among the folded changes.
-func TestPinnedChangeNeedsNoClick(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := newFixture(0)
-		f.overview.Changes = slices.Repeat([]control.Event{{Subject: "web1", Text: "up"}}, 20)
-		f.overview.Changes[15] = control.Event{Text: "London is down.", Pinned: true}
-		_, changes, _ := strings.Cut(f.get("/").Body.String(), "Last changes")
-		if shown, _, _ := strings.Cut(changes, "<details"); !strings.Contains(shown, "London is down.") {
-			t.Errorf("the page shows the changes %s, want the pinned one among them", shown)
-		}
-	})
-}
-
 func TestCountdownHasTheSecondsOfTheHeadline(t *testing.T) {
 	now := time.Date(2026, 11, 20, 2, 14, 0, 5e8, time.UTC)
 	x := control.Incident{Since: now.Add(-5 * time.Minute), Until: now.Add(time.Second / 2)}

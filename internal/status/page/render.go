@@ -77,7 +77,7 @@ func (h *Handler) snapshot() *snapshot {
 	v := newView(h.src.Overview())
 	return &snapshot{
 		view: v,
-		index: h.layout(v, "index", "clock", "verdict", "lost", "changes", "next", "servers",
+		index: h.layout(v, "index", "clock", "verdict", "lost", "outages", "uptime", "changes", "next", "servers",
 			"sites", "map", "names", "graphs", "zones"),
 		wall: h.layout(v, "wall", "clock", "wall-verdict", "lost", "wall-sites", "wall-map", "wall-foot"),
 		json: lazy(h.snapshots.budget, func() *response { return jsonResponse(http.StatusOK, v.Overview) }),

@@ -57,22 +57,11 @@ func (v *view) Clock(t time.Time) string {
 
 func (v *view) Age(t time.Time) string { return humanize.Span(v.At.Sub(t)) }
 
-// ChangeList shows the pinned changes besides the newest.
-func (v *view) ChangeList() (list folded[control.Event]) {
-	for i, e := range v.Changes {
-		if i < shownEvents-1 || e.Pinned {
-			list.Shown = append(list.Shown, e)
-		} else {
-			list.More = append(list.More, e)
-		}
-	}
-	return list
-}
-
-func (v *view) NextList() folded[control.Event] { return fold(v.Next, shownEvents-1) }
-func (v *view) ServerList() folded[string]      { return fold(v.NameServers.Details, shownEvents) }
-func (v *view) SiteList() folded[site]          { return fold(v.Main, shownRows) }
-func (v *view) WallSites() folded[site]         { return fold(v.Main, wallSites) }
+func (v *view) ChangeList() folded[control.Event] { return fold(v.Changes, shownEvents-1) }
+func (v *view) NextList() folded[control.Event]   { return fold(v.Next, shownEvents-1) }
+func (v *view) ServerList() folded[string]        { return fold(v.NameServers.Details, shownEvents) }
+func (v *view) SiteList() folded[site]            { return fold(v.Main, shownRows) }
+func (v *view) WallSites() folded[site]           { return fold(v.Main, wallSites) }
 
 // SiteSummary counts the sites by health, as in "1 down, 2 up".
 func (v *view) SiteSummary() string {
@@ -176,10 +165,6 @@ func (s site) Bar() (bar struct{ Own, Moved int }) {
 	whole, moved := max(s.Rate, float64(s.Capacity)), min(s.Moved, s.Rate)
 	bar.Own, bar.Moved = int(share(s.Rate-moved, whole)+0.5), int(share(moved, whole)+0.5)
 	return bar
-}
-
-func (s site) History() []control.Event {
-	return slices.DeleteFunc(slices.Clone(s.View.Changes), func(e control.Event) bool { return e.Site != s.ID })
 }
 
 // trouble groups nodes that are out of service, or flaky, for the same reason.

@@ -55,6 +55,9 @@ func (j *judge) apply(t *target, r probe.Result, began, now time.Time) {
 
 	firstResult := t.lastBegan.IsZero()
 	t.lastBegan = began
+	if wasFailing := t.judged.Fails > 0; firstResult || responded == wasFailing {
+		t.turnedAt = began
+	}
 	t.outcome = outcomeOf(r.OK, wrongRole)
 	t.evidence.note(t.outcome, began)
 	if r.OK {

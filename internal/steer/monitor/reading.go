@@ -29,6 +29,8 @@ type Target struct {
 	// finishes.
 	Last   probe.Result
 	LastAt time.Time
+	// TurnedAt is when the probes began to fail, or to pass again.
+	TurnedAt time.Time
 	// Next is when the next probe starts. It is zero if one is in flight or the target is not
 	// probed. For a target that waits for its turn, it is an estimate.
 	Next time.Time
@@ -212,7 +214,7 @@ func (t *target) snapshot(s schedules, now time.Time) Target {
 		Last: t.last, LastAt: t.lastAt, Joining: t.joining.After(now), Why: t.refused, NeverPassed: t.failsExcused(),
 		Held: !t.deferredSince.IsZero(), ID: t.poll.id, Voted: t.voted(), Disputed: t.poll.disputed, Flaky: t.snapshotFlaky(),
 		Ballot: t.poll.ballot, FromPeers: t.leftToPeers(), AwaitsPeers: t.awaitsPeers(now), VotedSince: t.poll.changedAt,
-		Drilled: t.isDrilled() && t.undrilled.judged.State != health.Down,
+		TurnedAt: t.turnedAt, Drilled: t.isDrilled() && t.undrilled.judged.State != health.Down,
 	}
 	if t.task != nil {
 		out.Next = s.of(&t.check).Next(t.task)

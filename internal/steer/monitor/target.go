@@ -38,6 +38,7 @@ type target struct {
 	judged    health.Target // this server's own verdict
 	last      probe.Result
 	lastAt    time.Time      // when the last result arrived
+	turnedAt  time.Time      // the start of the first probe with the same outcome as the last
 	lastBegan time.Time      // start of the last probe whose result counted
 	outcome   health.Outcome // outcome of that probe
 	refused   string         // if set, why the target is not probed

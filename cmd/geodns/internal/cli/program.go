@@ -44,6 +44,3 @@ func NewGroup(use, short string, commands ...*cobra.Command) *cobra.Command {
 	cmd.AddCommand(commands...)
 	return cmd
 }
-
-// IncidentLog is the command that shows past incidents.
-const IncidentLog = "journalctl -u geodns -p warning"

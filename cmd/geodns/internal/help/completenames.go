@@ -30,7 +30,7 @@ func AddNameCompletion(cmd *cobra.Command) {
 		for _, sub := range cmd.Commands() {
 			AddNameCompletion(sub)
 		}
-	case path == "drain":
+	case path == "drain", path == "history":
 		cmd.ValidArgsFunction = completeFirst(listPlaces("site", "node"), cobra.NoFileCompletions)
 	case path == "undrain":
 		cmd.ValidArgsFunction = completeFirst(listDrains, cobra.NoFileCompletions)

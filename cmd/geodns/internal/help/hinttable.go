@@ -62,7 +62,7 @@ var Leads = []lead{
 	{"sign secure enable on", "dnssec zone", "geodns dnssec status", `Set "dnssec: on" for the zone (docs/dnssec.md), and follow its progress`},
 	{"", "key signing rollover", "geodns dnssec status", ""},
 
-	{"", "info ping top ps uptime active ready doctor alert problem error summary overview", "geodns status", ""},
+	{"", "info ping top ps active ready doctor alert problem error summary overview", "geodns status", ""},
 	{"status drains checks", "", "geodns status --long", listPurpose},
 	{"", nodeNouns + " health healthcheck probe state stat statistic metric name policy drained", "geodns status --long", listPurpose},
 	{showVerbs + " status all", "drain undrain failover", "geodns status --long", listPurpose},
@@ -77,7 +77,8 @@ var Leads = []lead{
 	{"explain", anyAddress + " from", "geodns explain NAME --client ADDRESS", "Show the answer that one client gets"},
 	{"geo lookup", anyAddress, "geodns geo lookup", ""},
 	{"locate geoip where whereis", "", "geodns geo lookup", ""},
-	{"log history event incident journal tail audit", "", cli.IncidentLog, `List past incidents; see also "Last changes" on the status page`},
+	{"log event incident journal tail audit outage uptime availability", "", "geodns history", ""},
+	{"log journal tail", "", "journalctl -u geodns -p warning", "Read the server's warnings"},
 	{"querylog queries tail", "", "geodns log", ""},
 
 	{"failover switch switchover move disable down offline cordon evacuate maintenance maint pause stop", "", "geodns drain", ""},

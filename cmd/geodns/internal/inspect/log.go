@@ -81,45 +81,13 @@ func (x *logCommand) parse(now time.Time, limited bool) (err error) {
 			return fmt.Errorf("--name %q is not a valid domain name: %w", x.name, err)
 		}
 	}
-	yesterday := now.AddDate(0, 0, -1)
-	if f.Since, err = parsePast("--since", x.since, now, yesterday); err != nil {
+	if f.Since, f.Until, err = parsePeriod(x.since, x.until, now); err != nil {
 		return err
-	}
-	if f.Since.After(yesterday) {
-		yesterday = f.Since.In(now.Location()) // so that 09:00 to 10:00 works at 09:30
-	}
-	if f.Until, err = parsePast("--until", x.until, now, yesterday); err != nil {
-		return err
-	}
-	// A time of day just before --since is a slip, and does not mean tomorrow.
-	tomorrow := f.Until.After(now) && f.Until.Day() != now.Day()
-	slip := len(x.until) <= len(time.TimeOnly) && tomorrow && f.Until.Sub(f.Since) > 23*time.Hour
-	reversed := !f.Until.IsZero() && !f.Since.Before(f.Until)
-	if slip || reversed {
-		return errors.New("--since must be earlier than --until")
 	}
 	if x.follow && x.since == "" {
 		f.Since = now
 	}
 	return cli.CheckOutput(x.output)
-}
-
-// parsePast parses an age or a time. A time of day is its first occurrence after the given time.
-func parsePast(flag, text string, now, after time.Time) (time.Time, error) {
-	if age, err := cli.ParseDuration(strings.TrimPrefix(text, "-")); err == nil {
-		return now.Add(-age), nil
-	}
-	if len(text) > len(time.TimeOnly) {
-		after = time.Time{}.In(now.Location()) // cli.ParseAt refuses earlier times
-	}
-	at, err := cli.ParseAt(text, after)
-	if err != nil {
-		if at, err = time.ParseInLocation(time.DateOnly, text, now.Location()); err != nil {
-			return at,
-				fmt.Errorf("%s %q is not a valid time: use a format such as 90m, 3d, 14:30, 2026-11-20 or 2026-11-20T14:30:00Z", flag, text)
-		}
-	}
-	return at, nil
 }
 
 // readConfig parses a configuration without opening its secrets, which only the server may be able to read.
@@ -147,7 +115,7 @@ func (x *logCommand) logs(args []string, c config.Dnstap) ([]string, error) {
 		return nil, fmt.Errorf("%s sends its query log to a collector at %s; specify the collector's files: geodns log FILE",
 			x.config, c.Socket)
 	case c.File == "":
-		return nil, fmt.Errorf("%s has no query log file; %s, or specify a collector's files; for past incidents, run "+cli.IncidentLog,
+		return nil, fmt.Errorf("%s has no query log file; %s, or specify a collector's files; for past incidents, run geodns history",
 			x.config, problem.AnyWorkflow.Apply(`add "dnstap: {file: /var/log/geodns/dnstap}"`))
 	}
 	return []string{c.File}, nil

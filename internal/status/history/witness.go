@@ -1,0 +1,263 @@
+package history
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"geodns/internal/status/record"
+)
+
+// witness is what one server's lines say.
+type witness struct {
+	name, place string
+	// running is the time that its lines account for, and gaps says why they do not for the rest.
+	running spans
+	gaps    []gap
+	watched map[record.Subject]spans
+	faults  map[record.Subject][]fault
+	counted []record.Group
+	events  []record.Event
+
+	// alert is the part of running in which it had its network.
+	// unsure is the part of alert in which it heard no other site, although one may have run.
+	alert, unsure spans
+}
+
+type fault struct {
+	span
+	*record.Details
+}
+
+type gap struct {
+	span
+	why gapCause
+}
+
+type gapCause int
+
+const (
+	stopped gapCause = iota
+	crashed
+	stalled
+	upgraded
+	damaged
+	tooManyLines
+	silent // only other servers know of the gap
+)
+
+// wasAbsent reports whether the server answered no queries during a gap.
+func (g gap) wasAbsent() bool { return g.why == stopped || g.why == crashed || g.why == stalled }
+
+func (w *witness) absences() (list spans) {
+	for _, g := range w.gaps {
+		if g.wasAbsent() {
+			list = append(list, g.span)
+		}
+	}
+	return unite(list)
+}
+
+// findFaults returns when the witness saw a fault, and when it could not judge the subject.
+func (w *witness) findFaults(subject record.Subject) (seen, unknown spans) {
+	for _, f := range w.faults[subject] {
+		if f.Unknown {
+			unknown = append(unknown, f.span)
+		} else {
+			seen = append(seen, f.span)
+		}
+	}
+	return unite(seen).within(w.running...), unite(unknown)
+}
+
+func (w *witness) saw(kind record.Kind, id string) spans {
+	seen, _ := w.findFaults(record.Subject{Kind: kind, ID: id})
+	return seen
+}
+
+// replay follows one server's lines, oldest first.
+type replay struct {
+	*witness
+	labels map[record.Subject]record.Label // shared by all servers
+
+	last record.Time // of the previous line
+	// since is when the current watch began. While it is 0, pause is the gap that has yet to end.
+	since        record.Time
+	pause        gap
+	watchedSince map[record.Subject]record.Time
+	open         map[record.Subject]fault
+}
+
+func newReplay(name string, labels map[record.Subject]record.Label) *replay {
+	return &replay{
+		witness: &witness{name: name, watched: map[record.Subject]spans{}, faults: map[record.Subject][]fault{}},
+		labels:  labels, watchedSince: map[record.Subject]record.Time{}, open: map[record.Subject]fault{},
+	}
+}
+
+// follow applies a line. isWhole is false if it refers to a list that is lost.
+func (r *replay) follow(l *record.Line, isWhole bool) {
+	switch follows := l.Previous == r.last; {
+	case l.Previous > r.last || !isWhole || (!follows && l.Start == nil):
+		r.interrupt(r.last, damaged)
+		r.pause.why = damaged
+	case l.Start == nil:
+	case l.Start.Stalled:
+		r.interrupt(min(l.Start.At, max(r.last, l.Start.LastRan)), stalled)
+	case follows:
+		r.interrupt(min(l.Start.At, max(r.last, l.Start.LastRan)), crashed)
+	default: // the server was restored from a backup
+		r.interrupt(r.last, crashed)
+	}
+	r.last = l.At
+	at := l.At
+	if l.Start != nil {
+		at = l.Start.At
+	}
+	if l.Checkpoint && isWhole {
+		r.restart(l, at)
+	}
+	r.followInventory(l, at)
+	if r.since != 0 {
+		r.followFaults(l, at)
+	}
+	r.counted = append(r.counted, l.Counted...)
+	r.events = append(r.events, l.Events...)
+	if l.Stop {
+		r.interrupt(l.At, stopped)
+	} else if l.Full {
+		r.interrupt(l.At, tooManyLines)
+	}
+}
+
+// interrupt ends the current watch, if there is one.
+func (r *replay) interrupt(at record.Time, why gapCause) {
+	if r.since == 0 {
+		return
+	}
+	r.running = append(r.running, span{r.since, at})
+	r.endFaults(at)
+	r.since, r.pause = 0, gap{span{from: at}, why}
+}
+
+func (r *replay) endFaults(at record.Time) {
+	for subject := range r.open {
+		r.endFault(subject, at)
+	}
+}
+
+func (r *replay) endFault(subject record.Subject, at record.Time) {
+	if f, isOpen := r.open[subject]; isOpen {
+		f.to = at
+		r.faults[subject] = append(r.faults[subject], f)
+		delete(r.open, subject)
+	}
+}
+
+// restart forgets what a checkpoint says anew.
+func (r *replay) restart(l *record.Line, at record.Time) {
+	r.place = l.Place
+	r.endFaults(at)
+	if r.since != 0 {
+		return
+	}
+	r.since = at
+	if l.Start != nil && l.Start.Upgraded && r.pause.why != damaged {
+		r.pause.why = upgraded
+	}
+	if r.pause.to = at; r.pause.from != 0 && r.pause.length() > 0 {
+		r.gaps = append(r.gaps, r.pause)
+	}
+}
+
+func (r *replay) followInventory(l *record.Line, at record.Time) {
+	if l.Inventory {
+		r.unwatchAll(at)
+	}
+	for subject := range subjectsOf(l.Removed) {
+		r.unwatch(subject, at)
+	}
+	for subject, g := range subjectsOf(l.Added) {
+		r.watchedSince[subject] = cmp.Or(r.watchedSince[subject], at)
+		r.labels[subject] = g.Label
+	}
+}
+
+func (r *replay) unwatchAll(at record.Time) {
+	for subject := range r.watchedSince {
+		r.unwatch(subject, at)
+	}
+}
+
+func (r *replay) unwatch(subject record.Subject, at record.Time) {
+	if since, isWatched := r.watchedSince[subject]; isWatched {
+		r.watched[subject] = append(r.watched[subject], span{since, at})
+		delete(r.watchedSince, subject)
+	}
+}
+
+func (r *replay) followFaults(l *record.Line, at record.Time) {
+	for subject, g := range subjectsOf(l.Ended) {
+		r.endFault(subject, g.At)
+	}
+	for subject, g := range subjectsOf(l.Began) {
+		from := g.At
+		if l.Checkpoint {
+			from = at
+		}
+		r.open[subject] = fault{span{from: cmp.Or(r.open[subject].from, from)}, &g.Details}
+	}
+}
+
+// finish ends the replay. until is how long the last line is known to have stayed true.
+func (r *replay) finish(until record.Time) *witness {
+	until = max(until, r.last)
+	isCurrent := until > r.last
+	if r.since == 0 && isCurrent && (r.pause.why == damaged || r.pause.why == tooManyLines) && r.pause.from != 0 {
+		r.gaps = append(r.gaps, gap{span{r.pause.from, until}, r.pause.why})
+	}
+	r.interrupt(until, stopped)
+	r.unwatchAll(until)
+	r.running = unite(r.running)
+	for subject, list := range r.watched {
+		r.watched[subject] = unite(list)
+	}
+	r.alert = r.running.without(r.saw(record.Isolated, ""))
+	return r.witness
+}
+
+// subjectsOf yields each subject of some groups.
+func subjectsOf(groups []record.Group) func(yield func(record.Subject, *record.Group) bool) {
+	return func(yield func(record.Subject, *record.Group) bool) {
+		for i := range groups {
+			for _, id := range groups[i].IDs {
+				if !yield(record.Subject{Kind: groups[i].Kind, ID: id}, &groups[i]) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// hearWitnesses replays the lines of all servers. current says until when some servers' last lines are known to be true.
+func hearWitnesses(lines []record.Line, current map[string]record.Time) *evidence {
+	ev := &evidence{labels: map[record.Subject]record.Label{}, verdicts: map[record.Subject]*verdict{}}
+	broken := restoreLists(lines)
+	ev.peers = groupNames(lines)
+	replays := map[string]*replay{}
+	for i := range lines {
+		l := &lines[i]
+		if replays[l.Server] == nil {
+			replays[l.Server] = newReplay(l.Server, ev.labels)
+		}
+		replays[l.Server].follow(l, !broken[i])
+	}
+	for _, name := range slices.Sorted(maps.Keys(replays)) {
+		ev.witnesses = append(ev.witnesses, replays[name].finish(current[name]))
+	}
+	for _, w := range ev.witnesses {
+		w.unsure = ev.findUnsure(w)
+	}
+	ev.tallies = ev.findTallies()
+	return ev
+}

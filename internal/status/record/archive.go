@@ -1,0 +1,245 @@
+package record
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"geodns/internal/base/due"
+)
+
+const (
+	// keptMonths includes the current month.
+	keptMonths = 14
+	// maxUnwritten limits the lines that wait for a working disk. The oldest are lost first.
+	maxUnwritten = 8 << 20
+	suffix       = ".log"
+)
+
+// Archive holds the lines of all servers, in a directory with a file for each day. It is safe for concurrent use.
+type Archive struct {
+	dir     string // "" without a store
+	version atomic.Uint64
+	changed due.Signal
+
+	writing sync.Mutex // held while the files change
+
+	mu        sync.Mutex // never held while the disk is used
+	unwritten []datedText
+	waiting   int               // the bytes in unwritten
+	sums      map[string]uint64 // caches sumDays
+}
+
+type datedText struct {
+	day string
+	text
+}
+
+// NewArchive returns an archive that keeps its lines in dir, or in memory if dir is "".
+func NewArchive(dir string) *Archive {
+	return &Archive{dir: dir, changed: due.NewSignal(), sums: map[string]uint64{}}
+}
+
+// Version changes whenever lines are added.
+func (a *Archive) Version() uint64 { return a.version.Load() }
+
+// add makes lines of a day readable. flush stores them.
+func (a *Archive) add(day string, lines ...text) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, t := range lines {
+		a.unwritten = append(a.unwritten, datedText{day, t})
+		a.waiting += len(t)
+	}
+	for a.waiting > maxUnwritten && len(a.unwritten) > 1 {
+		a.waiting -= len(a.unwritten[0].text)
+		a.unwritten = a.unwritten[1:]
+	}
+	delete(a.sums, day)
+	a.version.Add(1)
+	a.changed.Wake()
+}
+
+// flush stores the lines that wait. After an error, they go on waiting.
+func (a *Archive) flush() error {
+	a.writing.Lock()
+	defer a.writing.Unlock()
+	if a.dir == "" {
+		return nil
+	}
+	byDay := map[string][]byte{}
+	stored := map[*byte]bool{}
+	for _, x := range a.listUnwritten() {
+		byDay[x.day] = append(append(byDay[x.day], x.text...), '\n')
+		stored[&x.text[0]] = true
+	}
+	for day, data := range byDay {
+		if err := a.appendTo(day, data); err != nil {
+			return err // readers ignore a line that the next attempt repeats
+		}
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.unwritten = slices.DeleteFunc(a.unwritten, func(x datedText) bool { return stored[&x.text[0]] })
+	a.waiting = 0
+	for _, x := range a.unwritten {
+		a.waiting += len(x.text)
+	}
+	return nil
+}
+
+func (a *Archive) listUnwritten() []datedText {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return slices.Clone(a.unwritten)
+}
+
+func (a *Archive) path(day string) string { return filepath.Join(a.dir, day+suffix) }
+
+func (a *Archive) appendTo(day string, data []byte) error {
+	if err := os.MkdirAll(a.dir, 0o750); err != nil {
+		return err
+	}
+	f, err := os.OpenFile(a.path(day), os.O_RDWR|os.O_APPEND|os.O_CREATE, 0o640)
+	if err != nil {
+		return err
+	}
+	if endsWithinLine(f) { // after a power cut or a full disk
+		data = slices.Insert(data, 0, '\n')
+	}
+	_, err = f.Write(data)
+	return errors.Join(err, f.Sync(), f.Close())
+}
+
+func endsWithinLine(f *os.File) bool {
+	info, err := f.Stat()
+	if err != nil || info.Size() == 0 {
+		return false
+	}
+	last := []byte{0}
+	_, _ = f.ReadAt(last, info.Size()-1) // after an error, an empty line does no harm
+	return last[0] != '\n'
+}
+
+func isDay(name string) bool {
+	_, err := time.Parse(time.DateOnly, name)
+	return err == nil
+}
+
+// listDays returns the days that have lines, oldest first.
+func (a *Archive) listDays() (days []string) {
+	for _, x := range a.listUnwritten() {
+		days = append(days, x.day)
+	}
+	entries, _ := os.ReadDir(a.dir) // days that cannot be read are unknown
+	for _, e := range entries {
+		if day, ok := strings.CutSuffix(e.Name(), suffix); ok && isDay(day) {
+			days = append(days, day)
+		}
+	}
+	slices.Sort(days)
+	return slices.Compact(days)
+}
+
+// readDay returns the intact lines of a day, by checksum.
+func (a *Archive) readDay(day string) map[uint32]text {
+	unwritten := a.listUnwritten() // first, because a line leaves that list once it is in the file
+	var data []byte
+	if a.dir != "" {
+		data, _ = os.ReadFile(a.path(day)) // lines that cannot be read are unknown
+	}
+	lines := map[uint32]text{}
+	keep := func(t text) {
+		if sum, ok := t.checksum(); ok {
+			lines[sum] = t
+		}
+	}
+	for line := range bytes.Lines(data) {
+		keep(bytes.TrimRight(line, "\r\n"))
+	}
+	for _, x := range unwritten {
+		if x.day == day {
+			keep(x.text)
+		}
+	}
+	return lines
+}
+
+// Read returns the lines from the first of a month on, because a reader must begin with an inventory. The oldest come first.
+func (a *Archive) Read(within Time) (lines []Line) {
+	for _, day := range a.listDays() {
+		if monthOf(day) >= within.month() {
+			lines = append(lines, a.decodeDay(day)...)
+		}
+	}
+	return lines
+}
+
+func (a *Archive) decodeDay(day string) (lines []Line) {
+	texts := a.readDay(day)
+	for _, sum := range slices.Sorted(maps.Keys(texts)) { // so that all servers order equal times alike
+		if l, ok := texts[sum].decode(); ok {
+			lines = append(lines, l)
+		}
+	}
+	slices.SortStableFunc(lines, func(a, b Line) int { return cmp.Compare(a.At, b.At) })
+	return lines
+}
+
+// findLast returns the time of a server's last line until now, or 0.
+func (a *Archive) findLast(server string, now Time) Time {
+	for _, day := range slices.Backward(a.listDays()) {
+		for _, l := range slices.Backward(a.decodeDay(day)) {
+			if l.Server == server && l.At <= now {
+				return l.At
+			}
+		}
+	}
+	return 0
+}
+
+// sumDays returns a number for each day, which is the same on servers that have the same lines.
+func (a *Archive) sumDays() map[string]uint64 {
+	sums := map[string]uint64{}
+	for _, day := range a.listDays() {
+		a.mu.Lock()
+		sum, known := a.sums[day]
+		version := a.Version()
+		a.mu.Unlock()
+		if !known {
+			for checksum := range a.readDay(day) {
+				sum += uint64(checksum)
+			}
+		}
+		a.mu.Lock()
+		if version == a.Version() {
+			a.sums[day] = sum
+		}
+		a.mu.Unlock()
+		sums[day] = sum
+	}
+	return sums
+}
+
+// prune deletes the oldest months. It counts the months that have lines, so a clock that jumps ahead deletes at most one.
+func (a *Archive) prune(now Time) {
+	a.writing.Lock()
+	defer a.writing.Unlock()
+	months := map[string]bool{}
+	for _, day := range slices.Backward(a.listDays()) {
+		if day <= now.day() {
+			months[monthOf(day)] = true
+		}
+		if len(months) > keptMonths && a.dir != "" {
+			_ = os.Remove(a.path(day)) // the next day tries again
+		}
+	}
+}
