@@ -31,12 +31,10 @@ func (r *attempt) http2() (string, error) {
 	defer cc.Close()
 	req := &http.Request{
 		Method: r.c.Method,
-		URL:    &url.URL{Scheme: "https", Host: r.addrPort().String()},
+		// Opaque is sent as it is, like the path in HTTP/1.1.
+		URL:    &url.URL{Scheme: "https", Host: r.addrPort().String(), Opaque: "//" + r.authority() + r.c.Path},
 		Host:   r.authority(),
 		Header: r.header(),
-	}
-	if req.URL, err = req.URL.Parse(r.c.Path); err != nil {
-		return "", local("path= is not a valid URL path; check its percent-encoding")
 	}
 	r.sentPath.Store(true)
 	resp, err := cc.RoundTrip(req.WithContext(r.ctx))

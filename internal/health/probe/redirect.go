@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/http/cookiejar"
 	"net/netip"
 	"net/url"
 	"slices"
@@ -125,48 +124,30 @@ func isRedirect(resp *http.Response) bool {
 	return slices.Contains(codes, resp.StatusCode) && resp.Header.Get("Location") != ""
 }
 
-// keepCookies stores a redirect's cookies for the rest of this probe. Some sites redirect until they get theirs back.
-func (r *attempt) keepCookies(resp *http.Response) {
-	cookies := resp.Cookies()
-	if len(cookies) == 0 {
-		return
-	}
-	if r.cookies == nil {
-		r.cookies, _ = cookiejar.New(nil) // it never fails
-	}
-	r.cookies.SetCookies(r.url(), cookies)
-}
-
-// url returns the URL of the current request.
-func (r *attempt) url() *url.URL {
-	u := &url.URL{Scheme: string(r.c.Type), Host: r.authority()}
-	u.Path, u.RawQuery, _ = strings.Cut(r.c.Path, "?")
-	if decoded, err := url.PathUnescape(u.Path); err == nil {
-		u.RawPath = u.Path
-		u.Path = decoded
-	}
-	return u
-}
-
 // redirected returns the request that a redirect asks for, or nil if that request would not go to this node.
 func (r *attempt) redirected(location string) *steertxt.Check {
-	to, err := r.url().Parse(location)
+	to, ok := r.address().resolve(location)
+	if !ok {
+		return nil
+	}
+	server, err := url.Parse("//" + to.authority)
 	if err != nil {
 		return nil
 	}
 	next := *r.c
-	next.Type = steertxt.CheckType(to.Scheme)
-	next.Path = strings.ReplaceAll(to.RequestURI(), " ", "%20")
+	next.Type = steertxt.CheckType(to.scheme)
+	next.Path = to.path + to.query
 	next.HTTP2 = r.c.HTTP2 && next.Type == steertxt.CheckHTTPS
-	port, isWeb := defaultPorts[next.Type]
-	if to.Port() != "" {
-		n, err := strconv.ParseUint(to.Port(), 10, 16)
-		isWeb = isWeb && err == nil && n > 0
-		port = uint16(n)
+	next.Port = defaultPorts[next.Type]
+	if server.Port() != "" {
+		n, err := strconv.ParseUint(server.Port(), 10, 16)
+		if err != nil || n == 0 {
+			return nil
+		}
+		next.Port = uint16(n)
 	}
-	next.Port = port
-	host, atNode := r.hostAtNode(to.Hostname())
-	if !isWeb || !atNode {
+	host, atNode := r.hostAtNode(server.Hostname())
+	if !atNode {
 		return nil
 	}
 	keepsServerName := strings.EqualFold(host, r.c.Host) && r.c.SNI != ""

@@ -78,11 +78,6 @@ func (r *attempt) header() http.Header {
 		name, value, _ := strings.Cut(line, ": ")
 		h.Set(name, value)
 	}
-	if r.cookies != nil {
-		request := http.Request{Header: h}
-		for _, c := range r.cookies.Cookies(r.url()) {
-			request.AddCookie(c)
-		}
-	}
+	r.addCookies(h)
 	return h
 }
