@@ -164,7 +164,7 @@ func (d *Downloader) Problems(awaited []string) []problem.Problem {
 	return nil
 }
 
-const retryRemedy = "the server will try again, and does so at once after geodns reload"
+const retryRemedy = "correct any cause that the error names; the server keeps trying, and tries at once after geodns reload"
 
 // Retry makes a download that has failed due at once.
 func (d *Downloader) Retry() {

@@ -75,7 +75,7 @@ func (j *Job) download(ctx context.Context, from pull.Checkout, cfg *config.Conf
 		}
 		if err := j.fetch(ctx, d); err != nil {
 			// A vendor's outage must not hold up a rebuild.
-			j.note(fmt.Sprintf("Cannot download %s (%v). The server will try again, and works without it until then.", d.File, err))
+			j.note(fmt.Sprintf("Cannot download %s (%v). Correct any cause that this names. The server keeps trying, and works without the file.", d.File, err))
 			continue
 		}
 		j.note("Downloaded " + d.File + ". The server keeps it fresh.")

@@ -124,7 +124,7 @@ func TestMaxMind(t *testing.T) {
 			io.WriteString(w, packed)
 		}
 	}
-	expect(t, newJob(t, MaxMind("GeoLite2-City", 42, "SECRET2"), vendor), "401 Unauthorized; check the account", "")
+	expect(t, newJob(t, MaxMind("GeoLite2-City", 42, "SECRET2"), vendor), "401 Unauthorized, so retrying will not help; check the account", "")
 	expect(t, newJob(t, MaxMind("GeoLite2-City", 42, "SECRET"), body(db)), "exactly one SHA-256", "")
 	j := newJob(t, MaxMind("GeoLite2-City", 42, "SECRET"), vendor)
 	expect(t, j, "updated", db)
@@ -181,6 +181,24 @@ func TestBadDownloadsChangeNothing(t *testing.T) {
 		j := newJob(t, anyURL(), h)
 		os.WriteFile(j.File, []byte(old), 0o644)
 		expect(t, j, want, old)
+	}
+}
+
+// Regression: a vendor that bans the server's country got the advice for an outage.
+func TestAdviceOnStatuses(t *testing.T) {
+	const permanent = ", so retrying will not help; "
+	for want, codes := range map[string][]int{
+		permanent + "the publisher may not serve": {451},
+		permanent + "check the URL and any token": {401, 403},
+		permanent + "renew the subscription":      {402},
+		permanent + "check the login at your":     {407, 511},
+		permanent + "check the edition or":        {400, 404, 405, 406, 410, 414, 422, 426, 431, 499, 501, 505},
+		"; try again later":                       {408, 425, 429, 500, 502, 503, 504, 522},
+	} {
+		for _, code := range codes {
+			j := newJob(t, anyURL(), func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(code) })
+			expect(t, j, strings.TrimSpace(fmt.Sprint(code, " ", http.StatusText(code)))+want, "")
+		}
 	}
 }
 

@@ -88,7 +88,7 @@ func get(ctx context.Context, c *remote.Client, address string, last receipt, li
 	case status.Code == http.StatusNotModified && len(header) > 0:
 		return nil, next, errUnchanged
 	case status.Code != http.StatusOK:
-		return nil, next, fmt.Errorf("%w; %s", status, remedy(status.Code))
+		return nil, next, fmt.Errorf("%w; %s", status, remedy(status, u))
 	}
 	data, err := remote.ReadAll(reply.Body, limit)
 	if err != nil {
@@ -100,11 +100,22 @@ func get(ctx context.Context, c *remote.Client, address string, last receipt, li
 	return data, next, nil
 }
 
-func remedy(status int) string {
-	switch status {
+// remedy returns the advice for a status in the reply to a configured URL.
+func remedy(status remote.Status, asked *url.URL) string {
+	switch status.Code {
 	case http.StatusUnauthorized, http.StatusForbidden:
+		if asked.User == nil {
+			return "check the URL and any token in it, or ask the publisher for access"
+		}
 		return "check the account ID and licence key"
-	case http.StatusBadRequest, http.StatusNotFound, http.StatusGone:
+	case http.StatusPaymentRequired:
+		return "renew the subscription, or choose another edition"
+	case http.StatusProxyAuthRequired, http.StatusNetworkAuthenticationRequired:
+		return "check the login at your proxy, as set in HTTPS_PROXY or HTTP_PROXY"
+	case http.StatusUnavailableForLegalReasons:
+		return "the publisher may not serve your account or this server's country, so choose another edition or vendor"
+	}
+	if status.IsPermanent() {
 		return "check the edition or the URL"
 	}
 	return "try again later"

@@ -15,6 +15,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"strings"
 	"time"
 
 	"geodns/internal/base/egress"
@@ -157,7 +158,23 @@ type Status struct {
 func StatusOf(r *http.Response) Status { return Status{r.Request.URL.Host, r.StatusCode} }
 
 func (s Status) Error() string {
-	return fmt.Sprintf("%s: HTTP %d %s", s.Host, s.Code, http.StatusText(s.Code))
+	text := strings.TrimSpace(fmt.Sprintf("%s: HTTP %d %s", s.Host, s.Code, http.StatusText(s.Code)))
+	if s.IsPermanent() {
+		text += ", so retrying will not help"
+	}
+	return text
+}
+
+// IsPermanent reports whether the same request will get the same refusal later (RFC 9110 15.5 and 15.6).
+func (s Status) IsPermanent() bool {
+	switch s.Code {
+	case http.StatusRequestTimeout, http.StatusConflict, http.StatusMisdirectedRequest, http.StatusLocked, http.StatusTooEarly,
+		http.StatusTooManyRequests:
+		return false
+	case http.StatusNotImplemented, http.StatusHTTPVersionNotSupported, http.StatusNetworkAuthenticationRequired:
+		return true
+	}
+	return s.Code/100 == 4
 }
 
 // ErrTooLarge is returned by ReadAll if the input exceeds the limit.

@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"net/netip"
 	"net/url"
+	"regexp"
 	"time"
 
 	"geodns/internal/base/due"
@@ -31,7 +32,16 @@ const (
 	maxWait      = time.Minute // the longest Retry-After that is honoured
 )
 
-var errRateLimit = errors.New("rate limit reached; try again later, with a longer --interval")
+var (
+	errRateLimit = errors.New("rate limit reached; try again later, with a longer --interval")
+	errBanned    = errors.New("the registry has banned this address, so retrying will not help; ask the registry to lift the ban")
+)
+
+// banNotice matches what RIPE and APNIC reply to a banned client, as text or as JSON.
+var banNotice = regexp.MustCompile(`(?i)permanently(\s|%|\\n)+denied`)
+
+// isLimit reports whether a registry wants no more queries from this client.
+func isLimit(err error) bool { return errors.Is(err, errRateLimit) || errors.Is(err, errBanned) }
 
 // Client queries Internet registries. It is not safe for concurrent use and must not be reused
 // across runs.
@@ -63,7 +73,7 @@ func (c *Client) lookup(ctx context.Context, a netip.Addr) (record, error) {
 	}
 	found, err := c.rdap(ctx, a)
 	switch {
-	case err != nil && (c.Server == "" || errors.Is(err, errRateLimit)): // Falling back to whois would evade the rate limit.
+	case err != nil && (c.Server == "" || isLimit(err)): // Falling back to whois would evade the rate limit.
 		return record{}, err
 	case err != nil:
 		found, second := c.follow(ctx, a, referral{address: c.Server, named: true})
@@ -94,7 +104,7 @@ func (c *Client) exchange(ctx context.Context, server string, do func(context.Co
 	switch h.last = do(ctx); {
 	case h.last == nil:
 		h.failures = 0
-	case errors.Is(h.last, errRateLimit):
+	case isLimit(h.last):
 		h.failures = maxFailures
 	default:
 		h.failures++

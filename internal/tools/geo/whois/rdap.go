@@ -129,6 +129,9 @@ func (c *Client) send(ctx context.Context, u *url.URL, into any) (*http.Response
 	defer reply.Body.Close()
 	switch code := reply.StatusCode; {
 	case code == http.StatusTooManyRequests:
+		if notice, _ := remote.ReadAll(reply.Body, maxReply); banNotice.Match(notice) {
+			return nil, fmt.Errorf("%s: %w", u.Host, errBanned)
+		}
 		return reply, fmt.Errorf("%s: %w", u.Host, errRateLimit)
 	case code == http.StatusNotFound, code/100 == 3 && code != http.StatusNotModified:
 		return reply, nil

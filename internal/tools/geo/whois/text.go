@@ -159,6 +159,8 @@ func parseText(a netip.Addr, text string) (record, error) {
 	best.geofeed = geofeedIn(text)
 	switch {
 	case found || punt || next.address != "":
+	case banNotice.MatchString(text):
+		return record{}, errBanned
 	case regexp.MustCompile(`(?i)%error:201|rate limit|limit exceeded|too many|access denied`).MatchString(text):
 		return record{}, errRateLimit
 	case !regexp.MustCompile(`(?i)%error 230|no match|no entries found|unallocated|returned 0 objects`).MatchString(text):

@@ -130,6 +130,18 @@ func TestRateLimits(t *testing.T) {
 	}
 }
 
+// Regression: a ban was reported as a rate limit, with the advice to try again later.
+func TestPermanentRefusals(t *testing.T) {
+	const ban = "%ERROR:201: access denied\n% Sorry, access from your host has been permanently\n% denied because of excessive querying.\n"
+	refuse := func(code int, body string) http.HandlerFunc {
+		return func(w http.ResponseWriter, _ *http.Request) { http.Error(w, body, code) }
+	}
+	f := newFixture(t, refuse(http.StatusTooManyRequests, `{"description": ["permanently\ndenied"]}`), textServer(t, "", provider))
+	f.expect(t, "5.1.0.1", "^.*has banned this address.*$")
+	f = newFixture(t, refuse(http.StatusUnavailableForLegalReasons, ""), textServer(t, "", ban))
+	f.expect(t, "5.1.0.1", "RDAP: .*451.*retrying will not help; whois: .*has banned this address")
+}
+
 func TestCacheAndRefresh(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "whois.csv")
 	for i, step := range []struct {
