@@ -93,7 +93,7 @@ func TestOddCookies(t *testing.T) {
 		"b":                                    "b",
 		"a=1\r\nSet-Cookie: b=2":               "a=1; b=2",
 		"a=1\r\nSet-Cookie: a=2":               "a=2",
-		`a=1; Domain= .WWW.example; Odd="; ;`:   "a=1",
+		`a=1; Domain= .WWW.example; Odd="; ;`:  "a=1",
 
 		"=":                                     "",
 		"a=1\rSecret: x":                        "",
