@@ -22,6 +22,7 @@ import (
 type zoneSet struct {
 	zones       map[wire.Domain]*checker
 	reverse     bool // at least one of the zones is a reverse zone
+	ptrs        ptrIndex
 	blank       *zone.Zone
 	mailChecked map[netip.Addr]bool // mail exchanger addresses already checked
 	// served is set in a running server, where zones is filled on demand.
@@ -29,7 +30,7 @@ type zoneSet struct {
 }
 
 func checkAcrossZones(checks []*checker, o *Options) {
-	zs := zoneSet{zones: map[wire.Domain]*checker{}, blank: blankZone(), mailChecked: map[netip.Addr]bool{}}
+	zs := zoneSet{zones: map[wire.Domain]*checker{}, ptrs: newPTRIndex(), blank: blankZone(), mailChecked: map[netip.Addr]bool{}}
 	for _, c := range matchingFilesFirst(checks, o) {
 		if c.z.soa == 0 {
 			continue
@@ -40,9 +41,17 @@ func checkAcrossZones(checks []*checker, o *Options) {
 			continue
 		}
 		zs.zones[wire.Domain(c.z.apex)] = c
-		zs.reverse = zs.reverse || inReverse(c.z.apex)
+		if inReverse(c.z.apex) {
+			zs.reverse = true
+			zs.ptrs.add(c.z)
+		}
 	}
 	zs.steer(checks, o)
+	for _, c := range checks {
+		if zs.zones[wire.Domain(c.z.apex)] == c {
+			zs.strayTargets(c)
+		}
+	}
 	if len(zs.zones) < 2 {
 		return
 	}
@@ -65,8 +74,7 @@ func checkAcrossZones(checks []*checker, o *Options) {
 func matchingFilesFirst(checks []*checker, o *Options) []*checker {
 	var own, odd []*checker
 	for _, c := range checks {
-		_, name := o.locate(c.z.file)
-		if origin, err := o.Layout.Origin(name); err == nil && bytes.Equal(origin, c.z.apex) {
+		if _, name := o.locate(c.z.file); o.Layout.Implies(name, c.z.apex) {
 			own = append(own, c)
 		} else {
 			odd = append(odd, c)
@@ -265,10 +273,10 @@ func (zs *zoneSet) addresses(c *checker) {
 
 // forward checks that the target of a PTR has the matching address.
 func (zs *zoneSet) forward(c *checker, r recID) {
-	want, ok := addressOf(c.z.owner(c.z.rec(r).owner))
+	want, ok := zs.ptrs.addressAt(c.z, r)
 	target := c.z.data(r)
 	other, k, n := zs.resolve(target)
-	if !ok || other == nil || wire.Below(target, c.z.apex) {
+	if !ok || other == nil || (other == c && inReverse(c.z.apex)) {
 		return
 	}
 	if k.found() && n.HasCNAME() {
@@ -286,13 +294,11 @@ func (zs *zoneSet) forward(c *checker, r recID) {
 
 // backward checks that an address has a PTR.
 func (zs *zoneSet) backward(c *checker, r recID, a netip.Addr) {
-	name := reverseOf(a)
-	other, k, n := zs.resolve(name)
-	if other == nil || other == c || !inReverse(other.z.apex) {
+	place, ok := zs.findPTR(a)
+	if !ok || place.ptrs != nil {
 		return
 	}
-	if k == missing || (k.found() && !has(n, wire.TypePTR, wire.TypeCNAME)) {
-		c.at("address-no-ptr", r, "the "+wire.TypeString(c.z.rec(r).typ)+" record's address "+a.String()+" has no PTR in "+other.z.file,
-			"add one: "+text(name)+" PTR "+text(c.z.owner(c.z.rec(r).owner)))
-	}
+	record := cmp.Or(zs.missingCNAME(place, a), text(place.name)+" PTR "+text(c.z.owner(c.z.rec(r).owner)))
+	c.at("address-no-ptr", r, "the "+wire.TypeString(c.z.rec(r).typ)+" record's address "+a.String()+" has no PTR in "+place.home.z.file,
+		"add one: "+record)
 }

@@ -259,6 +259,9 @@ type checker struct {
 	notes      []Note // see Report.Notes
 
 	relativeTargets []relativeTarget
+	strayTargets    []strayTarget
+	// strayOwners has the $ORIGIN that has placed a record's owner outside the zone. It is nil until needed.
+	strayOwners map[recID][]byte
 }
 
 // check reads a file and applies the single-zone rules.

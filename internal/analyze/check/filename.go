@@ -11,7 +11,7 @@ func (c *checker) fileName() {
 	_, name := c.o.locate(c.z.file)
 	apex := c.z.apex
 	wanted, _ := c.o.Layout.Origin(name)
-	if c.o.Origin != nil || wanted == nil || c.z.soa == 0 || wire.EqualFold(wanted, apex) {
+	if c.o.Origin != nil || wanted == nil || c.z.soa == 0 || c.o.Layout.Implies(name, apex) {
 		return
 	}
 	if c.o.Layout.Names[name] != "" || wire.Labels(wanted) > 1 || wire.Labels(apex) == 1 || wire.Below(apex, wanted) {

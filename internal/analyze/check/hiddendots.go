@@ -20,10 +20,8 @@ type relativeTarget struct {
 
 // collectRelativeTarget remembers the record that was added last, if it has such a target.
 func (c *checker) collectRelativeTarget(rr *wire.RR, lastWord []byte) {
-	isAlias := rr.Type == wire.TypeTXT && steertxt.IsAlias(rr.Data)
-	hasTarget := isAlias || rr.Type == wire.TypeMX || rr.Type == wire.TypeCNAME || rr.Type == wire.TypeSRV
 	isDeliberate := bytes.HasSuffix(lastWord, []byte(".@")) || bytes.Contains(lastWord, []byte(`\.`))
-	if !hasTarget || isDeliberate {
+	if !endsWithTarget(rr) || isDeliberate {
 		return
 	}
 	if dot := bytes.LastIndexByte(lastWord, '.'); dot > 0 && dot < len(lastWord)-1 {

@@ -42,37 +42,35 @@ func (zs *zoneSet) mailNodes(c *checker) {
 
 // confirm checks that an address has forward-confirmed reverse DNS.
 func (zs *zoneSet) confirm(c *checker, r recID, a netip.Addr, name []byte) {
-	reverse := reverseOf(a)
-	other, k, n := zs.resolve(reverse)
-	if other == nil || !inReverse(other.z.apex) {
-		return // the reverse zone is not being checked
+	place, ok := zs.findPTR(a)
+	if !ok {
+		return
 	}
-	if k != missing && (!k.found() || n.HasCNAME()) {
-		return // the name is delegated (RFC 2317)
-	}
+	other := place.home
 	zs.mailChecked[a] = true
 	what := "mail from " + text(name) + " will often be rejected: its address " + a.String()
 	host := text(name)
-	add := "add one: " + text(reverse) + " PTR " + host
+	add := "add one: " + text(place.name) + " PTR " + host
 	if !zs.suitsPTR(name, a) {
 		host = unsteeredName
-		add = "add one at " + text(reverse) + ", and point it to " + host
+		add = "add one at " + text(place.name) + ", and point it to " + host
+	}
+	if cname := zs.missingCNAME(place, a); cname != "" {
+		add = "add one: " + cname
 	}
 	var first []byte
 	confirmed := false
-	if k.found() {
-		for p := range other.z.of(other.z.find(other.z.nameOf(n)), wire.TypePTR) {
-			target := other.z.data(p)
-			if looksDynamic(target, a) {
-				other.at("mail-dynamic", p, "the PTR for the mail server "+text(name)+" points to "+text(target)+
-					", which embeds the address and looks like a dynamic hostname; many servers reject mail from such hosts",
-					"point the PTR to "+host)
-			}
-			if first == nil {
-				first = target
-			}
-			confirmed = confirmed || zs.resolvesTo(target, a)
+	for _, p := range place.ptrs {
+		target := other.z.data(p)
+		if looksDynamic(target, a) {
+			other.at("mail-dynamic", p, "the PTR for the mail server "+text(name)+" points to "+text(target)+
+				", which embeds the address and looks like a dynamic hostname; many servers reject mail from such hosts",
+				"point the PTR to "+host)
 		}
+		if first == nil {
+			first = target
+		}
+		confirmed = confirmed || zs.resolvesTo(target, a)
 	}
 	switch {
 	case first == nil:

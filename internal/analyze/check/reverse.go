@@ -3,7 +3,6 @@ package check
 import (
 	"net/netip"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/miekg/dns"
@@ -40,17 +39,20 @@ func (c *checker) reverse(n *node) {
 	if ptr == nil || hasUnderscore(n.owner) || len(n.owner) == len(c.z.apex) || isWildcard(n.owner) {
 		return
 	}
-	if odd := reverseNameError(n.owner); odd != "" {
+	if odd := reverseNameError(withoutClasslessLabels(n.owner, c.z.apex)); odd != "" {
 		c.at("reverse-name", ptr[0], text(n.owner)+" is not a valid reverse name: "+odd,
-			"use "+addressParts(n.owner)+" of the address, in reverse order, and check the $ORIGIN")
+			"use "+addressParts(c.z.apex, n.owner)+", and check the $ORIGIN")
 	}
 }
 
-func addressParts(owner []byte) string {
-	if wire.Below(owner, []byte(ip6Arpa)) {
-		return "all 32 hexadecimal digits"
+func addressParts(apex, owner []byte) string {
+	if network, ok := classlessNetwork(apex); ok && len(network) == 3 {
+		return "only the last octet of the address before the zone's name"
 	}
-	return "all four octets"
+	if wire.Below(owner, []byte(ip6Arpa)) {
+		return "all 32 hexadecimal digits of the address, in reverse order"
+	}
+	return "all four octets of the address, in reverse order"
 }
 
 // hasUnderscore reports whether any label begins with an underscore, as in DNS-SD names (RFC 6763).
@@ -72,7 +74,7 @@ func reverseNameError(owner []byte) string {
 		case !isNumber(l):
 			return "" // RFC 2317 4: classless delegation labels may have any form
 		default:
-			if n, err := strconv.ParseUint(string(l), 10, 8); err != nil || len(l) > len(strconv.Itoa(int(n))) {
+			if _, ok := parseOctet(l); !ok {
 				return "the label " + zonefileQuote(string(l)) + " is not a valid IPv4 octet"
 			}
 		}

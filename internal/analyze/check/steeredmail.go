@@ -21,15 +21,30 @@ func (zs *zoneSet) steeredPTR(c *checker) {
 		if other := zs.zoneOf(target); other == nil || other.zone == nil {
 			continue // most zones have no steering, and reverse zones are large
 		}
-		a, ok := addressOf(c.z.owner(c.z.rec(r).owner))
-		if !ok {
-			continue
+		a, ok := zs.ptrs.addressAt(c.z, r)
+		if owner := c.z.owner(c.z.rec(r).owner); !ok && !inReverse(owner) {
+			a, ok = zs.addressEndingIn(labelAt(owner, 0), target)
 		}
-		if zs.steersTo(target, a) {
+		if ok && zs.steersTo(target, a) {
 			c.at("ptr-steered", r, "the PTR points to the steered name "+text(target)+", so a receiver whose answer lacks "+
 				a.String()+" rejects mail from that address", "point the PTR to "+unsteeredName)
 		}
 	}
+}
+
+// addressEndingIn returns an IPv4 address of a host whose last octet is label. A provider's CNAME into a forward zone leads
+// to a name such as 130.rev.example.org, which does not show the network.
+func (zs *zoneSet) addressEndingIn(label, host []byte) (a netip.Addr, ok bool) {
+	octet, isOctet := parseOctet(label)
+	if !isOctet {
+		return a, false
+	}
+	for _, s := range zs.sendersOf(host) {
+		if s.addr.Is4() && s.addr.As4()[3] == octet {
+			return s.addr, true
+		}
+	}
+	return a, false
 }
 
 const unsteeredName = "a name that has only this node's addresses, and no policy"

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"geodns/internal/dns/wire"
@@ -55,6 +56,19 @@ func (l Layout) Origin(name string) ([]byte, error) {
 	}
 	return wire.AppendLower(nil, origin), nil
 }
+
+// Implies reports whether a file's name, or its entry in the configuration, stands for a zone. A name cannot have the
+// slash of a classless reverse zone, so it may have a hyphen or an underscore there.
+func (l Layout) Implies(name string, apex []byte) bool {
+	origin, _ := l.Origin(name)
+	mayReplaceSlash := l.Names[name] == ""
+	return origin != nil && slices.EqualFunc(origin, apex, func(inName, inZone byte) bool {
+		return inName == inZone || (mayReplaceSlash && inZone == '/' && (inName == '-' || inName == '_'))
+	})
+}
+
+// FileName returns the name to give to the file of a zone, whose name has no final dot.
+func FileName(zone string) string { return strings.ReplaceAll(zone, "/", "-") + Suffix }
 
 // SetLayout changes which files are zone files. It may be called between scans.
 func (d *Dir) SetLayout(l Layout) {

@@ -14,18 +14,19 @@ const RuleOtherZone = zonefile.RuleOtherZone
 
 // displacedZone returns a file's previous zone if the file now appears to define a different zone
 // by mistake, and "" otherwise. A file may always switch to the zone implied by its name or the
-// configuration (origin). Files that are not named after their zones may also swap zones.
-func (s *scan) displacedZone(name string, origin, apex wire.Domain) wire.Domain {
+// configuration. Files that are not named after their zones may also swap zones.
+func (s *scan) displacedZone(name string, apex wire.Domain) wire.Domain {
 	f := s.files[name]
 	if f == nil || !f.loaded {
 		return ""
 	}
-	if apex == f.apex || apex == origin || f.successor() == apex {
+	layout := s.places.named()
+	if apex == f.apex || layout.Implies(name, []byte(apex)) || f.successor() == apex {
 		return ""
 	}
 	_, known := s.owners[apex]
 	known = known || s.waiting[name] == apex
-	if known && f.apex != origin {
+	if known && !layout.Implies(name, []byte(f.apex)) {
 		return ""
 	}
 	return f.apex
@@ -49,6 +50,6 @@ func OtherZoneRemedy(name string, wanted, made []byte) string {
 	if zone == "" {
 		return "correct $ORIGIN"
 	}
-	return fmt.Sprintf("correct $ORIGIN, or rename the file to %s%s, or add `zone: {%s: {file: %s}}` to the configuration",
-		zone, Suffix, zone, name)
+	return fmt.Sprintf("correct $ORIGIN, or rename the file to %s, or add `zone: {%s: {file: %s}}` to the configuration",
+		FileName(zone), zone, name)
 }

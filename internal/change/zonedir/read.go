@@ -207,7 +207,7 @@ func (a *attempt) compile(f io.Reader, origin []byte, size int64) {
 	detect := a.places.named().Detect
 	options := zonefile.Options{
 		File: r.File, Origin: origin, FollowSOA: detect, SearchAbove: detect, Open: a.include,
-		Reopen: Reopener(a.root, r.File), MaxSize: a.MaxSize, Strings: r.Places.Strings(),
+		Reopen: Reopener(a.root, r.File), MaxSize: a.MaxSize, Strings: r.Places.Strings(), Entry: new(zonefile.Entry),
 	}
 	broken := false
 	steering := false // whether the last record was a steering record
@@ -227,7 +227,12 @@ func (a *attempt) compile(f io.Reader, origin []byte, size int64) {
 			soa = pos
 		}
 		if p := b.Add(rr); p != nil {
-			report(finding(pos, p))
+			found := finding(pos, p)
+			if origin := options.Entry.OwnerOrigin(); origin != nil && p.Rule == zone.RuleOutOfZone && !wire.Below(rr.Owner, b.Apex()) {
+				found.Message += ", " + zonefile.BecauseOfOrigin(origin)
+				found.Remedy = zonefile.OriginRemedy(b.Apex())
+			}
+			report(found)
 		}
 		err := r.Places.Note(rr, pos)
 		steering = rr.Type == wire.TypeTXT && r.Places.Knows(rr.Owner)
@@ -253,7 +258,7 @@ func (a *attempt) compile(f io.Reader, origin []byte, size int64) {
 			report(finding(r.start(), p))
 		}
 	}
-	if had := a.displacedZone(r.Name, wire.Domain(origin), r.Apex); had != "" && !broken {
+	if had := a.displacedZone(r.Name, r.Apex); had != "" && !broken {
 		report(otherZone(soa, r.Name, had, r.Apex))
 		r.Apex = had
 	}

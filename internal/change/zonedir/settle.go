@@ -1,7 +1,6 @@
 package zonedir
 
 import (
-	"bytes"
 	"cmp"
 	"path/filepath"
 	"slices"
@@ -109,8 +108,7 @@ func (t *reconciler) validate(r *reading) {
 	f := t.file(name)
 	f.waits = r.Zone == nil && r.Needs != nil
 	f.stamps = r.stamps
-	origin, err := t.places.named().Origin(name)
-	f.nameDiffers = err != nil || !bytes.Equal(origin, []byte(r.Apex))
+	f.nameDiffers = !t.places.named().Implies(name, []byte(r.Apex))
 	t.places.set(name, r.deps)
 	if r.Zone == nil && f.loaded {
 		r.Apex, r.Kept = f.apex, true

@@ -151,6 +151,9 @@ func (b *Builder) addEarly(rr *wire.RR) *Problem {
 	return p
 }
 
+// RuleOutOfZone is the rule for a record whose owner is not in the zone.
+const RuleOutOfZone = "out-of-zone"
+
 func (b *Builder) add(rr *wire.RR) *Problem {
 	if len(b.arena.chunks) >= maxChunks {
 		return zoneTooLarge
@@ -160,7 +163,7 @@ func (b *Builder) add(rr *wire.RR) *Problem {
 	}
 	if !wire.HasSuffix(rr.Owner, b.apex) {
 		return &Problem{
-			Rule: "out-of-zone", Message: wire.NameString(rr.Owner) + " is not in zone " + wire.NameString(b.apex),
+			Rule: RuleOutOfZone, Message: wire.NameString(rr.Owner) + " is not in zone " + wire.NameString(b.apex),
 			Remedy: "move the record to the correct zone, or check the trailing dot",
 		}
 	}

@@ -9,20 +9,6 @@ const RuleHash = "hash-comment"
 
 const hashRemedy = `start comments with ";"`
 
-const proxiedMark = "cf-proxied:true"
-
-// foreignComments lists the comments in which exports state how a record is served.
-var foreignComments = []struct{ mark, message, remedy string }{
-	{
-		"AWS routing=", "this record has a routing policy of Route 53 in its comment, which is ignored, so every client gets the record",
-		foreignSyntax["AWS"].remedy,
-	},
-	{
-		proxiedMark, "Cloudflare proxied this record, but geodns publishes your origin's address or name",
-		"if clients may reach the origin directly, remove the comment from your zone file, but not from the export (docs/moving.md)",
-	},
-}
-
 // hashComment returns the first token of the current entry that would start a comment in a shell or in
 // named.conf, or nil.
 func (p *parser) hashComment() *token {
@@ -61,14 +47,7 @@ func (p *parser) warnComments() {
 		}
 		p.warn(t, RuleHash, p.commentMark(t)+" does not start a comment in a zone file, so "+effect, hashRemedy)
 	}
-	if len(p.lx.comment) == 0 {
-		return
-	}
-	for _, c := range foreignComments {
-		if bytes.Contains(p.lx.comment, []byte(c.mark)) {
-			p.warn(&p.lx.toks[0], "foreign", c.message, c.remedy)
-		}
-	}
+	p.warnExportMarks()
 }
 
 // findHashComment returns a finding if the error at a token is due to a comment in another style.

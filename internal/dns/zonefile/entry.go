@@ -1,6 +1,6 @@
 package zonefile
 
-import "bytes"
+import "slices"
 
 // Entry shows the callback of Parse how the current record was written. It is valid only during the call.
 type Entry struct{ p *parser }
@@ -14,5 +14,25 @@ func (e *Entry) LastWord() []byte {
 	return e.p.text(&toks[len(toks)-1])
 }
 
-// IsProxied reports whether the record has the comment with which Cloudflare exports a proxied record.
-func (e *Entry) IsProxied() bool { return bytes.Contains(e.p.lx.comment, []byte(proxiedMark)) }
+// OwnerOrigin returns the $ORIGIN that completed the record's owner, or nil.
+func (e *Entry) OwnerOrigin() []byte {
+	if e.p.released != nil {
+		return e.p.released.ownerOrigin
+	}
+	return e.p.ownerOrigin
+}
+
+// TargetOrigin is like OwnerOrigin for a record whose last field is a name.
+func (e *Entry) TargetOrigin() []byte {
+	if e.p.released != nil {
+		return e.p.released.targetOrigin
+	}
+	toks := e.p.lx.toks
+	if slices.ContainsFunc(toks, func(t token) bool { return e.p.isGeneric(&t) }) {
+		return nil
+	}
+	return e.p.completingOrigin(&toks[len(toks)-1])
+}
+
+// IsProxied reports whether the record has a comment with which an export marks that Cloudflare proxies it.
+func (e *Entry) IsProxied() bool { return marksProxied(e.p.lx.comment) }

@@ -35,6 +35,16 @@ func failForeignEntry(p *parser) bool {
 	return slices.ContainsFunc(head, func(t token) bool { return failForeign(p, &t, "type") })
 }
 
+// failWindowsAge reports t and returns true if it is the timestamp that Windows exports with a dynamic record.
+func failWindowsAge(p *parser, t *token) bool {
+	found := strings.HasPrefix(string(p.text(t)), "[AGE:")
+	if found {
+		p.fail(t, 0, "type", quote(p.text(t))+" is a timestamp of Windows DNS, which geodns does not support",
+			`remove all of them, for example with: sed -i 's/\[AGE:[0-9]*\]//' FILE`)
+	}
+	return found
+}
+
 // warnPrivateType warns of the types in which PowerDNS transfers its own kinds of records. Anyone may use
 // those numbers, so the data must fit too.
 func warnPrivateType(p *parser, t *token, typ wire.Type) {

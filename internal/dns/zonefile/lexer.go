@@ -80,6 +80,9 @@ type lexer struct {
 	cutString bool
 	comment   []byte // the last comment after a token; it is valid as long as the tokens
 	bad       lexError
+
+	// onCommentLine, if not nil, gets the text after each ";" that begins a line between entries.
+	onCommentLine func(line int, text []byte)
 }
 
 // newLexer returns a lexer that reads from r, or only from buf if r is nil.
@@ -242,11 +245,16 @@ func (l *lexer) special(s *scanner, buf []byte) bool {
 	switch classes[c] {
 	case commentByte:
 		n := bytes.IndexByte(buf[s.at:], '\n')
+		if n < 0 && !l.eof {
+			return false
+		}
 		if n < 0 {
 			n = len(buf) - s.at
 		}
 		if len(l.toks) > 0 {
 			l.comment = buf[s.at : s.at+n]
+		} else if s.at == l.pos && l.onCommentLine != nil {
+			l.onCommentLine(l.line, buf[s.at+1:s.at+n])
 		}
 		if l.cut == 0 && len(l.toks) > 0 {
 			comment, quoted := bytes.CutPrefix(bytes.TrimLeft(buf[s.at+1:s.at+n], " \t"), []byte(`"`))

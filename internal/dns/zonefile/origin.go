@@ -44,6 +44,25 @@ func (a *apexWatch) align(p *parser) {
 
 func relative(text []byte) bool { return text[len(text)-1] != '.' }
 
+// completingOrigin returns the origin that a directive has set, if the name in t is relative. Otherwise it returns nil.
+func (p *parser) completingOrigin(t *token) []byte {
+	if !p.stated || t.quoted || !relative(p.text(t)) {
+		return nil
+	}
+	return p.originLower
+}
+
+// BecauseOfOrigin returns the clause that blames an origin for a name.
+func BecauseOfOrigin(origin []byte) string {
+	return "because `$ORIGIN " + wire.NameString(origin) + "` applies to this line"
+}
+
+// OriginRemedy returns the remedy for a record whose names were meant to be relative to apex. A new $ORIGIN in the middle
+// of a file would also change the records after it.
+func OriginRemedy(apex []byte) string {
+	return "move the record to the end of the file, below a line `$ORIGIN " + wire.NameString(apex) + "`"
+}
+
 // checkName warns about a valid name that probably does not mean what its author intended.
 func (a *apexWatch) checkName(p *parser, t *token) {
 	likeGdnsd := t.end-t.start > 1 && p.lx.buf[t.end-2] == '@' // it may end in @Z or @F

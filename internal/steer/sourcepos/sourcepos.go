@@ -7,6 +7,7 @@ package sourcepos
 
 import (
 	"bytes"
+	"slices"
 	"strings"
 
 	"geodns/internal/dns/steertxt"
@@ -52,13 +53,7 @@ func (p *Places) Note(rr *wire.RR, pos zonefile.Pos) error {
 			}
 		}
 		if name, ok := advice.Misplaced(rr.Owner, p.apex, rr.Data); ok {
-			if !bytes.Equal(p.text.Origin(), p.apex) {
-				name += "." + strings.TrimPrefix(wire.NameString(p.apex), ".")
-			}
-			return zonefile.Finding{
-				Pos: pos, Severity: zonefile.Warning, Rule: steer.RuleMisplaced,
-				Message: wire.NameString(rr.Owner) + ": this steering record is misnamed and has no effect", Remedy: "rename it to " + name,
-			}
+			return p.misnamed(rr.Owner, name, pos)
 		}
 	}
 	if !below(rr.Owner) {
@@ -125,4 +120,24 @@ func (at *place) octet(n int) zonefile.Pos {
 		pos.Column += n - s.At
 	}
 	return pos
+}
+
+// misnamed returns the warning for a steering record whose name below the apex should be name.
+func (p *Places) misnamed(owner []byte, name string, pos zonefile.Pos) zonefile.Finding {
+	f := zonefile.Finding{
+		Pos: pos, Severity: zonefile.Warning, Rule: steer.RuleMisplaced,
+		Message: wire.NameString(owner) + ": this steering record is misnamed and has no effect", Remedy: "rename it to " + name,
+	}
+	origin := p.text.Origin()
+	if bytes.Equal(origin, p.apex) {
+		return f
+	}
+	f.Remedy += "." + strings.TrimPrefix(wire.NameString(p.apex), ".")
+	rightBelowApex := wire.HasSuffix(origin, p.apex) && wire.HasSuffix(owner, origin) &&
+		below(slices.Concat(owner[:len(owner)-len(origin)], p.apex))
+	if rightBelowApex {
+		f.Message += ", " + zonefile.BecauseOfOrigin(origin)
+		f.Remedy = zonefile.OriginRemedy(p.apex) + ", or " + f.Remedy
+	}
+	return f
 }

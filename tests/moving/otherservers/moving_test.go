@@ -266,9 +266,13 @@ func sameRecords(t *testing.T, file, theirs, ours string) {
 	}
 }
 
-// TestManual loads the examples of docs/moving.md as one zone.
+// TestManual loads the examples of docs/moving.md at the end of a file in the form that pdnsutil list-zone writes.
 func TestManual(t *testing.T) {
-	text := "$TTL 60\n@ SOA ns1 hostmaster 1 3600 600 604800 60\n@ NS ns1\nns1 A 192.0.2.53\n"
+	text := `$ORIGIN .
+example.org 3600 IN SOA ns1.example.org hostmaster.example.org 1 3600 600 604800 60
+example.org 3600 IN NS ns1.example.org.
+ns1.example.org 3600 IN A 192.0.2.53
+`
 	blocks := regexp.MustCompile("(?s)```zone\n(.*?)```").FindAllStringSubmatch(read(t, project.Path("docs/moving.md")), -1)
 	for _, block := range blocks {
 		text += block[1]
