@@ -246,11 +246,10 @@ func (n narrator) describeUsers(e *episode) []string {
 	if len(names) > 0 {
 		who = enumerate(names, others)
 	}
-	where := "other nodes"
-	if e.MovedTo != nil {
-		where = enumerate(e.MovedTo, len(e.MovedTo))
+	if e.MovedTo == nil { // nobody has moved if a standby was lost
+		return []string{"Other nodes served " + who + "."}
 	}
-	return []string{"Users of " + who + " went to " + where + "."}
+	return []string{"Users of " + who + " went to " + enumerate(e.MovedTo, len(e.MovedTo)) + "."}
 }
 
 func (n narrator) describeConsequences(e *episode) (list []string) {

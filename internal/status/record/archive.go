@@ -186,7 +186,7 @@ func (a *Archive) Read(within Time) (lines []Line) {
 func (a *Archive) decodeDay(day string) (lines []Line) {
 	texts := a.readDay(day)
 	for _, sum := range slices.Sorted(maps.Keys(texts)) { // so that all servers order equal times alike
-		if l, ok := texts[sum].decode(); ok {
+		if l, ok := texts[sum].decode(); ok && l.At.day() == day {
 			lines = append(lines, l)
 		}
 	}

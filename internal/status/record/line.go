@@ -162,8 +162,10 @@ const checksumDigits = 8
 
 func (l *Line) encode() text {
 	data, _ := json.Marshal(l) // no field can fail
-	return fmt.Appendf(nil, "%08x %s", crc32.ChecksumIEEE(data), data)
+	return seal(data)
 }
+
+func seal(data []byte) text { return fmt.Appendf(nil, "%08x %s", crc32.ChecksumIEEE(data), data) }
 
 // checksum identifies a line within its day. ok is false if the line is damaged.
 func (t text) checksum() (sum uint32, ok bool) {

@@ -87,6 +87,9 @@ func (w *writer) step(now Time, s *Sight, events []Event) {
 		w.writeChanges(now, s, events)
 		events = nil
 	}
+	if w.start != nil && w.isFull() {
+		w.start.At = now // the watch begins only once there is room
+	}
 	isNewDay := now.day() != w.day
 	if isNewDay {
 		w.size, w.listSize, w.full = 0, 0, false
