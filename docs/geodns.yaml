@@ -189,7 +189,7 @@ api:
   # force: If true, the token may run "geodns drain" and "geodns failback" with --force, which
   # overrides their safety checks. The token may also cancel drains that others have set.
   #
-  # status: If true, the token may run "geodns status" and "geodns explain".
+  # status: If true, the token may run "geodns status", "geodns history" and "geodns explain".
   #
   # from: The token works only from these networks, such as [10.0.0.0/8].
   tokens: {}

@@ -146,6 +146,20 @@ paths:
         "401": {$ref: "#/components/responses/Unauthorized"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "429": {$ref: "#/components/responses/Unauthorized"}
+  /v1/history:
+    get:
+      operationId: history
+      summary: What happened in a period, and the availability. Needs status.
+      parameters:
+        - {name: subject, in: query, description: "A site, node, steered name or name server", schema: {type: string}}
+        - {name: since, in: query, description: The default is a week before the end, schema: {type: string, format: date-time}}
+        - {name: until, in: query, description: The default is now, schema: {type: string, format: date-time}}
+      responses:
+        "200": {$ref: "#/components/responses/Report"}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthorized"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "429": {$ref: "#/components/responses/Unauthorized"}
   /v1/explain:
     get:
       operationId: explain

@@ -69,6 +69,7 @@ func acts() []act {
 		{"acme", (*stage).damageChallenge},
 		{"confirm", (*stage).confirmRemoval},
 
+		{"history", (*stage).askHistory},
 		{"reload", func(x *stage, _ *actedZone, _ int) { x.reload() }},
 		{"restart", func(x *stage, _ *actedZone, _ int) { x.server.stop(); x.start() }},
 		{"upgrade", func(x *stage, _ *actedZone, _ int) { x.started(x.server.upgrade()) }},

@@ -39,8 +39,6 @@ import (
 	"geodns/internal/service/settings"
 	"geodns/internal/status/admin"
 	"geodns/internal/status/api"
-	"geodns/internal/status/overview"
-	"geodns/internal/status/record"
 	"geodns/internal/status/web"
 	"geodns/internal/steer/snapshot"
 	"geodns/internal/transfer"
@@ -85,9 +83,7 @@ type instance struct {
 	service.Parts
 	o     Options
 	level slog.LevelVar
-	// listener takes the record's events from the log.
-	listener    record.Listener
-	recentZones overview.RecentZones
+	news  admin.News
 
 	// The services, in the order in which they start.
 	geography *geography.Data
@@ -149,7 +145,7 @@ func (d *instance) prepare() (err error) {
 		// The first exec checks run before setUpProcess, which also reports any error.
 		_ = process.KeepCapabilities(math.MaxUint64)
 	}
-	d.Log = slog.New(d.listener.Tap(process.NewLogger(d.o.Stderr, d.o.Terminal, cfg.Log, &d.level).Handler()))
+	d.Log = slog.New(d.news.Listener.Tap(process.NewLogger(d.o.Stderr, d.o.Terminal, cfg.Log, &d.level).Handler()))
 	for _, w := range cfg.Warnings {
 		d.Log.Warn("configuration warning", "event", "config-warning", "warning", w.Error())
 	}

@@ -28,7 +28,7 @@ func (d *instance) startServices(ctx context.Context) error {
 		Server: d.server, Certificates: &d.shared.certificates, Geography: d.geography,
 		Monitor: d.probes.Monitor, Fleet: d.probes.Fleet, Loss: &d.probes.Loss, StatusFiles: d.probes,
 		Store: d.store, Primary: d.primary, Secondary: d.secondary, Files: d.files, Keys: d.keys,
-		Member: d.member, Exchanger: d.exchanger, Listener: &d.listener, RecentZones: &d.recentZones,
+		Member: d.member, Exchanger: d.exchanger, News: &d.news,
 		API: &d.api, Judge: d.judge, Delegations: delegations,
 	})
 	d.work.Go(func() {

@@ -24,7 +24,7 @@ func TestEachItemIsDescribed(t *testing.T) {
 // Operators' scripts and other releases know these paths.
 func TestReleasedPaths(t *testing.T) {
 	for backup, want := range map[Backup][]string{
-		Copied:   {"/s/keys", "/s/exported", "/s/exported/secondaries", "/s/db.delegations", "/s/db.etcd/token"},
+		Copied:   {"/s/keys", "/s/exported", "/s/exported/secondaries", "/s/db.delegations", "/s/db.history", "/s/db.etcd/token"},
 		Emptied:  {"/s/db.serials"},
 		Omitted:  {"/s/db.answers", "/s/db.notified", "/s/db.sent", "/s/db.name", "/s/db.withdrawn"},
 		Unneeded: {"/s/db.corrupt-", "/s/db.geo", "/s/db.etcd"},

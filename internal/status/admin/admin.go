@@ -69,8 +69,13 @@ type Services struct {
 	Keys         *keymgr.KeyKeeper
 	Member       *member.Member // nil without fleet.servers
 	Exchanger    *transfer.Exchanger
-	Listener     *record.Listener
-	RecentZones  *overview.RecentZones
+	News         *News
+}
+
+// News holds what the status must hear of from the start of the process on, before Start.
+type News struct {
+	Listener record.Listener
+	Zones    overview.RecentZones
 }
 
 // Admin holds the parts of this package, and only wires them. Each part names the services and the other parts that it

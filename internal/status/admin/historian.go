@@ -29,13 +29,14 @@ func newHistorian(o *Services, incidents *IncidentFinder) *Historian {
 		dir = storelayout.History.Path(o.Settings.Start.Store)
 	}
 	h := &Historian{lastRan: o.Store.LastRan()}
-	h.recorder = &record.Recorder{Archive: record.NewArchive(dir), Listener: o.Listener, Log: o.Log, Server: o.Settings.Start.ServerName()}
+	h.recorder = &record.Recorder{Archive: record.NewArchive(dir), Listener: &o.News.Listener, Log: o.Log}
+	h.recorder.Server = o.Settings.Start.ServerName()
 	if o.Fleet != nil {
 		h.recorder.Server = o.Fleet.Name()
 		h.exchange = &record.Exchange{Archive: h.recorder.Archive, Fleet: o.Fleet}
 	}
 	h.surveys = incidentlog.Uses{
-		Log: o.Log, Stopping: &o.Stopping, LastChange: o.Listener.LastChange, Survey: incidents.observe, See: h.recorder.See,
+		Log: o.Log, Stopping: &o.Stopping, LastChange: o.News.Listener.LastChange, Survey: incidents.observe, See: h.recorder.See,
 	}
 	h.source = history.Source{
 		Read: h.recorder.Archive.Read, Current: h.listCurrent,

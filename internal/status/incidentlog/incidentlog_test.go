@@ -169,3 +169,25 @@ func TestIdleServerSeldomLooks(t *testing.T) {
 		t.Errorf("got the lines %s from %d surveys in an hour, want the full disk from at most 200", got, s.surveys)
 	}
 }
+
+func TestRecordGetsTheIncidentsThatItLacks(t *testing.T) {
+	full := newIncident("disk:ns1", control.LevelWarning, "The disk is full.")
+	lost := newIncident("site-down:lon", control.LevelWarning, "London is down.")
+	behind := newIncident("secondary:ns2", control.LevelWarning, "ns2 is behind.")
+	behind.Cause = lost.ID
+	var s server
+	s.play(t, during(100), during(100, full, lost, behind), during(100))
+	subject := record.Subject{Kind: record.Incident, ID: full.ID}
+	var began, ended record.Time
+	for _, sight := range s.sights {
+		for other := range sight.Faults {
+			if other != subject {
+				t.Fatalf("a sight has %v, want only the full disk", other)
+			}
+		}
+		began, ended = max(began, sight.Faults[subject].Since), max(ended, sight.Recovered[subject])
+	}
+	if ended-began != 100*record.Second {
+		t.Errorf("the full disk lasted %d ms, want 100 s", ended-began)
+	}
+}

@@ -104,14 +104,14 @@ func newPackagedServer(t *testing.T) *harness.Machine {
 	return m
 }
 
-// readMorningCommands returns the manual's commands for all warnings, for the incidents and for single nodes.
-func readMorningCommands(t *testing.T) (warnings, incidents, nodes string) {
+// readMorningCommand returns the manual's command for all warnings.
+func readMorningCommand(t *testing.T) string {
 	section := markdown.Below(t, markdown.Read(t, "docs/on-call.md", strings.NewReplacer()), "What happened last night")
 	list := regexp.MustCompile("journalctl [^`\n]+").FindAllString(section, -1)
-	if len(list) != 3 {
-		t.Fatalf("the section has the commands %q, want three", list)
+	if len(list) != 1 {
+		t.Fatalf("the section has the commands %q, want one", list)
 	}
-	return list[0], list[1], list[2]
+	return list[0]
 }
 
 // Regression: the manual's filter printed nothing for the package's format of the log.
@@ -126,7 +126,7 @@ func readNight(t *testing.T, settings []string) {
 	m := newPackagedServer(t)
 	m.Set(settings...)
 	j := startJournal(t)
-	warnings, incidents, nodes := readMorningCommands(t)
+	warnings := readMorningCommand(t)
 	port := harness.FreePort(t).Port()
 	var web []net.Listener
 	for _, address := range []string{"127.0.0.2", "127.0.0.3"} {
@@ -139,21 +139,15 @@ func readNight(t *testing.T, settings []string) {
 	m.Append("zones/example.org.zone", `www._steer TXT "v=steer2; policy=all; check=web"`,
 		fmt.Sprintf(`web._check TXT "v=check2; type=tcp; port=%d; every=800ms; timeout=800ms; fall=3"`, port))
 	server := j.serve(m)
-	j.await(nodes, `127\.0\.0\.2.*to\W+up`)
+	j.await("journalctl -u geodns", `127\.0\.0\.2.*to\W+up`)
 
 	must(t, web[0].Close())
-	j.await(nodes, date+`127\.0\.0\.2.*to\W+down`)
 	must(t, web[1].Close())
 	j.await(warnings, date+`Began \(critical\).*www\.example\.org`)
-	j.await(incidents, date+`Began \(critical\).*www\.example\.org`)
 
 	kill(server)
 	j.serve(m)
-	for line := range strings.Lines(j.await(incidents, date+"did not stop cleanly")) {
-		if !regexp.MustCompile(`event\W+(incident-|unclean-stop)`).MatchString(line) {
-			t.Errorf("%s prints %q, want only incidents and the unclean stop", incidents, line)
-		}
-	}
+	j.await(warnings, date+"did not stop cleanly")
 }
 
 // Regression: the reason had the priority info, so journalctl -p warning did not show it.

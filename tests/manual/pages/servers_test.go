@@ -68,7 +68,7 @@ func TestServers(t *testing.T) {
 	run("geodns status"+ns1+` -o json | grep -A1 '"signer":' | grep -c '"heard": true'`, "3")
 	run("geodns promote"+ns1, "ns1 is the primary now (term 1)")
 	run("geodns status"+ns1, "primary ns1, this server (term 1)\n...")
-	run(`curl 127.0.0.1:8001/api/v1/overview | grep -o 'is now ns1 (term 1)\|"changed: '`, "is now ns1 (term 1)")
+	run(`curl 127.0.0.1:8001/api/v1/overview | grep -o 'ns1 became the primary\|"changed: '`, "ns1 became the primary")
 	run("geodns status --peers"+ns1+" | grep 'in sync$' | cut -d' ' -f1", "ns2\nns3")
 	run("geodns status"+ns2+" | cut -d';' -f1", "primary ns1 (term 1)\nDNSSEC 1 zone signed by the primary\n...")
 	run("geodns status --peers"+ns2+" | tail -1", "only the primary monitors zone transfers; for those, run this command on ns1")

@@ -144,9 +144,9 @@ func TestNightFitsOneScreen(t *testing.T) {
 		t.Errorf("got %d lines, want at most 24:\n%s", len(lines), strings.Join(lines, "\n"))
 	}
 	page := html.UnescapeString(witness.MustShell("curl -s http://127.0.0.1:8053/"))
-	for _, line := range lines {
-		if _, message, _ := strings.Cut(line, ": "); !strings.Contains(page, message) {
-			t.Errorf("the page lacks %q, want every line of the log", message)
+	for _, outage := range []string{"London was down for", "had no live node", "Name server " + primary.Name + " was off"} {
+		if !strings.Contains(page, outage) {
+			t.Errorf("the page lacks %q, want every outage of the night", outage)
 		}
 	}
 	t.Log("warnings:\n" + strings.Join(regexp.MustCompile(`.*"level":"(WARN|ERROR)".*`).FindAllString(witness.WholeLog(), -1), "\n"))
