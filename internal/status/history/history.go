@@ -28,7 +28,7 @@ const (
 // Source is what a story is told from.
 type Source struct {
 	// Read is record.Archive.Read.
-	Read func(within record.Time) []record.Line
+	Read func(within record.Time) []*record.Line
 	// Current says until when the last lines of some servers are known to be true.
 	Current func() map[string]record.Time
 	// Uses returns the sites and nodes that a steered name has now.

@@ -13,6 +13,7 @@ import (
 
 	gocmp "github.com/google/go-cmp/cmp"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/control"
 	"geodns/internal/status/record"
 )
@@ -111,11 +112,11 @@ func (n *night) act(servers string, second int, act record.Act, subject string, 
 
 func (n *night) source() *Source {
 	return &Source{
-		Read: func(record.Time) []record.Line {
-			lines := slices.SortedStableFunc(slices.Values(n.lines), func(a, b record.Line) int { return cmp.Compare(a.At, b.At) })
+		Read: func(record.Time) []*record.Line {
+			lines := lists.Map(n.lines, func(l record.Line) *record.Line { return &l })
+			slices.SortStableFunc(lines, func(a, b *record.Line) int { return cmp.Compare(a.At, b.At) })
 			last := map[string]record.Time{}
-			for i := range lines {
-				l := &lines[i]
+			for _, l := range lines {
 				l.Previous, last[l.Server] = last[l.Server], l.At
 				l.Added, l.Began, l.Ended = slices.Clone(l.Added), slices.Clone(l.Began), slices.Clone(l.Ended)
 			}
@@ -303,9 +304,9 @@ func TestPageKeepsOutageInView(t *testing.T) {
 
 func TestPageDoesNotHangWithTheDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		disk := make(chan []record.Line)
+		disk := make(chan []*record.Line)
 		source := new(night).source()
-		source.Read = func(record.Time) []record.Line { return <-disk }
+		source.Read = func(record.Time) []*record.Line { return <-disk }
 		cache := PageCache{Source: source, Version: func() uint64 { return 0 }}
 		if past := cache.Get(); past != nil {
 			t.Errorf("with a hung disk, Get() = %+v, want nil", past)

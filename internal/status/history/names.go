@@ -8,14 +8,10 @@ import (
 
 // This file lets one name stand for all that the record never tells apart, so thousands of domains cost as much as one.
 
-func groupsOf(l *record.Line) [][]record.Group {
-	return [][]record.Group{l.Added, l.Removed, l.Began, l.Ended, l.Counted}
-}
-
 // eachGroup calls visit with all groups of the lines, and the position of their line.
-func eachGroup(lines []record.Line, visit func(line int, g *record.Group)) {
-	for i := range lines {
-		for _, groups := range groupsOf(&lines[i]) {
+func eachGroup(lines []*record.Line, visit func(line int, g *record.Group)) {
+	for i, l := range lines {
+		for _, groups := range [...][]record.Group{l.Added, l.Removed, l.Began, l.Ended, l.Counted} {
 			for j := range groups {
 				visit(i, &groups[j])
 			}
@@ -24,7 +20,7 @@ func eachGroup(lines []record.Line, visit func(line int, g *record.Group)) {
 }
 
 // restoreLists gives groups the lists that they only refer to. It returns the positions of the lines whose lists are lost.
-func restoreLists(lines []record.Line) (broken map[int]bool) {
+func restoreLists(lines []*record.Line) (broken map[int]bool) {
 	lists := map[uint64][]string{}
 	eachGroup(lines, func(_ int, g *record.Group) {
 		if g.Set != 0 && g.IDs != nil {
@@ -44,7 +40,7 @@ func restoreLists(lines []record.Line) (broken map[int]bool) {
 func isOfNames(g *record.Group) bool { return g.Kind == record.Name || g.Kind == record.UncheckedName }
 
 // groupNames leaves in each group only the first of the names that are always together. It returns them all, by that first.
-func groupNames(lines []record.Line) (peers map[string][]string) {
+func groupNames(lines []*record.Line) (peers map[string][]string) {
 	classes := map[string]int{}
 	lastClass := 0
 	seen := map[uint64]bool{}

@@ -117,13 +117,13 @@ func (ev *evidence) judge(subject record.Subject) *verdict {
 // choose returns the list that a moment belongs in, or nil if no server saw the subject. As in the fleet's vote, each site
 // has one voice. A server that may have been cut off counts only if no other does, and then only for what is at its own site.
 func (v *verdict) choose(statements []statement, place string, at record.Time) *spans {
-	seeing := lists.Filter(statements, func(s statement) bool { return s.sees.has(at) })
-	if len(seeing) == 0 {
+	if !slices.ContainsFunc(statements, func(s statement) bool { return s.sees.has(at) }) {
 		return nil
 	}
-	if !slices.ContainsFunc(seeing, func(s statement) bool { return s.down.has(at) }) {
+	if !slices.ContainsFunc(statements, func(s statement) bool { return s.down.has(at) && s.sees.has(at) }) {
 		return &v.up
 	}
+	seeing := lists.Filter(statements, func(s statement) bool { return s.sees.has(at) })
 	voters := lists.Filter(seeing, func(s statement) bool { return !s.unsure.has(at) })
 	if len(voters) == 0 {
 		voters = lists.Filter(seeing, func(s statement) bool { return place != "" && s.place == place && s.down.has(at) })

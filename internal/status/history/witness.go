@@ -16,8 +16,10 @@ type witness struct {
 	gaps    []gap
 	watched map[record.Subject]spans
 	faults  map[record.Subject][]fault
-	counted []record.Group
-	events  []record.Event
+	// seen and unknown sum up the faults.
+	seen, unknown map[record.Subject]spans
+	counted       []record.Group
+	events        []record.Event
 
 	// alert is the part of running in which it had its network.
 	// unsure is the part of alert in which it heard no other site, although one may have run.
@@ -60,14 +62,22 @@ func (w *witness) absences() (list spans) {
 
 // findFaults returns when the witness saw a fault, and when it could not judge the subject.
 func (w *witness) findFaults(subject record.Subject) (seen, unknown spans) {
-	for _, f := range w.faults[subject] {
-		if f.Unknown {
-			unknown = append(unknown, f.span)
-		} else {
-			seen = append(seen, f.span)
+	return w.seen[subject], w.unknown[subject]
+}
+
+func (w *witness) sumUpFaults() {
+	w.seen, w.unknown = map[record.Subject]spans{}, map[record.Subject]spans{}
+	for subject, faults := range w.faults {
+		var seen, unknown spans
+		for _, f := range faults {
+			if f.Unknown {
+				unknown = append(unknown, f.span)
+			} else {
+				seen = append(seen, f.span)
+			}
 		}
+		w.seen[subject], w.unknown[subject] = unite(seen).within(w.running...), unite(unknown)
 	}
-	return unite(seen).within(w.running...), unite(unknown)
 }
 
 func (w *witness) saw(kind record.Kind, id string) spans {
@@ -222,6 +232,7 @@ func (r *replay) finish(until record.Time) *witness {
 	for subject, list := range r.watched {
 		r.watched[subject] = unite(list)
 	}
+	r.sumUpFaults()
 	r.alert = r.running.without(r.saw(record.Isolated, ""))
 	return r.witness
 }
@@ -240,13 +251,12 @@ func subjectsOf(groups []record.Group) func(yield func(record.Subject, *record.G
 }
 
 // hearWitnesses replays the lines of all servers. current says until when some servers' last lines are known to be true.
-func hearWitnesses(lines []record.Line, current map[string]record.Time) *evidence {
+func hearWitnesses(lines []*record.Line, current map[string]record.Time) *evidence {
 	ev := &evidence{labels: map[record.Subject]record.Label{}, verdicts: map[record.Subject]*verdict{}}
 	broken := restoreLists(lines)
 	ev.peers = groupNames(lines)
 	replays := map[string]*replay{}
-	for i := range lines {
-		l := &lines[i]
+	for i, l := range lines {
 		if replays[l.Server] == nil {
 			replays[l.Server] = newReplay(l.Server, ev.labels)
 		}

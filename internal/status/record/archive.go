@@ -21,7 +21,9 @@ const (
 	keptMonths = 14
 	// maxUnwritten limits the lines that wait for a working disk. The oldest are lost first.
 	maxUnwritten = 8 << 20
-	suffix       = ".log"
+	// decoders read days side by side, and leave most cores of a large server to the queries.
+	decoders = 4
+	suffix   = ".log"
 )
 
 // Archive holds the lines of all servers, in a directory with a file for each day. It is safe for concurrent use.
@@ -174,23 +176,31 @@ func (a *Archive) readDay(day string) map[uint32]text {
 }
 
 // Read returns the lines from the first of a month on, because a reader must begin with an inventory. The oldest come first.
-func (a *Archive) Read(within Time) (lines []Line) {
-	for _, day := range a.listDays() {
-		if monthOf(day) >= within.month() {
-			lines = append(lines, a.decodeDay(day)...)
-		}
+func (a *Archive) Read(within Time) []*Line {
+	days := slices.DeleteFunc(a.listDays(), func(day string) bool { return monthOf(day) < within.month() })
+	byDay := make([][]*Line, len(days))
+	var decoding sync.WaitGroup
+	for first := range decoders {
+		decoding.Go(func() {
+			for i := first; i < len(days); i += decoders {
+				byDay[i] = a.decodeDay(days[i])
+			}
+		})
 	}
-	return lines
+	decoding.Wait()
+	return slices.Concat(byDay...)
 }
 
-func (a *Archive) decodeDay(day string) (lines []Line) {
+func (a *Archive) decodeDay(day string) (lines []*Line) {
 	texts := a.readDay(day)
+	lines = make([]*Line, 0, len(texts))
+	midnight, _ := time.Parse(time.DateOnly, day)
 	for _, sum := range slices.Sorted(maps.Keys(texts)) { // so that all servers order equal times alike
-		if l, ok := texts[sum].decode(); ok && l.At.day() == day {
-			lines = append(lines, l)
+		if l, ok := texts[sum].decode(); ok && l.At/Day == TimeOf(midnight)/Day {
+			lines = append(lines, &l)
 		}
 	}
-	slices.SortStableFunc(lines, func(a, b Line) int { return cmp.Compare(a.At, b.At) })
+	slices.SortStableFunc(lines, func(a, b *Line) int { return cmp.Compare(a.At, b.At) })
 	return lines
 }
 

@@ -42,23 +42,23 @@ type Event struct {
 	At  Time `json:"at"`
 	Act Act  `json:"act"`
 	// Subjects has the first of the Count sites, nodes, names, zones or servers that it is about.
-	Subjects []string `json:"subjects,omitempty"`
-	Count    int      `json:"count,omitempty"`
+	Subjects []string `json:"subjects,omitzero"`
+	Count    int      `json:"count,omitzero"`
 	Particulars
 }
 
 // Particulars is what events have in common if they differ only in their subjects.
 type Particulars struct {
 	// What is the command, the name that a drain is limited to, the changed keys, or the primary's term.
-	What string `json:"what,omitempty"`
+	What string `json:"what,omitzero"`
 	// From and To are the choices of a failover.
-	From   string `json:"from,omitempty"`
-	To     string `json:"to,omitempty"`
-	Reason string `json:"reason,omitempty"`
+	From   string `json:"from,omitzero"`
+	To     string `json:"to,omitzero"`
+	Reason string `json:"reason,omitzero"`
 	// ByCommand is set if a person asked for it. User or Token says who, if the command came to this server.
-	ByCommand bool   `json:"by-command,omitempty"`
-	User      string `json:"user,omitempty"`
-	Token     string `json:"token,omitempty"`
+	ByCommand bool   `json:"by-command,omitzero"`
+	User      string `json:"user,omitzero"`
+	Token     string `json:"token,omitzero"`
 }
 
 // maxSubjects is the number of subjects that an event names.

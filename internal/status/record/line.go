@@ -9,7 +9,8 @@ package record
 
 import (
 	"bytes"
-	"encoding/json"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 	"fmt"
 	"hash/crc32"
 	"strconv"
@@ -81,54 +82,54 @@ type Subject struct {
 
 // Label describes a site or node.
 type Label struct {
-	Title string `json:"title,omitempty"`
+	Title string `json:"title,omitzero"`
 	// Site is the ID of a node's site.
-	Site string `json:"site,omitempty"`
+	Site string `json:"site,omitzero"`
 	// Place is the label of the site, which is how the servers name their own.
-	Place string `json:"place,omitempty"`
+	Place string `json:"place,omitzero"`
 }
 
 // Details describes a fault.
 type Details struct {
 	// Unknown is set if the fault is only that the server cannot judge the subject.
-	Unknown bool `json:"unknown,omitempty"`
+	Unknown bool `json:"unknown,omitzero"`
 	// Reason is why probes failed, the reason of a drain, or the headline of an incident.
-	Reason string `json:"reason,omitempty"`
+	Reason string `json:"reason,omitzero"`
 	// Names has the first of the NamesAll steered names that use the site or node.
-	Names    []string `json:"names,omitempty"`
-	NamesAll int      `json:"names-all,omitempty"`
+	Names    []string `json:"names,omitzero"`
+	NamesAll int      `json:"names-all,omitzero"`
 	// MovedTo has the titles of the sites that got the clients.
-	MovedTo []string `json:"moved-to,omitempty"`
+	MovedTo []string `json:"moved-to,omitzero"`
 	// Critical and Caused are about an incident: its level, and whether another one explains it.
-	Critical bool `json:"critical,omitempty"`
-	Caused   bool `json:"caused,omitempty"`
+	Critical bool `json:"critical,omitzero"`
+	Caused   bool `json:"caused,omitzero"`
 	// Planned is set if a silent server was stopped on purpose.
-	Planned bool `json:"planned,omitempty"`
+	Planned bool `json:"planned,omitzero"`
 }
 
 // Group is what happened to some subjects of one kind.
 type Group struct {
 	Kind Kind     `json:"kind"`
-	IDs  []string `json:"ids,omitempty"`
+	IDs  []string `json:"ids,omitzero"`
 	// Set identifies a long list of IDs. The server's later lines of that month omit the list.
-	Set uint64 `json:"set,omitempty"`
+	Set uint64 `json:"set,omitzero"`
 	// At is when it happened, which is earlier than the line if probes took time to prove it.
-	At Time `json:"at,omitempty"`
+	At Time `json:"at,omitzero"`
 	Label
 	Details
 	// Count and Total are the number and the summed length of faults that are only counted. At is then their hour.
-	Count int  `json:"count,omitempty"`
-	Total Time `json:"total,omitempty"`
+	Count int  `json:"count,omitzero"`
+	Total Time `json:"total,omitzero"`
 }
 
 // Start begins a server's watch.
 type Start struct {
 	At Time `json:"at"`
 	// LastRan is how long the watch before it is known to have gone on, if that has no Stop.
-	LastRan Time `json:"last-ran,omitempty"`
+	LastRan Time `json:"last-ran,omitzero"`
 	// Upgraded is set if another process has answered meanwhile. Stalled is set if the same process did not get to run.
-	Upgraded bool `json:"upgraded,omitempty"`
-	Stalled  bool `json:"stalled,omitempty"`
+	Upgraded bool `json:"upgraded,omitzero"`
+	Stalled  bool `json:"stalled,omitzero"`
 }
 
 // Line is one entry of the record. Releases store and exchange it as JSON.
@@ -136,23 +137,23 @@ type Line struct {
 	Server string `json:"server"`
 	At     Time   `json:"at"`
 	// Previous is the time of the server's line before this one.
-	Previous Time   `json:"previous,omitempty"`
-	Start    *Start `json:"start,omitempty"`
+	Previous Time   `json:"previous,omitzero"`
+	Start    *Start `json:"start,omitzero"`
 	// Stop ends the watch. Full does so until the next checkpoint, because the day has too many lines.
-	Stop bool `json:"stop,omitempty"`
-	Full bool `json:"full,omitempty"`
+	Stop bool `json:"stop,omitzero"`
+	Full bool `json:"full,omitzero"`
 	// Checkpoint is set if Began has all faults. Such a line comes at each start and each day, with the server's Place.
-	Checkpoint bool   `json:"checkpoint,omitempty"`
-	Place      string `json:"place,omitempty"`
+	Checkpoint bool   `json:"checkpoint,omitzero"`
+	Place      string `json:"place,omitzero"`
 	// Inventory is set if Added has all that is watched, which is so in the first checkpoint of a month.
-	Inventory bool    `json:"inventory,omitempty"`
-	Added     []Group `json:"added,omitempty"`
-	Removed   []Group `json:"removed,omitempty"`
+	Inventory bool    `json:"inventory,omitzero"`
+	Added     []Group `json:"added,omitzero"`
+	Removed   []Group `json:"removed,omitzero"`
 	// Began also has the faults whose details have changed.
-	Began   []Group `json:"began,omitempty"`
-	Ended   []Group `json:"ended,omitempty"`
-	Counted []Group `json:"counted,omitempty"`
-	Events  []Event `json:"events,omitempty"`
+	Began   []Group `json:"began,omitzero"`
+	Ended   []Group `json:"ended,omitzero"`
+	Counted []Group `json:"counted,omitzero"`
+	Events  []Event `json:"events,omitzero"`
 }
 
 // text is a line as it is stored and sent, without the line feed: a checksum, a space and JSON.
@@ -161,7 +162,7 @@ type text []byte
 const checksumDigits = 8
 
 func (l *Line) encode() text {
-	data, _ := json.Marshal(l) // no field can fail
+	data, _ := json.Marshal(l, jsontext.AllowInvalidUTF8(true)) // then no field can fail
 	return seal(data)
 }
 

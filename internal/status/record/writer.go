@@ -51,7 +51,7 @@ func newWriter(archive *Archive, server string, start Start) *writer {
 			w.month = "" // a lost line may have changed the inventory
 		}
 		previous = l.At
-		w.recallWatched(&l)
+		w.recallWatched(l)
 		if l.At.day() == start.At.day() && !l.Inventory { // so that no series of restarts outgrows the day
 			w.day = l.At.day()
 			w.size += len(l.encode())
