@@ -103,7 +103,7 @@ func (s Shares) Uptime() string {
 // Notes that go with figures of availability.
 const (
 	UptimeNote = "Uptime is a share of the time that was seen up or down. A name is down while our answers lead some users only to dead nodes."
-	BlindNote  = "DNS cannot know whether a request worked, or who still used an old answer, so users saw more errors than these figures show."
+	BlindNote  = "DNS cannot know whether a request worked, or who still used an old answer, so users may have seen more errors than these figures show."
 )
 
 // Past is the history as the status page shows it.

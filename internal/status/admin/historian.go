@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"geodns/internal/base/garbage"
 	"geodns/internal/base/storelayout"
 	"geodns/internal/control"
 	"geodns/internal/status/history"
@@ -21,7 +22,12 @@ type Historian struct {
 	source   history.Source
 	// lastRan is when the previous process is last known to have run, if it crashed.
 	lastRan time.Time
+	// telling allows one story at a time, because that of a busy year needs much memory.
+	telling sync.Mutex
 }
+
+// storyGrowth is the percentage by which the heap may grow meanwhile. A story keeps most of what it reads.
+const storyGrowth = 100
 
 func newHistorian(o *Services, incidents *IncidentFinder) *Historian {
 	dir := ""
@@ -70,5 +76,8 @@ func (h *Historian) listCurrent() map[string]record.Time {
 // Story implements control.Commands.
 func (h *Historian) Story(o control.StoryRequest) (control.Story, error) {
 	h.recorder.AwaitStart()
+	h.telling.Lock()
+	defer h.telling.Unlock()
+	defer garbage.Batch(storyGrowth)()
 	return h.source.Tell(o, time.Now())
 }

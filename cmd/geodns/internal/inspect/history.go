@@ -95,7 +95,7 @@ func (x *historyCommand) printAvailability(w *term.Printer, s *control.Story) {
 
 	rows, left := x.chooseNameRows(s.Names)
 	term.PrintTable(w, "NAME\tUPTIME\tUP\tDOWN\tUNKNOWN", rows, left, "names", func(a *control.Availability) {
-		w.Printf("%s\n", term.Cells(humanize.List(a.IDs, 2), a.Uptime(), formatShare(a.Up), formatShare(a.Down), formatShare(a.Unknown)))
+		w.Printf("%s\n", term.Cells(humanize.List(a.IDs, 3), a.Uptime(), formatShare(a.Up), formatShare(a.Down), formatShare(a.Unknown)))
 	})
 	if len(s.Sites)+len(s.Nodes)+len(s.Names) > 0 {
 		w.Printf("\n")

@@ -31,7 +31,7 @@ func TestHistoryOfManyDomainsFitsAScreen(t *testing.T) {
 	got := print(historyCommand{})
 	for _, want := range []string{
 		"Fri 20 Nov 02:10:00 London was drained for 5m0s (?[2J). Users went to New York.",
-		"London (lon) 99.999 % 115d17h 1s - 1m30s", "broken0 0.000 % - 5m0s -", "a, b and 1 more 100 % 1m0s - -", "290 more",
+		"London (lon) 99.999 % 115d17h 1s - 1m30s", "broken0 0.000 % - 5m0s -", "a, b, c 100 % 1m0s - -", "290 more",
 	} {
 		if !strings.Contains(strings.Join(strings.Fields(got), " "), want) || strings.Count(got, "\n") > 24 {
 			t.Errorf("the output is\n%s\nwant at most 24 lines, with %q", got, want)
