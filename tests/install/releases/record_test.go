@@ -143,6 +143,9 @@ func recordFixture(t *testing.T, name, binary string) {
 		})
 		want[x.Name] = x.state(full)
 	}
+	if keepsHistory(p) {
+		awaitHistory(p)
+	}
 	for _, x := range servers {
 		x.Stop()
 	}
@@ -150,6 +153,20 @@ func recordFixture(t *testing.T, name, binary string) {
 	must(t, err)
 	must(t, os.WriteFile(filepath.Join(both.dir, "shown.json"), text, 0o644))
 	harness.MustRun(t, "tar", "czf", "testdata/store-"+name+".tar.gz", "--owner=0", "--group=0", "--exclude=geodns.yaml", "-C", both.dir, ".")
+}
+
+// keepsHistory reports whether a server has what format 1.22 added.
+func keepsHistory(s *server) bool {
+	_, err := os.Stat(s.Path("geodns.db.history"))
+	return err == nil
+}
+
+// awaitHistory waits until the primary tells of a command that it got while its fixture was recorded.
+func awaitHistory(primary *server) {
+	primary.until("the history has the drain", func() bool {
+		story, _ := primary.Run("history", "--since", "2027-01-01")
+		return strings.Contains(story, "drained tyo") && strings.Contains(story, "(switch)")
+	})
 }
 
 // addFollower adds what format 1.17 added, if the binary knows it: an ALIAS with only the addresses in service.

@@ -75,6 +75,7 @@ func reopen(t *testing.T, fixture, settings string) {
 	var shown map[string]state
 	must(t, json.Unmarshal(text, &shown))
 
+	hadHistory := keepsHistory(both.primary)
 	// The secondary starts first, so that it has only its store. The second start reads what the first wrote.
 	for _, role := range []string{"secondary", "primary"} {
 		s := map[string]*server{"primary": both.primary, "secondary": both.secondary}[role]
@@ -99,6 +100,9 @@ func reopen(t *testing.T, fixture, settings string) {
 	p, s := both.primary, both.secondary
 	both.start(p)
 	both.start(s)
+	if hadHistory {
+		awaitHistory(p)
+	}
 	p.command("undrain tyo")
 	s.until("the drain has ended", func() bool { return strings.Contains(s.addresses("www.steer.example."), "127.28.3.10") })
 	s.until("the serials agree", func() bool { return maps.Equal(s.serials(), p.serials()) })
