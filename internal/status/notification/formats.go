@@ -109,17 +109,14 @@ type alertmanagerAlert struct {
 // sendToAlertmanager uses only Alertmanager's clock. A wrong one here would end an alert at once, or days late.
 func sendToAlertmanager(to config.Receiver, m *message, call caller) error {
 	makeAlert := func(s severity, end time.Time) []alertmanagerAlert {
-		lines := m.lines()
+		lines := m.listInertLines(specialInText) // Alertmanager's templates pass them to chats unescaped
 		return []alertmanagerAlert{{
 			Labels: map[string]string{
 				"alertname": "GeodnsIncident", "receiver": to.Name, "severity": s.String(),
 				"kind": m.Incident.Kind, "incident": humanize.Text(m.alertID()),
 			},
-			// Alertmanager's templates pass these to chats unescaped.
-			Annotations: map[string]string{
-				"summary": disarmMentions(lines[0]), "description": disarmMentions(strings.Join(lines[1:], "\n")),
-			},
-			EndsAt: end,
+			Annotations: map[string]string{"summary": lines[0], "description": strings.Join(lines[1:], "\n")},
+			EndsAt:      end,
 		}}
 	}
 	firing := []alertmanagerAlert{} // an empty list only asks for the time

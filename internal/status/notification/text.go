@@ -30,6 +30,9 @@ const (
 const riskyCaveat = "This warning also ends after an hour and at a restart. " +
 	"Unless you have undone or accepted the change, run geodns zone history NAME for the zone in the first message."
 
+// commandsLeftOut is the last line of a message that has no room for all its commands.
+const commandsLeftOut = "Some commands do not fit here. Run geodns status to see them."
+
 // label returns the first words, on which the rules of pagers match. They contain no text of users.
 func (m *message) label() string {
 	label := string(m.Event)
@@ -114,7 +117,12 @@ func listed(start string, names []string, limit int) string {
 
 // lines returns the message as plain text, beginning with its subject.
 func (m *message) lines() []string {
-	var text draft
+	return m.spellLines(func(command string) string { return command })
+}
+
+// spellLines is like lines, but passes each command that has its own line through spell.
+func (m *message) spellLines(spell func(command string) string) []string {
+	text := draft{spell: spell}
 	b := m.Incident.Summarise()
 	text.add(m.subject())
 	if m.Event == eventEnded {
@@ -171,6 +179,7 @@ func (m *message) effects() string {
 
 // draft collects the lines of a message, up to maxText.
 type draft struct {
+	spell func(command string) string
 	lines []string
 	size  int
 }
@@ -178,10 +187,31 @@ type draft struct {
 func (d *draft) add(text string) { d.addUpTo(maxLine, text) }
 
 func (d *draft) addUpTo(limit int, text string) {
-	text = humanize.Clip(humanize.Text(strings.TrimSpace(text)), limit, "..")
-	if d.size += len(text); text != "" && d.size < maxText {
+	d.addWhole(clipClauses(humanize.Text(strings.TrimSpace(text)), limit))
+}
+
+// addWhole adds a line, and reports whether it fits. No line is added after one that does not.
+func (d *draft) addWhole(text string) (fits bool) {
+	d.size += len(text)
+	if text != "" && d.size < maxText {
 		d.lines = append(d.lines, text)
 	}
+	return d.size < maxText
+}
+
+// wholeClauses matches a text up to the end of its last clause. A dot alone may end a zone's name in a command.
+var wholeClauses = regexp.MustCompile(`^(.*)(?:; |\. \p{Lu})`)
+
+// clipClauses shortens a text by whole clauses, so that no half of a command stays, unless little else would.
+func clipClauses(text string, limit int) string {
+	if len(text) <= limit {
+		return text
+	}
+	text = humanize.Clip(text, limit, "")
+	if whole := wholeClauses.FindStringSubmatch(text); whole != nil && len(whole[1]) > limit/4 {
+		text = whole[1]
+	}
+	return text + ".."
 }
 
 // addStep adds advice, if there is any. The line before its commands names the server, if they work only there.
@@ -199,20 +229,10 @@ func (d *draft) addStep(a *control.Advice, server string) {
 	}
 	d.addUpTo(maxStep, text)
 	for _, command := range a.Commands {
-		d.add(command)
+		if !d.addWhole(d.spell(humanize.Text(command))) {
+			d.lines = append(d.lines, commandsLeftOut)
+			return
+		}
 	}
 	d.add(a.BriefRest)
-}
-
-// formatForChat makes each line a code span, the only way to disable markup in both Slack and Mattermost. They
-// expand <!channel> even there, and Mattermost would show &lt; as it is. The label stays in front of the first span.
-func (m *message) formatForChat() string {
-	inert := strings.NewReplacer("`", "'", "\n", "`\n`")
-	start := m.label() + " "
-	rest := strings.TrimPrefix(strings.Join(m.lines(), "\n"), start)
-	return start + "`" + inert.Replace(disarmMentions(rest)) + "`"
-}
-
-func disarmMentions(text string) string {
-	return strings.NewReplacer("<", "\u2039", "@", "@\u200b").Replace(text)
 }

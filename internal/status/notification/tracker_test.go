@@ -453,7 +453,7 @@ func TestDrainHidesNothingCritical(t *testing.T) {
 
 func TestTextStaysText(t *testing.T) {
 	m := message{Event: "ended", Server: "ns1", Incident: control.Incident{Headline: "` @channel\n<!here> *a*", Detail: "[b](c)"}}
-	const want = "ENDED `(geodns on ns1): This alert is over: \"' @\u200bchannel?\u2039!here> *a*\"`\n`[b](c)`"
+	const want = "ENDED `(geodns on ns1): This alert is over: \"\u2018 @''channel?\u2039!here> *a*\"`\n`[b](c)`"
 	if got := m.formatForChat(); got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
