@@ -300,6 +300,11 @@ func (ld *Loader) heldProblems() []problem.Problem {
 // They are judged together, as the former primary would have judged their commit.
 func (ld *Loader) AcceptHeld(zones []string) control.Reload {
 	return ld.Serially(false, func(r *control.Reload) ([]zonedir.Result, error) {
+		// git may have replaced a held file with the former primary's, which must not end a rollback.
+		changed, err := ld.loadChanged(zonedir.ScanOptions{})
+		if err != nil {
+			return changed, err
+		}
 		var names []string
 		for _, name := range zones {
 			z, file := ld.zones.Get(zonefile.Apex(name)), ld.Dir.StateOf(name).File
@@ -308,8 +313,12 @@ func (ld *Loader) AcceptHeld(zones []string) control.Reload {
 			}
 		}
 		if names == nil {
-			return nil, nil
+			return changed, nil
 		}
-		return ld.Load(Options{ScanOptions: zonedir.ScanOptions{All: true, Names: ld.addWaitingFiles(names)}, Reapply: true})
+		accepted, err := ld.Load(Options{ScanOptions: zonedir.ScanOptions{All: true, Names: ld.addWaitingFiles(names)}, Reapply: true})
+		isReadAgain := func(first zonedir.Result) bool {
+			return slices.ContainsFunc(accepted, func(r zonedir.Result) bool { return r.File == first.File })
+		}
+		return append(slices.DeleteFunc(changed, isReadAgain), accepted...), err
 	})
 }

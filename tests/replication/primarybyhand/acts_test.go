@@ -167,7 +167,6 @@ func (h *history) restore(s *server) {
 	harness.MustRun(h.T, "cp", "-a", s.Path("backup"), s.Path("state"))
 	if h.sometimes("the checkout is restored too") {
 		h.fetchCommit(s, h.backedUp[s])
-		s.Remove(".git/geodns-reloaded") // a restored checkout has no record of the later pulls
 	}
 	s.Start()
 }

@@ -1,6 +1,7 @@
 package primarybyhand
 
 import (
+	"fmt"
 	"testing"
 
 	"geodns/internal/base/problem"
@@ -33,4 +34,29 @@ func TestPullAcceptsHeldFiles(t *testing.T) {
 	c.note(ns2.expect("ns1.new.example.", "192.0.2.53"))
 	c.note(ns2.expect("h1.shrunk.example.", added))
 	c.note(ns2.expect("ns1.untracked.example.", "REFUSED"))
+}
+
+// Regression: git had brought the former primary's file, but the server had yet to notice. The pull found no need for
+// a reload, and then applied that file as if it were still the held one.
+func TestPullKeepsRollback(t *testing.T) {
+	c, ns1, ns2, _ := newCluster(t)
+	inCheckout := func(script string) { ns2.MustShell("cd zones; " + script) }
+	c.write(zoneFile, c.zone("app A 192.0.2.101"))
+	ns2.Set("watch: off")
+	inCheckout(`git init -qb main; git init -q --bare ~/remote; git remote add origin ~/remote; git add .; git commit -qm good`)
+	c.begin()
+	good := ns1.serial(origin)
+	c.write(zoneFile, c.zone("app A 192.0.2.102"))
+	c.awaitAnswer("app", "192.0.2.102")
+	inCheckout(`git commit -qam mistake; git push -qu origin main; geodns pull --config ../geodns.yaml`)
+	ns1.MustRun("zone", "rollback", origin, fmt.Sprint(good))
+	c.awaitAnswer("app", "192.0.2.101")
+
+	inCheckout(`git reset -q --hard HEAD~`)
+	ns2.MustRun("promote")
+	c.awaitProblem(ns2, problem.FileHeld, true)
+	inCheckout(`git merge -q --ff-only; geodns pull --config ../geodns.yaml`)
+	c.note(ns2.expect("app", "192.0.2.101"))
+	c.awaitProblem(ns2, problem.FileHeld, false)
+	c.awaitProblem(ns2, "zone-file-differs", true)
 }
