@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/steer"
 )
@@ -113,9 +114,13 @@ func (m *model) stepExpects(f int, what string) bool {
 // picksJoiningStep reports whether a step has all picked records of the family, and a record that awaits its first verdict.
 func (m *model) picksJoiningStep(f int, what string, pick []uint16) bool {
 	own := m.stepRecords(f, what)
-	isForeign := func(i uint16) bool { return !slices.Contains(own, m.addrs[f][i]) }
+	picked := m.addrs[f] // without a pick, the answer has all records
+	if pick != nil {
+		picked = lists.Map(pick, func(i uint16) netip.Addr { return m.addrs[f][i] })
+	}
+	isForeign := func(a netip.Addr) bool { return !slices.Contains(own, a) }
 	awaits := func(a netip.Addr) bool { return m.counts(a, asIs) && !m.eligible(a, asIs) }
-	return !slices.ContainsFunc(pick, isForeign) && slices.ContainsFunc(slices.Concat(own, m.stepRecords(1-f, what)), awaits)
+	return !slices.ContainsFunc(picked, isForeign) && slices.ContainsFunc(slices.Concat(own, m.stepRecords(1-f, what)), awaits)
 }
 
 // stepRecords returns a step's records of the family, whatever their health.

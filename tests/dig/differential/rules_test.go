@@ -318,10 +318,14 @@ func tlsaAdditional(d *difference) bool {
 	return d.theirs.answer.has(dns.TypeMX, dns.TypeSRV) && d.theirs.additional.drop(func(r record) bool { return r.is(dns.TypeTLSA) })
 }
 
+// manyServers is the size of the smallest referral in which Knot leaves a wildcard unexpanded.
+const manyServers = 16
+
 func occludedWildcard(d *difference) bool {
+	isLargeReferral := len(d.theirs.authority.of(dns.TypeNS)) >= manyServers
 	return d.theirs.additional.drop(func(r record) bool {
 		// Among many name servers, Knot keeps the wildcard's own name, to which no record points.
-		unexpanded := d.peer == harness.Knot && strings.HasPrefix(r.name, "*.") &&
+		unexpanded := d.peer == harness.Knot && isLargeReferral && strings.HasPrefix(r.name, "*.") &&
 			!d.theirs.answer.pointsTo(r.name) && !d.theirs.authority.pointsTo(r.name)
 		fromWildcard := !d.zone.Exists(r.name) || unexpanded
 		return d.ours.additional.lacks(r) && fromWildcard && d.place(d.source(r.name)) == zonegen.Delegated

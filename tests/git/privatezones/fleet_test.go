@@ -195,7 +195,8 @@ func (f *fleet) settle() {
 			continue
 		}
 		f.confirm(m, "reload", "--local")
-		if !f.pull(m, "--strict") { // the timer's next pull, at which a new primary loads the files that it holds
+		isRefused := !f.pull(m, "--strict") // the timer's next pull, at which a new primary loads the files that it holds
+		if isRefused && m == f.primary() {
 			f.confirmLosses(m)
 		}
 	}
