@@ -11,6 +11,9 @@ const (
 	KindWarnings = "warnings"
 )
 
+// KindSiteDown is the kind of a lost site.
+const KindSiteDown = "site-down"
+
 // Outage is an incident that has no cause, with those that it explains. Its Level is the worst of them all,
 // and its Advice has their one next step.
 type Outage struct {
@@ -88,5 +91,5 @@ func IsHidden(id string, reported []string, all []Incident) bool {
 // ListsHiddenParts reports whether x names all that it hides of another incident. The failed nodes of all sites
 // share one ID, and a lost site must not keep those of another site open.
 func ListsHiddenParts(x *Incident, id string) bool {
-	return x.Kind == "site-down" && id == "nodes-down" && !x.FailedTruncated
+	return x.Kind == KindSiteDown && id == "nodes-down" && !x.FailedTruncated
 }

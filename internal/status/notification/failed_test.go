@@ -87,7 +87,7 @@ func TestSketchIsStable(t *testing.T) {
 
 func TestClaimFitsPacket(t *testing.T) {
 	id := "zone-file:" + strings.Repeat("z", 150)
-	data, err := json.Marshal(claim{Failing: 1<<32 - 1, Tries: 1e6, Level: control.LevelCritical, Last: record{
+	data, err := json.Marshal(claim{Failing: 1<<32 - 1, Tries: 1e6, Unreported: true, Level: control.LevelCritical, Last: record{
 		At: time.Now().UnixMilli(), By: strings.Repeat("n", 63), Kind: "node-certificate-expiring", Level: control.LevelCritical,
 		Headline: strings.Repeat("h", maxHeadline), Failed: sketchOf(nil),
 	}})

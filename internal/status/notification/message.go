@@ -44,7 +44,7 @@ type message struct {
 
 // isAboutNodes reports whether the incident's parts are nodes and steered names.
 func (m *message) isAboutNodes() bool {
-	return slices.Contains([]string{"site-down", "nodes-down", "nodes-flaky", "name-down"}, m.Incident.Kind)
+	return slices.Contains([]string{control.KindSiteDown, "nodes-down", "nodes-flaky", "name-down"}, m.Incident.Kind)
 }
 
 func (m *message) needsAftermath() bool {

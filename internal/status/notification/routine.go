@@ -39,7 +39,7 @@ func (t *tracker) nextRenewals(v view) (list []message) {
 			list = append(list, ended(t.self, id, e.renewal, incidents))
 			e.renewal = record{}
 		}
-		if isTime && e.Last.Open && v.admits(e.Last.Level) && !isChanging(v.peers[id]) && !e.mayBeOutdated(v.peers[id], v) {
+		if isTime && e.isOpenFor(v) && !isChanging(v.peers[id]) && !e.mayBeOutdated(v.peers[id], v) {
 			list = append(list, recall(t.self, id, eventStarted, e.Last, incidents))
 			e.renewal = e.Last
 			t.renewed = v.now

@@ -33,7 +33,7 @@ import (
 )
 
 const (
-	maxHeadline = 200
+	maxHeadline = 180
 	// pauseFactor keeps the surveys of very many zones to a fraction of one CPU, and maxPause renews claims in time.
 	pauseFactor = 20
 	maxPause    = 20 * time.Second

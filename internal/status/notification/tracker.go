@@ -24,80 +24,22 @@ const (
 	maxDoublings          = 10
 )
 
-// record is the last message that a receiver got about an incident. Other releases read its JSON.
-type record struct {
-	// At is in Unix milliseconds, but always after that of the previous record. The newest record wins.
-	At int64 `json:"at"`
-	// By is a server that saw the incident itself, usually the sender.
-	By       string        `json:"by"`
-	Open     bool          `json:"open"`
-	Flaps    uint          `json:"flaps"`
-	Kind     string        `json:"kind"`
-	Level    control.Level `json:"level"`
-	Headline string        `json:"headline"`
-	Extent   extent        `json:"extent"`
-	// Worsened is set if the incident was open before this message.
-	Worsened bool `json:"worsened"`
-	// Failed stands for the parts that the message counted as failed.
-	Failed sketch `json:"failed,omitempty"`
-}
-
-func (r record) toIncident(id string) control.Incident {
-	return control.Incident{ID: id, Kind: r.Kind, Level: r.Level, Headline: r.Headline}
-}
-
-// extent measures an outage, so that one that turns critical is reported again, although it has no new part. It only
-// grows in the records of an open incident, until its level falls. That bounds their number.
-type extent struct {
-	Critical int `json:"critical"` // subjects of the critical incidents, among the cause and its consequences
-	Subjects int `json:"subjects"` // of the cause; it is read only for a stored record without a sketch
-}
-
-func extentOf(id string, all []control.Incident) (n extent) {
-	for _, x := range all {
-		if x.ID == id {
-			n.Subjects += len(x.Subjects)
-		}
-		if x.Level == control.LevelCritical && (x.ID == id || x.Cause == id) {
-			n.Critical += max(1, len(x.Subjects))
-		}
-	}
-	return n
-}
-
-func (n extent) union(o extent) extent {
-	return extent{max(n.Critical, o.Critical), max(n.Subjects, o.Subjects)}
-}
-
-// claim is what a server shares about one incident and one receiver. Other releases read its JSON.
-type claim struct {
-	Last record `json:"last"`
-	// Sees is set if its status has the incident, and Explains if that is as a consequence.
-	Sees     bool `json:"sees"`
-	Explains bool `json:"explains"`
-	// Willing is set if it would send the next message. Tries counts its failures to do so.
-	Willing bool `json:"willing"`
-	Tries   int  `json:"tries"`
-	Sending bool `json:"sending"`
-	// Failing is the checksum of the parts that it sees. Recoveries are reported once the servers agree on them.
-	Failing uint32 `json:"failing,omitempty"`
-	// Level is that of the whole outage. It is empty if the incident is hidden there.
-	Level control.Level `json:"level,omitempty"`
-}
-
 type entry struct {
 	claim
 	incident control.Incident
 	extent   extent
 	worse    time.Time // since when it exceeds what the last message said, or zero
 	witness  bool      // this server has seen it since its last end
-	hidden   bool      // another incident keeps this server from judging it
+	hidden   bool      // another incident keeps this server from judging or ending it
 	seenNow  bool      // some server sees it
 	since    time.Time // when it appeared here
 	first    time.Time // when the message about its start was sent, or zero if that is unknown
 	root     time.Time // since when it deserves a message, or zero
 	// seen and explained are when any server last claimed that.
 	seen, explained, retry time.Time
+
+	urgency urgency
+	overdue bool // see relateUrgencies
 
 	downtime    downtime
 	wasDownLong bool // see noteDowntimes
@@ -238,6 +180,9 @@ func (t *tracker) observe(v view) {
 		e.Level = levelOf(&e.incident, v.incidents)
 		e.extent = extentOf(id, v.incidents)
 		e.Explains = t.vouchesFor(e.incident.Cause, v)
+	}
+	t.relateUrgencies(v)
+	for id, e := range t.entries {
 		e.updateSight(v.peers[id], v)
 		e.updateParts(id, failed, v)
 		e.updateReminder(v.peers[id], v)
@@ -252,13 +197,16 @@ func (t *tracker) observe(v view) {
 // not if it stays unreported, or if it is only this server's own trouble.
 func (t *tracker) vouchesFor(cause string, v view) bool {
 	e := t.entries[cause]
-	if e == nil || strings.HasSuffix(cause, ":"+t.self) {
+	if e == nil || t.isOwnTrouble(cause) {
 		return false
 	}
-	return (e.Last.Open && v.admits(e.Last.Level)) || v.now.Sub(e.since) < v.wait+linger
+	return e.isOpenFor(v) || v.now.Sub(e.since) < v.wait+linger
 }
 
-func (r record) expired(now time.Time) bool { return !r.Open && now.Sub(time.UnixMilli(r.At)) > keep }
+func (t *tracker) isOwnTrouble(id string) bool { return strings.HasSuffix(id, ":"+t.self) }
+
+// isOpenFor reports whether the receiver has heard of the incident, and not of its end.
+func (e *entry) isOpenFor(v view) bool { return e.Last.Open && v.admits(e.Last.Level) }
 
 func (e *entry) adopt(r record) {
 	if r.compare(e.Last) <= 0 {
@@ -286,11 +234,6 @@ func (e *entry) adopt(r record) {
 		p.outdated = false
 		p.renamed = false
 	}
-}
-
-// compare orders records by age. It ignores their contents, because updateParts adds a missing sketch.
-func (r record) compare(o record) int {
-	return cmp.Or(cmp.Compare(r.At, o.At), cmp.Compare(r.By, o.By))
 }
 
 func (e *entry) resetTries() {
@@ -439,7 +382,7 @@ func (e *entry) due(v view) bool {
 	case e.Last.Open:
 		return v.now.Sub(e.seen) >= calmNeeded(v.wait, e.Last.Flaps)
 	}
-	return v.now.Sub(e.root) >= v.wait && v.now.Sub(e.explained) >= v.wait+linger
+	return e.overdue || (v.now.Sub(e.root) >= v.wait && v.now.Sub(e.explained) >= v.wait+linger)
 }
 
 // hasTurn reports whether this is the willing server with the fewest failures, and the first by name among those.

@@ -64,9 +64,9 @@ func TestNodesThatAreDownButRespond(t *testing.T) {
 	}
 }
 
-// outageText returns what the short status shows of the worst outage, if the targets at the addresses in down have failed.
-func outageText(t *testing.T, records string, down map[string]control.Target) string {
-	list := scene{records: records, after: time.Hour, edit: func(in *Input) {
+// listIncidentsWith returns the incidents if the targets at the addresses in down have failed.
+func listIncidentsWith(t *testing.T, records string, down map[string]control.Target) []control.Incident {
+	return scene{records: records, after: time.Hour, edit: func(in *Input) {
 		targets := slices.Collect(in.Snapshot.Zones.Each)[0].Steering.Targets
 		in.Target = func(slot uint32) control.Target { return down[targets[slot].Name()] }
 		var table health.Table
@@ -80,7 +80,11 @@ func outageText(t *testing.T, records string, down map[string]control.Target) st
 		}
 		in.Snapshot.Verdicts = table.Verdicts()
 	}}.overview(t).Incidents
-	o := control.Outages(list)[0]
+}
+
+// outageText returns what the short status shows of the worst of those outages.
+func outageText(t *testing.T, records string, down map[string]control.Target) string {
+	o := control.Outages(listIncidentsWith(t, records, down))[0]
 	return fmt.Sprint(o.Headline, o.Detail, o.Effects(), o.Advice)
 }
 

@@ -20,7 +20,7 @@ func findLostSites(s *survey) []finding {
 		case m.isOngoing(), m.byOthers(), m.frozen:
 			f.effect = sentToLostSite
 		}
-		s.recovery.noteWaiting(&f, m.dead)
+		s.recovery.noteWaitingSite(&f, &m)
 		oldAnswersFail := !f.nodesReturn && findTies(s, m.nodes) == nil && !mayBeBeyondCut(s, m.nodes)
 		if oldAnswersFail && m.endsWithCaches(s.Now) {
 			f.Until = s.clock.roundUp(m.expires) // as in the headline

@@ -16,7 +16,7 @@ const (
 	kindNone         = "none"
 	kindIsolated     = "isolated"
 	kindCutOff       = "cut-off"
-	kindSiteDown     = "site-down"
+	kindSiteDown     = control.KindSiteDown
 	kindNodesDown    = "nodes-down"
 	kindFlaky        = "nodes-flaky"
 	kindBusy         = "nodes-busy"

@@ -186,3 +186,24 @@ func TestDeadNameWaitsForTheOtherServers(t *testing.T) {
 		}
 	}
 }
+
+// Regression: while New York recovered from a stumble, the loss of London was no longer critical, which delayed its page.
+func TestOneOfTwoLostSitesRecovers(t *testing.T) {
+	const blind = "old A 10.0.1.1\nold A 10.0.2.1\nold._steer TXT \"v=steer2; policy=nearest; check=none\"\n"
+	lately := onset().Add(59 * time.Minute)
+	recovering := control.Target{Verdict: "down", Since: lately, OK: true, Successes: 5, Rise: 30}
+	refused := control.Target{Verdict: "down", Since: lately, Reason: "connection refused"}
+	down := map[string]control.Target{"10.0.1.1": refused, "10.0.1.2": refused, "10.0.2.1": recovering, "10.0.2.2": recovering}
+	for records, want := range map[string]string{
+		"":    "[name-down warning false site-down:lon warning false site-down:nyc warning true]",
+		blind: "[name-down warning false site-down:lon critical false site-down:nyc warning true]",
+	} {
+		var got []string
+		for _, x := range listIncidentsWith(t, records, down) {
+			got = append(got, fmt.Sprint(x.ID, " ", x.Level, " ", x.Recovering))
+		}
+		if slices.Sort(got); fmt.Sprint(got) != want {
+			t.Errorf("with the records %q, the incidents with their levels and recovery are %v, want %s", records, got, want)
+		}
+	}
+}

@@ -150,6 +150,20 @@ func (rc *recovery) noteWaiting(f *finding, names []*name) {
 	f.Recovering = !slices.ContainsFunc(names, func(n *name) bool { return slices.ContainsFunc(n.failed, stillFails) })
 }
 
+// noteWaitingSite is noteWaiting for a lost site, whose dead names may wait for its own nodes or for those of another site.
+func (rc *recovery) noteWaitingSite(f *finding, m *impact) {
+	rc.noteWaiting(f, m.dead)
+	isDead := setOf(distinct(m.dead))
+	sendsOtherNames := slices.ContainsFunc(m.unchecked, func(name string) bool { return !isDead[name] })
+	switch {
+	case !f.answeredNodesPass, f.Recovering:
+	case !slices.ContainsFunc(m.nodes, rc.staysDown):
+		f.Recovering = true
+	case sendsOtherNames, m.byOthers(), m.frozen, m.lacksHosts():
+		f.answeredNodesPass = false // the site is critical without its dead names too
+	}
+}
+
 // passes reports whether a target passed its last probe, and is likely to pass the next ones.
 func passes(t *control.Target) bool { return t.OK && t.Flaky == nil }
 

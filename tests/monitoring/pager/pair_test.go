@@ -34,6 +34,15 @@ func startPair(t *testing.T, tag string) *pair {
 // prepareSites starts no name server. It also serves for a lone server, and for three with automatic takeover.
 func prepareSites(t *testing.T, members int, tag string) *pair {
 	t.Parallel()
+	p := prepareFleet(t, members)
+	p.Clone.Replace(p.ZoneFile, "type=http; path=/", "type=tcp; port=80; every=1s; rise=1")
+	p.Clone.Append(p.ZoneFile, "box 30 A "+p.Web[0], "box 30 A "+p.Web[1],
+		`box._steer TXT "v=steer2; policy=failover; order=lon,nyc; check=web; `+tag+`"`)
+	return p
+}
+
+// prepareFleet adds the chat and the two sites to the fleet of the guide, and starts its web servers.
+func prepareFleet(t *testing.T, members int) *pair {
 	f := harness.NewFleet(t, target, "example.org")
 	p := &pair{Fleet: f, t: t, ns1: f.Members[0], ns2: f.Members[1], stopLon: f.ServeWeb(f.Web[0]), stopNYC: f.ServeWeb(f.Web[1])}
 	chat := f.Address(3, 1) + ":8065"
@@ -45,10 +54,8 @@ func prepareSites(t *testing.T, members int, tag string) *pair {
 	f.Clone.MustShell("echo http://" + chat + " >chat.secret; geodns seal chat.secret")
 	f.Clone.Set("notifications: {wait: 2s, receivers: [{name: chat, url-file: chat.secret.age}]}")
 	for i, site := range []string{"lon", "nyc"} {
-		f.Clone.Append(f.ZoneFile, "box 30 A "+f.Web[i], fmt.Sprintf(`%s._site TXT "v=site1; net=%s/24"`, site, f.Address(i+1, 0)))
+		f.Clone.Append(f.ZoneFile, fmt.Sprintf(`%s._site TXT "v=site1; net=%s/24"`, site, f.Address(i+1, 0)))
 	}
-	f.Clone.Replace(f.ZoneFile, "type=http; path=/", "type=tcp; port=80; every=1s; rise=1")
-	f.Clone.Append(f.ZoneFile, `box._steer TXT "v=steer2; policy=failover; order=lon,nyc; check=web; `+tag+`"`)
 	return p
 }
 
