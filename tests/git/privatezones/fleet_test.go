@@ -172,8 +172,14 @@ func (f *fleet) losePrimary() {
 	if len(f.Members) == 2 {
 		f.promote(f.Running()[0], "--force")
 	}
-	f.primary()
+	successor := f.primary()
 	lost.Start()
+	f.await(func() error { // a pair's primary may be lost before it has sent a new zone's key
+		if out, _ := successor.Run("status"); strings.Contains(out, "the private key for DNSKEY") {
+			return fmt.Errorf("%v lacks a key: %s", successor, out)
+		}
+		return nil
+	})
 }
 
 // confirm forces a change through. An operator who does that on an outdated checkout asks for the outdated settings.
