@@ -136,7 +136,7 @@ func TestWhatWaitsForItsCause(t *testing.T) {
 			[]phase{of(40, london, under(london, primary)), of(200, drain, primary)},
 			"30 site-down:lon critical;129 primary critical;160 site-down:lon warning;",
 		},
-		"a deploy reaches the second site": {[]phase{of(15, london), of(25, www, repaired), of(100)}, ""},
+		"a deploy reaches the second site":  {[]phase{of(15, london), of(25, www, repaired), of(100)}, ""},
 		"probes lag after a long isolation": {[]phase{of(100, isolated, under(isolated, www)), of(60, www), of(100)}, ""},
 	} {
 		tr := &tracker{self: "ns1", entries: map[string]*entry{}}

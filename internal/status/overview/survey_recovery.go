@@ -153,15 +153,21 @@ func (rc *recovery) noteWaiting(f *finding, names []*name) {
 // noteWaitingSite is noteWaiting for a lost site, whose dead names may wait for its own nodes or for those of another site.
 func (rc *recovery) noteWaitingSite(f *finding, m *impact) {
 	rc.noteWaiting(f, m.dead)
-	isDead := setOf(distinct(m.dead))
-	sendsOtherNames := slices.ContainsFunc(m.unchecked, func(name string) bool { return !isDead[name] })
 	switch {
 	case !f.answeredNodesPass, f.Recovering:
 	case !slices.ContainsFunc(m.nodes, rc.staysDown):
 		f.Recovering = true
-	case sendsOtherNames, m.byOthers(), m.frozen, m.lacksHosts():
-		f.answeredNodesPass = false // the site is critical without its dead names too
+	case rc.harmsOtherUsers(m):
+		f.answeredNodesPass = false
 	}
+}
+
+// harmsOtherUsers reports whether a lost site would be critical without its dead names too. Members that still send
+// users there do not count, because they lag for a moment in each deploy.
+func (rc *recovery) harmsOtherUsers(m *impact) bool {
+	isChecked := setOf(distinct(slices.Concat(m.dead, where(rc.names, func(n *name) bool { return n.probed }))))
+	lacksCheck := func(name string) bool { return !isChecked[name] }
+	return m.unsteeredZone != "" || m.lacksHosts() || slices.ContainsFunc(m.unchecked, lacksCheck)
 }
 
 // passes reports whether a target passed its last probe, and is likely to pass the next ones.
