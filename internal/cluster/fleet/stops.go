@@ -15,6 +15,8 @@ import (
 const (
 	// StopLasts is how long a stop explains a server's silence.
 	StopLasts = 10 * time.Minute
+	// settlesAfter is how long a server must run before another stop gets StopLasts anew. A supervisor may keep stopping it.
+	settlesAfter = 3 * time.Minute
 
 	// topicStopped marks a message with two values: a server's name, and the boot of its process followed by the
 	// milliseconds since its stop (8 octets each).
@@ -26,9 +28,14 @@ type Stop struct {
 	Name string
 	At   time.Time
 	boot uint64
+	// first is At, or the time of the first stop of a series with only short runs in between.
+	first time.Time
 	// ended is when the server was first found running again, or zero.
 	ended time.Time
 }
+
+// QuietUntil returns when the stop no longer explains the server's silence.
+func (s Stop) QuietUntil() time.Time { return s.first.Add(StopLasts) }
 
 // AnnounceStop tells the peers that this server is stopping on purpose.
 func (f *Fleet) AnnounceStop() {
@@ -52,7 +59,7 @@ func (f *Fleet) AnnounceStop() {
 }
 
 // Stops returns the servers that were stopped within StopLasts and have not started again, sorted by name.
-// Their names come from the network.
+// Repeated stops count from the first. Their names come from the network.
 func (f *Fleet) Stops() (list []Stop) {
 	f.locked(func() { list = f.currentStops() })
 	return list
@@ -83,7 +90,7 @@ func (f *Fleet) currentStops() (list []Stop) {
 			s.ended = time.Now()
 			f.stops[name] = s
 		}
-		if s.ended.IsZero() && time.Since(s.At) < StopLasts {
+		if s.ended.IsZero() && time.Now().Before(s.QuietUntil()) {
 			list = append(list, s)
 		}
 	}
@@ -112,7 +119,12 @@ func (f *Fleet) receiveStop(from *peer, m *message) {
 	// A repetition seems later by its time in transit, and must not prolong the stop.
 	isNew := !known || (boot != old.boot && at.After(old.At))
 	hasRoom := known || len(f.stops) < maxServers
-	if isNew && hasRoom {
-		f.stops[name] = Stop{Name: name, At: at, boot: boot}
+	if !isNew || !hasRoom {
+		return
 	}
+	first := at
+	if known && (old.ended.IsZero() || at.Sub(old.ended) < settlesAfter) {
+		first = old.first
+	}
+	f.stops[name] = Stop{Name: name, At: at, boot: boot, first: first}
 }

@@ -91,3 +91,35 @@ func TestLongStopIsRememberedUntilAfterTheReturn(t *testing.T) {
 		expect(StopLasts, "a crash", false)
 	})
 }
+
+// Regression: a supervisor that kept stopping the primary renewed its quiet minutes each time, so nobody was paged.
+func TestRepeatedStopsShareTheirQuietMinutes(t *testing.T) {
+	simulate(t, func(t *testing.T, n *network) {
+		ns := n.fleet("abc")
+		first := time.Now()
+		stop := func() time.Time {
+			at := time.Now()
+			ns[2].AnnounceStop()
+			ns[2].Close()
+			time.Sleep(time.Minute)
+			return at
+		}
+		run := func(length time.Duration) {
+			ns[2] = n.open(2, "b").start(nil)
+			time.Sleep(length)
+		}
+		for time.Since(first) < StopLasts+3*time.Minute {
+			at := stop()
+			for _, h := range []*host{ns[1], ns[3]} {
+				if time.Since(first) < StopLasts {
+					h.wantStop("ns2", at, "within the quiet minutes of the first stop")
+				} else {
+					h.wantNoStop("after the quiet minutes of the first stop")
+				}
+			}
+			run(7 * time.Second)
+		}
+		time.Sleep(settlesAfter + 2*heardFor)
+		ns[1].wantStop("ns2", stop(), "after a long run")
+	})
+}

@@ -27,7 +27,7 @@ func (fr *FleetReader) stoppedMembers() (list []control.FleetStop) {
 			continue
 		}
 		list = append(list, control.FleetStop{
-			Name: humanize.Text(s.Name), Address: members[i].Address.String(), At: s.At, QuietUntil: s.At.Add(fleet.StopLasts),
+			Name: humanize.Text(s.Name), Address: members[i].Address.String(), At: s.At, QuietUntil: s.QuietUntil(),
 		})
 	}
 	return list
