@@ -68,6 +68,19 @@ type Episode struct {
 	// Headline says what happened, and for how long. Detail says who was hit, where they went, and what people did.
 	Headline string `json:"headline"`
 	Detail   string `json:"detail"`
+	// Consequences has what followed from the root cause, such as a name without a live node, or a name server lost with its site.
+	Consequences []Episode `json:"consequences,omitempty"`
+	// Events has the commands and switches that belong to the episode, oldest first.
+	Events []EpisodeEvent `json:"events,omitempty"`
+}
+
+// EpisodeEvent is something that a person or a server did.
+type EpisodeEvent struct {
+	At time.Time `json:"at"`
+	// Event is its name in the log, such as drain-set. Subjects has the first of the sites, nodes, names or servers that it is about.
+	Event     string   `json:"event"`
+	Subjects  []string `json:"subjects,omitempty"`
+	ByCommand bool     `json:"by-command"`
 }
 
 // Availability divides a period, in seconds. For a name, Down is the time in which answers led some users only to dead nodes.

@@ -58,6 +58,13 @@ func (n narrator) describe(e *episode) control.Episode {
 	out.DeadNames = len(n.listDeadNames(e))
 	details := slices.Concat(n.describeCause(e), n.describeUsers(e), n.describeConsequences(e), n.describeEvents(e))
 	out.Detail = strings.Join(details, " ")
+	for _, x := range e.consequences {
+		out.Consequences = append(out.Consequences, n.describe(x))
+	}
+	for _, x := range e.events {
+		event := control.EpisodeEvent{At: x.At.UTC().Truncate(time.Second), Event: string(x.Act), Subjects: x.Subjects, ByCommand: x.ByCommand}
+		out.Events = append(out.Events, event)
+	}
 	return out
 }
 
