@@ -55,7 +55,7 @@ func (j *judge) apply(t *target, r probe.Result, began, now time.Time) {
 
 	firstResult := t.lastBegan.IsZero()
 	t.lastBegan = began
-	if wasFailing := t.judged.Fails > 0; firstResult || responded == wasFailing {
+	if didPass := t.outcome == health.Passed; firstResult || r.OK != didPass {
 		t.turnedAt = began
 	}
 	t.outcome = outcomeOf(r.OK, wrongRole)

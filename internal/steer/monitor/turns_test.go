@@ -380,3 +380,20 @@ func TestFlakyNameStaysOut(t *testing.T) {
 		}
 	})
 }
+
+// Regression: a name that adopted the failures of its siblings kept the time of its first good probe.
+func TestTurnedAtFollowsEachChange(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := host(t, 3, always(fine))
+		for _, r := range []probe.Result{fine, gateway, fine, timedOut} {
+			changed := time.Now()
+			h.change(always(r))
+			synctest.Sleep(time.Minute)
+			for name, slot := range h.slots {
+				if after := h.m.Target(slot).TurnedAt.Sub(changed); after.Abs() > 10*time.Second {
+					t.Errorf("name %d turned %v after the change to %q, want within 10 s", name, after, r.Reason)
+				}
+			}
+		}
+	})
+}
