@@ -1,6 +1,7 @@
 package overview
 
 import (
+	"bytes"
 	"slices"
 	"strings"
 	"time"
@@ -9,7 +10,7 @@ import (
 	"geodns/internal/base/lists"
 	"geodns/internal/control"
 	"geodns/internal/status/record"
-	"geodns/internal/steer"
+	"geodns/internal/steer/report"
 )
 
 // This file describes the sites, nodes and names for the record. An incident lasts until the verdicts change, but an
@@ -206,22 +207,50 @@ func (o observer) observeNames() {
 
 // observeDeadName notes a name without a live node, unless its answers lead to nodes that work all the same.
 func (o observer) observeDeadName(subject record.Subject, n *name) {
-	p := readProbes(lists.Map(n.faults, func(f fault) *control.Target { return f.target }))
-	hasOnlyDrained := n.census.Stage == steer.AsIfUndrained && p.failing < len(n.nodes)
-	if hasOnlyDrained || staysOnWorkingNodes(n) || o.recovery.getsWorkingNodes(n) {
-		o.sight.Recovered[subject] = record.TimeOf(p.lastPassed)
-		return
+	answered := o.readAnswered(n)
+	var since time.Time
+	isUndecided := false
+	for _, p := range answered {
+		if p.failing+p.undecided == 0 {
+			o.sight.Recovered[subject] = record.TimeOf(p.lastPassed)
+			return
+		}
+		isUndecided = isUndecided || p.failing == 0
+		since = due.Later(since, p.firstFailed)
 	}
-	if p.undecided > 0 && p.failing == 0 {
+	if isUndecided {
 		o.sight.Faults[subject] = record.Fault{Undecided: true}
 		return
 	}
-	since := p.lastFailed
+	if len(answered) == 0 {
+		since = readProbes(n.failures).lastFailed
+	}
+	// A command can kill a name long after its nodes have failed.
+	if step := n.inputs.ActiveStep(n.rule); step.By != "" {
+		since = due.Later(since, step.Since)
+	}
 	for _, x := range where(n.nodes, func(x *node) bool { return x.Health == control.HealthDrained }) {
 		since = due.Later(since, x.Since)
 	}
 	o.sight.Faults[subject] = record.Fault{Since: record.TimeOf(since)}
-	o.sight.Unsettled = o.sight.Unsettled || p.passing > 0 || o.Now.Sub(since) < 5*time.Minute
+	o.sight.Unsettled = o.sight.Unsettled || o.Now.Sub(since) < 5*time.Minute
+}
+
+// readAnswered returns the state of each record that the clients of a dead name get. It omits the records of other clients.
+func (o observer) readAnswered(n *name) (list []probeState) {
+	if n.census.Stranded != nil {
+		return nil
+	}
+	offers := report.Offers(o.chooser, n.inputs, n.rule, n.census)
+	for _, x := range n.inputs.Members(n.rule, n.census.Type) {
+		isOffered := func(y report.Offer) bool { return !y.Out && y.Addr == x.Addr && bytes.Equal(y.Host, x.WireHost()) }
+		if slices.ContainsFunc(offers, isOffered) {
+			targets := report.TargetsOf(&x)
+			faults := where(n.faults, func(f fault) bool { return slices.Contains(targets, f.local) })
+			list = append(list, readProbes(lists.Map(faults, func(f fault) *control.Target { return f.target })))
+		}
+	}
+	return list
 }
 
 // observeServers notes whom this server does not hear, so that a reader knows how far to trust it.
