@@ -59,6 +59,8 @@ type openFault struct {
 	Fault
 	// held is set while no line has the fault, because it may be only counted.
 	held bool
+	// provedAt is the time of the last sight in which the fault was not undecided.
+	provedAt Time
 }
 
 func newChanges() changes {
@@ -90,7 +92,7 @@ func (c *changes) compareFaults(l *Line, s *Sight) {
 		if !goesOn || (!f.Undecided && f.Unknown != open.Unknown) {
 			at := s.At
 			if recovered := s.Recovered[subject]; recovered != 0 {
-				at = min(s.At, max(recovered, c.seen, open.Since))
+				at = min(s.At, max(recovered, open.provedAt, open.Since))
 			} else if goesOn && open.Unknown {
 				at = max(open.Since, c.findStart(subject, &f, s.At))
 			}
@@ -108,6 +110,9 @@ func (c *changes) compareFaults(l *Line, s *Sight) {
 			if !open.held {
 				l.Began = append(l.Began, subject.group(Group{At: open.Since, Details: open.Details}))
 			}
+		}
+		if !f.Undecided {
+			c.faults[subject].provedAt = s.At
 		}
 	}
 	c.seen = s.At
