@@ -57,11 +57,11 @@ func (ev *evidence) findCuts() (list []*episode) {
 				others = unite(others, other.running.within(w.saw(record.Silence, other.name)...))
 			}
 		}
-		for _, s := range unite(w.unsure.within(others...), w.saw(record.Isolated, "")).bridge(w.running, blink) {
+		for _, s := range unite(w.unsure.within(others...), w.findIsolation()).bridge(unite(w.running, w.absences()), blink) {
 			if s.length() < noticeable {
 				continue
 			}
-			isOtherEnd := func(e *episode) bool { return e.touches(s) && max(e.from-s.from, s.from-e.from) <= lag }
+			isOtherEnd := func(e *episode) bool { return max(e.from-s.from, s.from-e.from, e.to-s.to, s.to-e.to) <= lag/2 }
 			if i := slices.IndexFunc(list, isOtherEnd); i >= 0 {
 				list[i].servers = append(list[i].servers, w.name)
 			} else {

@@ -233,8 +233,22 @@ func (r *replay) finish(until record.Time) *witness {
 		r.watched[subject] = unite(list)
 	}
 	r.sumUpFaults()
-	r.alert = r.running.without(r.saw(record.Isolated, ""))
+	r.alert = r.running.without(r.findIsolation())
 	return r.witness
+}
+
+// anchorsTake is how long a server that starts without its network may take to notice that.
+const anchorsTake = 8 * record.Second
+
+// findIsolation returns when the witness had no network.
+func (w *witness) findIsolation() spans {
+	list := slices.Clone(w.saw(record.Isolated, ""))
+	for i, s := range list {
+		if start := w.running.after(s.from)[0].from; s.from-start <= anchorsTake {
+			list[i].from = start
+		}
+	}
+	return unite(list)
 }
 
 // subjectsOf yields each subject of some groups.
