@@ -75,6 +75,20 @@ func (ev *evidence) findUnsure(w *witness) spans {
 type statement struct {
 	*witness
 	sees, down spans
+	// doubted is when its word counts as that of a server that may be cut off.
+	doubted spans
+}
+
+// findDoubted adds to the unsure time the ends of the faults that outlast it briefly. Probes take that long to notice that a
+// link is back, and a server that has crashed may have run that long after its last sign of life.
+func (w *witness) findDoubted(down spans) spans {
+	var ends spans
+	for _, s := range down.without(w.unsure) {
+		if s.length() <= lag && down.has(s.from-1) {
+			ends = append(ends, s)
+		}
+	}
+	return unite(w.unsure, ends)
 }
 
 // judge decides for each moment what state a subject had.
@@ -86,7 +100,7 @@ func (ev *evidence) judge(subject record.Subject) *verdict {
 	var turns []record.Time
 	for _, w := range ev.witnesses {
 		down, unknown := w.findFaults(subject)
-		s := statement{w, w.alert.within(w.watched[subject]...).without(unknown), down}
+		s := statement{w, w.alert.within(w.watched[subject]...).without(unknown), down, w.findDoubted(down)}
 		statements = append(statements, s)
 		for _, x := range slices.Concat(s.sees, s.down, w.unsure.within(s.down...)) {
 			turns = append(turns, x.from, x.to)
@@ -124,7 +138,7 @@ func (v *verdict) choose(statements []statement, place string, at record.Time) *
 		return &v.up
 	}
 	seeing := lists.Filter(statements, func(s statement) bool { return s.sees.has(at) })
-	voters := lists.Filter(seeing, func(s statement) bool { return !s.unsure.has(at) })
+	voters := lists.Filter(seeing, func(s statement) bool { return !s.doubted.has(at) })
 	if len(voters) == 0 {
 		voters = lists.Filter(seeing, func(s statement) bool { return place != "" && s.place == place && s.down.has(at) })
 	}
