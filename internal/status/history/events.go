@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/control"
 	"geodns/internal/status/record"
 )
@@ -14,19 +15,27 @@ import (
 // echo is how much later another server may record the same switch.
 const echo = record.Minute
 
+// testimony is an event, with the servers that have recorded it.
+type testimony struct {
+	record.Event
+	servers []string
+}
+
 // listEvents returns the events of all servers, each once, oldest first.
-func (ev *evidence) listEvents() (list []record.Event) {
-	var all []record.Event
+func (ev *evidence) listEvents() []record.Event {
+	var all []testimony
 	for _, w := range ev.witnesses {
 		for _, e := range foldEvents(w.events) {
 			isOwnBelief := e.Act == record.FailoverMoved && !e.ByCommand && w.unsure.has(e.At) && ev.wasCutOff(w, e.At)
 			if !isOwnBelief {
-				all = append(all, e)
+				all = append(all, testimony{e, []string{w.name}})
 			}
 		}
 	}
-	slices.SortStableFunc(all, func(a, b record.Event) int { return cmp.Compare(a.At, b.At) })
+	slices.SortStableFunc(all, func(a, b testimony) int { return cmp.Compare(a.At, b.At) })
 	terms := map[[2]string]bool{}
+	var distinct []*testimony
+	lastMoves := map[string]*testimony{} // by name
 	for _, e := range all {
 		if e.Act == record.PrimaryChanged && len(e.Subjects) > 0 { // a server that was away learns of it hours later
 			term := [2]string{e.Subjects[0], e.What}
@@ -35,13 +44,22 @@ func (ev *evidence) listEvents() (list []record.Event) {
 			}
 			terms[term] = true
 		}
-		if first := findEcho(list, &e); first == nil {
-			list = append(list, e)
-		} else if first.User == "" && first.Token == "" {
+		first := findEcho(distinct, lastMoves, &e)
+		if first == nil {
+			distinct = append(distinct, &e)
+			for _, name := range e.Subjects {
+				if e.Act == record.FailoverMoved {
+					lastMoves[name] = &e
+				}
+			}
+			continue
+		}
+		first.servers = append(first.servers, e.servers...)
+		if first.User == "" && first.Token == "" {
 			first.User, first.Token = e.User, e.Token
 		}
 	}
-	return list
+	return lists.Map(distinct, func(e *testimony) record.Event { return e.Event })
 }
 
 // wasCutOff reports whether other servers were in touch while a witness was not.
@@ -62,18 +80,25 @@ func foldEvents(events []record.Event) (folded []record.Event) {
 	return folded
 }
 
-// findEcho returns the recent event that another server has recorded for the same thing, or nil.
-func findEcho(list []record.Event, e *record.Event) *record.Event {
+// findEcho returns the event that another server has recorded for the same thing, or nil.
+func findEcho(list []*testimony, lastMoves map[string]*testimony, e *testimony) *testimony {
 	if e.Act == record.Command || e.Act == record.DrainSet || e.Act == record.DrainCancelled || e.Act == record.Omitted {
 		return nil // only one server records it
 	}
+	isByOthers := func(x *testimony) bool { return !slices.Contains(x.servers, e.servers[0]) }
+	for _, name := range e.Subjects {
+		// A server that was away follows a switch hours later.
+		if x := lastMoves[name]; e.Act == record.FailoverMoved && x != nil && x.To == e.To && isByOthers(x) {
+			return x
+		}
+	}
 	for i := len(list) - 1; i >= 0 && e.At-list[i].At <= echo; i-- {
-		x := &list[i]
+		x := list[i]
 		isSameChange := x.Act == e.Act && x.What == e.What && x.From == e.From && x.To == e.To
 		sharesSubject := slices.Equal(x.Subjects, e.Subjects) || slices.ContainsFunc(x.Subjects, func(s string) bool {
 			return slices.Contains(e.Subjects, s)
 		})
-		if isSameChange && sharesSubject {
+		if isSameChange && sharesSubject && isByOthers(x) {
 			return x
 		}
 	}
