@@ -123,6 +123,9 @@ func (ev *evidence) judge(subject record.Subject) *verdict {
 	}
 	v.up, v.down, v.disputed = unite(v.up), unite(v.down), unite(v.disputed)
 	v.settleLags()
+	if subject.Kind == record.Name {
+		v.addOutages(ev.findLoneOutages(statements, v.down))
+	}
 	v.setDrained(ev.findDrained(subject))
 	ev.verdicts[subject] = v
 	return v
@@ -177,6 +180,27 @@ func (v *verdict) settleLags() {
 		}
 	}
 	v.up, v.down, v.disputed = unite(v.up, up), unite(v.down, down), lasting
+}
+
+// findLoneOutages returns when only some servers led the users of a name to dead nodes, as after they missed a command. A
+// server judges a name by the fleet's vote on its nodes, so its word suffices unless that vote is tied.
+func (ev *evidence) findLoneOutages(statements []statement, known spans) spans {
+	var list spans
+	for _, s := range statements {
+		list = unite(list, s.down.within(s.sees...).without(s.doubted).without(known))
+	}
+	isBrief := func(s span) bool { return s.length() <= lag }
+	if list = slices.DeleteFunc(list, isBrief); len(list) == 0 {
+		return nil
+	}
+	for _, node := range ev.listSubjects(record.Node) {
+		list = list.without(ev.judge(node).disputed)
+	}
+	return slices.DeleteFunc(list, isBrief)
+}
+
+func (v *verdict) addOutages(down spans) {
+	v.up, v.down, v.disputed = v.up.without(down), unite(v.down, down), v.disputed.without(down)
 }
 
 func (v *verdict) setDrained(drained spans) {
