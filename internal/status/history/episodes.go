@@ -111,7 +111,7 @@ func (ev *evidence) findDrains(kind record.Kind) (list []*episode) {
 		var withSite spans
 		if kind == record.Node {
 			drain.Kind = record.NodeDrain
-			withSite = ev.findDrained(record.Subject{Kind: record.Site, ID: ev.labels[subject].Site})
+			withSite = ev.judge(record.Subject{Kind: record.Site, ID: ev.labels[subject].Site}).drained
 		}
 		seen, outage := unite(v.up, v.down, v.disputed), v.outage()
 		if len(seen) == 0 { // it is not probed

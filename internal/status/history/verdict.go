@@ -113,12 +113,10 @@ func (ev *evidence) judge(subject record.Subject) *verdict {
 			}
 		}
 	}
-	slices.Sort(turns)
-	turns = slices.Compact(turns)
 	v := &verdict{}
-	for i := 1; i < len(turns); i++ {
-		if list := v.choose(statements, ev.labels[subject].Place, turns[i-1]); list != nil {
-			*list = append(*list, span{turns[i-1], turns[i]})
+	for _, s := range divide(turns) {
+		if list := v.choose(statements, ev.labels[subject].Place, s.from); list != nil {
+			*list = append(*list, s)
 		}
 	}
 	v.up, v.down, v.disputed = unite(v.up), unite(v.down), unite(v.disputed)
@@ -214,17 +212,46 @@ func (v *verdict) setDrained(drained spans) {
 	}
 }
 
-// findDrained returns when a site or node was drained on any server.
+// findDrained returns when a site or node was drained on at least half of the servers. A server that is cut off misses
+// commands, so it counts only if no other does.
 func (ev *evidence) findDrained(subject record.Subject) (drained spans) {
+	var statements []statement
+	var turns []record.Time
 	for _, w := range ev.witnesses {
+		s := statement{witness: w, sees: w.running}
 		switch subject.Kind {
 		case record.Site:
-			drained = unite(drained, w.saw(record.SiteDrain, subject.ID))
+			s.down = w.saw(record.SiteDrain, subject.ID)
 		case record.Node:
-			drained = unite(drained, w.saw(record.NodeDrain, subject.ID), w.saw(record.SiteDrain, ev.labels[subject].Site))
+			s.down = unite(w.saw(record.NodeDrain, subject.ID), w.saw(record.SiteDrain, ev.labels[subject].Site))
+		}
+		statements = append(statements, s)
+		drained = unite(drained, s.down)
+	}
+	for _, s := range statements {
+		for _, x := range slices.Concat(s.down, s.sees.within(drained...), s.unsure.within(drained...)) {
+			turns = append(turns, x.from, x.to)
 		}
 	}
-	return drained
+	var outvoted spans
+	for _, s := range divide(turns) {
+		seeing := lists.Filter(statements, func(x statement) bool { return x.sees.has(s.from) })
+		voters := lists.Filter(seeing, func(x statement) bool { return !x.unsure.has(s.from) })
+		if agreeing := lists.Filter(voters, func(x statement) bool { return x.down.has(s.from) }); 2*len(agreeing) < len(voters) {
+			outvoted = append(outvoted, s)
+		}
+	}
+	return drained.without(unite(outvoted))
+}
+
+// divide returns the spans between some moments, in order.
+func divide(turns []record.Time) (list []span) {
+	slices.Sort(turns)
+	turns = slices.Compact(turns)
+	for i := 1; i < len(turns); i++ {
+		list = append(list, span{turns[i-1], turns[i]})
+	}
+	return list
 }
 
 // findDetails returns what the servers say about a fault during a span. Those that were not cut off come first.
