@@ -180,21 +180,21 @@ func (v *verdict) settleLags() {
 	v.up, v.down, v.disputed = unite(v.up, up), unite(v.down, down), lasting
 }
 
-// findLoneOutages returns when only some servers led the users of a name to dead nodes, as after they missed a command. A
-// server judges a name by the fleet's vote on its nodes, so its word suffices unless that vote is tied.
-func (ev *evidence) findLoneOutages(statements []statement, known spans) spans {
-	var list spans
-	for _, s := range statements {
-		list = unite(list, s.down.within(s.sees...).without(s.doubted).without(known))
-	}
+// findLoneOutages returns when only some servers led the users of a name to dead nodes, as after they missed a command.
+// One server's word suffices, unless the others doubt a node that it finds down.
+func (ev *evidence) findLoneOutages(statements []statement, known spans) (all spans) {
 	isBrief := func(s span) bool { return s.length() <= lag }
-	if list = slices.DeleteFunc(list, isBrief); len(list) == 0 {
-		return nil
+	for _, s := range statements {
+		list := slices.DeleteFunc(s.down.within(s.sees...).without(s.doubted).without(known), isBrief)
+		if len(list) == 0 {
+			continue
+		}
+		for _, node := range ev.listSubjects(record.Node) {
+			list = list.without(s.saw(node.Kind, node.ID).within(list...).without(ev.judge(node).down))
+		}
+		all = unite(all, slices.DeleteFunc(list, isBrief))
 	}
-	for _, node := range ev.listSubjects(record.Node) {
-		list = list.without(ev.judge(node).disputed)
-	}
-	return slices.DeleteFunc(list, isBrief)
+	return all
 }
 
 func (v *verdict) addOutages(down spans) {
