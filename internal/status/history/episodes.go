@@ -86,7 +86,8 @@ func (ev *evidence) findOutages(kind record.Kind) (list []*episode) {
 func (ev *evidence) newOutage(kind control.EpisodeKind, subject record.Subject, s span) *episode {
 	v := ev.judge(subject)
 	e := &episode{kind: kind, span: s, subjects: []record.Subject{subject}, Details: ev.findDetails(subject, s)}
-	sawStart := v.up.has(s.from-1) || v.off.has(s.from-1)
+	// After a gap, a subject counts as up until its next probe, which proves nothing.
+	sawStart := v.up.within(span{s.from - lag, s.from}).length() > blink || v.off.has(s.from-1)
 	e.atLeast = !sawStart || !v.up.has(s.to)
 	if subject.Kind == record.Name {
 		return e
