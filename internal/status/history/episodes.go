@@ -66,7 +66,7 @@ func (ev *evidence) findOutages(kind record.Kind) (list []*episode) {
 			overlap := withSite.within(s).length()
 			return overlap == 0 || v.down.within(s).without(withSite).length() > lag
 		}
-		outages := v.outage().bridge(unite(v.up, v.off), blink)
+		outages := v.outage().bridge(unite(v.up, v.off, v.disputed), blink)
 		for _, s := range outages {
 			endsDrain := v.off.has(s.from-1) && s.length() <= lag // as when a deploy undrains a node that is still starting
 			if isOwn(s) && !endsDrain {

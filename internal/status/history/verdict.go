@@ -140,6 +140,9 @@ func (v *verdict) choose(statements []statement, place string, at record.Time) *
 	}
 	seeing := lists.Filter(statements, func(s statement) bool { return s.sees.has(at) })
 	voters := lists.Filter(seeing, func(s statement) bool { return !s.doubted.has(at) })
+	if len(seeing) > 1 && !slices.ContainsFunc(seeing, func(s statement) bool { return !s.down.has(at) }) {
+		return &v.down // it fails on both sides of any cut
+	}
 	if len(voters) == 0 {
 		voters = lists.Filter(seeing, func(s statement) bool { return place != "" && s.place == place && s.down.has(at) })
 	}

@@ -264,7 +264,7 @@ func (n narrator) describeConsequences(e *episode) (list []string) {
 	for _, x := range e.consequences {
 		if x.kind == control.EpisodeDisputed {
 			who, _ := n.nameSubjects(x)
-			disputed = append(disputed, enumerate(x.servers, len(x.servers))+" could not reach "+strings.Replace(who, "Node", "node", 1))
+			disputed = lists.AppendNew(disputed, enumerate(x.servers, len(x.servers))+" could not reach "+strings.Replace(who, "Node", "node", 1))
 		} else {
 			list = append(list, n.writeHeadline(x))
 		}
