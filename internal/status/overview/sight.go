@@ -164,7 +164,9 @@ func describeMissing(nodes []*node, at *site) (d record.Details) {
 	for _, n := range nodes {
 		serving := setOf(n.serving)
 		for _, of := range n.names {
-			if !serving[of] && !names[of.Name] {
+			// The users of a manual failover go nowhere. If that kills the name, the story says so.
+			isHit := !of.rule.Spec.ByHand || (of.dead() && !staysOnWorkingNodes(of))
+			if isHit && !serving[of] && !names[of.Name] {
 				names[of.Name] = true
 				d.Names = first(sortedSet(append(d.Names, of.Name)), sampledNames)
 			}
