@@ -172,7 +172,7 @@ func (v *verdict) settleLags() {
 	var lasting, up, down spans
 	for _, s := range v.disputed {
 		switch {
-		case s.length() > lag:
+		case s.length() > lag, s.length() > blink && v.down.has(s.from-1) && v.down.has(s.to):
 			lasting = append(lasting, s)
 		case v.down.has(s.to):
 			down = append(down, s)
