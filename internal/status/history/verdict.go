@@ -186,7 +186,8 @@ func (v *verdict) settleLags() {
 // findLoneOutages returns when only some servers led the users of a name to dead nodes, as after they missed a command.
 // One server's word suffices, unless the others doubt a node that it finds down.
 func (ev *evidence) findLoneOutages(statements []statement, known spans) (all spans) {
-	isBrief := func(s span) bool { return s.length() <= lag }
+	// A server can be slow to notice a recovery, but not early to notice an outage.
+	isBrief := func(s span) bool { return s.length() <= blink || (s.length() <= lag && !known.has(s.to)) }
 	for _, s := range statements {
 		list := slices.DeleteFunc(s.down.within(s.sees...).without(s.doubted).without(known), isBrief)
 		if len(list) == 0 {
