@@ -68,7 +68,7 @@ func (ev *evidence) findOutages(kind record.Kind) (list []*episode) {
 		}
 		outages := v.outage().bridge(unite(v.up, v.off, v.disputed), blink)
 		for _, s := range outages {
-			endsDrain := v.off.has(s.from-1) && s.length() <= lag // as when a deploy undrains a node that is still starting
+			endsDrain := v.off.has(s.from-1) && s.length() <= lag      // as when a deploy undrains a node that is still starting
 			onlySwitched := kind == record.Name && s.length() <= blink // a failover asks its next choice first
 			if isOwn(s) && !endsDrain && !onlySwitched {
 				list = append(list, ev.newOutage(kinds[kind], subject, s))

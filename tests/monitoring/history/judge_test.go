@@ -87,7 +87,8 @@ func (tr *truth) isWrong(about subject) condition {
 		return failed
 	}
 	var planned []interval
-	for _, run := range tr.findRuns(failed) {
+	// No server can know that a subject worked while none was watching.
+	for _, run := range tr.findRuns(func(s sample) bool { return failed(s) || s.Sight == unseen }) {
 		for _, drain := range tr.findRuns(isDrained(id)) {
 			if drain.has(run.from) {
 				planned = append(planned, interval{run.from, drain.to})
@@ -220,7 +221,7 @@ func (j *judge) checkOutages(about subject) {
 			continue
 		}
 		j.outages++
-		reports := j.findReports(about, run)
+		reports := j.joinAcrossDoubt(j.findReports(about, run))
 		if len(reports) == 0 && j.isPartOfOtherLine(about, run) {
 			continue
 		}
@@ -249,9 +250,30 @@ func (j *judge) checkOutages(about subject) {
 }
 
 func (j *judge) findReports(about subject, run interval) []report {
-	return slices.DeleteFunc(listReports(j.story.Episodes, about), func(r report) bool {
+	reports := listReports(j.story.Episodes, about)
+	for i, r := range reports {
+		if end := j.Samples[len(j.Samples)-1].At; r.to.After(end) { // a drain can outlast the night
+			reports[i].to = end
+		}
+	}
+	return slices.DeleteFunc(reports, func(r report) bool {
 		return !r.from.Before(run.to.Add(-together)) || !r.to.After(run.from.Add(together))
 	})
+}
+
+// joinAcrossDoubt counts two reports as one if the servers disagreed between them, and so cannot know that it was one outage.
+func (j *judge) joinAcrossDoubt(reports []report) (joined []report) {
+	slices.SortFunc(reports, func(a, b report) int { return a.from.Compare(b.from) })
+	isInDoubt := func(s sample) bool { return s.Sight == split || s.Sight == murky }
+	for _, r := range reports {
+		last := len(joined) - 1
+		if last >= 0 && joined[last].AtLeast && r.AtLeast && j.measure(interval{joined[last].to, r.from}, isInDoubt) >= tolerance {
+			joined[last].to = r.to
+		} else {
+			joined = append(joined, r)
+		}
+	}
+	return joined
 }
 
 // isPartOfOtherLine accepts a node that was down with its site, and the drain of what was already down.
@@ -259,7 +281,7 @@ func (j *judge) isPartOfOtherLine(about subject, run interval) bool {
 	switch kind, id := about.split(); kind {
 	case control.EpisodeNodeDown:
 		site := subjectOf(control.EpisodeSiteDown, siteOf(id))
-		reports := j.findReports(site, run)
+		reports := j.joinAcrossDoubt(j.findReports(site, run))
 		return len(reports) == 1 && reports[0].length() >= j.measure(run, isSeen)-tolerance
 	case control.EpisodeDrain:
 		first := interval{run.from, run.from.Add(time.Second)}
@@ -322,11 +344,12 @@ func (j *judge) checkOtherEpisodes() {
 	}
 	for _, site := range hostingSites {
 		isInDoubt := func(s sample) bool {
-			return s.Sight == split && !isDrained(site)(s) && !s.Wrong[subjectOf(control.EpisodeSiteDown, site)]
+			isOnRecord := s.Sight == split && !j.endsSoon("ns1", s) && !j.endsSoon("ns2", s)
+			return isOnRecord && !isDrained(site)(s) && !s.Wrong[subjectOf(control.EpisodeSiteDown, site)]
 		}
 		for _, run := range j.findRuns(isInDoubt) {
 			isAboutIt := func(r report) bool { return slices.Contains(r.Subjects, site) && r.has(run.from.Add(run.length()/2)) }
-			if run.length() >= noticeable+together && !slices.ContainsFunc(disputes, isAboutIt) {
+			if run.length() >= noticeable && !slices.ContainsFunc(disputes, isAboutIt) {
 				j.t.Errorf("the pair was split %v, want the story to say that the state of %s is not known", run, site)
 			}
 		}

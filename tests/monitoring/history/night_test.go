@@ -107,12 +107,12 @@ func (s scene) isAlone(site string, members int) bool {
 	return s.runsServer(site) && (len(running) > 1 || !s.hasUplink(site)) && !slices.ContainsFunc(running, reaches)
 }
 
-// isFair excludes what no record can tell. The last running member of a fleet cannot tell a cut from a lost site, and
-// neither can a lone server that reaches its anchors.
+// isFair excludes what the servers cannot notice. The last running member of a fleet cannot tell a cut from a lost site. Neither
+// can a lone server that reaches its anchors, or whose only remote node is down.
 func (s scene) isFair(members int) bool {
 	running := len(s.listRunning(members))
 	if members == 1 {
-		return !s.has("", cutLink)
+		return !s.has("", cutLink) && (!s.has("lon", cutOffSite) || (s.hasUplink("nyc") && !s.has("nyc1", deadNode)))
 	}
 	return s.countCuts() == 0 || (s.countCuts() == 1 && running > 1)
 }
