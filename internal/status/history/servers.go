@@ -65,7 +65,7 @@ func (ev *evidence) findCuts() (list []*episode) {
 			if i := slices.IndexFunc(list, isOtherEnd); i >= 0 {
 				list[i].servers = append(list[i].servers, w.name)
 			} else {
-				list = append(list, &episode{kind: control.EpisodeCutOff, span: s, servers: []string{w.name}})
+				list = append(list, &episode{kind: control.EpisodeCutOff, span: s, servers: []string{w.name}, atLeast: w.absences().has(s.to)})
 			}
 		}
 	}
