@@ -30,6 +30,8 @@ func (j *judge) allowStates(about subject) func(sample) []state {
 			actual = drained
 		}
 		switch {
+		case s.Excused[about]:
+			return []state{up, down, unknown}
 		case s.Sight == seen:
 			return []state{actual}
 		case s.Sight == unseen && isDrained(id)(s):

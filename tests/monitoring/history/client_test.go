@@ -43,6 +43,9 @@ type sample struct {
 	At    time.Time
 	Sight sight
 	Wrong map[subject]bool
+	// Excused has the names that only some members led to dead nodes, while a link was cut. A member at that link cannot see
+	// all nodes recover, so the story distrusts it, and may lack these seconds.
+	Excused map[subject]bool
 }
 
 // watchFromOutside asks each name server for each name, and requests a page of each node, once a second.
@@ -117,7 +120,7 @@ func resolve(server, label string) (addresses []string, answered bool) {
 
 // conclude says what was wrong. The scene only adds what no client can see: drains, and which servers heard each other.
 func (n *night) conclude(at time.Time, staged *scene, r results) sample {
-	s := sample{At: at, Sight: seen, Wrong: map[subject]bool{}}
+	s := sample{At: at, Sight: seen, Wrong: map[subject]bool{}, Excused: map[subject]bool{}}
 	note := func(kind control.EpisodeKind, id string, isWrong bool) {
 		if isWrong {
 			s.Wrong[subjectOf(kind, id)] = true
@@ -130,9 +133,17 @@ func (n *night) conclude(at time.Time, staged *scene, r results) sample {
 		worksThere := func(node string) bool { return siteOf(node) == site && r.works[n.addressOf(node)] }
 		note(control.EpisodeSiteDown, site, !slices.ContainsFunc(nodes, worksThere))
 	}
-	for _, answers := range r.answers {
-		for label, addresses := range answers {
-			note(control.EpisodeNameDown, label+"."+zone, !slices.ContainsFunc(addresses, func(a string) bool { return r.works[a] }))
+	for _, name := range names {
+		dead := 0
+		for _, answers := range r.answers {
+			if addresses, answered := answers[name.label]; answered && !slices.ContainsFunc(addresses, func(a string) bool { return r.works[a] }) {
+				dead++
+			}
+		}
+		if dead > 0 && dead < len(r.answers) && len(n.Members) == 3 && staged.has("", cutLink) {
+			s.Excused[subjectOf(control.EpisodeNameDown, name.label+"."+zone)] = true
+		} else {
+			note(control.EpisodeNameDown, name.label+"."+zone, dead > 0)
 		}
 	}
 	note(control.EpisodeDrain, staged.drained, staged.drained != "")

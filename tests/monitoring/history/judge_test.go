@@ -75,7 +75,8 @@ func (tr *truth) measure(during interval, holds condition) (sum time.Duration) {
 // isDrained is also true for a node whose site is drained.
 func isDrained(id string) condition {
 	return func(s sample) bool {
-		return s.Wrong[subjectOf(control.EpisodeDrain, id)] || (slices.Contains(nodes, id) && s.Wrong[subjectOf(control.EpisodeDrain, siteOf(id))])
+		isWithSite := slices.Contains(nodes, id) && s.Wrong[subjectOf(control.EpisodeDrain, siteOf(id))]
+		return isWithSite || s.Wrong[subjectOf(control.EpisodeDrain, id)]
 	}
 }
 
@@ -203,7 +204,7 @@ func (tr *truth) isKnowable(about subject) condition {
 	case control.EpisodeCutOff:
 		return func(s sample) bool { return !tr.endsSoon(id, s) || !s.Wrong[about] }
 	}
-	return isSeen
+	return func(s sample) bool { return isSeen(s) && !s.Excused[about] }
 }
 
 // endsSoon reports whether a server is off, or so close to its end that its record may lack the second.
@@ -320,7 +321,8 @@ func (j *judge) checkInventions(about subject) {
 	wrong, knowable := j.isWrong(about), j.isKnowable(about)
 	for _, r := range listReports(j.story.Episodes, about) {
 		well := j.measure(r.interval, func(s sample) bool { return knowable(s) && !wrong(s) })
-		if j.measure(r.widen(together), wrong) == 0 || well > tolerance+time.Second { // the start is rounded down
+		happened := j.measure(r.widen(together), func(s sample) bool { return wrong(s) || s.Excused[about] }) > 0
+		if !happened || well > tolerance+time.Second { // the start is rounded down
 			j.inventions++
 			j.t.Errorf("%s %v is reported, but all was well for %v of that time", about, r.interval, well.Round(time.Second))
 		}

@@ -79,6 +79,8 @@ func (s scene) hasUplink(site string) bool { return !s.has(site, lostSite, cutOf
 
 func (s scene) runsServer(site string) bool { return !s.has(site, lostSite, reboot, kill) }
 
+func (s scene) losesNYC() bool { return !s.hasUplink("nyc") || s.has("nyc1", deadNode) }
+
 func (s scene) countCuts() (n int) {
 	for _, f := range s.faults {
 		if f.isCut() {
@@ -89,7 +91,8 @@ func (s scene) countCuts() (n int) {
 }
 
 func (s scene) withoutCutsSince(before scene) scene {
-	s.faults = slices.DeleteFunc(slices.Clone(s.faults), func(f fault) bool { return f.isCut() && before.hasUplink(f.at) && !before.has(f.at, f.kind) })
+	isNewCut := func(f fault) bool { return f.isCut() && before.hasUplink(f.at) && !before.has(f.at, f.kind) }
+	s.faults = slices.DeleteFunc(slices.Clone(s.faults), isNewCut)
 	return s
 }
 
@@ -108,11 +111,12 @@ func (s scene) isAlone(site string, members int) bool {
 }
 
 // isFair excludes what the servers cannot notice. The last running member of a fleet cannot tell a cut from a lost site. Neither
-// can a lone server that reaches its anchors, or whose only remote node is down.
-func (s scene) isFair(members int) bool {
+// can a lone server that reaches its anchors.
+func (s scene) isFair(members int, hasLostNYC bool) bool {
 	running := len(s.listRunning(members))
 	if members == 1 {
-		return !s.has("", cutLink) && (!s.has("lon", cutOffSite) || (s.hasUplink("nyc") && !s.has("nyc1", deadNode)))
+		// A server finds itself isolated only if a remote node that counted as up fails, and nyc1 takes up to minutes to count again.
+		return !s.has("", cutLink) && !(s.has("lon", cutOffSite) && (hasLostNYC || s.losesNYC()))
 	}
 	return s.countCuts() == 0 || (s.countCuts() == 1 && running > 1)
 }
@@ -134,6 +138,8 @@ type night struct {
 	commands []command
 	// isUneven is set while some member may have missed a command. If it were left alone, the company would have two truths.
 	isUneven bool
+	// hasLostNYC is set once nyc1 has failed.
+	hasLostNYC bool
 }
 
 func pick[T any](random *rand.Rand, list ...T) T { return list[random.IntN(len(list))] }
@@ -167,6 +173,7 @@ func (n *night) drawScene(step int) scene {
 			next.faults = append(next.faults, f)
 		}
 	}
+	n.hasLostNYC = n.hasLostNYC || n.scene.losesNYC()
 	n.isUneven = n.isUneven && slices.ContainsFunc(n.scene.faults, fault.hitsServers)
 	for range pick(n.random, 0, 1, 1, 1, 2) {
 		faults, steps := n.drawFaults(), pick(n.random, 1, 1, 1, 2, 2, 3)
@@ -174,7 +181,7 @@ func (n *night) drawScene(step int) scene {
 			continue
 		}
 		wider := scene{slices.Concat(next.faults, faults), next.drained}
-		if wider.isFair(len(n.Members)) && !slices.ContainsFunc(faults, func(f fault) bool { return n.endsAt[f] > 0 }) {
+		if wider.isFair(len(n.Members), n.hasLostNYC) && !slices.ContainsFunc(faults, func(f fault) bool { return n.endsAt[f] > 0 }) {
 			next = wider
 			for _, f := range faults {
 				n.endsAt[f] = step + steps
