@@ -111,11 +111,15 @@ func TestContinue(t *testing.T) {
 		{"one after the end", Drains{lon("", 0, 10)}, lon("", 10, 90), Drains{lon("", 0, 10), lon("", 10, 90)}},
 		{"that of a token", Drains{lon("ci", 0, 60)}, lon("", 10, 90), Drains{lon("ci", 0, 60), lon("", 0, 90)}},
 		{
-			"that of a token, after a longer extension", Drains{lon("ci", 0, 60), lon("", 0, 200)}, lon("", 10, 90),
+			"that of a token, after a longer extension",
+			Drains{lon("ci", 0, 60), lon("", 0, 200)},
+			lon("", 10, 90),
 			Drains{lon("ci", 0, 60), lon("", 0, 200), lon("", 10, 90)},
 		},
 		{
-			"one for a single zone", Drains{lon("", 0, 60)}, Drain{Zone: "a.", Name: "lon", From: at(10)},
+			"one for a single zone",
+			Drains{lon("", 0, 60)},
+			Drain{Zone: "a.", Name: "lon", From: at(10)},
 			Drains{lon("", 0, 60), {Zone: "a.", Name: "lon", From: at(10)}},
 		},
 	}

@@ -118,6 +118,9 @@ func (ev *evidence) addEvents(all *timeline) {
 			parent = cmp.Or(parent, drained[e.Subjects[0]])
 			delete(drained, e.Subjects[0])
 		}
+		if last := len(own) - 1; parent == nil && last >= 0 && followsPromotion(&e, &own[last].events[0]) {
+			parent = own[last]
+		}
 		if parent == nil {
 			parent = &episode{kind: control.EpisodeChange, span: span{e.At, e.At}}
 			own = append(own, parent)
@@ -140,9 +143,17 @@ func (ev *evidence) isAbout(x *episode, e *record.Event) bool {
 	case record.PrimaryChanged:
 		return x.involvesServer() && x.widen(lag, lag).has(e.At)
 	case record.Command:
-		return slices.Contains([]string{"promote", "promote --force"}, e.What) && x.involvesServer() && x.has(e.At)
+		return isPromotion(e) && x.involvesServer() && x.has(e.At)
 	}
 	return false
+}
+
+func isPromotion(e *record.Event) bool {
+	return e.Act == record.Command && (e.What == "promote" || e.What == "promote --force")
+}
+
+func followsPromotion(e, earlier *record.Event) bool {
+	return e.Act == record.PrimaryChanged && isPromotion(earlier) && e.At-earlier.At <= echo
 }
 
 func (e *episode) involvesServer() bool {

@@ -217,6 +217,11 @@ var nights = []struct {
 		n.add("ns1", 50, record.Line{Began: []record.Group{disk}})
 		n.act("ns1", 70, record.Command, "example.org", record.Particulars{What: "zone rollback", User: "root"})
 	}},
+	{"someone hands the role over", func(n *night) {
+		n.start("ns1 ns2")
+		n.act("ns2", 100, record.Command, "", record.Particulars{What: "promote", User: "root"})
+		n.act("ns1 ns2", 101, record.PrimaryChanged, "ns2", record.Particulars{What: "2"})
+	}},
 	{"a node flaps", func(n *night) {
 		n.start("ns1")
 		n.add("ns1", 3599, record.Line{Counted: []record.Group{{Kind: record.Node, IDs: []string{lon1.ID}, At: at(0), Count: 30, Total: 10 * record.Minute}}})

@@ -256,7 +256,11 @@ func (n narrator) describeUsers(e *episode) []string {
 	if e.MovedTo == nil { // nobody has moved if a standby was lost
 		return []string{"Other nodes served " + who + "."}
 	}
-	return []string{"Users of " + who + " went to " + enumerate(e.MovedTo, len(e.MovedTo)) + "."}
+	where := enumerate(e.MovedTo, len(e.MovedTo))
+	if e.subjects[0].Kind == record.Node { // its site may still serve most of them
+		where = "other nodes, some of them in " + where
+	}
+	return []string{"Users of " + who + " went to " + where + "."}
 }
 
 func (n narrator) describeConsequences(e *episode) (list []string) {
@@ -280,10 +284,10 @@ func (n narrator) describeConsequences(e *episode) (list []string) {
 }
 
 func (n narrator) describeEvents(e *episode) (list []string) {
-	if e.kind == control.EpisodeChange {
-		return nil
-	}
 	for i, event := range e.events {
+		if i == 0 && e.kind == control.EpisodeChange {
+			continue // the headline has it
+		}
 		if i == namedEvents {
 			return append(list, fmt.Sprintf("More commands or switches followed: %d.", len(e.events)-i))
 		}

@@ -14,8 +14,14 @@ import (
 func TestStripNeverDrawsUnknownAsUp(t *testing.T) {
 	const whole = 86400
 	past := control.SitePast{FirstDay: time.Date(2026, 11, 1, 0, 0, 0, 0, time.UTC), Days: []control.Shares{
-		{Unknown: whole}, {Unknown: whole}, {Up: 3600, Unknown: whole - 3600}, {Up: whole}, {Up: whole},
-		{Up: whole - 20, Down: 20}, {Up: whole - 20, Down: 20}, {Up: whole - 62, Drained: 60, Unknown: 2},
+		{Unknown: whole},
+		{Unknown: whole},
+		{Up: 3600, Unknown: whole - 3600},
+		{Up: whole},
+		{Up: whole},
+		{Up: whole - 20, Down: 20},
+		{Up: whole - 20, Down: 20},
+		{Up: whole - 62, Drained: 60, Unknown: 2},
 	}}
 	got := lists.Map(drawStrip(&past), func(s stretch) string { return fmt.Sprint(s) })
 	want := []string{
