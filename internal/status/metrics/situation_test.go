@@ -203,7 +203,7 @@ func (s *situation) input() *overview.Input {
 	cacheTracker.Serve(s.snapshot)
 	cacheTracker.Update()
 	return &overview.Input{
-		Now: time.Now(), Snapshot: s.snapshot, Status: &control.Status{}, Journal: &overview.Journal{}, Meter: &overview.Meter{CacheTracker: cacheTracker},
+		Now: time.Now(), Snapshot: s.snapshot, Status: &control.Status{}, Recent: &overview.RecentZones{}, Meter: &overview.Meter{CacheTracker: cacheTracker},
 		Own:         func(netip.Addr) bool { return false },
 		Secondaries: func(wire.Domain) []netip.AddrPort { return nil },
 		Copies:      func() []*control.TransferStatus { return nil },
