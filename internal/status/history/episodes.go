@@ -3,6 +3,7 @@ package history
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"geodns/internal/base/lists"
 	"geodns/internal/control"
@@ -124,7 +125,7 @@ func (ev *evidence) findDrains(kind record.Kind) (list []*episode) {
 			if !onlyWithSite && !outage.has(s.from) {
 				list = append(list, &episode{
 					kind: control.EpisodeDrain, span: s, subjects: []record.Subject{subject},
-					Details: ev.findDetails(drain, s), off: v.off.within(s).length(),
+					Details: ev.findDetails(drain, s), off: v.off.within(s).length(), atLeast: !seen.has(s.from - 1),
 				})
 			}
 		}
@@ -229,7 +230,9 @@ func explainsName(cause, name *episode) bool {
 }
 
 func explainsIncident(cause, incident *episode) bool {
-	return incident.Caused && cause.isMajor() && cause.widen(lag, 0).has(incident.from)
+	_, about, _ := strings.Cut(incident.subjects[0].ID, ":")
+	isOfAbsentServer := cause.concerns(nil, about)
+	return (incident.Caused || isOfAbsentServer) && cause.isMajor() && cause.widen(lag, 0).has(incident.from)
 }
 
 // isMajor reports whether an episode concerns a whole site, a name or a name server.

@@ -38,12 +38,24 @@ type Source struct {
 // hear returns the evidence from a time on, and the moment that it reaches.
 func (src *Source) hear(since, now record.Time) narrator {
 	current := src.Current() // first, so that no line is missing that was written until then
-	ev := hearWitnesses(src.Read(since-leadIn), current)
+	lines := src.Read(since - leadIn)
+	if beginsWithinSiteFault(lines) {
+		lines = src.Read(1)
+	}
+	isWronglyDated := func(l *record.Line) bool { return l.At > now+record.Minute }
+	ev := hearWitnesses(slices.DeleteFunc(lines, isWronglyDated), current)
 	// The last second is not on record yet, and must not show as unknown.
 	if watch := ev.findWatch(); len(watch) > 0 && watch[len(watch)-1].to > now-recent {
-		now = watch[len(watch)-1].to
+		now = min(now, watch[len(watch)-1].to)
 	}
 	return narrator{ev, now}
+}
+
+// beginsWithinSiteFault reports whether a site was already down or drained before the lines. Which came first decides its figures.
+func beginsWithinSiteFault(lines []*record.Line) bool {
+	first := slices.IndexFunc(lines, func(l *record.Line) bool { return l.Checkpoint })
+	isOfSite := func(g record.Group) bool { return (g.Kind == record.Site || g.Kind == record.SiteDrain) && !g.Unknown }
+	return first >= 0 && slices.ContainsFunc(lines[first].Began, isOfSite)
 }
 
 // Tell returns the story of a period.

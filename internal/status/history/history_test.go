@@ -54,7 +54,7 @@ func inventory() []record.Group {
 	}
 }
 
-// night holds the lines of up to three servers, at London, New York and Frankfurt.
+// night holds the lines of some servers. placeOf says where they are.
 type night struct {
 	lines []record.Line
 	// lost has the servers that are not heard in the morning.
@@ -62,7 +62,7 @@ type night struct {
 }
 
 func placeOf(server string) string {
-	return map[string]string{"ns1": "lon", "ns2": "nyc", "ns3": "fra"}[server]
+	return map[string]string{"ns1": "lon", "ns2": "nyc", "ns3": "fra", "ns4": "lon"}[server]
 }
 
 func (n *night) add(servers string, second int, l record.Line) {
@@ -84,6 +84,9 @@ func groupsAt(second int, subjects []record.Subject) (groups []record.Group) {
 		}
 		if s.Kind == record.Site || s.Kind == record.Node {
 			g.Reason = "timeout"
+		}
+		if s.Kind == record.Incident {
+			g.Reason = "The secondary ns2 is not responding."
 		}
 		if s.ID == "lon" {
 			g.MovedTo = []string{"New York"}
@@ -123,7 +126,7 @@ func (n *night) source() *Source {
 			return lines
 		},
 		Current: func() map[string]record.Time {
-			current := map[string]record.Time{"ns1": at(nightLength), "ns2": at(nightLength), "ns3": at(nightLength)}
+			current := map[string]record.Time{"ns1": at(nightLength), "ns2": at(nightLength), "ns3": at(nightLength), "ns4": at(nightLength)}
 			for _, server := range n.lost {
 				delete(current, server)
 			}
@@ -216,6 +219,21 @@ var nights = []struct {
 		disk.Reason = "This name server's disk is almost full."
 		n.add("ns1", 50, record.Line{Began: []record.Group{disk}})
 		n.act("ns1", 70, record.Command, "example.org", record.Particulars{What: "zone rollback", User: "root"})
+	}},
+	{"a pair's member returns with an empty disk", func(n *night) {
+		n.start("ns1 ns2")
+		n.see("ns1", 2000, 2600, slices.Concat(allOfNewYork, []record.Subject{silence("ns2"), alone})...)
+		n.add("ns2", 2600, record.Line{Start: &record.Start{At: at(2600)}, Checkpoint: true, Inventory: true, Added: inventory()})
+	}},
+	{"two servers at one site are cut off together", func(n *night) {
+		n.start("ns1 ns4")
+		n.see("ns1 ns4", 600, 900, slices.Concat(allOfNewYork, []record.Subject{silence("ns2"), alone})...)
+	}},
+	{"a secondary does not respond while it is cut off", func(n *night) {
+		n.start("ns1 ns2 ns3")
+		n.see("ns2", 600, 900, silence("ns1"), silence("ns3"), alone)
+		n.see("ns1 ns3", 600, 900, silence("ns2"))
+		n.see("ns1", 620, 905, record.Subject{Kind: record.Incident, ID: "secondary:ns2"})
 	}},
 	{"someone hands the role over", func(n *night) {
 		n.start("ns1 ns2")

@@ -13,13 +13,14 @@ import (
 const noticeable = 15 * record.Second
 
 func (ev *evidence) findServerEpisodes() (list []*episode) {
+	watch := ev.findWatch()
 	for _, w := range ev.witnesses {
 		for _, g := range w.gaps {
 			e := &episode{kind: control.EpisodeServerDown, span: g.span, servers: []string{w.name}, why: g.why}
-			if !g.wasAbsent() {
+			if g.wasAbsent() {
+				list = append(list, e)
+			} else if g.why != upgraded && g.length()-watch.within(g.span).length() > blink { // otherwise nothing is missing
 				e.kind = control.EpisodeUnrecorded
-			}
-			if g.why != upgraded { // the command has its own line
 				list = append(list, e)
 			}
 		}

@@ -140,7 +140,8 @@ func (v *verdict) choose(statements []statement, place string, at record.Time) *
 	}
 	seeing := lists.Filter(statements, func(s statement) bool { return s.sees.has(at) })
 	voters := lists.Filter(seeing, func(s statement) bool { return !s.doubted.has(at) })
-	if len(seeing) > 1 && !slices.ContainsFunc(seeing, func(s statement) bool { return !s.down.has(at) }) {
+	isSeenFromTwoSites := slices.ContainsFunc(seeing, func(s statement) bool { return s.place != seeing[0].place })
+	if isSeenFromTwoSites && !slices.ContainsFunc(seeing, func(s statement) bool { return !s.down.has(at) }) {
 		return &v.down // it fails on both sides of any cut
 	}
 	if len(voters) == 0 {

@@ -45,7 +45,8 @@ const (
 	upgraded
 	damaged
 	tooManyLines
-	silent // only other servers know of the gap
+	unaccounted // it may have run, or not
+	silent      // only other servers know of the gap
 )
 
 // wasAbsent reports whether the server answered no queries during a gap.
@@ -112,12 +113,12 @@ func (r *replay) follow(l *record.Line, isWhole bool) {
 		r.interrupt(r.last, damaged)
 		r.pause.why = damaged
 	case l.Start == nil:
-	case l.Start.Stalled:
-		r.interrupt(min(l.Start.At, max(r.last, l.Start.LastRan)), stalled)
-	case follows:
-		r.interrupt(min(l.Start.At, max(r.last, l.Start.LastRan)), crashed)
-	default: // the server was restored from a backup
-		r.interrupt(r.last, crashed)
+	case l.Start.Stalled && follows:
+		r.interrupt(r.findLastRan(l.Start), stalled)
+	case l.Start.LastRan != 0 && follows:
+		r.interrupt(r.findLastRan(l.Start), crashed)
+	default: // as after a restore or a rebuild
+		r.interrupt(r.last, unaccounted)
 	}
 	r.last = l.At
 	at := l.At
@@ -138,6 +139,12 @@ func (r *replay) follow(l *record.Line, isWhole bool) {
 	} else if l.Full {
 		r.interrupt(l.At, tooManyLines)
 	}
+}
+
+// findLastRan returns until when the last line stayed true. A server that ran at midnight wrote a checkpoint, unless it could not.
+func (r *replay) findLastRan(s *record.Start) record.Time {
+	midnight := (r.last/record.Day + 1) * record.Day
+	return min(s.At, midnight, max(r.last, s.LastRan))
 }
 
 // interrupt ends the current watch, if there is one.

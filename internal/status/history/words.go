@@ -191,7 +191,7 @@ func (n narrator) writeHeadline(e *episode) string {
 	case control.EpisodeDisputed:
 		return n.writeSentence(e, "unreachable from "+enumerate(e.servers, len(e.servers))) + "."
 	case control.EpisodeFlapping:
-		return fmt.Sprintf("%s had %s by %s, with %s down in all.",
+		return fmt.Sprintf("%s had %s by %s, which lasted %s in total.",
 			who, humanize.Count(e.count, "more brief outage"), min(e.to, n.now).UTC().Format("15:04"), formatLength(e.off))
 	case control.EpisodeDrain:
 		return n.writeSentence(e, "drained") + humanize.Aside(e.Reason) + "."
@@ -218,6 +218,8 @@ func (n narrator) describeServer(e *episode) string {
 		return "Name server " + who + " recorded nothing" + n.describeLength(e) + ": it was frozen, its disk hung, or its clock jumped."
 	case e.why == damaged:
 		return "The record of name server " + who + " is damaged" + n.describeLength(e) + "."
+	case e.why == unaccounted:
+		return "Name server " + who + " has no record" + n.describeLength(e) + ", as after a restore."
 	case e.why == tooManyLines:
 		return "Name server " + who + " recorded nothing" + n.describeLength(e) + ", because that day had too many changes."
 	}
@@ -278,7 +280,7 @@ func (n narrator) describeConsequences(e *episode) (list []string) {
 			"A lost site and a cut link look the same from there, so what users got is unknown.")
 	}
 	if len(list) > namedEvents {
-		return append(list[:namedEvents], fmt.Sprintf("More consequences followed: %d.", len(list)-namedEvents))
+		return append(list[:namedEvents], "The JSON has "+humanize.Count(len(list)-namedEvents, "more consequence")+".")
 	}
 	return list
 }
@@ -289,7 +291,7 @@ func (n narrator) describeEvents(e *episode) (list []string) {
 			continue // the headline has it
 		}
 		if i == namedEvents {
-			return append(list, fmt.Sprintf("More commands or switches followed: %d.", len(e.events)-i))
+			return append(list, "The JSON has "+humanize.Count(len(e.events)-i, "more event")+".")
 		}
 		if e.kind == control.EpisodeDrain && event.Reason == e.Reason {
 			event.Reason = "" // the headline has it
@@ -335,7 +337,7 @@ func (n narrator) describeEvent(e *record.Event) string {
 	case record.Command:
 		return strings.TrimSpace(who + " ran geodns " + e.What + " " + what)
 	case record.Omitted:
-		return fmt.Sprintf("drains and switches that a busy day only counted: %d", e.Count)
+		return "geodns left out " + humanize.Count(e.Count, "routine event") + ", such as drains of nodes, because the day had too many"
 	}
 	return string(e.Act) + " " + what // from a later release
 }

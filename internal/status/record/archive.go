@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"geodns/internal/base/due"
+	"geodns/internal/base/lists"
 )
 
 const (
@@ -41,7 +42,8 @@ type Archive struct {
 }
 
 type datedText struct {
-	day string
+	day    string
+	number uint64 // rises with each line
 	text
 }
 
@@ -50,7 +52,7 @@ func NewArchive(dir string) *Archive {
 	return &Archive{dir: dir, changed: due.NewSignal(), sums: map[string]uint64{}}
 }
 
-// Version changes whenever lines are added.
+// Version changes whenever lines are added or deleted.
 func (a *Archive) Version() uint64 { return a.version.Load() }
 
 // add makes lines of a day readable. flush stores them.
@@ -58,7 +60,7 @@ func (a *Archive) add(day string, lines ...text) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, t := range lines {
-		a.unwritten = append(a.unwritten, datedText{day, t})
+		a.unwritten = append(a.unwritten, datedText{day, a.version.Add(1), t})
 		a.waiting += len(t)
 	}
 	for a.waiting > maxUnwritten && len(a.unwritten) > 1 {
@@ -66,7 +68,6 @@ func (a *Archive) add(day string, lines ...text) {
 		a.unwritten = a.unwritten[1:]
 	}
 	delete(a.sums, day)
-	a.version.Add(1)
 	a.changed.Wake()
 }
 
@@ -77,25 +78,43 @@ func (a *Archive) flush() error {
 	if a.dir == "" {
 		return nil
 	}
-	byDay := map[string][]byte{}
-	stored := map[*byte]bool{}
+	byDay := map[string][]datedText{}
 	for _, x := range a.listUnwritten() {
-		byDay[x.day] = append(append(byDay[x.day], x.text...), '\n')
-		stored[&x.text[0]] = true
+		byDay[x.day] = append(byDay[x.day], x)
 	}
-	for day, data := range byDay {
-		if err := a.appendTo(day, data); err != nil {
-			return err // readers ignore a line that the next attempt repeats
+	var failure error
+	for day, lines := range byDay {
+		var data []byte
+		for _, x := range lines {
+			data = append(append(data, x.text...), '\n')
 		}
+		isWritten, err := a.appendTo(day, data)
+		if isWritten {
+			a.forget(day, lines[len(lines)-1].number)
+		}
+		failure = cmp.Or(failure, err)
 	}
+	return failure
+}
+
+// forget removes a day's lines up to a number from those that wait.
+func (a *Archive) forget(day string, last uint64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.unwritten = slices.DeleteFunc(a.unwritten, func(x datedText) bool { return stored[&x.text[0]] })
-	a.waiting = 0
-	for _, x := range a.unwritten {
-		a.waiting += len(x.text)
-	}
-	return nil
+	a.unwritten = slices.DeleteFunc(a.unwritten, func(x datedText) bool {
+		isStored := x.day == day && x.number <= last
+		if isStored {
+			a.waiting -= len(x.text)
+		}
+		return isStored
+	})
+}
+
+// hasRoom reports whether the archive can take other servers' lines without losing its own.
+func (a *Archive) hasRoom() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.waiting < maxUnwritten/2
 }
 
 func (a *Archive) listUnwritten() []datedText {
@@ -106,19 +125,19 @@ func (a *Archive) listUnwritten() []datedText {
 
 func (a *Archive) path(day string) string { return filepath.Join(a.dir, day+suffix) }
 
-func (a *Archive) appendTo(day string, data []byte) error {
+func (a *Archive) appendTo(day string, data []byte) (isWritten bool, err error) {
 	if err := os.MkdirAll(a.dir, 0o750); err != nil {
-		return err
+		return false, err
 	}
 	f, err := os.OpenFile(a.path(day), os.O_RDWR|os.O_APPEND|os.O_CREATE, 0o640)
 	if err != nil {
-		return err
+		return false, err
 	}
 	if endsWithinLine(f) { // after a power cut or a full disk
 		data = slices.Insert(data, 0, '\n')
 	}
 	_, err = f.Write(data)
-	return errors.Join(err, f.Sync(), f.Close())
+	return err == nil, errors.Join(err, f.Sync(), f.Close()) // readers ignore a line that the next attempt repeats
 }
 
 func endsWithinLine(f *os.File) bool {
@@ -219,7 +238,11 @@ func (a *Archive) findLast(server string, now Time) Time {
 // sumDays returns a number for each day, which is the same on servers that have the same lines.
 func (a *Archive) sumDays() map[string]uint64 {
 	sums := map[string]uint64{}
+	today := TimeOf(time.Now()).day()
 	for _, day := range a.listDays() {
+		if day > today {
+			break // a wrong clock wrote it
+		}
 		a.mu.Lock()
 		sum, known := a.sums[day]
 		version := a.Version()
@@ -239,17 +262,26 @@ func (a *Archive) sumDays() map[string]uint64 {
 	return sums
 }
 
-// prune deletes the oldest months. It counts the months that have lines, so a clock that jumps ahead deletes at most one.
+// findOldestMonth returns the oldest month that is kept, or "" if there is room for more. It counts the months that have
+// lines, so a clock that jumps ahead costs at most one.
+func (a *Archive) findOldestMonth(now Time) string {
+	months := slices.Compact(lists.Map(a.listDays(), monthOf))
+	months = slices.DeleteFunc(months, func(month string) bool { return month > now.month() })
+	if len(months) < keptMonths {
+		return ""
+	}
+	return months[len(months)-keptMonths]
+}
+
+// prune deletes the months that are no longer kept.
 func (a *Archive) prune(now Time) {
 	a.writing.Lock()
 	defer a.writing.Unlock()
-	months := map[string]bool{}
-	for _, day := range slices.Backward(a.listDays()) {
-		if day <= now.day() {
-			months[monthOf(day)] = true
-		}
-		if len(months) > keptMonths && a.dir != "" {
-			_ = os.Remove(a.path(day)) // the next day tries again
+	oldest := a.findOldestMonth(now)
+	for _, day := range a.listDays() {
+		if monthOf(day) < oldest && a.dir != "" && os.Remove(a.path(day)) == nil { // otherwise the next day tries again
+			a.version.Add(1)
+			a.changed.Wake()
 		}
 	}
 }

@@ -131,3 +131,40 @@ func TestMergeRefusesWhatIsNoLineOfADay(t *testing.T) {
 		t.Errorf("the archive has the days %q, want none", days)
 	}
 }
+
+func TestUnwritableDayHoldsUpNoOther(t *testing.T) {
+	a := NewArchive(t.TempDir())
+	if err := os.Mkdir(a.path(noon.day()), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	addLine(a, "ns1", noon, "")
+	addLine(a, "ns1", noon+Day, "")
+	for range 20 {
+		if a.flush() == nil {
+			t.Fatal("flush() = nil, want the error of the first day")
+		}
+	}
+	if data, _ := os.ReadFile(a.path((noon + Day).day())); strings.Count(string(data), "\n") != 1 {
+		t.Errorf("the next day has\n%s\nwant its line once", data)
+	}
+}
+
+func TestPrunedMonthDoesNotReturn(t *testing.T) {
+	now := TimeOf(time.Now())
+	a, late := NewArchive(t.TempDir()), NewArchive("")
+	for week := range Time(70) {
+		addLine(a, "ns1", now-week*7*Day, "")
+		addLine(late, "ns1", now-week*7*Day, "")
+	}
+	mustFlush(t, a)
+	version := a.Version()
+	a.prune(now)
+	kept := len(a.listDays())
+	if a.Version() == version {
+		t.Error("the version is the same after pruning, so the fleet keeps the old sum")
+	}
+	a.merge(late.reply(a.request(now.day())).Lines)
+	if got := len(a.listDays()); got != kept || kept == 70 {
+		t.Errorf("of 70 days, %d are kept, and there are %d after an exchange; want fewer, and no more afterwards", kept, got)
+	}
+}

@@ -94,7 +94,7 @@ func (x *Exchange) Run(ctx context.Context) {
 func (x *Exchange) askOthers(ownSum uint64) {
 	for server, sum := range topicSum.ByServer(x.Fleet) {
 		last := x.asked[server]
-		if sum != ownSum && (sum != last.theirSum || time.Since(last.at) > askAgainAfter) {
+		if sum != ownSum && x.Archive.hasRoom() && (sum != last.theirSum || time.Since(last.at) > askAgainAfter) {
 			x.asked[server] = request{sum, time.Now()}
 			x.send(server, x.Archive.request(TimeOf(time.Now()).day()))
 		}
@@ -115,7 +115,7 @@ func (x *Exchange) receive(in fleet.DirectMessage) {
 	}
 	x.Archive.merge(m.Lines)
 	_ = x.Archive.flush() // the Recorder tries again, and logs a failure
-	if isDay(m.Next) {
+	if isDay(m.Next) && x.Archive.hasRoom() {
 		x.send(in.From, x.Archive.request(m.Next))
 	}
 }
@@ -163,8 +163,9 @@ func (a *Archive) reply(request *message) *message {
 
 // merge adds the lines that the archive lacks.
 func (a *Archive) merge(byDay map[string][]string) {
+	oldest := a.findOldestMonth(TimeOf(time.Now())) // the sender may not have pruned yet
 	for day, lines := range byDay {
-		if !isDay(day) {
+		if !isDay(day) || monthOf(day) < oldest {
 			continue
 		}
 		known := a.readDay(day)

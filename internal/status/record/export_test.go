@@ -15,3 +15,5 @@ func (a *Archive) Prune(now Time) { a.prune(now) }
 
 // AddJSON adds a line with a valid checksum, whatever the JSON.
 func (a *Archive) AddJSON(day string, data []byte) { a.add(day, seal(data)) }
+
+func (w Writer) Resume(lastRan, now Time) { w.resume(lastRan, now) }

@@ -15,6 +15,9 @@ const (
 	roomPerName = 200
 )
 
+// longestStepBack is how far the clock may go back before the lines that it has passed count as wrongly dated.
+const longestStepBack = Day
+
 // longList is the number of IDs from which a list is written only once a month.
 const longList = 8
 
@@ -41,10 +44,10 @@ type writer struct {
 func newWriter(archive *Archive, server string, start Start) *writer {
 	w := &writer{archive: archive, server: server, changes: newChanges(), start: &start, sets: map[uint64]bool{}}
 	w.seen = start.At
-	w.last = archive.findLast(server, start.At)
+	w.last = archive.findLast(server, start.At+longestStepBack)
 	var previous Time
 	for _, l := range archive.Read(start.At) {
-		if l.Server != server || l.At > start.At {
+		if l.Server != server || l.At > w.last {
 			continue
 		}
 		if l.Previous != previous {
@@ -179,13 +182,18 @@ func (w *writer) doubtUndecided() {
 
 // resume notes that the server did not get to run since a time, or that its clock has jumped.
 func (w *writer) resume(lastRan, now Time) {
+	if now < lastRan && now > w.last-longestStepBack {
+		return // the next lines get the time of the last one, until the clock has passed it
+	}
 	if w.start == nil {
 		w.start = &Start{LastRan: lastRan, Stalled: true}
 	}
 	w.start.At = now
-	if now < w.last {
+	if now < lastRan {
+		w.start.LastRan = 0 // what was seen last has a wrong date
+	}
+	if now < lastRan || now-lastRan > longestStepBack {
 		w.last = w.archive.findLast(w.server, now)
-		w.start.LastRan = 0
 	}
 }
 

@@ -29,7 +29,7 @@ func NewHistory() *cobra.Command {
 		Short: "Show past outages, what people did, and the uptime",
 		Long: `History prints one line for each outage, drain or other root cause, and then the availability
 of each site and steered name. It covers the last week, and can go back 13 months. Any member of a
-fleet gives the same story.
+fleet gives the same answer.
 
 All times are in UTC. A TIME is an age such as 90m or 30d, a time such as 14:30, 2026-11-20 or
 "2026-11-20 14:30", or a time with its own offset, such as 2026-11-20T14:30:00+01:00.`,
