@@ -175,6 +175,9 @@ func postZone[Order, Result any](
 			by += " on " + from
 		}
 		res, err := do(h.Commands, zone, o, by)
+		if err != nil {
+			h.Log.Info("control command failed", "event", "command-failed", "command", what, "error", err)
+		}
 		respond(w, res, err)
 	}}
 }

@@ -25,6 +25,7 @@ import (
 var controlSeeds = map[string][]string{
 	"Status":       {"status?all=true"},
 	"Peers":        {"peers?all=true"},
+	"Story":        {"history", "history?subject=near.a.example&since=0001-01-02T00:00:00Z&until=9999-12-31T23:59:59Z"},
 	"Explain":      {"explain?name=near.a.example&type=A&client=192.0.2.1&ecs=2001:db8::/56&draw=1", "explain?name=db.a.example&type=ANY&client=::1"},
 	"Reload":       {`reload {"force":true}`},
 	"DrillPlan":    {`drill/plan {"site":"lon","zone":"a.example","names":["near.a.example"],"log":{"lines":9,"first":"2026-01-01T00:00:00Z","last":"2026-01-02T00:00:00Z","queries":[{"client":"86.128.0.0/24","name":"near.a.example.","type":"A","count":9}]}}`},

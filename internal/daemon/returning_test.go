@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"geodns/internal/base/storelayout"
 	"geodns/internal/control"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/steer/conditions"
@@ -167,7 +168,7 @@ func (f *nameServers) lose(server int, pattern string) {
 	f.ns[server].stop()
 	list, _ := filepath.Glob(filepath.Join(f.ns[server].dir, "store", pattern))
 	for _, name := range list {
-		f.must(os.Remove(name))
+		f.must(os.RemoveAll(name))
 	}
 }
 
@@ -175,6 +176,7 @@ func (f *nameServers) lose(server int, pattern string) {
 func (f *nameServers) backUp(pattern string) (restore func()) {
 	f.ns[0].stop()
 	list, _ := filepath.Glob(filepath.Join(f.ns[0].dir, "store", pattern))
+	list = slices.DeleteFunc(list, func(name string) bool { return strings.HasSuffix(name, string(storelayout.History)) }) // a directory
 	backup := f.t.TempDir()
 	for _, name := range list {
 		f.must(copyWhole(name, filepath.Join(backup, filepath.Base(name))))

@@ -110,7 +110,16 @@ func (ev *evidence) addEvents(all *timeline) {
 	var own []*episode
 	// The drain of a lost site ends long after the outage.
 	drained := map[string]*episode{}
+	var lastCommand record.Event
+	var ofLastCommand *episode
 	for _, e := range ev.listEvents() {
+		if e.Act == record.CommandFailed {
+			if strings.HasPrefix(lastCommand.What, e.What) && ofLastCommand != nil && e.At-lastCommand.At <= echo {
+				ofLastCommand.events = append(ofLastCommand.events, e)
+				ofLastCommand = nil
+			}
+			continue
+		}
 		parent := all.find(e.At, func(x *episode) bool { return ev.isAbout(x, &e) })
 		if e.Act == record.DrainSet && e.What == "" && len(e.Subjects) > 0 {
 			drained[e.Subjects[0]] = parent
@@ -126,6 +135,9 @@ func (ev *evidence) addEvents(all *timeline) {
 			own = append(own, parent)
 		}
 		parent.events = append(parent.events, e)
+		if e.Act == record.Command {
+			lastCommand, ofLastCommand = e, parent
+		}
 	}
 	all.add(own)
 }
@@ -171,7 +183,9 @@ func (ev *evidence) answersTo(s record.Subject) func(string) bool {
 		case record.Node:
 			return word == label.Title || word == control.AddressOfPart(s.ID)
 		}
-		_, found := slices.BinarySearch(ev.peers[s.ID], word)
-		return found
+		return slices.ContainsFunc(record.ListNameIDs(word), func(id string) bool {
+			_, found := slices.BinarySearch(ev.peers[s.ID], id)
+			return found
+		})
 	}
 }

@@ -54,13 +54,12 @@ func (src *Source) hear(since, now record.Time) narrator {
 // beginsWithinSiteFault reports whether a site was already down or drained before the lines. Which came first decides its figures.
 func beginsWithinSiteFault(lines []*record.Line) bool {
 	first := slices.IndexFunc(lines, func(l *record.Line) bool { return l.Checkpoint })
-	isOfSite := func(g record.Group) bool { return (g.Kind == record.Site || g.Kind == record.SiteDrain) && !g.Unknown }
-	return first >= 0 && slices.ContainsFunc(lines[first].Began, isOfSite)
+	return first >= 0 && slices.ContainsFunc(lines[first].Began, func(g record.Group) bool { return isOfSite(&g) && !g.Unknown })
 }
 
 // Tell returns the story of a period.
 func (src *Source) Tell(o control.StoryRequest, at time.Time) (control.Story, error) {
-	period := span{record.TimeOf(o.Since), record.TimeOf(o.Until)}
+	period := span{max(1, record.TimeOf(o.Since)), record.TimeOf(o.Until)}
 	if o.Until.IsZero() || o.Until.After(at) {
 		period.to = record.TimeOf(at)
 	}
@@ -108,12 +107,13 @@ func (n narrator) findFocus(subject string, period span, uses func(string) []rec
 	find := func(kind record.Kind) []record.Subject {
 		return slices.DeleteFunc(n.listSubjects(kind), func(s record.Subject) bool { return !n.answersTo(s)(word) })
 	}
-	f := focus{sites: find(record.Site), nodes: find(record.Node), wantsName: func(name string) bool { return name == word }}
+	f := focus{sites: find(record.Site), nodes: find(record.Node)}
+	f.wantsName = func(id string) bool { return slices.Contains(record.ListNameIDs(word), id) }
 	names := slices.Concat(find(record.Name), find(record.UncheckedName))
 	isServer := slices.ContainsFunc(n.witnesses, func(w *witness) bool { return strings.EqualFold(w.name, word) })
 	if len(f.sites)+len(f.nodes)+len(names) == 0 && !isServer {
-		return f, fmt.Errorf("the history has no site, node, steered name or name server %q; geodns history without it lists what happened, "+
-			"and geodns zone history ZONE lists a zone's edits", subject)
+		return f, fmt.Errorf("the history has no site, node, steered name or name server %q; run geodns history to see all, "+
+			"add --since for a period, or run geodns zone history ZONE for a zone's edits", subject)
 	}
 	related := slices.Concat(f.sites, f.nodes, names)
 	for _, node := range f.nodes {

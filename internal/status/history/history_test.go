@@ -121,7 +121,8 @@ func (n *night) source() *Source {
 			last := map[string]record.Time{}
 			for _, l := range lines {
 				l.Previous, last[l.Server] = last[l.Server], l.At
-				l.Added, l.Began, l.Ended = slices.Clone(l.Added), slices.Clone(l.Began), slices.Clone(l.Ended)
+				l.Added, l.Removed = slices.Clone(l.Added), slices.Clone(l.Removed)
+				l.Began, l.Ended = slices.Clone(l.Began), slices.Clone(l.Ended)
 			}
 			return lines
 		},
@@ -234,6 +235,24 @@ var nights = []struct {
 		n.see("ns2", 600, 900, silence("ns1"), silence("ns3"), alone)
 		n.see("ns1 ns3", 600, 900, silence("ns2"))
 		n.see("ns1", 620, 905, record.Subject{Kind: record.Incident, ID: "secondary:ns2"})
+	}},
+	{"London gets another label after an outage", func(n *night) {
+		n.start("ns1")
+		n.see("ns1", 100, 200, allOfLondon...)
+		renamed := inventory()[:4]
+		renamed[0].IDs, renamed[2].Site, renamed[3].Site = []string{"ldn"}, "ldn", "ldn"
+		n.add("ns1", 1000, record.Line{Added: renamed, Removed: inventory()[:1]})
+		n.see("ns1", 2000, 2050, record.Subject{Kind: record.Site, ID: "ldn"}, lon1, lon2)
+	}},
+	{"a command fails", func(n *night) {
+		n.start("ns1")
+		n.act("ns1", 100, record.Command, "example.org", record.Particulars{What: "dnssec roll", User: "root"})
+		n.act("ns1", 101, record.CommandFailed, "", record.Particulars{What: "dnssec roll"})
+		n.act("ns1", 110, record.CommandFailed, "", record.Particulars{What: "promote"}) // of a dry run
+	}},
+	{"an upgrade loses the lines that the disk had refused", func(n *night) {
+		n.start("ns1")
+		n.add("ns1", 500, record.Line{Start: &record.Start{At: at(500), Upgraded: true}, Checkpoint: true})
 	}},
 	{"someone hands the role over", func(n *night) {
 		n.start("ns1 ns2")

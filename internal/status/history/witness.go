@@ -179,7 +179,7 @@ func (r *replay) restart(l *record.Line, at record.Time) {
 		return
 	}
 	r.since = at
-	if l.Start != nil && l.Start.Upgraded && r.pause.why != damaged {
+	if l.Start != nil && l.Start.Upgraded && r.pause.why == stopped {
 		r.pause.why = upgraded
 	}
 	if r.pause.to = at; r.pause.from != 0 && r.pause.length() > 0 {
@@ -275,6 +275,7 @@ func subjectsOf(groups []record.Group) func(yield func(record.Subject, *record.G
 func hearWitnesses(lines []*record.Line, current map[string]record.Time) *evidence {
 	ev := &evidence{labels: map[record.Subject]record.Label{}, verdicts: map[record.Subject]*verdict{}}
 	broken := restoreLists(lines)
+	followRenames(lines)
 	ev.peers = groupNames(lines)
 	replays := map[string]*replay{}
 	for i, l := range lines {

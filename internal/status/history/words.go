@@ -217,7 +217,7 @@ func (n narrator) describeServer(e *episode) string {
 	case e.why == stalled:
 		return "Name server " + who + " recorded nothing" + n.describeLength(e) + ": it was frozen, its disk hung, or its clock jumped."
 	case e.why == damaged:
-		return "The record of name server " + who + " is damaged" + n.describeLength(e) + "."
+		return "The record of name server " + who + " is incomplete or damaged" + n.describeLength(e) + "."
 	case e.why == unaccounted:
 		return "Name server " + who + " has no record" + n.describeLength(e) + ", as after a restore."
 	case e.why == tooManyLines:
@@ -331,11 +331,13 @@ func (n narrator) describeEvent(e *record.Event) string {
 	case record.PrimaryChanged:
 		return what + " became the primary"
 	case record.ConfigChanged:
-		return "a reload changed the configuration" + humanize.Aside(e.What)
+		return "A reload changed the configuration" + humanize.Aside(e.What)
 	case record.ZoneRemoved:
 		return "geodns stopped serving " + what
 	case record.Command:
 		return strings.TrimSpace(who + " ran geodns " + e.What + " " + what)
+	case record.CommandFailed:
+		return "that command failed"
 	case record.Omitted:
 		return "geodns left out " + humanize.Count(e.Count, "routine event") + ", such as drains of nodes, because the day had too many"
 	}

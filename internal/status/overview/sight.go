@@ -9,6 +9,7 @@ import (
 	"geodns/internal/base/due"
 	"geodns/internal/base/lists"
 	"geodns/internal/control"
+	"geodns/internal/dns/wire"
 	"geodns/internal/status/record"
 	"geodns/internal/steer/report"
 )
@@ -100,6 +101,10 @@ func (n *node) asSubject(kind record.Kind) record.Subject {
 	return record.Subject{Kind: kind, ID: control.NodePart(n.Name, slices.Min(n.Addresses))}
 }
 
+func (n *name) asSubject(kind record.Kind) record.Subject {
+	return record.Subject{Kind: kind, ID: record.NameID(n.Name, n.Type)}
+}
+
 func (o observer) observeSite(x *site) {
 	probed := where(x.nodes, func(n *node) bool { return n.probed })
 	for _, n := range probed {
@@ -126,7 +131,7 @@ func (o observer) observeSite(x *site) {
 	case all.undecided > 0 && slices.ContainsFunc(probed, func(n *node) bool { return readProbes(n.failures).failing == 0 }):
 		o.sight.Faults[subject] = record.Fault{Undecided: true}
 	default:
-		o.note(subject, all, all.lastFailed, func() record.Details { return describeMissing(probed, x) })
+		o.note(subject, all, all.lastFailed, func() record.Details { return o.describeMissing(probed, x) })
 	}
 }
 
@@ -144,11 +149,11 @@ func (o observer) observeNode(n *node) {
 		o.noteUnknown(subject)
 		return
 	}
-	o.note(subject, p, p.firstFailed, func() record.Details { return describeMissing([]*node{n}, n.site) })
+	o.note(subject, p, p.firstFailed, func() record.Details { return o.describeMissing([]*node{n}, n.site) })
 }
 
 func (o observer) noteDrain(subject record.Subject, since time.Time, nodes []*node, at *site) {
-	d := describeMissing(nodes, at)
+	d := o.describeMissing(nodes, at)
 	d.Reason = ""
 	for i := range o.drains.list {
 		if drain := &o.drains.list[i]; drain.Active && nodes[0].coveredBy(drain) {
@@ -159,16 +164,14 @@ func (o observer) noteDrain(subject record.Subject, since time.Time, nodes []*no
 }
 
 // describeMissing says why nodes are out of service, who is hit, and where they go.
-func describeMissing(nodes []*node, at *site) (d record.Details) {
+func (o observer) describeMissing(nodes []*node, at *site) (d record.Details) {
 	names := map[string]bool{}
 	for _, n := range nodes {
 		serving := setOf(n.serving)
 		for _, of := range n.names {
-			// The users of a manual failover go nowhere. If that kills the name, the story says so.
-			isHit := !of.rule.Spec.ByHand || (of.dead() && !staysOnWorkingNodes(of))
-			if isHit && !serving[of] && !names[of.Name] {
-				names[of.Name] = true
-				d.Names = first(sortedSet(append(d.Names, of.Name)), sampledNames)
+			if id := of.asSubject(record.Name).ID; !serving[of] && !names[id] && o.movesUsers(of) {
+				names[id] = true
+				d.Names = first(sortedSet(append(d.Names, id)), sampledNames)
 			}
 		}
 		if d.Reason == "" && n.failing() && !n.failure.OK {
@@ -180,24 +183,33 @@ func describeMissing(nodes []*node, at *site) (d record.Details) {
 	return d
 }
 
+// movesUsers reports whether a name's users notice a loss of nodes. Those of a failover do not if only a standby is lost,
+// and go nowhere if it is manual. If that kills the name, the history says so.
+func (o observer) movesUsers(n *name) bool {
+	if !n.rule.FailsOver() || (n.dead() && !staysOnWorkingNodes(n)) {
+		return true
+	}
+	return !n.rule.Spec.ByHand && o.Now.Sub(n.inputs.ActiveStep(n.rule).Since) < sameFault
+}
+
 func (o observer) observeNames() {
 	for _, n := range o.names {
 		if n.probed {
-			o.sight.Watched[record.Subject{Kind: record.Name, ID: n.Name}] = record.Label{}
+			o.sight.Watched[n.asSubject(record.Name)] = record.Label{}
 		}
 	}
 	for _, n := range o.Empty {
-		subject := record.Subject{Kind: record.Name, ID: n.String()}
+		subject := record.Subject{Kind: record.Name, ID: record.NameID(n.String(), wire.TypeString(n.Type))}
 		o.sight.Watched[subject] = record.Label{}
 		o.sight.Faults[subject] = record.Fault{Since: record.TimeOf(n.loss.At)}
 	}
 	for _, n := range o.names {
-		subject := record.Subject{Kind: record.Name, ID: n.Name}
+		subject := n.asSubject(record.Name)
 		_, isWatched := o.sight.Watched[subject]
 		other, hasFault := o.sight.Faults[subject] // of another type of record
 		switch {
 		case !isWatched:
-			o.sight.Watched[record.Subject{Kind: record.UncheckedName, ID: n.Name}] = record.Label{}
+			o.sight.Watched[n.asSubject(record.UncheckedName)] = record.Label{}
 		case hasFault && !other.Unknown && !other.Undecided:
 		case n.dead() && !n.isDrilled():
 			o.observeDeadName(subject, n)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
+	"io"
 	"maps"
 	"os"
 	"path/filepath"
@@ -34,6 +35,10 @@ type Archive struct {
 	changed due.Signal
 
 	writing sync.Mutex // held while the files change
+	// newest is the latest day that this process has written, and newestSize the size of its file.
+	newest     string
+	newestSize int64
+	lostLines  atomic.Bool // set if that file was deleted or shortened
 
 	mu        sync.Mutex // never held while the disk is used
 	unwritten []datedText
@@ -126,6 +131,9 @@ func (a *Archive) listUnwritten() []datedText {
 func (a *Archive) path(day string) string { return filepath.Join(a.dir, day+suffix) }
 
 func (a *Archive) appendTo(day string, data []byte) (isWritten bool, err error) {
+	if info, err := os.Stat(a.path(a.newest)); a.newest != "" && (err != nil || info.Size() < a.newestSize) {
+		a.noteLoss()
+	}
 	if err := os.MkdirAll(a.dir, 0o750); err != nil {
 		return false, err
 	}
@@ -133,20 +141,32 @@ func (a *Archive) appendTo(day string, data []byte) (isWritten bool, err error) 
 	if err != nil {
 		return false, err
 	}
-	if endsWithinLine(f) { // after a power cut or a full disk
+	size, _ := f.Seek(0, io.SeekEnd) // after an error, the write fails too
+	if endsWithinLine(f, size) {     // after a power cut or a full disk
 		data = slices.Insert(data, 0, '\n')
 	}
-	_, err = f.Write(data)
+	written, err := f.Write(data)
+	if day >= a.newest {
+		a.newest, a.newestSize = day, size+int64(written)
+	}
 	return err == nil, errors.Join(err, f.Sync(), f.Close()) // readers ignore a line that the next attempt repeats
 }
 
-func endsWithinLine(f *os.File) bool {
-	info, err := f.Stat()
-	if err != nil || info.Size() == 0 {
+// noteLoss makes the server say again what later lines build on, and lets its fleet send the rest.
+func (a *Archive) noteLoss() {
+	a.newest = ""
+	a.lostLines.Store(true)
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	clear(a.sums)
+}
+
+func endsWithinLine(f *os.File, size int64) bool {
+	if size == 0 {
 		return false
 	}
 	last := []byte{0}
-	_, _ = f.ReadAt(last, info.Size()-1) // after an error, an empty line does no harm
+	_, _ = f.ReadAt(last, size-1) // after an error, an empty line does no harm
 	return last[0] != '\n'
 }
 

@@ -26,6 +26,8 @@ const (
 	ZoneRemoved    Act = "zone-removed"
 	// Command is any other command that changes something.
 	Command Act = "command-received"
+	// CommandFailed follows a Command that was refused, or has failed.
+	CommandFailed Act = "command-failed"
 	// Omitted only counts the events for which a day had no room.
 	Omitted Act = "omitted"
 )
@@ -85,7 +87,7 @@ func (e *Event) Absorb(other *Event) bool {
 // subjectFields names the field of the log that has the subject of each act.
 var subjectFields = map[Act]string{
 	DrainSet: "name", DrainCancelled: "name", FailoverMoved: "name", DrillStarted: "site", DrillEnded: "site",
-	PrimaryChanged: "primary", ConfigChanged: "", ZoneRemoved: "zone", Command: "zone",
+	PrimaryChanged: "primary", ConfigChanged: "", ZoneRemoved: "zone", Command: "zone", CommandFailed: "",
 }
 
 // commandsOf names the command behind an act. Such a command is recorded by its effect, so a refused one is not.
@@ -163,7 +165,7 @@ func (l *Listener) hear(at time.Time, f fields) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if act != Command {
+	if act != Command && act != CommandFailed {
 		l.changed = at
 	}
 	if !isAct || f.get("dry-run") == "true" {
@@ -204,6 +206,8 @@ func newEvent(at time.Time, act Act, f fields) Event {
 	case FailoverMoved:
 		e.Particulars = Particulars{From: f.get("from"), To: f.get("to"), Reason: f.get("reason")}
 		e.ByCommand = f.get("by") == steer.ByCommand || f.get("by") == steer.ByForce
+	case CommandFailed:
+		e.What = f.get("command")
 	case DrillStarted:
 		e.ByCommand = true
 	case PrimaryChanged:
@@ -216,7 +220,7 @@ func newEvent(at time.Time, act Act, f fields) Event {
 
 func isWorthKeeping(e *Event, f fields) bool {
 	switch e.Act {
-	case Command:
+	case Command, CommandFailed:
 		// A timer reloads all day. What that changes has an event, or is in the zone's history.
 		return !slices.Contains(unrecordedCommands, e.What) && e.What != "reload"
 	case ConfigChanged:

@@ -80,6 +80,19 @@ type Subject struct {
 	ID   string
 }
 
+// NameID returns the ID of a steered name's records of a type. Mail can fail while the web site at the same name works.
+func NameID(name, recordType string) string {
+	if recordType == "MX" || recordType == "SRV" {
+		return name + " " + recordType
+	}
+	return name
+}
+
+// ListNameIDs returns all IDs that a name can have.
+func ListNameIDs(name string) []string {
+	return []string{name, NameID(name, "MX"), NameID(name, "SRV")}
+}
+
 // Label describes a site or node.
 type Label struct {
 	Title string `json:"title,omitzero"`

@@ -1,6 +1,7 @@
 package record_test
 
 import (
+	"os"
 	"slices"
 	"testing"
 
@@ -61,5 +62,23 @@ func TestOldOutageIsTheSameInEveryPeriod(t *testing.T) {
 	isOutage := func(e control.Episode) bool { return e.Kind == control.EpisodeSiteDown && e.Seconds == 80*86400 }
 	if err != nil || story.Sites[0].Down != 7*86400 || !slices.ContainsFunc(story.Episodes, isOutage) {
 		t.Errorf("the last week is %+v (%v), want an outage of 80 days, and all 7 down", story, err)
+	}
+}
+
+func TestRecordGoesOnAfterItsFilesAreDeleted(t *testing.T) {
+	dir := t.TempDir()
+	w := newWorld(dir, 1, 1, 1)
+	w.flush(t)
+	if err := os.RemoveAll(dir); err != nil {
+		t.Fatal(err)
+	}
+	w.faults[london] = record.Fault{}
+	w.pass(record.Day) // the next file lacks the inventory too
+	w.flush(t)
+	w.pass(record.Second)
+	clear(w.faults)
+	w.pass(record.Minute)
+	if sites := w.tell(t, "").Sites; len(sites) != 1 || sites[0].Down != 60 {
+		t.Errorf("the sites have %+v, want the minute of the outage since the loss was noticed", sites)
 	}
 }

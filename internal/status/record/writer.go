@@ -93,6 +93,9 @@ func (w *writer) step(now Time, s *Sight, events []Event) {
 	if w.start != nil && w.isFull() {
 		w.start.At = now // the watch begins only once there is room
 	}
+	if w.archive.lostLines.Swap(false) {
+		w.day, w.month = "", ""
+	}
 	isNewDay := now.day() != w.day
 	if isNewDay {
 		w.size, w.listSize, w.full = 0, 0, false

@@ -54,7 +54,7 @@ func TestSourcesBesideTheStore(t *testing.T) {
 	}
 	_, paths, err := sources(file)
 	got := slices.DeleteFunc(paths, func(path string) bool { return !strings.HasPrefix(path, state) })
-	want := []string{state + "keys", state + "db", state + "exported", state + "db.delegations", state + "db.etcd/token"}
+	want := []string{state + "keys", state + "db", state + "exported", state + "db.delegations", state + "db.history", state + "db.etcd/token"}
 	if err != nil || !slices.Equal(got, want) {
 		t.Errorf("the sources beside the store are %q (%v), want %q", got, err, want)
 	}

@@ -114,6 +114,7 @@ var opened = map[string]struct{ query, body, tokens string }{
 	"/v1/drain":      {"", `{"name": "fra1", "seconds": 60}`, "deploy oncall"},
 	"/v1/explain":    {"?name=www.shop.example&type=A&client=192.0.2.7", "", "reader oncall"},
 	"/v1/failback":   {"", `{"name": "www.shop.example.", "to": "dub"}`, "mover oncall"},
+	"/v1/history":    {"", "", "reader oncall"},
 	"/v1/peers":      {"", "", "reader oncall"},
 	"/v1/status":     {"", "", "reader oncall"},
 	"/v1/switch-off": {"?name=fra1", "", "deploy oncall"},

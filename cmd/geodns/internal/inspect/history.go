@@ -31,8 +31,8 @@ func NewHistory() *cobra.Command {
 of each site and steered name. It covers the last week, and can go back 13 months. Any member of a
 fleet gives the same answer.
 
-All times are in UTC. A TIME is an age such as 90m or 30d, a time such as 14:30, 2026-11-20 or
-"2026-11-20 14:30", or a time with its own offset, such as 2026-11-20T14:30:00+01:00.`,
+All times are in UTC. A TIME is an age such as 90m or 30d, the word today or yesterday, a time such
+as 14:30, 2026-11-20 or "2026-11-20 14:30", or one with an offset: 2026-11-20T14:30:00+01:00.`,
 		Example: `  geodns history --since 12h
   geodns history lon
   geodns history --since 2026-11-01 --until 2026-12-01`,

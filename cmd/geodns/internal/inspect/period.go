@@ -33,6 +33,13 @@ func parsePeriod(sinceText, untilText string, now time.Time) (since, until time.
 
 // parsePast parses an age or a time. A time of day is its first occurrence after the given time.
 func parsePast(flag, text string, now, after time.Time) (time.Time, error) {
+	if text == "yesterday" {
+		text = now.AddDate(0, 0, -1).Format(time.DateOnly)
+	} else if text == "today" {
+		text = now.Format(time.DateOnly)
+	} else if text == "now" {
+		return now, nil
+	}
 	if age, err := cli.ParseDuration(strings.TrimPrefix(text, "-")); err == nil {
 		return now.Add(-age), nil
 	}
