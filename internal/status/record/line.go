@@ -192,5 +192,5 @@ func (t text) checksum() (sum uint32, ok bool) {
 // decode requires a valid checksum.
 func (t text) decode() (l Line, ok bool) {
 	err := json.Unmarshal(t[checksumDigits+1:], &l)
-	return l, err == nil && l.At > 0
+	return l, err == nil && l.At > 0 && (l.Start == nil || (l.Start.At > 0 && l.Start.At <= l.At+longestStepBack))
 }
