@@ -142,8 +142,14 @@ func fill(v reflect.Value, text string, n int) {
 		fill(v.Elem(), text, n)
 	case kind == reflect.Struct:
 		for i := range v.NumField() {
-			fill(v.Field(i), text, n)
+			if v.Field(i).Type() != reflect.SliceOf(v.Type()) { // that would never end
+				fill(v.Field(i), text, n)
+			}
 		}
+	case v.Type() == reflect.TypeFor[map[string]control.SitePast]():
+		var past control.SitePast
+		fill(reflect.ValueOf(&past).Elem(), text, min(n, 2))
+		v.Set(reflect.ValueOf(map[string]control.SitePast{text + "0": past})) // the ID of the first site
 	case kind == reflect.Slice:
 		v.Set(reflect.MakeSlice(v.Type(), n, n))
 		for i := range n {

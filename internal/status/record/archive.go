@@ -16,6 +16,7 @@ import (
 
 	"geodns/internal/base/due"
 	"geodns/internal/base/lists"
+	"geodns/internal/base/osfile"
 )
 
 const (
@@ -134,15 +135,18 @@ func (a *Archive) appendTo(day string, data []byte) (isWritten bool, err error) 
 	if info, err := os.Stat(a.path(a.newest)); a.newest != "" && (err != nil || info.Size() < a.newestSize) {
 		a.noteLoss()
 	}
-	if err := os.MkdirAll(a.dir, 0o750); err != nil {
-		return false, err
+	if os.Mkdir(a.dir, 0o750) == nil { // otherwise it exists, or the file gives the error
+		a.handOver(a.dir)
 	}
-	f, err := os.OpenFile(a.path(day), os.O_RDWR|os.O_APPEND|os.O_CREATE, 0o640)
+	f, err := os.OpenFile(a.path(day), os.O_RDWR|os.O_APPEND|os.O_CREATE|osfile.NoFollow, 0o640)
 	if err != nil {
 		return false, err
 	}
 	size, _ := f.Seek(0, io.SeekEnd) // after an error, the write fails too
-	if endsWithinLine(f, size) {     // after a power cut or a full disk
+	if size == 0 {
+		a.handOver(a.path(day))
+	}
+	if endsWithinLine(f, size) { // after a power cut or a full disk
 		data = slices.Insert(data, 0, '\n')
 	}
 	written, err := f.Write(data)
@@ -150,6 +154,16 @@ func (a *Archive) appendTo(day string, data []byte) (isWritten bool, err error) 
 		a.newest, a.newestSize = day, size+int64(written)
 	}
 	return err == nil, errors.Join(err, f.Sync(), f.Close()) // readers ignore a line that the next attempt repeats
+}
+
+// handOver gives what root has created to the owner of the state directory. Otherwise, after one run by hand, the service
+// could never write there again.
+func (a *Archive) handOver(path string) {
+	if parent, err := os.Stat(filepath.Dir(a.dir)); err == nil && os.Geteuid() == 0 {
+		if uid, gid, ok := osfile.Owner(parent); ok {
+			_ = os.Lchown(path, uid, gid) // this process can use it either way
+		}
+	}
 }
 
 // noteLoss makes the server say again what later lines build on, and lets its fleet send the rest.

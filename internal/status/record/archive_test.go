@@ -8,6 +8,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"geodns/internal/base/osfile"
+	"geodns/tests/harness/needs"
 )
 
 var noon = TimeOf(time.Date(2026, 11, 20, 12, 0, 0, 0, time.UTC))
@@ -166,5 +169,24 @@ func TestPrunedMonthDoesNotReturn(t *testing.T) {
 	a.merge(late.reply(a.request(now.day())).Lines)
 	if got := len(a.listDays()); got != kept || kept == 70 {
 		t.Errorf("of 70 days, %d are kept, and there are %d after an exchange; want fewer, and no more afterwards", kept, got)
+	}
+}
+
+// Regression: after root had run the server by hand, the service could not write its history.
+func TestRootLeavesFilesToTheService(t *testing.T) {
+	needs.Root(t)
+	const service = 12345
+	state := t.TempDir()
+	if err := os.Chown(state, service, service); err != nil {
+		t.Fatal(err)
+	}
+	a := NewArchive(filepath.Join(state, "db.history"))
+	addLine(a, "ns1", noon, "")
+	mustFlush(t, a)
+	for _, path := range []string{a.dir, a.path(noon.day())} {
+		info, _ := os.Stat(path)
+		if uid, _, _ := osfile.Owner(info); uid != service {
+			t.Errorf("%s belongs to user %d, want %d", path, uid, service)
+		}
 	}
 }

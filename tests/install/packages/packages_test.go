@@ -45,7 +45,7 @@ func TestInstallRemovePurge(t *testing.T) {
 	m.expect(documented(t, "Install")+"systemctl is-enabled geodns; dig @192.0.2.53 +short www.example.org", "^192.0.2.10$")
 	m.run("systemctl disable --now geodns; dpkg -i /dist/9.0.1/*.deb; fails systemctl is-active geodns; fails systemctl is-enabled geodns")
 	m.expect(documented(t, "Remove"), "kept your data in /etc/geodns")
-	m.expect("find /etc /usr /var/lib -path '*geodns*' ! -type d | sort | xargs",
+	m.expect("find /etc /usr /var/lib -path '*geodns*' ! -type d ! -path '*.history/*' | sort | xargs",
 		"^/etc/geodns/zones/example.org.zone /var/lib/geodns/geodns.db /var/lib/geodns/geodns.db.answers "+
 			"/var/lib/geodns/geodns.db.sent /var/lib/geodns/geodns.db.serials$")
 }
@@ -134,7 +134,7 @@ func TestBackUpRestoreMove(t *testing.T) {
 // Regression: running the server by hand left a file that the service could not read.
 func TestRunOnceAsRoot(t *testing.T) {
 	m := serving(t)
-	for _, before := range []string{"true", "rm /var/lib/geodns/*", "rm -r /var/lib/geodns"} {
+	for _, before := range []string{"true", "rm -r /var/lib/geodns/*", "rm -r /var/lib/geodns"} {
 		m.run("systemctl stop geodns; " + before + "; geodns serve & until geodns status; do sleep .1; done; kill -9 $!; wait")
 		m.expect("systemctl start geodns; stat -c %U /var/lib/geodns/* /run/geodns/* | sort -u", `\Ageodns\z`)
 	}

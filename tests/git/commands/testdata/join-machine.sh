@@ -102,5 +102,5 @@ fingerprint() { ssh-keygen -lf /run/host-$1.pub | cut -d' ' -f2; }
 # state prints what a failure or a second run must not change.
 state() {
 	(cd /etc/geodns; find . -printf '%p %m %u %g\n' | sort; find . -type f | sort | xargs cksum) | grep -v pull.lock
-	ls -I geodns.db.sent /run/units /var/lib/geodns /run/tmp /run/root/.ssh # each clean stop writes that file
+	ls -I geodns.db.sent -I geodns.db.history /run/units /var/lib/geodns /run/tmp /run/root/.ssh # a running server adds those
 }
