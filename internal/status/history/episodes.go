@@ -17,6 +17,7 @@ type episode struct {
 	kind control.EpisodeKind
 	span
 	subjects []record.Subject
+	ids      []string // see idsOf
 	record.Details
 	// atLeast is set if nobody saw its start or its end.
 	atLeast bool

@@ -3,6 +3,7 @@ package history
 import (
 	"slices"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/status/record"
 )
 
@@ -19,36 +20,40 @@ func eachGroup(lines []*record.Line, visit func(line int, g *record.Group)) {
 	}
 }
 
-// restoreLists gives groups the lists that they only refer to. It returns the positions of the lines whose lists are lost.
-func restoreLists(lines []*record.Line) (broken map[int]bool) {
-	lists := map[uint64][]string{}
-	eachGroup(lines, func(_ int, g *record.Group) {
-		if g.Set != 0 && g.IDs != nil {
-			lists[g.Set] = g.IDs
-		}
-	})
-	broken = map[int]bool{}
-	eachGroup(lines, func(line int, g *record.Group) {
-		if g.Set != 0 {
-			g.IDs = lists[g.Set]
-			broken[line] = broken[line] || g.IDs == nil
-		}
-	})
-	return broken
-}
-
 func isOfNames(g *record.Group) bool { return g.Kind == record.Name || g.Kind == record.UncheckedName }
 
+// restoreLists returns the groups of names, and gives them the lists that they only refer to. broken has the positions of
+// the lines whose lists are lost.
+func restoreLists(lines []*record.Line) (groups []*record.Group, broken map[int]bool) {
+	bySet := map[uint64][]string{}
+	broken = map[int]bool{}
+	eachGroup(lines, func(line int, g *record.Group) {
+		if !isOfNames(g) {
+			return
+		}
+		groups = append(groups, g)
+		if g.Set == 0 {
+			return
+		}
+		if bySet[g.Set] == nil {
+			bySet[g.Set] = g.IDs
+		}
+		g.IDs = bySet[g.Set]
+		broken[line] = broken[line] || g.IDs == nil
+	})
+	return groups, broken
+}
+
 // groupNames leaves in each group only the first of the names that are always together. It returns them all, by that first.
-func groupNames(lines []*record.Line) (peers map[string][]string) {
+func groupNames(groups []*record.Group) (peers map[string][]string) {
 	classes := map[string]int{}
 	lastClass := 0
 	seen := map[uint64]bool{}
-	eachGroup(lines, func(_ int, g *record.Group) {
-		if !isOfNames(g) || seen[g.Set] {
-			return
+	for _, g := range groups {
+		if seen[g.Set] {
+			continue
 		}
-		seen[g.Set] = g.Set != 0
+		seen[g.Set] = g.Set != 0 && g.IDs != nil
 		split := map[int]int{} // the names in the group leave their class for a new one
 		for _, name := range g.IDs {
 			was := classes[name]
@@ -58,7 +63,7 @@ func groupNames(lines []*record.Line) (peers map[string][]string) {
 			}
 			classes[name] = split[was]
 		}
-	})
+	}
 	members := map[int][]string{}
 	for name, class := range classes {
 		members[class] = append(members[class], name)
@@ -69,14 +74,11 @@ func groupNames(lines []*record.Line) (peers map[string][]string) {
 		peers[names[0]] = names
 	}
 	shortened := map[uint64][]string{}
-	eachGroup(lines, func(_ int, g *record.Group) {
-		if !isOfNames(g) {
-			return
-		}
+	for _, g := range groups {
 		if g.Set == 0 || shortened[g.Set] == nil {
-			shortened[g.Set] = slices.DeleteFunc(slices.Clone(g.IDs), func(name string) bool { return peers[name] == nil })
+			shortened[g.Set] = lists.Filter(g.IDs, func(name string) bool { return peers[name] != nil })
 		}
 		g.IDs = shortened[g.Set]
-	})
+	}
 	return peers
 }

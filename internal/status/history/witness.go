@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"sync"
 
 	"geodns/internal/status/record"
 )
@@ -89,7 +90,6 @@ func (w *witness) saw(kind record.Kind, id string) spans {
 // replay follows one server's lines, oldest first.
 type replay struct {
 	*witness
-	labels map[record.Subject]record.Label // shared by all servers
 
 	last record.Time // of the previous line
 	// since is when the current watch began. While it is 0, pause is the gap that has yet to end.
@@ -99,10 +99,10 @@ type replay struct {
 	open         map[record.Subject]fault
 }
 
-func newReplay(name string, labels map[record.Subject]record.Label) *replay {
+func newReplay(name string) *replay {
 	return &replay{
-		witness: &witness{name: name, watched: map[record.Subject]spans{}, faults: map[record.Subject][]fault{}},
-		labels:  labels, watchedSince: map[record.Subject]record.Time{}, open: map[record.Subject]fault{},
+		witness:      &witness{name: name, watched: map[record.Subject]spans{}, faults: map[record.Subject][]fault{}},
+		watchedSince: map[record.Subject]record.Time{}, open: map[record.Subject]fault{},
 	}
 }
 
@@ -194,9 +194,8 @@ func (r *replay) followInventory(l *record.Line, at record.Time) {
 	for subject := range subjectsOf(l.Removed) {
 		r.unwatch(subject, at)
 	}
-	for subject, g := range subjectsOf(l.Added) {
+	for subject := range subjectsOf(l.Added) {
 		r.watchedSince[subject] = cmp.Or(r.watchedSince[subject], at)
-		r.labels[subject] = g.Label
 	}
 }
 
@@ -274,19 +273,32 @@ func subjectsOf(groups []record.Group) func(yield func(record.Subject, *record.G
 // hearWitnesses replays the lines of all servers. current says until when some servers' last lines are known to be true.
 func hearWitnesses(lines []*record.Line, current map[string]record.Time) *evidence {
 	ev := &evidence{labels: map[record.Subject]record.Label{}, verdicts: map[record.Subject]*verdict{}}
-	broken := restoreLists(lines)
+	groups, broken := restoreLists(lines)
+	ev.peers = groupNames(groups)
 	followRenames(lines)
-	ev.peers = groupNames(lines)
-	replays := map[string]*replay{}
+	byServer := map[string][]int{}
 	for i, l := range lines {
-		if replays[l.Server] == nil {
-			replays[l.Server] = newReplay(l.Server, ev.labels)
+		byServer[l.Server] = append(byServer[l.Server], i)
+		for j := range l.Added {
+			if g := &l.Added[j]; !isOfNames(g) {
+				for _, id := range g.IDs {
+					ev.labels[record.Subject{Kind: g.Kind, ID: id}] = g.Label
+				}
+			}
 		}
-		replays[l.Server].follow(l, !broken[i])
 	}
-	for _, name := range slices.Sorted(maps.Keys(replays)) {
-		ev.witnesses = append(ev.witnesses, replays[name].finish(current[name]))
+	ev.witnesses = make([]*witness, len(byServer))
+	var replaying sync.WaitGroup
+	for i, name := range slices.Sorted(maps.Keys(byServer)) {
+		replaying.Go(func() {
+			r := newReplay(name)
+			for _, position := range byServer[name] {
+				r.follow(lines[position], !broken[position])
+			}
+			ev.witnesses[i] = r.finish(current[name])
+		})
 	}
+	replaying.Wait()
 	for _, w := range ev.witnesses {
 		w.unsure = ev.findUnsure(w)
 	}

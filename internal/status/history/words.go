@@ -49,7 +49,7 @@ func (n narrator) describe(e *episode) control.Episode {
 	}
 	out.AtLeast = e.atLeast && !out.Ongoing
 	if len(e.subjects) > 0 {
-		out.Subjects = n.listIDs(e.subjects)
+		out.Subjects = n.idsOf(e)
 	} else if e.kind == control.EpisodeChange {
 		out.Subjects = e.events[0].Subjects
 	}
@@ -78,6 +78,14 @@ func chooseLevel(e *episode) control.Level {
 		return control.LevelWarning
 	}
 	return control.LevelNotice
+}
+
+// idsOf sorts only once, because an episode can have thousands of names.
+func (ev *evidence) idsOf(e *episode) []string {
+	if e.ids == nil {
+		e.ids = ev.listIDs(e.subjects)
+	}
+	return e.ids
 }
 
 func (ev *evidence) listIDs(subjects []record.Subject) (ids []string) {
@@ -115,7 +123,7 @@ func (ev *evidence) listSites(e *episode) (ids []string) {
 func (ev *evidence) listDeadNames(e *episode) (names []string) {
 	for _, x := range append([]*episode{e}, e.consequences...) {
 		if x.kind == control.EpisodeNameDown {
-			names = append(names, ev.listIDs(x.subjects)...)
+			names = append(names, ev.idsOf(x)...)
 		}
 	}
 	return names
@@ -142,7 +150,7 @@ func (ev *evidence) nameSubjects(e *episode) (text string, plural bool) {
 	if e.subjects[0].Kind == record.Site {
 		return ev.titleOfSite(e.subjects[0].ID), false
 	}
-	ids := ev.listIDs(e.subjects)
+	ids := ev.idsOf(e)
 	text = enumerate(ids, len(ids))
 	if e.subjects[0].Kind != record.Node {
 		return text, len(ids) > 1
