@@ -349,7 +349,7 @@ func TestPageDoesNotHangWithTheDisk(t *testing.T) {
 		disk := make(chan []*record.Line)
 		source := new(night).source()
 		source.Read = func(record.Time) []*record.Line { return <-disk }
-		cache := PageCache{Source: source, Version: func() uint64 { return 0 }}
+		cache := PageCache{Source: source}
 		if past := cache.Get(); past != nil {
 			t.Errorf("with a hung disk, Get() = %+v, want nil", past)
 		}

@@ -114,10 +114,9 @@ func (n narrator) recallNames(periods [3]span) (rows []control.NamesPast, left i
 }
 
 const (
-	// pastLasts is how long a Past is shown while no line is added. Only its figures age.
-	pastLasts = 30 * time.Second
-	// pauseFactor keeps the reading of a changing record to a fraction of one CPU.
-	pauseFactor = 50
+	// A Past lasts for pauseFactor times as long as it took to read, within these limits.
+	pauseFactor              = 100
+	leastPause, longestPause = time.Second / 2, time.Minute
 	// patience is how long the page waits for the disk.
 	patience = 500 * time.Millisecond
 )
@@ -125,12 +124,9 @@ const (
 // PageCache keeps the last Past, so that the page neither reads the record for each viewer, nor hangs with the disk.
 type PageCache struct {
 	Source *Source
-	// Version is record.Archive.Version.
-	Version func() uint64
 
 	mu      sync.Mutex
 	last    *control.Past
-	version uint64
 	began   time.Time
 	took    time.Duration
 	reading chan struct{} // closed when the running read ends; nil if there is none
@@ -152,10 +148,9 @@ func (c *PageCache) Get() *control.Past {
 func (c *PageCache) startReading() (done <-chan struct{}, began time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	age := time.Since(c.began)
-	isOutdated := c.last == nil || age > pastLasts || (c.Version() != c.version && age > pauseFactor*c.took)
+	isOutdated := time.Since(c.began) > min(longestPause, max(leastPause, pauseFactor*c.took))
 	if c.reading == nil && isOutdated {
-		c.reading, c.began, c.version = make(chan struct{}), time.Now(), c.Version()
+		c.reading, c.began = make(chan struct{}), time.Now()
 		go c.replaceLast()
 	}
 	return c.reading, c.began
