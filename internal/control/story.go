@@ -55,7 +55,7 @@ type Episode struct {
 	// Level is critical if some name had no live node.
 	Level Level     `json:"level"`
 	Start time.Time `json:"start"`
-	// Seconds is 0 for a change. Ongoing is set if the episode has not ended, and AtLeast if nobody saw its start or its end.
+	// Seconds is 0 for a change. Ongoing is set if the episode has not ended, and AtLeast if no server saw its start or its end.
 	Seconds int64 `json:"seconds"`
 	Ongoing bool  `json:"ongoing"`
 	AtLeast bool  `json:"at-least"`

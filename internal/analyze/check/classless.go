@@ -64,7 +64,9 @@ func (r octetRange) covers(other octetRange) bool {
 
 // isSubnet reports whether a prefix can express the range, and the range is only part of the octet.
 func (r octetRange) isSubnet() bool {
-	return r.size() > 0 && r.size() < 256 && r.last < 256 && bits.OnesCount(uint(r.size())) == 1 && r.first%r.size() == 0
+	isPartOfOctet := r.size() > 0 && r.size() < 256 && r.last < 256
+	isPowerOfTwo := bits.OnesCount(uint(r.size())) == 1
+	return isPartOfOctet && isPowerOfTwo && r.first%r.size() == 0
 }
 
 // classlessZone is a classless zone with the values that it has for the octet after its network.

@@ -63,7 +63,8 @@ func (l Layout) Implies(name string, apex []byte) bool {
 	origin, _ := l.Origin(name)
 	mayReplaceSlash := l.Names[name] == ""
 	return origin != nil && slices.EqualFunc(origin, apex, func(inName, inZone byte) bool {
-		return inName == inZone || (mayReplaceSlash && inZone == '/' && (inName == '-' || inName == '_'))
+		standsForSlash := inZone == '/' && (inName == '-' || inName == '_')
+		return inName == inZone || (mayReplaceSlash && standsForSlash)
 	})
 }
 

@@ -19,7 +19,7 @@ type episode struct {
 	subjects []record.Subject
 	ids      []string // see idsOf
 	record.Details
-	// atLeast is set if nobody saw its start or its end.
+	// atLeast is set if no server saw its start or its end.
 	atLeast bool
 
 	// servers names the servers that it is about, or those that failed to reach the subject of a dispute.

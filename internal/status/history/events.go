@@ -151,7 +151,12 @@ func (ev *evidence) isAbout(x *episode, e *record.Event) bool {
 	case record.FailoverMoved:
 		isOfNodes := len(x.subjects) > 0 && x.kind != control.EpisodeIncident
 		followsStart := span{x.from, x.from}.widen(lag, reach).has(e.At)
-		return (isOfNodes && followsStart) || ((isOfNodes || x.kind == control.EpisodeCutOff) && x.isMajor() && x.widen(0, reach).has(e.At))
+		if isOfNodes && followsStart {
+			return true
+		}
+		// A later switch belongs only to a major episode, because a single node can be down for weeks.
+		canCauseSwitch := isOfNodes || x.kind == control.EpisodeCutOff
+		return canCauseSwitch && x.isMajor() && x.widen(0, reach).has(e.At)
 	case record.PrimaryChanged:
 		return x.involvesServer() && x.widen(lag, lag).has(e.At)
 	case record.Command:

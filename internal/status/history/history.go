@@ -25,7 +25,7 @@ const (
 	leadIn = 7 * record.Day
 )
 
-// Source is what a story is told from.
+// Source supplies the lines and the current state for a story.
 type Source struct {
 	// Read is record.Archive.Read.
 	Read func(within record.Time) []*record.Line

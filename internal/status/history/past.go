@@ -16,7 +16,9 @@ import (
 const (
 	stripDays = 90
 	// These limit the lists of a Past.
-	maxEpisodes, maxSiteEpisodes, maxNameRows = 50, 20, 6
+	maxEpisodes     = 50
+	maxSiteEpisodes = 20
+	maxNameRows     = 6
 )
 
 // Recall returns the history as the status page shows it.

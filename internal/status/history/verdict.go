@@ -268,7 +268,9 @@ func (ev *evidence) findDetails(subject record.Subject, during span) (d record.D
 			}
 			for _, f := range w.findFaultsDuring(subject, during) {
 				d.Reason = cmp.Or(d.Reason, f.Reason)
-				d.Critical, d.Caused, d.Planned = d.Critical || f.Critical, d.Caused || f.Caused, d.Planned || f.Planned
+				d.Critical = d.Critical || f.Critical
+				d.Caused = d.Caused || f.Caused
+				d.Planned = d.Planned || f.Planned
 				if d.NamesAll == 0 {
 					d.Names, d.NamesAll = f.Names, f.NamesAll
 				}

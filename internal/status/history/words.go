@@ -263,7 +263,7 @@ func (n narrator) describeUsers(e *episode) []string {
 	if len(names) > 0 {
 		who = enumerate(names, others)
 	}
-	if e.MovedTo == nil { // nobody has moved if a standby was lost
+	if e.MovedTo == nil { // the users stayed at their site
 		return []string{"Other nodes served " + who + "."}
 	}
 	where := enumerate(e.MovedTo, len(e.MovedTo))

@@ -267,7 +267,7 @@ func (o observer) readAnswered(n *name) (list []probeState) {
 	return list
 }
 
-// observeServers notes whom this server does not hear, so that a reader knows how far to trust it.
+// observeServers notes the members that this server does not hear, so that a reader knows how far to trust it.
 func (o observer) observeServers() {
 	if isIsolated(o.Status) {
 		o.sight.Faults[record.Subject{Kind: record.Isolated}] = record.Fault{Since: record.TimeOf(o.Status.Nodes.Isolation.Since)}
