@@ -17,7 +17,7 @@ import (
 
 // version is the release's number, which stands only here; packaging/version reads this line. After
 // the release is tagged, the Makefile appends the number of later commits (-ldflags -X).
-var version = "1.8.0"
+var version = "2.0.0"
 
 // commit is set by the Makefile in a git checkout. Only the linker writes these two variables.
 var commit string
