@@ -117,7 +117,7 @@ func startPair(t *testing.T, zones []string) (primary, secondary *harness.Machin
 	harness.NeedsNamespaces(t)
 	needs.Programs(t, "nft", "dig")
 	network := harness.NewRoutedSite(t, harness.NewNetwork(), 1)
-	network.IP("route add local fd00::/16 dev lo")
+	network.IP("route add local 2001:db8::/32 dev lo")
 	serveNodes(t, network)
 	prepare := func(name string) *harness.Machine {
 		m := harness.NewMachine(t, name, target.Binary)
@@ -126,7 +126,7 @@ func startPair(t *testing.T, zones []string) (primary, secondary *harness.Machin
 		m.Write("networks.csv", readFile(t, project.Path("zones/networks.csv")))
 		harness.WriteTinyDatabase(t, m.Path("tiny.mmdb"))
 		m.Set(m.LocalSettings()...)
-		m.Set(`listen: ["`+m.Addr+`:53"]`, `http: ""`, "zones: zones", `probe-allow: [127.0.0.0/8, "fd00::/16"]`,
+		m.Set(`listen: ["`+m.Addr+`:53"]`, `http: ""`, "zones: zones", `probe-allow: [127.0.0.0/8, "2001:db8::/32"]`,
 			"geo: {database: tiny.mmdb, networks: networks.csv}",
 			`keys: [{name: xfer., algorithm: hmac-sha256, secret: "`+secret+`"}]`)
 		return m

@@ -8,6 +8,7 @@ import (
 	"github.com/miekg/dns"
 	"golang.org/x/sys/unix"
 
+	"geodns/internal/change/gitdir"
 	"geodns/tests/harness"
 )
 
@@ -118,7 +119,11 @@ func (c *cluster) addBrokenZone(primary *machine) (repair func()) {
 	zone := fmt.Sprintf("broken%d.example.", c.names.Add(1))
 	c.writeZone(zone, zoneText+"mail A 192.0.2.400\n")
 	_, _ = primary.RunWithConfig("reload") // it reports the mistake
-	c.awaitZone(zone, dns.RcodeServerFailure)
+	rcode := dns.RcodeServerFailure
+	if gitdir.IsPulled(primary.Path("zones")) {
+		rcode = dns.RcodeRefused // a commit's faulty new zone stays out of the answers
+	}
+	c.awaitZone(zone, rcode)
 	return func() { c.writeZone(zone, zoneText) }
 }
 
