@@ -41,7 +41,8 @@ shrink-limit: 50%
 # Some zone changes look like mistakes, such as adding an MX host without an address. With "strict",
 # geodns refuses such a change until you confirm it; see mistakes.md. With "warn", geodns serves it with a warning.
 #
-# Even with "warn", geodns rejects a zone file that has lost too many records (see shrink-limit).
+# Even with "warn", geodns refuses a zone file that has lost too many records (see shrink-limit), a change
+# that opens or closes a private zone, and the errors in a commit that "geodns pull" has brought.
 risky-changes: strict
 
 # This key holds the settings of individual zones, by zone name:
@@ -130,7 +131,8 @@ zone: {}
 # store off. If geodns cannot create the file at the default path, it warns and runs without a
 # store.
 #
-# If you move the store, also move the two files beside it that end in .serials and .answers.
+# If you move the store, also move what lies beside it: the directories "keys" and "exported", and everything
+# whose name begins with the store's name, such as geodns.db.serials and geodns.db.history.
 store: /var/lib/geodns/geodns.db
 
 # These settings limit the zone history that geodns keeps for incremental transfers (IXFR) and for
