@@ -48,7 +48,7 @@ type Nodes struct {
 }
 
 // UnprobedText is the message printed before Unprobed.ProbeAllow.
-const UnprobedText = "nodes at private addresses or on this machine are not probed and count as live; to probe them, set"
+const UnprobedText = "nodes that need your permission are not probed and count as live; to probe them, set"
 
 // Unprobed lists nodes that are probed only if the configuration allows it.
 type Unprobed struct {
