@@ -99,3 +99,9 @@ func TestCheckSecondaryWithoutZones(t *testing.T) {
 		}
 	}
 }
+
+func TestCheckNamesZonesThatASecondaryLacks(t *testing.T) {
+	dir := privateDir(t, "10.0.0.0/8", "zones/b.example.zone", harness.ZoneText(1, 3))
+	clitest.WriteTree(t, dir, "geodns.yaml", "zones: zones\ntransfer: {allow: [192.0.2.9], notify: [192.0.2.9]}\nzone: {a.example: {query-allow: [10.0.0.0/8]}}\n")
+	geodns.Expect(t, "check --config "+dir+"/geodns.yaml", cli.ExitOK, "the secondary 192.0.2.9 gets no copy of these private zones: a.example;")
+}

@@ -1,0 +1,43 @@
+package process
+
+import (
+	"cmp"
+	"strings"
+	"testing"
+
+	"geodns/tests/harness"
+	"geodns/tests/harness/suite"
+)
+
+// Release 1.8.0 sends a private zone to every secondary. One that is the operator's own must not lose the zone unnoticed.
+func TestUpgradeWithdrawsNoPrivateZoneSilently(t *testing.T) {
+	previous := suite.Previous(t)
+	suite.Extra.Case(t, previous != "") // TestListExcluded in package settings stays
+	const refusal = "example.org would no longer go to the secondary 127.0.0.9"
+	for name, c := range map[string]struct {
+		list, flag string
+		isRefused  bool
+	}{
+		"unlisted": {"10.0.0.0/8", "--force=false", previous != ""},
+		"forced":   {"10.0.0.0/8", "--force", false},
+		"listed":   {"10.0.0.0/8, 127.0.0.9", "--force=false", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := newLoneServer(t, "transfer: {allow: [127.0.0.9], notify: [127.0.0.9]}", "zone: {example.org: {query-allow: ["+c.list+"]}}")
+			m.InstallBinary(cmp.Or(previous, target.Binary))
+			m.Start()
+			m.InstallBinary(target.Binary)
+			out, err := m.Run("upgrade", c.flag)
+			if (err != nil) != c.isRefused || strings.Contains(out, refusal) != c.isRefused {
+				t.Fatalf("geodns upgrade %s = %q, %v; want the refusal: %t", c.flag, out, err, c.isRefused)
+			}
+			if c.isRefused {
+				m.Set("zone: {example.org: {query-allow: [" + c.list + "], transfer: {allow: [127.0.0.9], notify: [127.0.0.9]}}}")
+				m.MustRun("reload") // the old process still serves
+				m.MustRun("upgrade")
+			}
+			must(t, m.AwaitExit())
+			harness.Await(t, "the new process serves", func() bool { return strings.Count(m.Log(), "server-started") == 2 })
+		})
+	}
+}
