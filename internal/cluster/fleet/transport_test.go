@@ -1,7 +1,10 @@
 package fleet
 
 import (
+	"log/slog"
 	"net"
+	"net/netip"
+	"strings"
 	"testing"
 	"time"
 )
@@ -31,4 +34,20 @@ func TestStrangersLeaveRoomForMembers(t *testing.T) {
 			t.Errorf("%d commands have arrived (%v), want 1", got, err)
 		}
 	})
+}
+
+// Two servers on one machine can take the same entry. They never hear each other then, so no duplicate name is reported.
+func TestTakenPortPointsToSharedName(t *testing.T) {
+	first, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer first.Close()
+	at := netip.MustParseAddrPort(first.Addr().String())
+	reported := &problems{log: slog.New(slog.DiscardHandler)}
+	second := openTransport(at, at, nil, reported)
+	defer second.cancel()
+	if got := reported.recent(); len(got) != 1 || !strings.Contains(got[0].Remedy, "--name") {
+		t.Errorf("got %+v, want one problem whose remedy has --name", got)
+	}
 }
