@@ -235,15 +235,14 @@ func (h *history) cutPrimary(from cut) {
 			harness.SetLink(h.t, m.Addr, address, up)
 		}
 	}
+	if h.faults == 0 {
+		h.await(h.checkNoneOverruled)
+	}
 	h.beginFault(fmt.Sprintf("the primary %s is cut off from %s", m, from), func() {
 		setLinks(true)
 		h.cut, h.steady = nil, pastVerdict
 		h.awaitRoles()
 	})
-	if h.isOverruled(m) { // an earlier fault still damps its probes, and the cut can take away the votes that correct them
-		h.note("%s still finds a node down that the others find up", m)
-		h.faults++
-	}
 	if h.faults == 1 {
 		h.forbidNarrowing()
 	}
@@ -252,14 +251,20 @@ func (h *history) cutPrimary(from cut) {
 	h.isolated, h.blind = from == fromEverything, from == fromNodes
 }
 
-// isOverruled reports whether the fleet overrules one of a member's own verdicts.
-func (h *history) isOverruled(m *harness.Machine) bool {
-	var status control.Status
-	body, err := m.Get("status")
-	if err = cmp.Or(err, json.Unmarshal(body, &status)); err != nil {
-		h.t.Fatal(err)
+// checkNoneOverruled fails while the vote hides an earlier fault. A member that still damps a returned node votes it
+// down, and would have the majority together with a primary that is cut off from the node.
+func (h *history) checkNoneOverruled() error {
+	for _, m := range h.Running() {
+		var status control.Status
+		body, err := m.Get("status")
+		if err = cmp.Or(err, json.Unmarshal(body, &status)); err != nil {
+			return err
+		}
+		if i := slices.IndexFunc(status.Nodes.Targets, func(t control.Target) bool { return t.Own != "" }); i >= 0 {
+			return fmt.Errorf("%s is overruled on %+v, want all members to agree", m, status.Nodes.Targets[i])
+		}
 	}
-	return slices.ContainsFunc(status.Nodes.Targets, func(t control.Target) bool { return t.Own != "" })
+	return nil
 }
 
 // forbidNarrowing requires until the next act that the outside secondary keeps all nodes of the names without a failover.
