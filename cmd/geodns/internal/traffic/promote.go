@@ -172,7 +172,8 @@ func promotionHeadline(p *control.Promotion) string {
 // heldText says why a file is not loaded, and how it differs from the zone.
 func heldText(w *term.Printer, f *control.HeldFile) {
 	why, remedy := "it differs from the file that the former primary loaded",
-		"run geodns pull; without git, update an older checkout; if it is newer, accept the file with geodns zone reload "+f.Zone
+		"if that server refused the same edit, correct the file; otherwise run geodns pull, or without git, update an older checkout; "+
+			"if it is newer, accept the file with geodns zone reload "+f.Zone
 	switch {
 	case f.Broken:
 		why, remedy = "it has errors", "run geodns check"
