@@ -18,17 +18,6 @@ type Peer struct {
 	Strip, Unasked bool
 }
 
-// Describe returns the peer as transfer.allow lists it.
-func (p Peer) Describe() string {
-	switch {
-	case p.Key != "":
-		return "key:" + p.Key
-	case p.Prefix.IsSingleIP():
-		return p.Prefix.Addr().String()
-	}
-	return p.Prefix.String()
-}
-
 func (p *Peer) is(from netip.Addr, key string) bool {
 	if p.Key != "" {
 		return p.Key == key

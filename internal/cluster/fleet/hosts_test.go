@@ -115,3 +115,20 @@ func TestBusyPortIsBoundLater(t *testing.T) {
 	}
 	_ = conn.Close()
 }
+
+// A peer can be heard before the first lookup has ended, as after an upgrade. It must not count as unreached as well.
+func TestListedAddressNeedsNoLookup(t *testing.T) {
+	simulate(t, func(t *testing.T, n *network) {
+		h := n.fleet("ab")[1]
+		time.Sleep(5 * time.Second)
+		var got []string
+		h.locked(func() {
+			h.setJoin(nil)
+			h.setJoin([]string{hostAddress(1).String(), hostAddress(2).String(), hostAddress(9).String()})
+			got = h.unreached()
+		})
+		if want := []string{hostAddress(9).String()}; !slices.Equal(got, want) {
+			t.Errorf("unreached() = %q, want %q", got, want)
+		}
+	})
+}

@@ -228,7 +228,11 @@ func (f *Fleet) abandoned(p *peer) bool {
 // unreached returns the entries of fleet.join at which no server is known.
 func (f *Fleet) unreached() []string {
 	return slices.DeleteFunc(slices.Clone(f.o.Config.Join), func(entry string) bool {
-		return slices.ContainsFunc(f.resolved[entry], func(a netip.AddrPort) bool {
+		addresses := f.resolved[entry]
+		if a, err := netip.ParseAddrPort(entry); err == nil && addresses == nil { // a peer can be heard before the first lookup
+			addresses = []netip.AddrPort{a}
+		}
+		return slices.ContainsFunc(addresses, func(a netip.AddrPort) bool {
 			return f.isSelf(a) || slices.ContainsFunc(f.peers, func(p *peer) bool { return p.Address == a })
 		})
 	})

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"sync"
 
+	"geodns/internal/change/zonedir"
 	"geodns/internal/config"
-	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 )
 
@@ -21,7 +21,7 @@ func FindHeldRemovals(was, next *config.Config, zonesDir string) []config.Second
 		return nil
 	}
 	// The directory is read, because the file that replaces a copy arrives with the configuration, and followers load no files.
-	files := sync.OnceValue(func() map[wire.Domain]bool { return findZoneFiles(next, zonesDir) })
+	files := sync.OnceValue(zonedir.NewFinder(zonesDir, zonedir.Layout{Names: next.FileNames(), Detect: next.DetectZones}).Zones)
 	return slices.DeleteFunc(was.DroppedSecondaries(next), func(s config.Secondary) bool { return files()[zonefile.Apex(s.Zone)] })
 }
 
