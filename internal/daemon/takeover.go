@@ -13,8 +13,6 @@ import (
 	"time"
 
 	"geodns/internal/base/handover"
-	"geodns/internal/base/humanize"
-	"geodns/internal/base/lists"
 	"geodns/internal/change/update"
 	"geodns/internal/cluster/fleet"
 	"geodns/internal/cluster/role"
@@ -24,7 +22,6 @@ import (
 	"geodns/internal/server/certs"
 	"geodns/internal/service/files"
 	"geodns/internal/steer/monitor"
-	"geodns/internal/transfer"
 )
 
 // shared holds what the instances in one process share. There is a second instance only after a
@@ -111,7 +108,7 @@ func (d *instance) takeStore() error {
 		return nil
 	}
 	await := func() error { return old.AwaitStore(&d.upgrade.carried) }
-	for _, step := range []func() error{d.checkSameStore, d.checkSameSources, d.checkSameSecondaries, d.Dir.Preload, d.bind, await, d.checkSameStore} {
+	for _, step := range []func() error{d.checkSameStore, d.checkSameSources, d.Dir.Preload, d.checkSameSecondaries, d.bind, await, d.checkSameStore} {
 		if err := step(); err != nil {
 			return err
 		}
@@ -157,20 +154,18 @@ func (d *instance) checkSameSources() error {
 		"run geodns reload first, or a failed upgrade could lose zone data"))
 }
 
-// checkSameSecondaries returns an error if a secondary would lose a private zone that release 1.8.0 sends to it.
-// Only the operator knows whether that ends a leak, or the service of their own server.
+// checkSameSecondaries returns an error if the operator's own secondary would lose a private zone that release 1.8.0 sends to it.
 func (d *instance) checkSameSecondaries() error {
 	if d.predecessor.Version != "" || d.resumed != nil {
 		return nil
 	}
-	apex, peers := d.Settings.FindExcluded()
-	if peers == nil {
+	apex, secondary := d.Settings.FindMissed(d.Dir.Preloaded())
+	if apex == "" {
 		return nil
 	}
 	return d.fatalDuringUpgrade(fmt.Errorf("the private zone %s would no longer go to the secondary %s (geodns check lists all such zones); "+
-		`if that server is yours, also list it under "transfer" in the entry that has the zone's query-allow; `+
-		`otherwise the zone has leaked: use --force, and read "What may have leaked" in the changelog`,
-		strings.TrimSuffix(apex.String(), "."), humanize.Join(lists.Map(peers, transfer.Peer.Describe), "or")))
+		`if that server needs it, also list the server under "transfer" in the entry that has the zone's query-allow`,
+		strings.TrimSuffix(apex.String(), "."), secondary))
 }
 
 // sourcesDigest returns Terms.Sources. Different releases compare it, so its form must not change.

@@ -332,6 +332,17 @@ func (d *Dir) Preload() error {
 	return err
 }
 
+// Preloaded returns the zones that Preload has read, until the first scan.
+func (d *Dir) Preloaded() map[wire.Domain]*zone.Zone {
+	zones := map[wire.Domain]*zone.Zone{}
+	for i := range d.preloaded {
+		if r := &d.preloaded[i]; r.Zone != nil {
+			zones[r.Apex] = r.Zone
+		}
+	}
+	return zones
+}
+
 // End cancels the current scan and all later ones, which then return no results. It is safe for
 // concurrent use.
 func (d *Dir) End() { d.ended.Store(true) }

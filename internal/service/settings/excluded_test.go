@@ -1,42 +1,54 @@
 package settings
 
 import (
+	"cmp"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
-	"geodns/internal/base/lists"
+	"geodns/internal/change/zonedir"
 	"geodns/internal/config"
-	"geodns/internal/transfer"
 )
 
-func TestListExcluded(t *testing.T) {
+func TestFindMissed(t *testing.T) {
 	const (
 		byAddress = "{allow: [192.0.2.9], notify: [192.0.2.9]}"
 		byKey     = `{allow: ["key:xfer."], notify: [{to: 192.0.2.9, key: xfer.}]}`
 		byNS      = `{allow: ["key:xfer."], notify: [ns]}`
 		private   = "corp.example: {query-allow: [10.0.0.0/8]}"
 		listed    = "corp.example: {query-allow: [10.0.0.0/8, 192.0.2.9]}"
+		own       = "ns2.shop.example."
+		provider  = "ns.provider.example."
+		soa       = "$TTL 60\n@ SOA ns1.shop.example. h 2 3600 600 604800 60\n@ NS ns1.shop.example.\n"
 	)
-	for _, c := range []struct{ transfer, entries, want string }{
-		{byAddress, private, "192.0.2.9"},
-		{byKey, private, "192.0.2.9"},
-		{byNS, private, "key:xfer."},
-		{"{allow: [192.0.2.9, 198.51.100.0/28]}", private, "192.0.2.9 198.51.100.0/28"},
-		{byKey, `"*": {query-allow: [10.0.0.0/8]}, shop.example: {query-allow: [0.0.0.0/0, "::/0"]}`, "192.0.2.9"},
-		{byAddress, listed, ""},
-		{byKey, listed, ""},
-		{byKey, "corp.example: {query-allow: [10.0.0.0/8], transfer: " + byKey + "}", ""},
-		{byNS, "corp.example: {query-allow: [10.0.0.0/8], transfer: " + byNS + "}", ""},
-		{byKey, `"*": {query-allow: [10.0.0.0/8]}`, ""},
-		{byKey, "other.example: {query-allow: [10.0.0.0/8]}", ""},
+	for _, c := range []struct {
+		transfer, entries, nameServer string
+		isMissed                      bool
+	}{
+		{byAddress, private, own, true},
+		{byKey, private, own, true},
+		{byNS, private, own, true},
+		{"{allow: [192.0.2.0/28]}", private, own, true},
+		{byKey, `"*.example": {query-allow: [10.0.0.0/8]}`, provider, true},
+		{byKey, private, provider, false},
+		{byNS, private, provider, false},
+		{"{allow: [198.51.100.9]}", private, own, false},
+		{byAddress, listed, own, false},
+		{byKey, listed, own, false},
+		{byKey, "corp.example: {query-allow: [10.0.0.0/8], transfer: " + byKey + "}", own, false},
+		{byNS, "corp.example: {query-allow: [10.0.0.0/8], transfer: " + byNS + "}", own, false},
+		{byKey, `"*": {query-allow: [10.0.0.0/8]}`, own, false},
+		{byKey, "other.example: {query-allow: [10.0.0.0/8]}", own, false},
 	} {
 		dir := t.TempDir()
-		text := "zones: .\nkeys: [{name: xfer., algorithm: hmac-sha256, secret: " + strings.Repeat("A", 43) + "=}]\n" +
-			"transfer: " + c.transfer + "\nzone: {" + c.entries + "}\n"
-		for name, content := range map[string]string{"geodns.yaml": text, "corp.example.zone": "@ 60 SOA ns h 2 3600 600 604800 60\n"} {
-			if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {
+		for name, text := range map[string]string{
+			"geodns.yaml": "zones: .\nkeys: [{name: xfer., algorithm: hmac-sha256, secret: " + strings.Repeat("A", 43) + "=}]\n" +
+				"transfer: " + c.transfer + "\nzone: {" + c.entries + "}\n",
+			"corp.example.zone": soa + "@ NS " + c.nameServer + "\n",
+			"shop.example.zone": soa + "ns1 A 192.0.2.1\nns2 A 192.0.2.9\n",
+		} {
+			if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -45,12 +57,13 @@ func TestListExcluded(t *testing.T) {
 			t.Fatal(err)
 		}
 		current, err := New(cfg)
-		if err != nil {
+		files := zonedir.New(dir)
+		if err = cmp.Or(err, files.Preload()); err != nil {
 			t.Fatal(err)
 		}
-		_, peers := current.FindExcluded()
-		if got := strings.Join(lists.Map(peers, transfer.Peer.Describe), " "); got != c.want {
-			t.Errorf("FindExcluded() with %s and %s = %q, want %q", c.transfer, c.entries, got, c.want)
+		apex, a := current.FindMissed(files.Preloaded())
+		if c.isMissed && (apex.String() != "corp.example." || a.String() != "192.0.2.9") || !c.isMissed && apex != "" {
+			t.Errorf("FindMissed() with %s, %s and NS %s = %s, %v; want corp.example at 192.0.2.9: %t", c.transfer, c.entries, c.nameServer, apex, a, c.isMissed)
 		}
 	}
 }

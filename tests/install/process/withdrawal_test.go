@@ -12,18 +12,21 @@ import (
 // Release 1.8.0 sends a private zone to every secondary. One that is the operator's own must not lose the zone unnoticed.
 func TestUpgradeWithdrawsNoPrivateZoneSilently(t *testing.T) {
 	previous := suite.Previous(t)
-	suite.Extra.Case(t, previous != "") // TestListExcluded in package settings stays
+	suite.Extra.Case(t, previous != "") // TestFindMissed in package settings stays
 	const refusal = "example.org would no longer go to the secondary 127.0.0.9"
 	for name, c := range map[string]struct {
-		list, flag string
-		isRefused  bool
+		list, nameServer, flag string
+		isRefused              bool
 	}{
-		"unlisted": {"10.0.0.0/8", "--force=false", previous != ""},
-		"forced":   {"10.0.0.0/8", "--force", false},
-		"listed":   {"10.0.0.0/8, 127.0.0.9", "--force=false", false},
+		"own":      {"10.0.0.0/8", "ns2", "--force=false", previous != ""},
+		"forced":   {"10.0.0.0/8", "ns2", "--force", false},
+		"listed":   {"10.0.0.0/8, 127.0.0.9", "ns2", "--force=false", false},
+		"provider": {"10.0.0.0/8", "ns.example.com.", "--force=false", false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := newLoneServer(t, "transfer: {allow: [127.0.0.9], notify: [127.0.0.9]}", "zone: {example.org: {query-allow: ["+c.list+"]}}")
+			m.Write("zones/example.net.zone", harness.ZoneText(1, 3))
+			m.Append("zones/example.org.zone", "@ NS "+c.nameServer, "ns2 A 127.0.0.9")
 			m.InstallBinary(cmp.Or(previous, target.Binary))
 			m.Start()
 			m.InstallBinary(target.Binary)
