@@ -87,7 +87,9 @@ func (t terms) offer(k Key) Offer {
 // expiry returns when an answer given at a time expires.
 func (o *Offer) expiry(at time.Time) time.Time {
 	end := at.Add(time.Duration(o.TTL) * time.Second)
-	if !o.Until.IsZero() && o.Until.Before(end) {
+	// A secondary that keeps a replaced version beyond its countdown gives the full TTL again.
+	outlasted := !o.Left.IsZero() && o.Left.Before(o.Until) && !at.Before(o.Until)
+	if !o.Until.IsZero() && o.Until.Before(end) && !outlasted {
 		return due.Later(at, o.Until)
 	}
 	return end

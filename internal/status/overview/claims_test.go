@@ -465,6 +465,7 @@ func TestClaims(t *testing.T) {
 func TestClaimsAfterLateSecondary(t *testing.T) {
 	for answer, seed := range map[string]uint64{
 		"a site that recovered": 859671218, "a dead site": 145, "an old last resort": 305, "the last resort": 1259, "an old TTL": 1082,
+		"an old TTL after a scheduled drain": 245094176,
 	} {
 		if failure := simulate(t, seed, false, map[string]int{}); failure != "" {
 			t.Errorf("with %s, the simulation contradicts the status: %s", answer, failure)
