@@ -171,8 +171,11 @@ func (x *twins) describe(i int) (lines []string) {
 	for number, r := range b.Rules() {
 		for _, census := range report.CensusOf(b, r, snap.Verdicts, c) {
 			add(r.SteerName, census, b.Find(b.Zone().Hash(r.Owner), r.Owner, census.Type) == r)
+			// Before all are down, Kept expires whenever the rule is evaluated, and affects no answer.
+			for _, x := range m.Members(r, census.Type) {
+				add(r.SteerName, x.Name(), census.Up == 0 && x.Kept())
+			}
 		}
-		// Kept is left out: it expires whenever the rule is evaluated, but only affects answers once all are down.
 		var members []any
 		for _, x := range m.AllMembers(r) {
 			members = append(members, x.Name(), x.NodeName(), x.SiteName(), x.Drainer(), x.Health(), x.Foreign)
@@ -206,7 +209,9 @@ func (x *twins) describe(i int) (lines []string) {
 		missing[text(m)]++
 	}
 	for _, m := range x.stores[i].Zones["z.example."] {
-		if add("saved", text(m)); m.Removed.IsZero() || missing[text(m)] > 0 {
+		shown := m // Held also has Kept of the types that are up; the others are listed above
+		shown.Held = [3][]byte{}
+		if add("saved", text(shown), len(slices.Concat(m.Held[:]...)) > 0); m.Removed.IsZero() || missing[text(m)] > 0 {
 			missing[text(m)]--
 		}
 	}
