@@ -23,7 +23,7 @@ defaults
 	timeout connect 10s
 	timeout client 30s
 	timeout server 30s
-	retries 3
+	retries 4 # half of eight servers may die at once, and be next to each other in the list
 	option redispatch 1
 resolvers lab
 	nameserver only %[1]s:53
