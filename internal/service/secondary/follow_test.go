@@ -1,6 +1,7 @@
 package secondary
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -40,6 +41,7 @@ type supplier struct {
 	name    string
 	at      netip.AddrPort
 	dead    bool
+	vacant  bool   // member zones return SERVFAIL
 	serial  uint32 // shared by all its zones
 	catalog *zone.Zone
 	members map[wire.Domain]catalog.Member
@@ -91,6 +93,7 @@ type follower struct {
 	t         *testing.T
 	suppliers []*supplier
 	stop      func()
+	log       bytes.Buffer // has the warnings and errors
 	turns     atomic.Int64 // shows the race detector that the test and the requests take turns
 }
 
@@ -117,7 +120,7 @@ func (s supplied) Serial(_ context.Context, p fetch.Primary, apex wire.Domain) (
 func (s supplied) Fetch(_ context.Context, p fetch.Primary, apex wire.Domain, _ *zone.Zone, _ func()) (*fetch.Result, error) {
 	z, err := s.f.ask(p, apex)
 	if err != nil {
-		return nil, err
+		return nil, s.excuse(apex, err)
 	}
 	return &fetch.Result{Serial: z.Serial(), Zone: z, Kind: fetch.KindAXFR}, nil
 }
@@ -127,7 +130,8 @@ func (f *follower) start(cfg *config.Config) {
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	parts := &service.Parts{Log: slog.New(slog.DiscardHandler), Settings: current, Reached: new(limit.Counts), Snapshot: snapshot.NewCurrent(), Dir: zonedir.New(f.t.TempDir())}
+	log := slog.New(slog.NewTextHandler(&f.log, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	parts := &service.Parts{Log: log, Settings: current, Reached: new(limit.Counts), Snapshot: snapshot.NewCurrent(), Dir: zonedir.New(f.t.TempDir())}
 	store := &persist.Store{Parts: parts}
 	if store.Open(); store.DB == nil {
 		f.t.Fatal("cannot open the store")
@@ -173,6 +177,9 @@ func (f *follower) ask(p fetch.Primary, apex wire.Domain) (*zone.Zone, error) {
 	for _, s := range f.suppliers {
 		if s.at != p.Addr {
 			continue
+		}
+		if _, listed := s.members[apex]; listed && s.vacant {
+			return nil, &fetch.Error{Cause: fetch.Denied, Rcode: wire.RcodeServFail, From: p.Addr, Apex: apex, Problem: "the primary answers SERVFAIL"}
 		}
 		if z := s.zone(f.t, apex); z != nil && !s.dead {
 			return z, nil

@@ -1,19 +1,26 @@
 package secondary
 
 import (
+	"errors"
 	"reflect"
 	"slices"
+	"time"
 
 	"geodns/internal/config"
 	"geodns/internal/dns/catalog"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
+	"geodns/internal/transfer/fetch"
 	"geodns/internal/transfer/refresh"
 	"geodns/internal/zonestore"
 )
 
 // maxJoining limits the catalog versions that wait for joinMembers.
 const maxJoining = 16
+
+// preparationTime is how long a primary may take to serve a zone that its catalog lists. Before it signs a
+// new zone, it asks other servers for their keys, and some of those queries may time out.
+const preparationTime = 10 * time.Second
 
 // membersChanged schedules the work for a new version of a consumed catalog.
 func (sec *Secondary) membersChanged(c catalog.Changes) {
@@ -81,6 +88,16 @@ func (sec *Secondary) claimMembers(apex wire.Domain, members []catalog.Member) b
 		sec.owners[m.Name] = catalog.Owner{Catalog: apex, Member: m}
 	}
 	return true
+}
+
+// mayBeInPreparation reports whether err may only mean that a catalog has listed a zone before the primary can serve it.
+func (sec *Secondary) mayBeInPreparation(apex wire.Domain, err error) bool {
+	denial, ok := errors.AsType[*fetch.Error](err)
+	if !ok || denial.Rcode != wire.RcodeServFail {
+		return false
+	}
+	isNewMember := !sec.Settings.Zones().Lists(apex) && sec.Publisher.Serving(apex) == nil
+	return isNewMember && sec.refresher.FailingFor(apex) < preparationTime
 }
 
 // logSecondaries logs the number of secondary zones if it has changed.

@@ -61,11 +61,18 @@ func (sec *Secondary) whilePrimary(ctx context.Context, apex wire.Domain) (conte
 type expected struct{ error }
 
 func (expected) Is(target error) bool { return target == refresh.ErrMoving }
+func (e expected) Unwrap() error      { return e.error }
 
-// excuse marks a failed transfer as expected while a new primary may still be taking over its zones.
+// excuse marks a failed transfer as expected while a new primary may still be taking over its zones, or
+// a primary may still be preparing a new zone.
 func (sec *Secondary) excuse(apex wire.Domain, err error) error {
-	if err != nil && sec.Settings.FromMembers(apex) && time.Since(sec.Settings.Role().Since) < role.HeardFor {
+	switch {
+	case err == nil:
+		return nil
+	case sec.Settings.FromMembers(apex) && time.Since(sec.Settings.Role().Since) < role.HeardFor:
 		return fmt.Errorf("%w: %w", refresh.ErrMoving, err)
+	case sec.mayBeInPreparation(apex, err):
+		return expected{err}
 	}
 	return err
 }

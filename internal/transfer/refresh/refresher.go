@@ -308,6 +308,16 @@ func (r *Refresher) requestRefresh(e *entry, w request, now time.Time) {
 // schedule sets the zone's timer after a change to any time that entry.next reads.
 func (r *Refresher) schedule(e *entry) { r.agenda.Set(&e.Item, e.next()) }
 
+// FailingFor returns how long all rounds of a zone have failed, or zero.
+func (r *Refresher) FailingFor(apex wire.Domain) time.Duration {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if e := r.zones[apex]; e != nil && e.state.LastError != "" {
+		return time.Since(e.state.FailingSince)
+	}
+	return 0
+}
+
 // Status returns the states that want selects, sorted by name. want may edit them, and runs under the lock.
 func (r *Refresher) Status(want func(*State) bool) (list []State) {
 	r.mu.Lock()

@@ -120,7 +120,8 @@ func (r *Refresher) report(e *entry, tried bool) {
 	}
 	text = cmp.Or(text, `the zone has no primaries; add them in the "secondary" section of geodns.yaml`)
 	log := r.o.Log.Debug
-	moving := len(e.round.errs) == 1 && errors.Is(e.round.errs[0].err, ErrMoving)
+	isUnexpected := func(f failure) bool { return !errors.Is(f.err, ErrMoving) }
+	moving := tried && !slices.ContainsFunc(e.round.errs, isUnexpected)
 	noneTried := !tried && len(e.primaries) > 0 // primary-unreachable has said why
 	if !moving && !noneTried && e.failure.Update(e.round.faultKind()) == lasting.Began {
 		log = r.o.Log.Warn
