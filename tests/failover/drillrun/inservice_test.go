@@ -190,10 +190,11 @@ func TestRealOutageFreezesAnAlias(t *testing.T) {
 	p.awaitAnswer(survivor, "example.org", p.nyc)
 	survivor.MustRun("failback", "first.lb.example.org", "--to", "nyc", "--local")
 	p.AwaitAnswer("first.lb", p.nyc)
-	if err := errors.Join(survivor.Expect("shop.example.org", p.lon), p.knot.Expect("example.org", p.lon+" "+p.nyc)); err != nil {
+	p.awaitAnswer(survivor, "shop.example.org", p.nyc) // geodns needs no primary for that
+	if err := errors.Join(p.knot.Expect("shop.example.org", p.lon), p.knot.Expect("example.org", p.lon+" "+p.nyc)); err != nil {
 		t.Errorf("the names are not frozen as the plan says: %v", err)
 	}
 	survivor.MustRun("promote", "--force")
-	p.AwaitAnswer("shop", p.nyc)
+	p.awaitAtKnot("shop.example.org", p.nyc)
 	p.awaitAtKnot("example.org", p.nyc)
 }
