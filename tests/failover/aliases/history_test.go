@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -237,6 +238,7 @@ func (h *history) cutPrimary(from cut) {
 	}
 	if h.faults == 0 {
 		h.await(h.checkNoneOverruled)
+		h.await(h.checkAllVotedOn)
 	}
 	h.beginFault(fmt.Sprintf("the primary %s is cut off from %s", m, from), func() {
 		setLinks(true)
@@ -262,6 +264,17 @@ func (h *history) checkNoneOverruled() error {
 		}
 		if i := slices.IndexFunc(status.Nodes.Targets, func(t control.Target) bool { return t.Own != "" }); i >= 0 {
 			return fmt.Errorf("%s is overruled on %+v, want all members to agree", m, status.Nodes.Targets[i])
+		}
+	}
+	return nil
+}
+
+// checkAllVotedOn fails while the primary lacks the others' votes on a check, which can take ten seconds after a start.
+func (h *history) checkAllVotedOn() error {
+	for _, a := range h.aliases {
+		out, err := h.primary.Run("explain", a.target.String(), "A", "-o", "json")
+		if err != nil || strings.Contains(out, "without a vote") {
+			return fmt.Errorf("explain %s on %s = %v\n%s\nwant a vote on each node", a.target, h.primary, err, out)
 		}
 	}
 	return nil
