@@ -258,9 +258,20 @@ func (h *history) switchCatalogLate(successor *server) {
 			h.pull(s)
 			s.reload()
 		}
+		h.awaitCatalog(section != "")
 		h.compare()
 		successor = former
 	}
+}
+
+// awaitCatalog waits until each server has only the catalog in force. A member that misses both switches keeps a
+// copy whose serial is above that of the new catalog.
+func (h *history) awaitCatalog(isProduced bool) {
+	h.await("each server has switched to the catalog", func(s *server) error {
+		out, err := s.Run("zone", "status")
+		isSwitched := strings.Contains(out, "catalog.example") == isProduced && strings.Contains(out, "catalog.geodns.invalid") != isProduced
+		return unless(isSwitched, fmt.Sprint(out, err))
+	})
 }
 
 func (h *history) rollBackLate(s *server) {
