@@ -2,6 +2,7 @@ package releases
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -91,24 +92,33 @@ func (s *server) state(transfers bool) state {
 	if !transfers {
 		return st
 	}
-	for name, serial := range s.serials() {
-		z := &zoneState{Serial: serial, Records: slices.Compact(slices.Sorted(slices.Values(s.transfer(name, 0))))}
-		z.Versions = decode[struct{ Versions []version }](s, "zones/"+name+"/history?n=1000").Versions
-		for i := range z.Versions {
-			v := &z.Versions[i]
-			change := decode[version](s, fmt.Sprintf("zones/%s/history/%d", name, v.Serial))
-			v.At, v.Del, v.Add = second(v.At), change.Del, change.Add
-			for line := range strings.Lines(s.get(fmt.Sprintf("zones/%s/export?serial=%d", name, v.Serial))) {
-				if fields := strings.Fields(line); len(fields) > 0 && line[0] != ';' {
-					v.Export = append(v.Export, strings.Join(fields, " "))
-				}
-			}
-			slices.Sort(v.Export)
+	// A zone takes several requests to read, and a start may give it a new version in the background.
+	s.until("each zone has one serial while it is read", func() bool {
+		serials := s.serials()
+		for name, serial := range serials {
+			st.Zones[name] = s.readZone(name, serial)
 		}
-		if n := len(z.Versions); n > 1 {
-			z.IXFR = s.transfer(name, z.Versions[n-1].Serial)
-		}
-		st.Zones[name] = z
-	}
+		return maps.Equal(serials, s.serials())
+	})
 	return st
+}
+
+func (s *server) readZone(name string, serial uint32) *zoneState {
+	z := &zoneState{Serial: serial, Records: slices.Compact(slices.Sorted(slices.Values(s.transfer(name, 0))))}
+	z.Versions = decode[struct{ Versions []version }](s, "zones/"+name+"/history?n=1000").Versions
+	for i := range z.Versions {
+		v := &z.Versions[i]
+		change := decode[version](s, fmt.Sprintf("zones/%s/history/%d", name, v.Serial))
+		v.At, v.Del, v.Add = second(v.At), change.Del, change.Add
+		for line := range strings.Lines(s.get(fmt.Sprintf("zones/%s/export?serial=%d", name, v.Serial))) {
+			if fields := strings.Fields(line); len(fields) > 0 && line[0] != ';' {
+				v.Export = append(v.Export, strings.Join(fields, " "))
+			}
+		}
+		slices.Sort(v.Export)
+	}
+	if n := len(z.Versions); n > 1 {
+		z.IXFR = s.transfer(name, z.Versions[n-1].Serial)
+	}
+	return z
 }
