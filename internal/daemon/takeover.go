@@ -154,18 +154,17 @@ func (d *instance) checkSameSources() error {
 		"run geodns reload first, or a failed upgrade could lose zone data"))
 }
 
-// checkSameSecondaries returns an error if the operator's own secondary would lose a private zone that release 1.8.0 sends to it.
+// checkSameSecondaries returns an error if clients would miss a private zone at a secondary, to which release 1.8.0 sends it.
 func (d *instance) checkSameSecondaries() error {
 	if d.predecessor.Version != "" || d.resumed != nil {
 		return nil
 	}
-	apex, secondary := d.Settings.FindMissed(d.Dir.Preloaded())
-	if apex == "" {
-		return nil
+	for _, x := range d.Settings.ListExcluded(d.Dir.Preloaded()) {
+		if x.IsMissed() {
+			return d.fatalDuringUpgrade(errors.New("after the upgrade, " + x.String()))
+		}
 	}
-	return d.fatalDuringUpgrade(fmt.Errorf("the private zone %s would no longer go to the secondary %s (geodns check lists all such zones); "+
-		`if that server needs it, also list the server under "transfer" in the entry that has the zone's query-allow`,
-		strings.TrimSuffix(apex.String(), "."), secondary))
+	return nil
 }
 
 // sourcesDigest returns Terms.Sources. Different releases compare it, so its form must not change.

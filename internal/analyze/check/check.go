@@ -89,6 +89,8 @@ type Report struct {
 	// Findings are sorted by file, line and column.
 	Findings []zonefile.Finding
 	Zones    []Summary // one per file, in the order given
+	// Written has the zones that the files define, without the addresses of aliases.
+	Written map[wire.Domain]*zone.Zone
 	// Probes lists the addresses that the zones' checks are for. An address may repeat.
 	Probes []Probe
 	// Notes holds facts that are usually intended, and are no findings.
@@ -380,8 +382,11 @@ func (c *checker) summary() Summary {
 }
 
 func reportOf(checks []*checker) Report {
-	r := Report{Cited: map[string][]netip.Addr{}, Notes: lists.Map(noteSplits(checks), PlainNote)}
+	r := Report{Written: map[wire.Domain]*zone.Zone{}, Cited: map[string][]netip.Addr{}, Notes: lists.Map(noteSplits(checks), PlainNote)}
 	for _, c := range checks {
+		if z := c.z.written; z != nil {
+			r.Written[z.Domain()] = z
+		}
 		for use, addrs := range c.steering.cited {
 			r.Cited[use] = append(r.Cited[use], addrs...)
 		}

@@ -67,6 +67,26 @@ func (z *Zone) NegativeTTL() uint32 {
 	return min(record.TTL, soa.Minimum)
 }
 
+// noHost is the name server of every catalog zone, and does not exist (RFC 9432 4.1).
+const noHost = "\x07invalid\x00"
+
+// NameServers returns the hosts in the NS records, in lower case. primary has the SOA's MNAME if that is
+// among them, and secondaries has the others (RFC 1996 2.1).
+func (z *Zone) NameServers() (secondaries, primary []string) {
+	set, _ := z.node.Set(wire.TypeNS)
+	mname := wire.Target(wire.TypeSOA, z.SOA().Data)
+	for data := range wire.Records(set.Records) {
+		switch host := string(wire.AppendLower(nil, data)); {
+		case host == noHost:
+		case wire.EqualFold(data, mname):
+			primary = []string{host}
+		default:
+			secondaries = append(secondaries, host)
+		}
+	}
+	return secondaries, primary
+}
+
 // Signed reports whether the zone has signatures and an NSEC or NSEC3 chain.
 func (z *Zone) Signed() bool { return z.signed && z.order != nil }
 

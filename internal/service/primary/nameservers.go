@@ -19,33 +19,7 @@ const (
 	dnsPort = 53
 	// maxNameServers limits the hosts that are looked up for a zone, and the addresses that are notified.
 	maxNameServers = 32
-	// catalogHost is the name server of every catalog zone, and does not exist (RFC 9432 4.1).
-	catalogHost = "\x07invalid\x00"
 )
-
-// secondaryHosts returns the hosts in a zone's NS records, except the SOA's MNAME (RFC 1996 2.1).
-func secondaryHosts(z *zone.Zone) (hosts []string) {
-	set, _ := z.ApexNode().Set(wire.TypeNS)
-	mname := wire.Target(wire.TypeSOA, z.SOA().Data)
-	for data := range wire.Records(set.Records) {
-		if host := string(wire.AppendLower(nil, data)); !wire.EqualFold(data, mname) && host != catalogHost {
-			hosts = append(hosts, host)
-		}
-	}
-	return hosts
-}
-
-// listedPrimary returns the SOA's MNAME if it has an NS record. Beside a hidden primary, it is a secondary too.
-func listedPrimary(z *zone.Zone) []string {
-	set, _ := z.ApexNode().Set(wire.TypeNS)
-	mname := wire.Target(wire.TypeSOA, z.SOA().Data)
-	for data := range wire.Records(set.Records) {
-		if host := string(wire.AppendLower(nil, data)); wire.EqualFold(data, mname) && host != catalogHost {
-			return []string{host}
-		}
-	}
-	return nil
-}
 
 // followedHosts implements hostSources.wanted. Without "ns", the addresses show which name server an outside secondary is.
 func (pr *Primary) followedHosts(apex wire.Domain) []string {
@@ -58,8 +32,8 @@ func (pr *Primary) followedHosts(apex wire.Domain) []string {
 	if z == nil {
 		return nil
 	}
-	hosts := secondaryHosts(z)
-	hosts = append(hosts[:min(len(hosts), maxNameServers)], listedPrimary(z)...)
+	hosts, mname := z.NameServers() // beside a hidden primary, the MNAME is a secondary too
+	hosts = append(hosts[:min(len(hosts), maxNameServers)], mname...)
 	return slices.DeleteFunc(hosts, func(host string) bool {
 		addrs, home := pr.Snapshot.Load().Addresses([]byte(host))
 		return len(addrs) > 0 && home.Domain() == apex
@@ -188,7 +162,8 @@ func (s *selector) covered(z *zone.Zone, a netip.Addr) bool {
 
 // nameServers returns which of a zone's name servers "ns" notifies, and which it leaves out.
 func (s *selector) nameServers(z *zone.Zone) (chosen selection) {
-	for i, host := range secondaryHosts(z) {
+	hosts, _ := z.NameServers()
+	for i, host := range hosts {
 		name := wire.NameString([]byte(host))
 		if i >= maxNameServers {
 			chosen.omitted = append(chosen.omitted, omission{host: name, cause: overLimit})

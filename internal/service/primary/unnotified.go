@@ -85,7 +85,8 @@ func (pr *Primary) hasOutsiders(peers []notify.Peer) bool {
 func (s *selector) unlisted(z *zone.Zone) (list []omission) {
 	// Nothing is looked up for this zone, so an outside host may be any of the configured peers.
 	hasPeers := s.pr.hasOutsiders(s.pr.Settings.Zones().Any.Notify)
-	for _, host := range secondaryHosts(z) {
+	hosts, _ := z.NameServers()
+	for _, host := range hosts {
 		addrs, outside := s.pr.localAddresses(host)
 		o := omission{host: wire.NameString([]byte(host)), harmless: hasPeers || s.pr.Settings.Zones().Any.NotifyNS}
 		if outside != "" && !hasPeers {

@@ -4,40 +4,103 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"strings"
 
+	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
 	"geodns/internal/dns/alias"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/transfer"
+	"geodns/internal/transfer/notify"
 )
 
-// ListExcluded returns, for each secondary that the configuration lists by address, those of the zones that are kept from it.
-func (c *Current) ListExcluded(zones []wire.Domain) map[netip.Addr][]wire.Domain {
-	kept := map[netip.Addr][]wire.Domain{}
-	for _, apex := range zones {
-		z := c.Zones().Zone(apex)
-		var listed []netip.Addr
-		for _, p := range z.Notify {
-			listed = lists.AppendNew(listed, p.Addr.Addr())
-		}
-		for _, p := range z.Allow {
-			if p.Prefix.IsSingleIP() {
-				listed = lists.AppendNew(listed, p.Prefix.Addr())
-			}
-		}
-		for _, a := range listed {
-			if c.excludes(z, a) {
-				kept[a] = append(kept[a], apex)
-			}
-		}
-	}
-	return kept
+// Excluded is a secondary outside the fleet that could transfer some zones, if only they were not private.
+type Excluded struct {
+	Secondary netip.Addr
+	// IsListed is false if only "ns" in transfer.notify makes the address a secondary. It may then be a member's address behind NAT.
+	IsListed bool
+
+	kept     []wire.Domain
+	naming   []wire.Domain // the part of kept whose NS records name the secondary
+	getsNone bool
 }
 
-// excludes reports whether a server outside the fleet could transfer a zone, if only the zone were not private.
+// IsMissed reports whether clients probably ask the secondary for a zone that it lacks. Otherwise the zones
+// are kept from it as intended, as from a provider.
+func (x *Excluded) IsMissed() bool { return x.getsNone || x.naming != nil }
+
+// String says which zones the secondary lacks, and how it gets them.
+func (x *Excluded) String() string {
+	const remedy = "list it under transfer in the entries that have query-allow"
+	secondary := "the secondary " + x.Secondary.String()
+	switch {
+	case x.getsNone:
+		return secondary + " gets no zone, because all zones are private, and it may not query them; " +
+			`on a hidden primary, set query-allow for "*"; otherwise ` + remedy + ", or remove it from transfer"
+	case x.naming != nil:
+		return secondary + " gets no copy of these private zones, although their NS records name it: " + listZones(x.naming) +
+			"; " + remedy + ", or remove those NS records"
+	}
+	return secondary + " gets no copy of these private zones: " + listZones(x.kept) + "; if it needs them, " + remedy
+}
+
+func listZones(zones []wire.Domain) string {
+	return humanize.List(lists.Map(zones, func(apex wire.Domain) string { return strings.TrimSuffix(apex.String(), ".") }), humanize.MaxListed)
+}
+
+// ListExcluded returns the secondaries from which some of the zones are kept, sorted by address.
+func (c *Current) ListExcluded(zones map[wire.Domain]*zone.Zone) []*Excluded {
+	found := map[netip.Addr]*Excluded{}
+	for _, apex := range slices.Sorted(maps.Keys(zones)) {
+		z := c.Zones().Zone(apex)
+		if z.Access.IsPublic() || c.Zones().HidesAll {
+			continue
+		}
+		nameServers := findSecondaries(zones, zones[apex])
+		for _, a := range listPeers(z, nameServers) {
+			isListed := z.listsAddress(a)
+			if (!isListed && !z.NotifyNS) || !c.excludes(z, a) {
+				continue
+			}
+			if found[a] == nil {
+				found[a] = &Excluded{Secondary: a}
+			}
+			x := found[a]
+			x.IsListed = x.IsListed || isListed
+			x.kept = append(x.kept, apex)
+			if slices.Contains(nameServers, a) {
+				x.naming = append(x.naming, apex)
+			}
+			x.getsNone = len(x.kept) == len(zones) && !c.Config().HasSecondaries()
+		}
+	}
+	return slices.SortedFunc(maps.Values(found), func(x, y *Excluded) int { return x.Secondary.Compare(y.Secondary) })
+}
+
+// listPeers returns the single addresses in a zone's transfer settings, and its name servers.
+func listPeers(z *Zone, nameServers []netip.Addr) []netip.Addr {
+	list := slices.Clone(nameServers)
+	for _, p := range z.Notify {
+		list = append(list, p.Addr.Addr())
+	}
+	for _, p := range z.Allow {
+		if p.Prefix.IsSingleIP() {
+			list = append(list, p.Prefix.Addr())
+		}
+	}
+	slices.SortFunc(list, netip.Addr.Compare)
+	return slices.Compact(list)
+}
+
+func (z *Zone) listsAddress(a netip.Addr) bool {
+	return slices.ContainsFunc(z.Notify, func(p notify.Peer) bool { return p.Addr.Addr() == a }) ||
+		slices.ContainsFunc(z.Allow, func(p transfer.Peer) bool { return p.Prefix.Contains(a) })
+}
+
+// excludes reports whether a server outside the fleet could transfer a private zone, if only the zone were public.
 func (c *Current) excludes(z *Zone, a netip.Addr) bool {
-	if z.Access.IsPublic() || c.Zones().HidesAll || c.Config().Fleet.MemberWith(a) != nil {
+	if c.Config().Fleet.MemberWith(a) != nil {
 		return false
 	}
 	usable := slices.DeleteFunc(slices.Clone(z.Allow), func(p transfer.Peer) bool {
@@ -47,37 +110,13 @@ func (c *Current) excludes(z *Zone, a netip.Addr) bool {
 	return len(usable) > 0 && !slices.ContainsFunc(usable, gets)
 }
 
-// FindMissed returns a private zone that is kept from a secondary although clients probably ask for it there, or "".
-// That secondary is one of the zone's name servers, with an address in these zones, or else it gets no zone at all.
-// A provider is neither.
-func (c *Current) FindMissed(zones map[wire.Domain]*zone.Zone) (wire.Domain, netip.Addr) {
-	apexes := slices.Sorted(maps.Keys(zones))
-	for _, apex := range apexes {
-		for _, a := range findSecondaries(zones, zones[apex]) {
-			if c.excludes(c.Zones().Zone(apex), a) {
-				return apex, a
-			}
-		}
-	}
-	for a, kept := range c.ListExcluded(apexes) {
-		if len(kept) == len(apexes) && !c.Config().HasSecondaries() {
-			return kept[0], a
-		}
-	}
-	return "", netip.Addr{}
-}
-
-// findSecondaries returns the addresses that zones have for the name servers of z, except the SOA's MNAME.
+// findSecondaries returns the addresses that zones have for the secondaries in the NS records of z.
 func findSecondaries(zones map[wire.Domain]*zone.Zone, z *zone.Zone) (list []netip.Addr) {
-	mname := wire.Target(wire.TypeSOA, z.SOA().Data)
-	for data := range wire.Records(z.Set(z.Apex(), wire.TypeNS).Records) {
-		if wire.EqualFold(data, mname) {
-			continue
-		}
-		host := wire.AppendLower(nil, data)
-		for apex := host; len(apex) > 1; apex = apex[1+int(apex[0]):] {
+	hosts, _ := z.NameServers()
+	for _, host := range hosts {
+		for apex := []byte(host); apex != nil; apex = wire.Parent(apex) {
 			if home := zones[wire.Domain(apex)]; home != nil {
-				node, _ := home.Find(host)
+				node, _ := home.Find([]byte(host))
 				list = append(list, alias.AllAddresses(home, node)...)
 				break
 			}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -11,7 +12,7 @@ import (
 	"geodns/internal/config"
 )
 
-func TestFindMissed(t *testing.T) {
+func TestMissedZones(t *testing.T) {
 	const (
 		byAddress = "{allow: [192.0.2.9], notify: [192.0.2.9]}"
 		byKey     = `{allow: ["key:xfer."], notify: [{to: 192.0.2.9, key: xfer.}]}`
@@ -34,6 +35,7 @@ func TestFindMissed(t *testing.T) {
 		{byKey, private, provider, false},
 		{byNS, private, provider, false},
 		{"{allow: [198.51.100.9]}", private, own, false},
+		{`{allow: ["key:xfer."], notify: [{to: 198.51.100.9, key: xfer.}]}`, private, own, false}, // ns2 is a second address, or behind NAT
 		{byAddress, listed, own, false},
 		{byKey, listed, own, false},
 		{byKey, "corp.example: {query-allow: [10.0.0.0/8], transfer: " + byKey + "}", own, false},
@@ -61,9 +63,10 @@ func TestFindMissed(t *testing.T) {
 		if err = cmp.Or(err, files.Preload()); err != nil {
 			t.Fatal(err)
 		}
-		apex, a := current.FindMissed(files.Preloaded())
-		if c.isMissed && (apex.String() != "corp.example." || a.String() != "192.0.2.9") || !c.isMissed && apex != "" {
-			t.Errorf("FindMissed() with %s, %s and NS %s = %s, %v; want corp.example at 192.0.2.9: %t", c.transfer, c.entries, c.nameServer, apex, a, c.isMissed)
+		missed := slices.DeleteFunc(current.ListExcluded(files.Preloaded()), func(x *Excluded) bool { return !x.IsMissed() })
+		isFound := len(missed) == 1 && missed[0].Secondary.String() == "192.0.2.9" && missed[0].kept[0].String() == "corp.example."
+		if (c.isMissed && !isFound) || (!c.isMissed && len(missed) > 0) {
+			t.Errorf("with %s, %s and NS %s, clients miss %v; want corp.example at 192.0.2.9: %t", c.transfer, c.entries, c.nameServer, missed, c.isMissed)
 		}
 	}
 }

@@ -12,8 +12,8 @@ import (
 // Release 1.8.0 sends a private zone to every secondary. One that is the operator's own must not lose the zone unnoticed.
 func TestUpgradeWithdrawsNoPrivateZoneSilently(t *testing.T) {
 	previous := suite.Previous(t)
-	suite.Extra.Case(t, previous != "") // TestFindMissed in package settings stays
-	const refusal = "example.org would no longer go to the secondary 127.0.0.9"
+	suite.Extra.Case(t, previous != "") // TestMissedZones in package settings stays
+	const refusal = "the secondary 127.0.0.9 gets no copy of these private zones, although their NS records name it: example.org;"
 	for name, c := range map[string]struct {
 		list, nameServer, flag string
 		isRefused              bool

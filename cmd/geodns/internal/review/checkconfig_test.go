@@ -105,3 +105,18 @@ func TestCheckNamesZonesThatASecondaryLacks(t *testing.T) {
 	clitest.WriteTree(t, dir, "geodns.yaml", "zones: zones\ntransfer: {allow: [192.0.2.9], notify: [192.0.2.9]}\nzone: {a.example: {query-allow: [10.0.0.0/8]}}\n")
 	geodns.Expect(t, "check --config "+dir+"/geodns.yaml", cli.ExitOK, "the secondary 192.0.2.9 gets no copy of these private zones: a.example;")
 }
+
+// A restart withdraws a private zone without the refusal of geodns upgrade, so the check must fail as well.
+func TestCheckWarnsOfANameServerWithoutThePrivateZone(t *testing.T) {
+	const lacks = "the secondary 192.0.2.9 gets no copy of these private zones, although their NS records name it: a.example;"
+	dir := privateDir(t, "10.0.0.0/8", "zones/b.example.zone", harness.ZoneText(1, 3))
+	clitest.WriteTree(t, dir, "zones/a.example.zone", harness.ZoneText(1, 3)+"@ NS own\nown A 192.0.2.9\n")
+	for transfer, level := range map[string]string{
+		"{allow: [192.0.2.9], notify: [192.0.2.9]}": "warning: ",
+		`{allow: ["key:xfer."], notify: [ns]}`:      "note: ", // the address may be our own, behind NAT
+	} {
+		keys := "keys: [{name: xfer., algorithm: hmac-sha256, secret: " + strings.Repeat("A", 43) + "=}]\n"
+		clitest.WriteTree(t, dir, "geodns.yaml", "zones: zones\n"+keys+"transfer: "+transfer+"\nzone: {a.example: {query-allow: [10.0.0.0/8]}}\n")
+		geodns.Expect(t, "check --config "+dir+"/geodns.yaml", cli.ExitOK, level+lacks)
+	}
+}
