@@ -89,7 +89,7 @@ type Report struct {
 	// Findings are sorted by file, line and column.
 	Findings []zonefile.Finding
 	Zones    []Summary // one per file, in the order given
-	// Written has the zones that the files define, without the addresses of aliases.
+	// Written has the zones that the files define, without the addresses of aliases. One that cannot be built is nil.
 	Written map[wire.Domain]*zone.Zone
 	// Probes lists the addresses that the zones' checks are for. An address may repeat.
 	Probes []Probe
@@ -384,8 +384,8 @@ func (c *checker) summary() Summary {
 func reportOf(checks []*checker) Report {
 	r := Report{Written: map[wire.Domain]*zone.Zone{}, Cited: map[string][]netip.Addr{}, Notes: lists.Map(noteSplits(checks), PlainNote)}
 	for _, c := range checks {
-		if z := c.z.written; z != nil {
-			r.Written[z.Domain()] = z
+		if len(c.z.apex) > 0 {
+			r.Written[wire.Domain(c.z.apex)] = c.z.written
 		}
 		for use, addrs := range c.steering.cited {
 			r.Cited[use] = append(r.Cited[use], addrs...)

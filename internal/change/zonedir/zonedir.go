@@ -332,11 +332,11 @@ func (d *Dir) Preload() error {
 	return err
 }
 
-// Preloaded returns the zones that Preload has read, until the first scan.
+// Preloaded returns the zones that Preload has read, until the first scan. One with a broken file is nil.
 func (d *Dir) Preloaded() map[wire.Domain]*zone.Zone {
 	zones := map[wire.Domain]*zone.Zone{}
 	for i := range d.preloaded {
-		if r := &d.preloaded[i]; r.Zone != nil {
+		if r := &d.preloaded[i]; r.Apex != "" {
 			zones[r.Apex] = r.Zone
 		}
 	}

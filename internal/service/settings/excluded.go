@@ -49,27 +49,39 @@ func listZones(zones []wire.Domain) string {
 	return humanize.List(lists.Map(zones, func(apex wire.Domain) string { return strings.TrimSuffix(apex.String(), ".") }), humanize.MaxListed)
 }
 
-// ListExcluded returns the secondaries from which some of the zones are kept, sorted by address.
+// ListExcluded returns the secondaries from which some of the zones are kept, sorted by address. A zone with a broken file is nil.
 func (c *Current) ListExcluded(zones map[wire.Domain]*zone.Zone) []*Excluded {
 	found := map[netip.Addr]*Excluded{}
+	isOwn := c.OwnAddresses()
 	for _, apex := range slices.Sorted(maps.Keys(zones)) {
 		z := c.Zones().Zone(apex)
 		if z.Access.IsPublic() || c.Zones().HidesAll {
 			continue
 		}
-		nameServers := findSecondaries(zones, zones[apex])
-		for _, a := range listPeers(z, nameServers) {
-			isListed := z.listsAddress(a)
-			if (!isListed && !z.NotifyNS) || !c.excludes(z, a) {
+		gets := func(a netip.Addr) bool {
+			isAdmitted := func(key string) bool { return !c.confines(z, z.Access, a, key) }
+			return isOwn(a) || c.Config().Fleet.MemberWith(a) != nil || slices.ContainsFunc(c.listKeys(z, a), isAdmitted)
+		}
+		secondaries, mname := findNameServers(zones, zones[apex])
+		var served, unserved []netip.Addr
+		for _, host := range slices.Concat(secondaries, mname) {
+			if slices.ContainsFunc(host, gets) { // one of its addresses is enough
+				served = append(served, host...)
+			} else {
+				unserved = append(unserved, host...)
+			}
+		}
+		for _, a := range listPeers(z, slices.Concat(secondaries...)) {
+			if gets(a) || slices.Contains(served, a) || c.listKeys(z, a) == nil {
 				continue
 			}
 			if found[a] == nil {
 				found[a] = &Excluded{Secondary: a}
 			}
 			x := found[a]
-			x.IsListed = x.IsListed || isListed
+			x.IsListed = x.IsListed || z.listsAddress(a)
 			x.kept = append(x.kept, apex)
-			if slices.Contains(nameServers, a) {
+			if slices.Contains(unserved, a) {
 				x.naming = append(x.naming, apex)
 			}
 			x.getsNone = len(x.kept) == len(zones) && !c.Config().HasSecondaries()
@@ -78,9 +90,9 @@ func (c *Current) ListExcluded(zones map[wire.Domain]*zone.Zone) []*Excluded {
 	return slices.SortedFunc(maps.Values(found), func(x, y *Excluded) int { return x.Secondary.Compare(y.Secondary) })
 }
 
-// listPeers returns the single addresses in a zone's transfer settings, and its name servers.
+// listPeers returns the single addresses in a zone's transfer settings, and the name servers that those settings cover.
 func listPeers(z *Zone, nameServers []netip.Addr) []netip.Addr {
-	list := slices.Clone(nameServers)
+	list := slices.DeleteFunc(nameServers, func(a netip.Addr) bool { return !z.NotifyNS && !z.listsAddress(a) })
 	for _, p := range z.Notify {
 		list = append(list, p.Addr.Addr())
 	}
@@ -98,29 +110,38 @@ func (z *Zone) listsAddress(a netip.Addr) bool {
 		slices.ContainsFunc(z.Allow, func(p transfer.Peer) bool { return p.Prefix.Contains(a) })
 }
 
-// excludes reports whether a server outside the fleet could transfer a private zone, if only the zone were public.
-func (c *Current) excludes(z *Zone, a netip.Addr) bool {
-	if c.Config().Fleet.MemberWith(a) != nil {
-		return false
+// listKeys returns the keys with which a server outside the fleet could transfer a zone, if only that were public.
+// "" stands for its address.
+func (c *Current) listKeys(z *Zone, a netip.Addr) (keys []string) {
+	var known []string // without a key for its NOTIFY, the server may have any
+	for _, p := range z.Notify {
+		if p.Addr.Addr() == a && p.Key != "" {
+			known = append(known, p.Key)
+		}
 	}
-	usable := slices.DeleteFunc(slices.Clone(z.Allow), func(p transfer.Peer) bool {
-		return c.IsMemberKey(p.Key) || (p.Key == "" && !p.Prefix.Contains(a))
-	})
-	gets := func(p transfer.Peer) bool { return !c.confines(z, z.Access, a, p.Key) }
-	return len(usable) > 0 && !slices.ContainsFunc(usable, gets)
+	for _, p := range z.Allow {
+		hasKey := p.Key != "" && !c.IsMemberKey(p.Key) && (known == nil || slices.Contains(known, p.Key))
+		if hasKey || (p.Key == "" && p.Prefix.Contains(a)) {
+			keys = append(keys, p.Key)
+		}
+	}
+	return keys
 }
 
-// findSecondaries returns the addresses that zones have for the secondaries in the NS records of z.
-func findSecondaries(zones map[wire.Domain]*zone.Zone, z *zone.Zone) (list []netip.Addr) {
-	hosts, _ := z.NameServers()
-	for _, host := range hosts {
+// findNameServers is like z.NameServers, with the addresses that zones have for each host. z may be nil.
+func findNameServers(zones map[wire.Domain]*zone.Zone, z *zone.Zone) (secondaries, mname [][]netip.Addr) {
+	if z == nil {
+		return nil, nil
+	}
+	findAddresses := func(host string) []netip.Addr {
 		for apex := []byte(host); apex != nil; apex = wire.Parent(apex) {
 			if home := zones[wire.Domain(apex)]; home != nil {
 				node, _ := home.Find([]byte(host))
-				list = append(list, alias.AllAddresses(home, node)...)
-				break
+				return alias.AllAddresses(home, node)
 			}
 		}
+		return nil
 	}
-	return list
+	others, primary := z.NameServers()
+	return lists.Map(others, findAddresses), lists.Map(primary, findAddresses)
 }

@@ -106,7 +106,7 @@ func TestCheckNamesZonesThatASecondaryLacks(t *testing.T) {
 	geodns.Expect(t, "check --config "+dir+"/geodns.yaml", cli.ExitOK, "the secondary 192.0.2.9 gets no copy of these private zones: a.example;")
 }
 
-// A restart withdraws a private zone without the refusal of geodns upgrade, so the check must fail as well.
+// A restart withdraws a private zone without the refusal of geodns upgrade, so the check must tell as well.
 func TestCheckWarnsOfANameServerWithoutThePrivateZone(t *testing.T) {
 	const lacks = "the secondary 192.0.2.9 gets no copy of these private zones, although their NS records name it: a.example;"
 	dir := privateDir(t, "10.0.0.0/8", "zones/b.example.zone", harness.ZoneText(1, 3))
