@@ -18,7 +18,7 @@ import (
 // Excluded is a secondary outside the fleet that could transfer some zones, if only they were not private.
 type Excluded struct {
 	Secondary netip.Addr
-	// IsListed is false if only "ns" in transfer.notify makes the address a secondary. It may then be a member's address behind NAT.
+	// IsListed is false if only an NS record gives the address. It may then be one of our own, behind NAT.
 	IsListed bool
 
 	kept     []wire.Domain
@@ -90,9 +90,10 @@ func (c *Current) ListExcluded(zones map[wire.Domain]*zone.Zone) []*Excluded {
 	return slices.SortedFunc(maps.Values(found), func(x, y *Excluded) int { return x.Secondary.Compare(y.Secondary) })
 }
 
-// listPeers returns the single addresses in a zone's transfer settings, and the name servers that those settings cover.
+// listPeers returns the single addresses in a zone's transfer settings, and the name servers that may be secondaries too.
 func listPeers(z *Zone, nameServers []netip.Addr) []netip.Addr {
-	list := slices.DeleteFunc(nameServers, func(a netip.Addr) bool { return !z.NotifyNS && !z.listsAddress(a) })
+	listsAll := len(z.Notify) > 0 && !z.NotifyNS
+	list := slices.DeleteFunc(nameServers, func(a netip.Addr) bool { return listsAll && !z.listsAddress(a) })
 	for _, p := range z.Notify {
 		list = append(list, p.Addr.Addr())
 	}

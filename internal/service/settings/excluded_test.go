@@ -28,6 +28,7 @@ func TestMissedZones(t *testing.T) {
 		{byAddress, private, own, true},
 		{byKey, private, own, true},
 		{byNS, private, own, true},
+		{`{allow: ["key:xfer."]}`, private, own, true},
 		{"{allow: [192.0.2.0/28]}", private, own, true},
 		{byKey, `"*.example": {query-allow: [10.0.0.0/8]}`, provider, true},
 		{byKey, private, provider, false},
