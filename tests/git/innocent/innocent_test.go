@@ -107,11 +107,12 @@ func TestRandomReboots(t *testing.T) {
 	random := suite.Rand(t, 0)
 	c := startCompany(t, drawSetup(random, pick(random, 1, 2, 2, 3, 3)), random, previous)
 	if previous != "" {
-		c.perform("in-service") // without it, that release leaves a drained node in the provider's copy of an ALIAS
-	}
-	c.perform("drain")
-	if previous != "" {
+		c.perform("in-service")  // without it, release 1.8.0 leaves a drained node in the provider's copy of an ALIAS
+		c.drainAt(c.findPrimary) // its secondaries pass no command on
+		c.judge()
 		c.perform("upgrade")
+	} else {
+		c.perform("drain")
 	}
 	c.perform("reboot add-domain")
 }
