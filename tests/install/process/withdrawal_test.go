@@ -18,7 +18,7 @@ func TestUpgradeWithdrawsNoPrivateZoneSilently(t *testing.T) {
 		list, nameServer, flag string
 		isRefused              bool
 	}{
-		"own":      {"10.0.0.0/8", "ns2", "--force=false", previous != ""},
+		"own":      {"10.0.0.0/8", "ns2", "--force=false", harness.OnlyRelease(t, previous, "1.8.0") != ""},
 		"forced":   {"10.0.0.0/8", "ns2", "--force", false},
 		"listed":   {"10.0.0.0/8, 127.0.0.9", "ns2", "--force=false", false},
 		"provider": {"10.0.0.0/8", "ns.example.com.", "--force=false", false},

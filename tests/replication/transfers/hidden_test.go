@@ -148,7 +148,7 @@ type leakingPair struct {
 	previous           string
 }
 
-// startLeakingPair runs the previous release. Without that release, "strip: false" has the same effect.
+// startLeakingPair runs release 1.8.0. Without that release, "strip: false" has the same effect.
 func startLeakingPair(t *testing.T, previous string, isFleet bool) *leakingPair {
 	n, gossip := newNetwork(t), harness.FreePort(t).Port()
 	p := &leakingPair{t: t, previous: previous}
@@ -239,7 +239,7 @@ func TestLeakedCopiesAreReplaced(t *testing.T) {
 		t.Run(fmt.Sprint("fleet ", isFleet), func(t *testing.T) {
 			suite.Extra.Case(t, !isFleet || previous != "") // the case without a fleet stays
 			t.Parallel()
-			p := startLeakingPair(t, previous, isFleet)
+			p := startLeakingPair(t, harness.OnlyRelease(t, previous, "1.8.0"), isFleet)
 			p.upgrade(p.secondary)
 			p.addHost("mixed")
 			p.upgrade(p.primary)
@@ -251,9 +251,9 @@ func TestLeakedCopiesAreReplaced(t *testing.T) {
 			p.addHost("back")
 			awaitPublished(t, p.plain[0])
 
-			// Only a fleet's primary learns when the last server of the previous release has gone.
+			// Only a fleet's primary learns when the last server with 1.8.0 has gone.
 			order := []*server{p.secondary, p.primary}
-			if isFleet && previous != "" {
+			if isFleet && p.previous != "" {
 				slices.Reverse(order)
 			}
 			p.upgrade(order[0])
