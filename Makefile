@@ -9,7 +9,7 @@ BENCH    ?= .
 VERSION  ?= $(shell packaging/version)
 PREFIX   ?= /usr/local
 # The commit or tag of the last release, which make conformance mixes with this build, and make costs compares with it.
-PREVIOUS ?= 54e00409
+PREVIOUS ?= 2e3d1ba3
 
 COMMIT  := $(shell test -e .git && git describe --always --dirty --abbrev=12 --exclude '*' 2>/dev/null)
 BIN     := bin/geodns
