@@ -240,10 +240,11 @@ func TestPreviousReleaseConfirmsCommands(t *testing.T) {
 }
 
 // Regression: a drain of many zones warned after three seconds, although the other member was still fetching them.
+// A busy machine may need longer than a command waits, and the warning is then right.
 func TestCommandWaitsForManyZones(t *testing.T) {
+	suite.Timings.Only(t)
 	for _, size := range []int{2, 3} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
-			suite.Extra.Case(t, size == 3)
 			c := newMembers(t, size)
 			for i := range 300 {
 				c.writeSubject(i, "")
