@@ -379,6 +379,10 @@ func (e *Exchanger) apply(x *server.Exchange, apex wire.Domain, z *zone.Zone, re
 		e.refuseAndRemember(x, apex, wire.RcodeRefused, err)
 		return
 	}
+	if err := e.refuseMisplaced(x, z, req); err != nil {
+		e.refuseAndRemember(x, apex, wire.RcodeNotZone, err)
+		return
+	}
 	type result struct {
 		rcode wire.Rcode
 		err   error

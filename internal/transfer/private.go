@@ -3,10 +3,8 @@
 package transfer
 
 import (
-	"log/slog"
 	"slices"
 
-	"geodns/internal/change/update"
 	"geodns/internal/dns/catalog"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -62,25 +60,5 @@ func (e *Exchanger) foreignMembers(x *server.Exchange, z *zone.Zone, rules *Zone
 		}
 		apex := wire.Domain(wire.AppendLower(nil, member))
 		return !e.reaches(x, apex, e.served(apex))
-	}
-}
-
-// logMisplaced warns if an update of z added a record at a name of a private zone below it. That is no error:
-// an ACME challenge for a private name belongs in the public parent.
-func (e *Exchanger) logMisplaced(x *server.Exchange, z *zone.Zone, req *update.Request) {
-	for _, rr := range req.Updates {
-		if rr.Class != wire.ClassIN {
-			continue
-		} else if rr.Type == wire.TypeNS || rr.Type == wire.TypeDS {
-			return // a delegation, perhaps with glue
-		}
-		for child := rr.Name; len(child) > len(z.Apex()); child = wire.Parent(child) {
-			if s := e.served(wire.Domain(child)); s != nil && !s.Access.IsPublic() {
-				e.log(slog.LevelWarn, UpdateDone, x, "an update added a name of a private zone to its parent", "update-misplaced",
-					"zone", wire.NameString(z.Apex()), "name", wire.NameString(rr.Name), "key", signer(x),
-					"remedy", "if the record is private, delete it, and send the update to zone "+wire.NameString(child))
-				return
-			}
-		}
 	}
 }

@@ -252,7 +252,7 @@ func TestUpdaterFindsPrivateZone(t *testing.T) {
 zone:
   example: {updates: [{key: red.}, {key: all.}]}
   corp.example: {updates: [{key: red.}], ` + private + "}\n"
-	s := start(t, config, map[string]string{"example.": head, "corp.example.": head + "wiki CNAME vault\n"}, "corp.example.")
+	s := start(t, config, map[string]string{"example.": head, "corp.example.": head + "wiki CNAME vault\nns A 192.0.2.53\nns AAAA 2001:db8::53\n"}, "corp.example.")
 	red := client{network: "tcp", from: outside, key: "red."}
 	for _, name := range []string{"new.corp.example.", "wiki.corp.example."} {
 		shows(t, "the updater's SOA query", s.ask(red, name, dns.TypeSOA), "NOERROR", "hostmaster.corp.example.", "!vault")
@@ -261,11 +261,27 @@ zone:
 			shows(t, "the SOA query with key "+key, s.ask(client{network: "tcp", from: outside, key: key}, name, dns.TypeSOA), "hostmaster.example.")
 		}
 	}
-	for _, name := range []string{"www.example.", "db.corp.example."} {
+	update := func(key string, records ...string) string {
 		m := new(dns.Msg).SetUpdate("example.")
-		m.Insert([]dns.RR{&dns.A{Hdr: dns.RR_Header{Name: name, Rrtype: dns.TypeA, Ttl: 60}, A: net.IPv4(10, 0, 0, 1)}})
-		shows(t, "an update of the parent", red.exchange(t, s.Addr(), m).String(), "NOERROR")
+		for _, text := range records {
+			rr, err := dns.NewRR(text)
+			if err != nil {
+				t.Fatal(err)
+			}
+			m.Insert([]dns.RR{rr})
+		}
+		return client{network: "tcp", from: outside, key: key}.exchange(t, s.Addr(), m).String()
 	}
-	s.eventually("the misplaced record is logged", func() bool { return strings.Contains(s.Log(), `"name":"db.corp.example."`) })
+	for _, record := range []string{"db.corp.example. A 10.0.0.1", "corp.example. TXT secret", "DB.CORP.example. CNAME vault.corp.example."} {
+		shows(t, record, update("red.", "www.example. A 10.0.0.2", record), "NOTZONE")
+	}
+	shows(t, "a stranger", s.ask(stranger, "db.corp.example.", dns.TypeA), "NXDOMAIN")
+	shows(t, "a public name", update("red.", "www.example. A 192.0.2.1"), "NOERROR")
+	shows(t, "a challenge", update("red.", "_acme-challenge.db.corp.example. TXT token"), "NOERROR")
+	shows(t, "an outside view with its own key", update("all.", "vpn.corp.example. A 192.0.2.1"), "NOERROR")
+	s.eventually("the outside view is logged", func() bool { return strings.Contains(s.Log(), `"name":"vpn.corp.example."`) })
 	shows(t, "the log", s.Log(), "update-misplaced", `!"name":"www.example."`)
+	shows(t, "a delegation", update("red.", "ns.corp.example. A 192.0.2.53", "corp.example. NS ns.corp.example."), "NOERROR")
+	shows(t, "more glue", update("red.", "ns.corp.example. AAAA 2001:db8::53"), "NOERROR")
+	shows(t, "a name below the delegation", update("red.", "db.corp.example. A 10.0.0.1"), "NOTZONE")
 }
