@@ -99,7 +99,7 @@ risky-changes: strict
 #
 # query-allow: This list makes the zone and the zones below it private: only clients in these networks
 # get answers. Peers of the top-level transfer, or of a wider entry, get the zone only if they may query
-# it, or on a hidden primary. See access.md.
+# it. So a hidden primary lists its secondaries beside this key. See access.md.
 #
 # watch-delegation: geodns compares the parent's records with the zone, and reports faults. With
 # "false", geodns does not, and forgets that the zone was delegated. See delegation.md.
@@ -267,7 +267,7 @@ keys: []
 
 transfer:
   # These addresses, prefixes and TSIG keys ("key:xfer.") may transfer zones. They get a private zone
-  # only if they may query it, or on a hidden primary. See access.md.
+  # only if they may query it, or if its entry lists them too. See access.md.
   #
   # A TSIG key in this list can also sign ordinary queries, as in "dig -k xfer.key". geodns answers
   # a signed query with all records of the name and type, regardless of health checks and client

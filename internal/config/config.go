@@ -45,6 +45,7 @@ func load(r *reader) (*Config, error) {
 		r.checkPermissions(c)
 		r.warnSkippedCertificates("tls.certificate", c.TLS.Certificate)
 		r.checkSync(c)
+		r.checkStarved(c)
 		r.resolveKeys(c, true)
 		r.resolveChecks(c, true)
 		r.readCookieSecrets(&c.Cookies)
@@ -72,6 +73,7 @@ func NotFound(path string) Errors {
 func Parse(name string, data []byte) (*Config, error) {
 	c, r := parse(name, data)
 	r.checkSync(c)
+	r.checkStarved(c)
 	r.checkAddresses(c)
 	r.resolveKeys(c, false)
 	r.resolveChecks(c, false)

@@ -23,7 +23,7 @@ import (
 
 var compareAddrs = cmp.Options{
 	cmpopts.EquateComparable(netip.AddrPort{}, netip.Prefix{}, Peer{}),
-	cmpopts.IgnoreUnexported(Signing{}),
+	cmpopts.IgnoreUnexported(Signing{}, Zone{}),
 	cmp.Comparer(func(a, b *rsa.PublicKey) bool { return a == b || a != nil && b != nil && a.Equal(b) }),
 }
 

@@ -49,8 +49,10 @@ func (c *Config) UnservedZones(served iter.Seq[wire.Domain]) (list []Zone) {
 		return nil
 	}
 	unmatched := map[string]bool{} // by name in wire form
+	private := map[string]bool{}   // such an entry also gives its list to the zones below it
 	for _, z := range c.ZoneList {
 		unmatched[string(zonefile.Apex(z.Name))] = !z.Implied
+		private[string(zonefile.Apex(z.Name))] = z.Private && z.hasOwnList
 	}
 	if c.Catalog.Produce != "" { // no wildcard covers it
 		delete(unmatched, string(zonefile.Apex(c.Catalog.Produce)))
@@ -61,6 +63,9 @@ func (c *Config) UnservedZones(served iter.Seq[wire.Domain]) (list []Zone) {
 		for len(apex) > 1 {
 			apex = apex[1+apex[0]:]
 			delete(unmatched, "\x01*"+string(apex))
+			if private[string(apex)] {
+				delete(unmatched, string(apex))
+			}
 		}
 	}
 	for i := range c.Secondary {
@@ -78,4 +83,14 @@ func (c *Config) UnservedZones(served iter.Seq[wire.Domain]) (list []Zone) {
 		}
 	}
 	return list
+}
+
+// StrayLists returns the names of the UnservedZones that have a query-allow.
+func (c *Config) StrayLists(served iter.Seq[wire.Domain]) (names []string) {
+	for _, z := range c.UnservedZones(served) {
+		if _, isWildcard := z.Wildcard(); z.Private && (z.hasOwnList || isWildcard) {
+			names = append(names, z.Name)
+		}
+	}
+	return names
 }

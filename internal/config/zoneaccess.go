@@ -3,6 +3,7 @@ package config
 import (
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/goccy/go-yaml/ast"
 )
@@ -15,13 +16,19 @@ type ZoneTransfer struct {
 	NotifyNS bool
 }
 
+func (t ZoneTransfer) lists(p Peer) bool {
+	return slices.ContainsFunc(t.Allow, func(listed Peer) bool { return listed.Prefix == p.Prefix && listed.Key == p.Key })
+}
+
 // zoneAccess returns the fields of a zone's entry that decide who may read it. A key without a value
 // is an empty list: removing the last network must not make a zone public.
 func zoneAccess(n ast.Node, z *Zone) []field {
 	if hasKey(n, "transfer") {
-		z.Transfer = ZoneTransfer{}
+		z.Transfer, z.hasTransfer = ZoneTransfer{}, true
 	}
 	if hasKey(n, "query-allow") {
+		z.hasOwnList = !strings.HasPrefix(z.Name, "*.")
+		z.widerPeers = slices.Concat(z.widerPeers, z.Trusted.Allow)
 		z.Private = true
 		z.QueryAllow = nil
 	}
@@ -46,6 +53,7 @@ func (z *Zone) inheritAccess(wildcard string, parent Zone) {
 		z.Private = true
 		z.QueryAllow = parent.QueryAllow
 		z.Trusted = parent.Trusted
+		z.widerPeers = parent.widerPeers
 	}
 }
 
@@ -59,10 +67,14 @@ func (z *Zone) noteTrusted(n ast.Node) {
 	}
 }
 
-// HidesAllZones reports whether "*" is private, and no entry makes an exception, as on a hidden primary.
-func (c *Config) HidesAllZones() bool {
-	isPublic := func(z Zone) bool { return !z.Private && z.Name != c.Catalog.Produce }
-	return c.SettingsOf("*.").Private && !slices.ContainsFunc(c.ZoneList, isPublic)
+// IsWithheld reports whether a private zone's query-allow keeps it from peers that a wider private entry lists.
+func (z *Zone) IsWithheld() bool {
+	return z.Private && slices.ContainsFunc(z.widerPeers, func(p Peer) bool { return !z.Trusted.lists(p) })
+}
+
+// IsHandedOn reports whether a private zone goes to peers under the query-allow of a wider entry, as on a hidden primary.
+func (z *Zone) IsHandedOn() bool {
+	return z.Private && !z.hasOwnList && len(z.Trusted.Allow) > 0 && len(z.widerPeers) == 0
 }
 
 // AllTransfers returns the "transfer" section together with the peers of every zone.

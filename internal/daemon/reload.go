@@ -126,6 +126,9 @@ func (d *instance) reloadConfig(r *control.Reload, force bool) (followed func(),
 	if err != nil {
 		return nil, fmt.Errorf("the configuration is invalid:\n%w", err)
 	}
+	if err := refuseStarved(cfg); err != nil {
+		return nil, fmt.Errorf("the configuration is invalid:\n%s: %w", d.o.Config, err)
+	}
 	for _, w := range cfg.Warnings {
 		r.Warnings = append(r.Warnings, w.Error())
 	}
@@ -138,11 +141,18 @@ func (d *instance) reloadConfig(r *control.Reload, force bool) (followed func(),
 		}
 		if force {
 			d.Publisher.ConfirmCopies()
-			d.primary.ConfirmHiding()
 			d.judge.Accept()
 		}
 	}
 	return followed, d.apply(cfg, r, record.CauseReload)
+}
+
+// refuseStarved returns an error for settings that only a start accepts.
+func refuseStarved(cfg *config.Config) error {
+	if text := cfg.DescribeStarved(); text != "" {
+		return errors.New(text + "; " + config.StarvedRemedy)
+	}
+	return nil
 }
 
 // Apply implements member.Reloader.

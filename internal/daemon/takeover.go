@@ -154,9 +154,19 @@ func (d *instance) checkSameSources() error {
 		"run geodns reload first, or a failed upgrade could lose zone data"))
 }
 
-// checkSameSecondaries returns an error if clients would miss a private zone at a secondary, to which release 1.8.0 sends it.
+// checkSameSecondaries returns an error if secondaries would lose zones that their clients need.
 func (d *instance) checkSameSecondaries() error {
-	if d.predecessor.Version != "" || d.resumed != nil {
+	if d.resumed != nil {
+		return nil
+	}
+	cfg := d.Settings.Config()
+	if err := refuseStarved(cfg); err != nil {
+		return d.fatalDuringUpgrade(err)
+	}
+	// With these settings, release 2 sends even a zone with its own list to every secondary.
+	isPublic := func(z config.Zone) bool { return !z.Private && z.Name != cfg.Catalog.Produce }
+	sentAll := strings.HasPrefix(d.predecessor.Version, "2.") && cfg.SettingsOf("*.").Private && !slices.ContainsFunc(cfg.ZoneList, isPublic)
+	if !sentAll {
 		return nil
 	}
 	for _, x := range d.Settings.ListExcluded(d.Dir.Preloaded()) {

@@ -10,6 +10,9 @@ import (
 // excluded reports the secondaries from which private zones are kept. That is right for a provider, so it is only a note,
 // unless clients would miss the zones there.
 func (c *configCheck) excluded(cfg *config.Config, zones map[wire.Domain]*zone.Zone) {
+	if len(cfg.StarvedPeers()) > 0 {
+		return // that is an error of the configuration
+	}
 	keyless := *cfg
 	keyless.Keys = nil // their secrets may be absent
 	current, err := settings.New(&keyless)

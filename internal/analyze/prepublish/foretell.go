@@ -93,7 +93,7 @@ func (r *rehearsal) findUnaffected() (none offline.Unaffected, err error) {
 	unaffected := r.after.UnaffectedSince(r.before.Files)
 	was, cfg := r.Settings.Zones(), r.after.Config()
 	next, err := settings.NewZones(cfg, cfg.Secondaries())
-	if err != nil || was.HidesAll != next.HidesAll { // reloadConfig then needs the history of each private zone
+	if err != nil {
 		return none, err
 	}
 	for s := range r.before.Snapshot().Zones.Each {
@@ -126,13 +126,7 @@ func (r *rehearsal) reloadConfig() (holds []review.Hold, err error) {
 			hold(s.Zone, change.Harm())
 		}
 	}
-	dependent := slices.DeleteFunc(r.Publisher.QueryACLs.Remembered(), func(apex wire.Domain) bool {
-		return was.HidesAll == next.HidesAll || !r.Settings.DependsOnSharing(apex, was.Zone(apex).Access)
-	})
 	r.Settings.Set(cfg, next)
-	if i := slices.IndexFunc(dependent, func(apex wire.Domain) bool { return r.Settings.DependsOnSharing(apex, next.Zone(apex).Access) }); i >= 0 {
-		hold(dependent[i].String(), settings.DescribeHiding(next.HidesAll))
-	}
 	slices.SortFunc(holds, func(a, b review.Hold) int { return cmp.Compare(a.Zone, b.Zone) })
 	return holds, nil
 }

@@ -47,8 +47,6 @@ var (
 	FilesMissing = Mark{Subject: "directory", Name: "zones", Kind: "missing"}
 	// Strips identifies which records the secondaries were sent.
 	Strips = Mark{Subject: "peers", Name: "transfer.allow", Kind: "strip"}
-	// Hiding says whether the server is a hidden primary, or keeps private zones from some peers.
-	Hiding = Mark{Subject: "peers", Name: "query-allow", Kind: "hiding"}
 	// Confined identifies the private zones that the catalog's last serial was made for.
 	Confined = Mark{Subject: "peers", Name: "query-allow", Kind: "confined"}
 	// Unrecovered says that acknowledged updates were lost.
@@ -100,7 +98,6 @@ func ListItems() []Item {
 		{Mark: Unconfigured, Writer: "service/persist", Backup: Copied, Encoding: "no value"},
 		{Mark: FilesMissing, Writer: "service/files", Backup: Copied, Encoding: "no value"},
 		{Mark: Strips, Writer: "service/primary", Backup: Copied, Encoding: "a fingerprint, and then ' clean' or nothing; see views"},
-		{Mark: Hiding, Writer: "service/primary", Backup: Copied, Encoding: "hidden, confining or nothing"},
 		{Mark: Confined, Writer: "service/primary", Backup: Copied, Encoding: "a fingerprint; see confinedFingerprint"},
 		{Mark: Unrecovered, Writer: "service/member", Backup: Copied, Encoding: "the time (RFC 3339), a space, and the member's name"},
 		{Mark: Diverged, Writer: "service/primary", Backup: Copied, Encoding: "its serial in decimal, after 'moved ' if changes may pass it"},

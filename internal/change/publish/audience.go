@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"geodns/internal/base/humanize"
@@ -22,6 +23,8 @@ type AccessChange uint8
 const (
 	Opens AccessChange = iota + 1
 	Closes
+	// HandsOn is like Opens, for the peers of a wider entry.
+	HandsOn
 )
 
 // RepairWindow is the time in which an opening or a closing can be undone without a confirmation or a warning.
@@ -39,6 +42,8 @@ func judgeAccess(was, next *snapshot.Access, m zonestore.Privacy) AccessChange {
 	switch {
 	case next.IsOpen() && !was.IsOpen() && !revertsClosing:
 		return Opens
+	case was.LosesCover(next):
+		return HandsOn
 	case next.ShutsOut(was) && !mayEndLeak:
 		return Closes
 	}
@@ -47,8 +52,11 @@ func judgeAccess(was, next *snapshot.Access, m zonestore.Privacy) AccessChange {
 
 // Harm returns a text that follows "this change".
 func (c AccessChange) Harm() string {
-	if c == Opens {
+	switch c {
+	case Opens:
 		return "opens a private zone to everyone, by lifting its query-allow"
+	case HandsOn:
+		return "sends a private zone to the secondaries of a wider entry, by lifting its own query-allow"
 	}
 	return "sets a query-allow, here or for a zone above, that refuses the zone's clients"
 }
@@ -63,8 +71,11 @@ func (au *QueryACLs) judge(apex wire.Domain, was, next *snapshot.Access) AccessC
 
 // narrow returns what the configuration leaves of a zone's list without a confirmation.
 func (au *QueryACLs) narrow(apex wire.Domain, list, configured *snapshot.Access) *snapshot.Access {
-	if au.judge(apex, list, configured) == Closes {
+	switch au.judge(apex, list, configured) {
+	case Closes:
 		return list
+	case HandsOn:
+		return list.MarkDisputed(configured, list)
 	}
 	return configured.Within(list)
 }
@@ -95,7 +106,7 @@ func (p *Publisher) judgeFile(d *draft, strayLists func() []string) AccessChange
 	}
 	isRemoved := d.kept.removed && p.Serving(d.apex) == nil
 	reusesName := isRemoved || d.startsAfresh
-	if reusesName && (change != Opens || !repeatsRecords(d.file.Zone, last)) {
+	if change != 0 && reusesName && (change == Closes || !repeatsRecords(d.file.Zone, last)) {
 		return 0 // it is a new zone, unless the old file has returned without its query-allow
 	}
 	return change
@@ -114,22 +125,33 @@ func repeatsRecords(file, old *zone.Zone) (found bool) {
 	return found
 }
 
-// IsMistyped reports whether a name is that of a zone, but for one or two characters.
-func IsMistyped(name string, apex wire.Domain) bool {
-	return humanize.Distance(name, apex.String()) <= 2
+// IsMeantFor reports whether an unused private entry may be meant for a new zone. A wildcard is often written before its zones.
+// To a server without zones, every zone is new, and holding them all would be an outage. In those two cases, the name must be near.
+func IsMeantFor(entry string, apex wire.Domain, hasZones bool) bool {
+	return (hasZones && !strings.HasPrefix(entry, "*.")) || humanize.Distance(entry, apex.String()) <= 2
 }
 
-// findMistypedEntry returns the private entry that seems meant for a new zone that would be public, or "".
-func (p *Publisher) findMistypedEntry(d *draft, strayLists func() []string) string {
-	if d.cur != nil || d.kept.known || !d.queryACL.list.IsPublic() {
+// findStrayEntry returns the private entry that may be meant for a new zone that would be published, or "".
+func (p *Publisher) findStrayEntry(d *draft, strayLists func() []string) string {
+	if d.cur != nil || d.kept.known || !d.queryACL.list.IsPublished() {
 		return ""
 	}
 	for _, name := range strayLists() {
-		if IsMistyped(name, d.apex) {
+		if IsMeantFor(name, d.apex, p.hasZones()) {
 			return name
 		}
 	}
 	return ""
+}
+
+// hasZones reports whether this server serves a zone other than a catalog, or did before this start.
+func (p *Publisher) hasZones() bool {
+	for s := range p.conditions.Snapshot().Zones.Each {
+		if rules := p.o.Rules.ZoneSettings(s.Domain()); s.Zone != nil && !rules.isCatalog() {
+			return true
+		}
+	}
+	return p.QueryACLs.hadZones
 }
 
 // holdAccess adds a change of access to the risks of a file.
@@ -137,8 +159,8 @@ func (p *Publisher) holdAccess(d *draft, c *Checked, strayLists func() []string)
 	var harm string
 	if change := p.judgeFile(d, strayLists); change != 0 {
 		harm = change.Harm()
-	} else if entry := p.findMistypedEntry(d, strayLists); entry != "" {
-		harm = "makes a new zone public, although the query-allow of " + entry + " matches no zone, and may be meant for this one"
+	} else if entry := p.findStrayEntry(d, strayLists); entry != "" {
+		harm = "publishes a new zone, although the private entry " + entry + " matches no zone, and may be meant for this one"
 	} else {
 		return
 	}

@@ -25,7 +25,8 @@ const (
 )
 
 const (
-	flagPinned = 1
+	flagPinned   = 1
+	flagWithheld = 2
 	// maxPiece has room for the flags and 3,000 IPv6 networks, and surely fits into one message of a transfer.
 	maxPiece = 1 + 3000*18
 )
@@ -80,7 +81,10 @@ func (a queryACL) encode() []byte {
 	}
 	data := []byte{0}
 	if a.pinned {
-		data[0] = flagPinned
+		data[0] |= flagPinned
+	}
+	if a.list.Withheld {
+		data[0] |= flagWithheld
 	}
 	for _, n := range a.list.Networks {
 		b, _ := n.MarshalBinary() // it never fails
@@ -94,7 +98,7 @@ func decodeQueryACL(data []byte) queryACL {
 	if len(data) == 0 {
 		return queryACL{}
 	}
-	a := queryACL{list: &snapshot.Access{Private: true}, pinned: data[0]&flagPinned != 0}
+	a := queryACL{list: &snapshot.Access{Private: true, Withheld: data[0]&flagWithheld != 0}, pinned: data[0]&flagPinned != 0}
 	for rest := data[1:]; len(rest) > 0 && len(rest) > int(rest[0]); rest = rest[1+int(rest[0]):] {
 		var n netip.Prefix
 		if n.UnmarshalBinary(rest[1:1+int(rest[0])]) == nil && n.IsValid() {
@@ -150,7 +154,7 @@ func restoreQueryACL(cur *zone.Zone, undo *zone.Changeset) *zone.Changeset {
 	switch {
 	case now.pinned: // this rollback replaces an earlier one
 		next = queryACL{list: then.list, pinned: true}
-	case !then.list.Covers(now.list):
+	case !then.list.Covers(now.list), then.list.IsWithheld() && !now.list.IsWithheld():
 		next = queryACL{list: then.list.Within(now.list), pinned: true}
 	}
 	return setQueryACL(cur, next)

@@ -19,6 +19,8 @@ import (
 type QueryACLs struct {
 	o  *Options
 	st *Storage
+	// hadZones is true if the store had a zone in service at the start, other than a catalog.
+	hadZones bool
 
 	mu    sync.Mutex                        // is taken last
 	zones map[wire.Domain]zonestore.Privacy // by apex; only those that are or were private
@@ -38,16 +40,14 @@ func newQueryACLs(o *Options, st *Storage) *QueryACLs {
 		if z.Privacy != (zonestore.Privacy{}) {
 			au.zones[z.Apex] = z.Privacy
 		}
-		if wasServedPublicly(z) && !o.Rules.ZoneSettings(z.Apex).Access.IsPublic() {
+		rules := o.Rules.ZoneSettings(z.Apex)
+		wasServed := z.Current != nil && z.Removed.IsZero()
+		au.hadZones = au.hadZones || (wasServed && !rules.isCatalog())
+		if wasPublic := wasServed && !z.LacksPrivacy && !z.Privacy.Closed; wasPublic && !rules.Access.IsPublic() {
 			au.keptPublic[z.Apex] = true
 		}
 	}
 	return au
-}
-
-func wasServedPublicly(z *zonestore.ZoneInfo) bool {
-	wasServed := z.Current != nil && z.Removed.IsZero()
-	return wasServed && !z.LacksPrivacy && !z.Privacy.Closed
 }
 
 // Memory returns what is remembered about a zone.
@@ -71,13 +71,6 @@ func (au *QueryACLs) HasPrivate() bool {
 	au.mu.Lock()
 	defer au.mu.Unlock()
 	return len(au.zones) > 0
-}
-
-// KeepsAnyPublic reports whether the closing of any public zone waits.
-func (au *QueryACLs) KeepsAnyPublic() bool {
-	au.mu.Lock()
-	defer au.mu.Unlock()
-	return len(au.keptPublic) > 0
 }
 
 // isPublicSoFar reports whether a zone is served to everyone, or was until this start.
@@ -200,7 +193,7 @@ func (au *QueryACLs) accessTo(s, before *snapshot.Served) *snapshot.Access {
 	case rules.Copy && canCarryStamp(s.Zone) && !au.Memory(apex).Foreign: // the primary decides, even if the copy is new here
 		sent := CarriedList(s.Zone)
 		access := rules.Access.Within(sent)
-		if judgeAccess(sent, rules.Access, au.Memory(apex)) == Closes {
+		if change := judgeAccess(sent, rules.Access, au.Memory(apex)); change == Closes || change == HandsOn {
 			access = sent
 		}
 		return access.MarkDisputed(rules.Access, sent)

@@ -36,7 +36,7 @@ func (p *Publisher) restrictFile(d *draft) error {
 	was := p.QueryACLs.of(d.cur)
 	switch {
 	case d.file.Reapply, d.startsAfresh && !p.QueryACLs.IsInherited(d.apex), was.list == nil:
-	case was.pinned && d.fileIsUnchanged(), d.fileIsRolledBack() && d.queryACL.list.IsPublic():
+	case was.pinned && d.fileIsUnchanged(), d.fileIsRolledBack() && p.QueryACLs.Discloses(d.cur, d.queryACL.list):
 		d.queryACL = was // the configuration is meant for the file, which does not have these records
 	case was.pinned && d.source.Modified && len(Difference(d.file.Zone, d.zone).Add) > 0:
 		// The rollback may have restored dynamic records, and they outlast an edit of the file.

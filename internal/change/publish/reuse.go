@@ -3,6 +3,7 @@ package publish
 import (
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
+	"geodns/internal/steer/snapshot"
 )
 
 // A zone's updates normally return with its file. But whoever gives the name of a removed private zone to a public file
@@ -11,7 +12,13 @@ import (
 // returnsPublic reports whether a draft's file gives a removed private zone to everyone. d.cur is the removed version.
 func (p *Publisher) returnsPublic(d *draft) bool {
 	isRemoved := d.file.WasMissing || (d.kept.removed && p.Serving(d.apex) == nil)
-	return isRemoved && p.QueryACLs.wasPrivate(d.cur) && d.rules.Access.Within(d.file.Awaited).IsPublic()
+	return isRemoved && p.QueryACLs.Discloses(d.cur, d.rules.Access.Within(d.file.Awaited))
+}
+
+// Discloses reports whether a list publishes a zone whose newest version, which may be nil, was private.
+func (au *QueryACLs) Discloses(z *zone.Zone, next *snapshot.Access) bool {
+	was := au.of(z).list
+	return au.wasPrivate(z) && (next.IsPublic() || (next.IsOpen() && !was.IsOpen()) || was.LosesCover(next))
 }
 
 // wasPrivate reports whether the newest version of a zone, which may be nil, was last served as private.
@@ -43,7 +50,7 @@ func (p *Publisher) findOpening(d *draft) *Opening {
 		return nil
 	case d.startsAfresh && p.Storage.HasLastingUpdates(d.cur):
 		return &Opening{Abandoned: d.cur}
-	case !p.QueryACLs.wasPrivate(d.cur) || !d.queryACL.list.IsPublic():
+	case !p.QueryACLs.Discloses(d.cur, d.queryACL.list):
 		return nil
 	case !d.source.Modified:
 		return &Opening{}

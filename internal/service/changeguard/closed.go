@@ -36,19 +36,14 @@ func (j *Judge) AdviseOnAccess(confirm string) string {
 }
 
 // FindStrayLists implements publish.Judge. It reads the directory, because a start has not served its zones yet.
-func (j *Judge) FindStrayLists() (names []string) {
+func (j *Judge) FindStrayLists() []string {
 	cfg := j.Settings.Config()
 	if !slices.ContainsFunc(cfg.ZoneList, func(z config.Zone) bool { return z.Private }) {
 		return nil // without reading the directory
 	}
 	zones := zonedir.NewFinder(j.Settings.Start.Zones, zonedir.Layout{Names: cfg.FileNames(), Detect: cfg.DetectZones}).Zones()
 	known := slices.AppendSeq(slices.Collect(maps.Keys(zones)), j.Snapshot.Load().Apexes)
-	for _, z := range cfg.UnservedZones(slices.Values(known)) {
-		if z.Private {
-			names = append(names, z.Name)
-		}
-	}
-	return names
+	return cfg.StrayLists(slices.Values(known))
 }
 
 // Closed implements publish.Judge. A zone that is or was private closes at once, because that may end a leak.

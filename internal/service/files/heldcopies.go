@@ -19,8 +19,7 @@ type heldSince struct {
 	zones map[wire.Domain]time.Time
 }
 
-// heldCopies returns the secondary zones whose removal, opening or closing waits for a confirmation on this server, and a
-// zone whose peers do.
+// heldCopies returns the secondary zones whose removal, opening or closing waits for a confirmation on this server.
 func (ld *Loader) heldCopies() (list []control.Zone) {
 	ld.copies.mu.Lock()
 	defer ld.copies.mu.Unlock()
@@ -49,9 +48,6 @@ func (ld *Loader) heldCopies() (list []control.Zone) {
 	}
 	for _, c := range ld.Publisher.QueryACLs.HeldCopies() {
 		add(c.Apex, c.Change.Harm())
-	}
-	if apex, harm := ld.primary.HeldHiding(); apex != "" {
-		add(apex, harm)
 	}
 	maps.DeleteFunc(ld.copies.zones, func(apex wire.Domain, _ time.Time) bool { return !held[apex] })
 	return list

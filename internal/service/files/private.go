@@ -9,6 +9,7 @@ import (
 
 	"geodns/internal/base/bulkinput"
 	"geodns/internal/base/humanize"
+	"geodns/internal/base/lists"
 	"geodns/internal/base/problem"
 	"geodns/internal/base/storelayout"
 	"geodns/internal/change/publish"
@@ -48,7 +49,11 @@ func (ld *Loader) applyAwaitedAccess(list []*zonedir.Result) (accepted []*zonedi
 	if !bytes.Contains(bulkinput.Decode(text), []byte("query-allow")) && !slices.ContainsFunc(list, returnsPrivate) {
 		return list
 	}
-	next, entries := parseSettings(ld.config.Path, text)
+	next, cfg := parseSettings(ld.config.Path, text)
+	strayLists := sync.OnceValue(func() []string {
+		known := slices.AppendSeq(lists.Map(list, func(r *zonedir.Result) wire.Domain { return r.Apex }), ld.knownApexes)
+		return cfg.StrayLists(slices.Values(known))
+	})
 	for _, r := range list {
 		s := ld.Snapshot.Load().Zones.Named(r.Apex)
 		isNew := s == nil || s.Zone == nil
@@ -68,7 +73,7 @@ func (ld *Loader) applyAwaitedAccess(list []*zonedir.Result) (accepted []*zonedi
 			// It would be private now, and the reload would have to hold its opening.
 			r.Refuse(zonedir.RuleVersion, "the settings that make this new zone public are not in force yet", reloadRemedy)
 			continue
-		case isNew && next.Zone(r.Apex).Access.IsPublic() && slices.ContainsFunc(entries, mayBeMeantFor(r.Apex)):
+		case isNew && next.Zone(r.Apex).Access.IsPublished() && slices.ContainsFunc(strayLists(), mayBeMeantFor(r.Apex)):
 			r.Refuse(zonedir.RuleVersion, "a query-allow that may be meant for this new zone is not in force yet", reloadRemedy)
 			continue
 		case isNew && losesTrusted(ld.Settings.Zones().Zone(r.Apex), next.Zone(r.Apex)):
@@ -93,18 +98,18 @@ func losesTrusted(now, next *settings.Zone) bool {
 
 const reloadRemedy = "run geodns reload"
 
-func mayBeMeantFor(apex wire.Domain) func(config.Zone) bool {
-	return func(entry config.Zone) bool { return entry.Private && publish.IsMistyped(entry.Name, apex) }
+func mayBeMeantFor(apex wire.Domain) func(entry string) bool {
+	return func(entry string) bool { return publish.IsMeantFor(entry, apex, true) } // the reload judges whether there are zones
 }
 
-// parseSettings also returns the entries of the section "zone". It returns nil for an invalid configuration.
-func parseSettings(path string, text []byte) (*settings.Zones, []config.Zone) {
+// parseSettings returns nil for an invalid configuration.
+func parseSettings(path string, text []byte) (*settings.Zones, *config.Config) {
 	cfg, err := config.Parse(path, text)
 	if err != nil {
 		return nil, nil
 	}
 	zones, _ := settings.NewZones(cfg, nil)
-	return zones, cfg.ZoneList
+	return zones, cfg
 }
 
 // noteAbsence remembers a held removal, so that a file that reuses the zone's name does not count as an edit.

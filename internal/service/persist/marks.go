@@ -64,10 +64,6 @@ func markQuotas() map[storelayout.Mark]markQuota {
 			max: 1, event: "strip-store-failed",
 			loss: "cannot store the transfer.allow settings: zones may get new serials at the next start",
 		},
-		storelayout.Hiding: {
-			max: 1, event: "private-zones-store-failed",
-			loss: "cannot store whether this server is a hidden primary: the next start follows geodns.yaml without a confirmation",
-		},
 		storelayout.Confined: {
 			max: 1, event: "private-zones-store-failed",
 			loss: "cannot store which zones are kept from other secondaries: the catalog may get a new serial at the next start",

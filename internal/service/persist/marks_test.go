@@ -163,7 +163,6 @@ func TestKeysOfMarks(t *testing.T) {
 		{Zone: zone, Subject: "file", Name: "drains", Kind: "fates"},
 		{Subject: "peers", Name: "updates", Kind: "unrecovered"},
 		{Subject: "peers", Name: "query-allow", Kind: "confined"},
-		{Subject: "peers", Name: "query-allow", Kind: "hiding"},
 		{Zone: zone, Subject: "copy", Name: zone, Kind: "dropped"},
 	} {
 		s := testState(t, slog.New(slog.DiscardHandler), monitor.New(monitor.Options{}))

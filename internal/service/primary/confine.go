@@ -18,7 +18,6 @@ import (
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/service/persist"
-	"geodns/internal/service/settings"
 	"geodns/internal/transfer/notify"
 )
 
@@ -33,7 +32,7 @@ func (pr *Primary) AccessChanged() {
 // ConfinesCatalog implements transfer.Zones. It counts the zones that were private too, so that no IXFR deletes an
 // entry that the peer never got.
 func (pr *Primary) ConfinesCatalog(key string) bool {
-	return pr.Settings.Sharing() != settings.SharesAll && !pr.Settings.IsMemberKey(key) && pr.Publisher.QueryACLs.HasPrivate()
+	return !pr.Settings.IsMemberKey(key) && pr.Publisher.QueryACLs.HasPrivate()
 }
 
 // WasPrivate implements transfer.Zones.
@@ -49,14 +48,13 @@ func (pr *Primary) notified(apex wire.Domain) []notify.Peer {
 // confinedFingerprint hashes what decides which private zones a secondary finds in the catalog. It is "" if there are none.
 func (pr *Primary) confinedFingerprint() string {
 	cfg, zones := pr.Settings.Config(), pr.Snapshot.Load().Zones
-	sharing := pr.Settings.Sharing()
-	if sharing == settings.SharesAll || cfg.Catalog.Produce == "" || !cfg.HasOutsideSecondary(cfg.Catalog.Produce) {
+	if cfg.Catalog.Produce == "" || !cfg.HasOutsideSecondary(cfg.Catalog.Produce) {
 		return ""
 	}
 	var text []byte
 	for _, apex := range pr.Publisher.QueryACLs.Remembered() {
 		if a := zones.Named(apex).Restriction(); !a.IsPublic() && !a.Catalog {
-			text = fmt.Append(text, apex, sharing, a.Networks, pr.Settings.Zones().Zone(apex).DescribeTrusted())
+			text = fmt.Append(text, apex, a.Networks, a.Disputed, pr.Settings.Zones().Zone(apex).DescribeTrusted())
 		}
 	}
 	if text == nil {
@@ -80,7 +78,6 @@ func (pr *Primary) followAccess(ctx context.Context) {
 // confine follows a change of the private zones or their peers. The catalog then gets a new serial, because some
 // secondaries get other entries of it. A server that is not the primary yet tries again once it has read its files.
 func (pr *Primary) confine(ctx context.Context) {
-	pr.followHiding(false)
 	marks, now := pr.store.Marks(storelayout.Confined), pr.confinedFingerprint()
 	if was, _ := marks.Get(persist.AllZones); now == was.Value || !pr.Settings.Role().Phase.Writes() {
 		return
@@ -110,7 +107,7 @@ const memberLag = 3 * time.Second
 // secondary keeps them for as long as the serial stays.
 func (pr *Primary) AwaitCatalog(z *zone.Zone, key string) (ready bool) {
 	apex := z.Domain()
-	if !pr.Settings.Secondary(apex) || !pr.Settings.FromMembers(apex) || pr.Settings.IsMemberKey(key) || pr.Settings.Sharing() == settings.SharesAll {
+	if !pr.Settings.Secondary(apex) || !pr.Settings.FromMembers(apex) || pr.Settings.IsMemberKey(key) {
 		return true
 	}
 	listed, _ := catalog.Members(z)

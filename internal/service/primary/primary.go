@@ -87,7 +87,6 @@ type Primary struct {
 	moved  due.Signal
 	facts  atomic.Pointer[addressFacts]
 
-	hiding  sync.Mutex // held by followHiding
 	peering sync.Mutex // held during a pass over the peers of all zones
 	logged  []omission // the list that logUnnotified last logged
 }
@@ -126,9 +125,6 @@ func New(parts *service.Parts, store *persist.Store, write func(io.Writer, *zone
 	for _, apex := range slices.Concat(pr.diverged.apexes(), pr.recovered.apexes()) {
 		pr.clearPassedMarks(apex) // release 1.1 kept them all
 	}
-	if state, _ := pr.readHiding(); state == isHidden { // Start looks closer
-		pr.Settings.SetSharing(settings.SharesDefault)
-	}
 	pr.atStart = pr.Settings.Zones()
 	pr.notedSerials = sync.OnceValue(store.Serials)
 	pr.transferLogs = newTransferLogs(store.KeepSent(pr.encodeTransferLogs))
@@ -156,7 +152,6 @@ func New(parts *service.Parts, store *persist.Store, write func(io.Writer, *zone
 // Start begins to watch the secondaries, and to maintain the catalog, until ctx is done. announced is
 // closed once all zones are stored and queued for NOTIFY.
 func (pr *Primary) Start(ctx context.Context, work *sync.WaitGroup, reloading sync.Locker) (announced <-chan struct{}) {
-	pr.followHiding(false)
 	pr.peering.Lock()
 	pr.logUnnotified()
 	pr.peering.Unlock()
@@ -203,7 +198,6 @@ func (pr *Primary) RunNotifier(ctx context.Context) { pr.notifier.Run(ctx) }
 
 // Reconfigure follows a change of the settings.
 func (pr *Primary) Reconfigure() {
-	pr.followHiding(false)
 	pr.forgetReplacements()
 	pr.reviewDivergences()
 	pr.followAll()

@@ -17,6 +17,6 @@ func (pr *Primary) Problems(scope problem.Scope) []problem.Problem {
 	if scope == problem.OnlyUnready {
 		return slices.DeleteFunc(list, func(p problem.Problem) bool { return p.StaysReady })
 	}
-	return slices.Concat(list, pr.unnotifiedWarning(), pr.ungrantedDecisions(), pr.aheadWarnings(time.Now()),
+	return slices.Concat(list, pr.withheldProblems(), pr.unnotifiedWarning(), pr.ungrantedDecisions(), pr.aheadWarnings(time.Now()),
 		pr.abandonedWarnings(), pr.equalSerialWarnings(), pr.savedWarnings())
 }

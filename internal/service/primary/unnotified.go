@@ -13,7 +13,6 @@ import (
 	"geodns/internal/base/problem"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
-	"geodns/internal/service/settings"
 	"geodns/internal/transfer"
 	"geodns/internal/transfer/notify"
 )
@@ -49,7 +48,7 @@ func (pr *Primary) unnotified(matches func(omission) bool) (list []omission) {
 		var omitted []omission
 		switch rules := r.Zone(s.Domain()); {
 		case s.Zone == nil || len(rules.Allow) == 0:
-		case !s.Access.IsPublic() && pr.Settings.Sharing() == settings.SharesNone && rules.DescribeTrusted() == "": // its peers are for the other zones
+		case !s.Access.IsPublic() && rules.DescribeTrusted() == "": // its peers are for the other zones
 		case rules.NotifyNS:
 			omitted = choose.nameServers(s.Zone).omitted
 		case !r.Secondary(s.Domain()) && pr.allowsOutsiders(rules.Allow):

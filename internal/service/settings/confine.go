@@ -35,51 +35,26 @@ func (z *Zone) DescribeTrusted() string {
 	return fmt.Sprint(z.trusted.Allow)
 }
 
-// Sharing is how far a server gives private zones to peers that were not listed for them.
-type Sharing uint32
-
-// Values of Sharing. A hidden primary has the last, and the middle one while it becomes one or stops being one.
-const (
-	SharesNone    Sharing = iota
-	SharesDefault         // the zones that have no other list than that of "*"
-	SharesAll
-)
-
-// SetSharing sets the most that Sharing returns.
-func (c *Current) SetSharing(s Sharing) { c.sharing.Store(uint32(s)) }
-
-// Sharing returns what is in force. A configuration that is not a hidden primary's lowers it at once.
-func (c *Current) Sharing() Sharing {
-	if s := Sharing(c.sharing.Load()); s != SharesAll || c.Zones().HidesAll {
-		return s
-	}
-	return SharesDefault
-}
-
-// DependsOnSharing reports whether some peer gets a private zone only from a hidden primary.
-func (c *Current) DependsOnSharing(apex wire.Domain, access *snapshot.Access) bool {
-	z := c.Zones().Zone(apex)
-	return !access.IsPublic() && !z.Catalog && slices.ContainsFunc(z.Allow, func(p transfer.Peer) bool {
-		mayQuery := p.Key == "" && access.Covers(&snapshot.Access{Private: true, Networks: []netip.Prefix{p.Prefix}})
-		return !mayQuery && !c.IsMemberKey(p.Key) && (z.trusted == nil || !slices.Contains(z.trusted.Allow, p))
-	})
-}
-
-func (c *Current) shares(z *Zone) bool {
-	s := c.Sharing()
-	return s == SharesAll || (s == SharesDefault && (z.Access.IsPublic() || z.Access.Equal(c.Zones().All.Access)))
-}
-
 // Reaches implements transfer.Rules. It does not allocate.
 func (c *Current) Reaches(apex []byte, served *snapshot.Access, from netip.Addr, key string) bool {
 	z := findZone(c.Zones(), apex)
 	allowed, _ := z.Allows(from, key)
+	if z.Catalog && c.isStarved(from, key) {
+		return false // the catalog would be empty, and a secondary deletes each zone that its catalog lacks
+	}
 	return allowed && !c.confines(z, served, from, key)
+}
+
+// isStarved reports whether a client is one of config.Config.StarvedPeers. It does not allocate.
+func (c *Current) isStarved(from netip.Addr, key string) bool {
+	zs := c.Zones()
+	isListed, _ := zs.starved.Allows(from, key)
+	return isListed && !zs.All.Access.Admits(from) && !c.IsMemberKey(key)
 }
 
 // confines reports whether a zone is kept from a peer, even if that is listed. A catalog leaves out the private zones instead.
 func (c *Current) confines(z *Zone, served *snapshot.Access, from netip.Addr, key string) bool {
-	if served.Admits(from) || z.Catalog || c.shares(z) || c.IsMemberKey(key) {
+	if served.Admits(from) || z.Catalog || c.IsMemberKey(key) {
 		return false
 	}
 	if z.trusted == nil || served.Disputed { // the primary may have another entry for the zone, without these peers

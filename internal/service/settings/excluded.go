@@ -28,21 +28,29 @@ type Excluded struct {
 
 // IsMissed reports whether clients probably ask the secondary for a zone that it lacks. Otherwise the zones
 // are kept from it as intended, as from a provider.
-func (x *Excluded) IsMissed() bool { return x.getsNone || x.naming != nil }
+func (x *Excluded) IsMissed() bool { return x.getsNone || x.IsNamed() }
 
-// String says which zones the secondary lacks, and how it gets them.
-func (x *Excluded) String() string {
-	const remedy = "list it under transfer in the entries that have query-allow"
+// IsNamed reports whether the NS records of a zone that the secondary lacks name it.
+func (x *Excluded) IsNamed() bool { return x.naming != nil }
+
+// Describe says which zones the secondary lacks, and how it gets them.
+func (x *Excluded) Describe() (text, remedy string) {
+	const listIt = "list it under transfer in the entries that have query-allow"
 	secondary := "the secondary " + x.Secondary.String()
 	switch {
 	case x.getsNone:
-		return secondary + " gets no zone, because all zones are private, and it may not query them; " +
-			`on a hidden primary, set query-allow for "*"; otherwise ` + remedy + ", or remove it from transfer"
-	case x.naming != nil:
-		return secondary + " gets no copy of these private zones, although their NS records name it: " + listZones(x.naming) +
-			"; " + remedy + ", or remove those NS records"
+		return secondary + " gets no zone, because all zones are private, and it may not query them", listIt + ", or remove it from transfer"
+	case x.IsNamed():
+		return secondary + " gets no copy of these private zones, although their NS records name it: " + listZones(x.naming),
+			listIt + ", or remove those NS records"
 	}
-	return secondary + " gets no copy of these private zones: " + listZones(x.kept) + "; if it needs them, " + remedy
+	return secondary + " gets no copy of these private zones: " + listZones(x.kept), "if it needs them, " + listIt
+}
+
+// String joins what Describe returns.
+func (x *Excluded) String() string {
+	text, remedy := x.Describe()
+	return text + "; " + remedy
 }
 
 func listZones(zones []wire.Domain) string {
@@ -55,7 +63,7 @@ func (c *Current) ListExcluded(zones map[wire.Domain]*zone.Zone) []*Excluded {
 	isOwn := c.OwnAddresses()
 	for _, apex := range slices.Sorted(maps.Keys(zones)) {
 		z := c.Zones().Zone(apex)
-		if z.Access.IsPublic() || c.Zones().HidesAll {
+		if z.Access.IsPublic() || c.trustsAll(z) {
 			continue
 		}
 		gets := func(a netip.Addr) bool {
@@ -84,10 +92,15 @@ func (c *Current) ListExcluded(zones map[wire.Domain]*zone.Zone) []*Excluded {
 			if slices.Contains(unserved, a) {
 				x.naming = append(x.naming, apex)
 			}
-			x.getsNone = len(x.kept) == len(zones) && !c.Config().HasSecondaries()
+			x.getsNone = len(x.kept) == len(zones) && !c.Config().HasSecondaries() && !c.Config().StarvesOnPurpose()
 		}
 	}
 	return slices.SortedFunc(maps.Values(found), func(x, y *Excluded) int { return x.Secondary.Compare(y.Secondary) })
+}
+
+// trustsAll reports whether a private zone goes to all its peers, as on a hidden primary.
+func (c *Current) trustsAll(z *Zone) bool {
+	return !slices.ContainsFunc(z.Allow, func(p transfer.Peer) bool { return !c.IsMemberKey(p.Key) && !slices.Contains(z.trusted.Allow, p) })
 }
 
 // listPeers returns the single addresses in a zone's transfer settings, and the name servers that may be secondaries too.

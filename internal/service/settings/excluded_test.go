@@ -39,7 +39,9 @@ func TestMissedZones(t *testing.T) {
 		{byKey, listed, own, false},
 		{byKey, "corp.example: {query-allow: [10.0.0.0/8], transfer: " + byKey + "}", own, false},
 		{byNS, "corp.example: {query-allow: [10.0.0.0/8], transfer: " + byNS + "}", own, false},
-		{byKey, `"*": {query-allow: [10.0.0.0/8]}`, own, false},
+		{byKey, `"*": {query-allow: [10.0.0.0/8], transfer: ` + byKey + "}", own, false},
+		{byKey, `"*": {query-allow: [10.0.0.0/8], transfer: ` + byKey + "}, " + private, own, true},
+		{byKey, `"*": {query-allow: [10.0.0.0/8], transfer: {}}`, provider, false},
 		{byKey, "other.example: {query-allow: [10.0.0.0/8]}", own, false},
 	} {
 		missed := listMissed(t, "transfer: "+c.transfer+"\nzone: {"+c.entries+"}\n", soa+"@ NS "+c.nameServer+"\n", shop)

@@ -24,12 +24,3 @@ func FindHeldRemovals(was, next *config.Config, zonesDir string) []config.Second
 	files := sync.OnceValue(zonedir.NewFinder(zonesDir, zonedir.Layout{Names: next.FileNames(), Detect: next.DetectZones}).Zones)
 	return slices.DeleteFunc(was.DroppedSecondaries(next), func(s config.Secondary) bool { return files()[zonefile.Apex(s.Zone)] })
 }
-
-// DescribeHiding returns the harm of becoming a hidden primary, or else of ceasing to be one. It follows "this change".
-func DescribeHiding(becomes bool) string {
-	if becomes {
-		return "makes the server a hidden primary, which sends this and all other private zones to every secondary"
-	}
-	return "withdraws this and all other private zones from the top-level transfer, because a server with a public zone is no hidden primary " +
-		`(to keep sending them, also list those peers in each entry that has a query-allow)`
-}

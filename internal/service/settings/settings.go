@@ -33,11 +33,10 @@ type Current struct {
 	// Guard restricts the addresses that zones can make us contact.
 	Guard *egress.Guard
 
-	config  atomic.Pointer[config.Config]
-	zones   atomic.Pointer[Zones]
-	keys    atomic.Pointer[tsig.Keyring]
-	role    atomic.Pointer[standing]
-	sharing atomic.Uint32
+	config atomic.Pointer[config.Config]
+	zones  atomic.Pointer[Zones]
+	keys   atomic.Pointer[tsig.Keyring]
+	role   atomic.Pointer[standing]
 	// connections holds the connections to primaries.
 	connections fetch.Pool
 	// unwanted holds the apexes of former secondary zones that no file provides.

@@ -220,7 +220,7 @@ func (vs *Commands) writeFile(apex wire.Domain, out *control.WriteResult) error 
 		return err
 	}
 	out.File = path
-	if publish.CarriedList(vs.Publisher.Serving(apex)) != nil && vs.Settings.Zones().Zone(apex).Access.IsPublic() {
+	if z := vs.Publisher.Serving(apex); publish.CarriedList(z) != nil && vs.Publisher.QueryACLs.Discloses(z, vs.Settings.Zones().Zone(apex).Access) {
 		return fmt.Errorf("%s has private records, but no query-allow, so writing them to %s would disclose them: %s",
 			out.Zone, path, vs.Settings.Workflows().Config.Apply("first restore its query-allow"))
 	}

@@ -149,7 +149,7 @@ func (vs *Commands) restoreRemoved(z *zone.Zone, res control.RestoreResult) (con
 	case vs.Settings.Config().Fleet.Follows(): // the file would not be loaded, and would stand in the way of a pull
 		return res, fmt.Errorf("only the primary can restore %s: %s",
 			res.Zone, res.Workflow.Revert("run geodns promote here first, or bring its file back from git"))
-	case vs.Publisher.QueryACLs.Memory(z.Domain()).Closed && vs.Settings.Zones().Zone(z.Domain()).Access.IsPublic():
+	case vs.Publisher.QueryACLs.Discloses(z, vs.Settings.Zones().Zone(z.Domain()).Access):
 		return res, fmt.Errorf("%s was private, and would come back open to everyone: %s; geodns zone export %[1]s prints its records",
 			res.Zone, res.Workflow.Revert(problem.InPlace.Apply("first restore its query-allow")))
 	}

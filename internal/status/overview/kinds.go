@@ -45,6 +45,7 @@ const (
 	kindPrimary    = control.KindPrimary
 	kindSecondary  = "secondary"
 	kindLacksZone  = "secondary-lacks-zone"
+	kindStarved    = "secondaries-starved"
 	kindRefresh    = "refresh"
 	kindAddress    = "fleet-address"
 	kindEtcd       = "etcd"
@@ -257,6 +258,10 @@ func declareKinds() map[string]kind {
 			patience: usualLag,
 		},
 		kindLacksZone: {level: notice, runbook: general + "#a-secondary-is-behind", about: ofServers},
+		kindStarved: {
+			level: critical, runbook: "access.md#a-hidden-primary",
+			headline: "The secondaries get no zones from this server.", affected: "Yes. They miss changes and failovers, and their copies will expire.",
+		},
 		kindRefresh: {
 			level: warning, runbook: general + "#a-secondary-cannot-refresh", explains: staleCodes(), servers: failingPrimaries,
 			causes:   networkOr(kindSilent, kindAddress, kindRelayed, kindPrimary, kindStopped),

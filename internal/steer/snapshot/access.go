@@ -13,7 +13,12 @@ type Access struct {
 	// Catalog is true if the zone lists other zones, some of which may be private.
 	Catalog bool
 	// Disputed is true if a member's configuration and the primary have different lists for the zone.
+	// It is also true while the primary holds what LosesCover reports.
 	Disputed bool
+	// Withheld is true if the list keeps the zone from the peers of a wider private entry. A version carries it with the list.
+	Withheld bool
+	// HandedOn is true if the list is that of such a wider entry. Only the configuration has it.
+	HandedOn bool
 }
 
 // Admits reports whether queries from an address are answered.
@@ -32,8 +37,11 @@ func (a *Access) Admits(from netip.Addr) bool {
 // IsPublic reports whether a admits everyone.
 func (a *Access) IsPublic() bool { return a == nil || !a.Private }
 
-// Covers reports whether a admits every address that b does, so that b's zone may repeat its data.
-func (a *Access) Covers(b *Access) bool {
+// Covers reports whether a zone with a reaches everyone that one with b does, so that b's zone may repeat its data.
+func (a *Access) Covers(b *Access) bool { return a.admitsAll(b) && !a.LosesCover(b) }
+
+// admitsAll reports whether a admits every address that b does.
+func (a *Access) admitsAll(b *Access) bool {
 	if a.IsPublic() || a.Equal(b) {
 		return true
 	}
@@ -47,7 +55,8 @@ func (a *Access) Equal(b *Access) bool {
 	if a == nil || b == nil {
 		return a == b
 	}
-	return a.Private == b.Private && a.Catalog == b.Catalog && a.Disputed == b.Disputed && slices.Equal(a.Networks, b.Networks)
+	return a.Private == b.Private && a.Catalog == b.Catalog && a.Disputed == b.Disputed && a.Withheld == b.Withheld &&
+		slices.Equal(a.Networks, b.Networks)
 }
 
 // Within returns an Access for the addresses that both a and limit admit. That is a itself if limit covers it.
@@ -56,7 +65,9 @@ func (a *Access) Within(limit *Access) *Access {
 		return a
 	}
 	both := &Access{Private: true, Catalog: a != nil && a.Catalog}
-	if a.Covers(limit) {
+	both.Withheld = a.IsWithheld() || limit.Withheld
+	both.HandedOn = !both.Withheld && a != nil && a.HandedOn
+	if a.admitsAll(limit) {
 		both.Networks = limit.Networks
 		return both
 	}
@@ -74,13 +85,24 @@ func (a *Access) Within(limit *Access) *Access {
 	return both
 }
 
+// IsWithheld returns Withheld. a may be nil.
+func (a *Access) IsWithheld() bool { return a != nil && a.Withheld }
+
+// LosesCover reports whether next sends a zone to the peers that a has kept it from, because the zone's entry is gone.
+func (a *Access) LosesCover(next *Access) bool {
+	return a.IsWithheld() && next != nil && next.HandedOn
+}
+
 // MarkDisputed returns a, as Disputed if configured and sent are two different lists.
 func (a *Access) MarkDisputed(configured, sent *Access) *Access {
 	if configured.IsPublic() || sent.IsPublic() || (configured.Covers(sent) && sent.Covers(configured)) {
 		return a
 	}
-	return &Access{Private: true, Networks: a.Networks, Disputed: true}
+	return &Access{Private: true, Networks: a.Networks, Disputed: true, Withheld: sent.Withheld}
 }
+
+// IsPublished reports whether strangers or a wider entry's peers get a zone.
+func (a *Access) IsPublished() bool { return a.IsOpen() || a.HandedOn }
 
 // IsOpen reports whether a admits everyone, or at least a whole address family.
 func (a *Access) IsOpen() bool {
@@ -89,7 +111,7 @@ func (a *Access) IsOpen() bool {
 
 // ShutsOut reports whether a turns away the public that was admitted, or all of the networks.
 func (a *Access) ShutsOut(was *Access) bool {
-	if a.Covers(was) || a.IsOpen() {
+	if a.admitsAll(was) || a.IsOpen() {
 		return false
 	}
 	return was.IsPublic() || !slices.ContainsFunc(a.Networks, func(n netip.Prefix) bool { return slices.ContainsFunc(was.Networks, n.Overlaps) })

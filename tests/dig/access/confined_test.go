@@ -62,15 +62,17 @@ func TestWhoGetsPrivateZones(t *testing.T) {
 	const corp = "corp.example: {" + private + "}"
 	zones := map[string]string{"shop.example.": head, "corp.example.": head, "lab.corp.example.": head}
 	for name, c := range map[string]struct{ config, want string }{
-		"top level":       {peer + "\nzone: {" + corp + "}", "shop"},
-		"all zones":       {`zone: {"*": {` + peer + "}, " + corp + "}", "shop"},
-		"wider pattern":   {`zone: {"*.example": {` + peer + "}, " + corp + "}", "shop"},
-		"wider list":      {`zone: {"*.example": {query-allow: [127.0.0.0/24], ` + peer + "}, " + corp + "}", "shop"},
-		"own entry":       {"zone: {corp.example: {" + private + ", " + peer + "}}", "corp lab.corp"},
-		"narrower entry":  {"zone: {" + corp + ", lab.corp.example: {" + peer + "}}", "lab.corp"},
-		"may query":       {peer + "\nzone: {corp.example: {query-allow: [" + outside + "]}}", labels},
-		"hidden primary":  {peer + "\n" + `zone: {"*": {query-allow: []}, ` + corp + "}", labels},
-		"one public zone": {peer + "\n" + `zone: {"*": {` + private + "}, shop.example: {" + everyone + "}}", "shop"},
+		"top level":        {peer + "\nzone: {" + corp + "}", "shop"},
+		"all zones":        {`zone: {"*": {` + peer + "}, " + corp + "}", "shop"},
+		"wider pattern":    {`zone: {"*.example": {` + peer + "}, " + corp + "}", "shop"},
+		"wider list":       {`zone: {"*.example": {query-allow: [127.0.0.0/24], ` + peer + "}, " + corp + "}", "shop"},
+		"own entry":        {"zone: {corp.example: {" + private + ", " + peer + "}}", "corp lab.corp"},
+		"narrower entry":   {"zone: {" + corp + ", lab.corp.example: {" + peer + "}}", "lab.corp"},
+		"may query":        {peer + "\nzone: {corp.example: {query-allow: [" + outside + "]}}", labels},
+		"hidden primary":   {peer + "\n" + `zone: {"*": {query-allow: [], ` + peer + "}, " + corp + "}", "shop"},
+		"all private":      {peer + "\n" + `zone: {"*": {query-allow: [], transfer: {}}, ` + corp + "}", ""},
+		"public over IPv4": {peer + "\n" + `zone: {"*": {` + private + "}, shop.example: {query-allow: [0.0.0.0/0]}}", "shop"},
+		"one public zone":  {peer + "\n" + `zone: {"*": {` + private + "}, shop.example: {" + everyone + "}}", "shop"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := start(t, "catalog: {produce: catalog.test}\n"+c.config+"\n", zones, "shop.example.", "corp.example.", "lab.corp.example.")
@@ -94,15 +96,14 @@ func TestWhoGetsPrivateZones(t *testing.T) {
 func TestHeldChangeKeepsPeers(t *testing.T) {
 	t.Parallel()
 	const top, labels = "transfer: {allow: [\"key:all.\"]}\n", "shop corp"
-	const corp, hidden = "zone: {corp.example: {" + private + "}}\n", `zone: {"*": {` + private + "}}\n"
+	const own, star = "corp.example: {" + private + "}", `"*": {` + private + `, transfer: {allow: ["key:all."]}}`
+	const corp, hidden, hiddenWithCorp = "zone: {" + own + "}\n", "zone: {" + star + "}\n", "zone: {" + star + ", " + own + "}\n"
 	zones := map[string]string{"shop.example.": head, "corp.example.": head}
-	const excepted = `zone: {"*": {` + private + "}, shop.example: {" + everyone + "}}\n"
 	for name, c := range map[string]struct{ before, after, want, confirmed string }{
-		"mistyped entry":      {corp, strings.Replace(corp, "corp", "crop", 1), "shop", labels},
-		"one list for all":    {corp, hidden, "shop", labels},
-		"hidden primary ends": {hidden, "", labels, labels},
-		"last exception goes": {excepted, hidden, "shop", labels},
-		"first exception":     {hidden, strings.Replace(excepted, "shop", "new", 1), labels, ""},
+		"mistyped entry":         {corp, strings.Replace(corp, "corp", "crop", 1), "shop", labels},
+		"hidden, mistyped entry": {hiddenWithCorp, strings.Replace(hiddenWithCorp, "corp.example", "corp", 1), "shop", labels},
+		"hidden, dropped entry":  {hiddenWithCorp, hidden, "shop", labels},
+		"hidden, other list":     {strings.Replace(hiddenWithCorp, own, "corp.example: {query-allow: [10.0.0.0/8]}", 1), hidden, "shop", labels},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := start(t, top+c.before, zones, "shop.example.", "corp.example.")
@@ -123,37 +124,57 @@ func TestActsThatOpenNothing(t *testing.T) {
 	awaitCorp := func(s *server) {
 		s.eventually("the office gets the zone", func() bool { return strings.Contains(s.ask(office, "corp.example.", dns.TypeNS), "NOERROR") })
 	}
+	const hidden = top + `zone: {"*": {` + private + `, transfer: {allow: ["key:all."]}}`
 	t.Run("last public zone goes", func(t *testing.T) {
-		const hidden = top + `zone: {"*": {` + private + "}"
-		s := start(t, hidden+", shop.example: {"+everyone+"}}\nwatch: off\n", map[string]string{"shop.example.": head, "corp.example.": head}, "corp.example.")
+		const closed = top + `zone: {"*": {` + private + ", transfer: {}}"
+		s := start(t, closed+", shop.example: {"+everyone+"}}\nwatch: off\n", map[string]string{"shop.example.": head, "corp.example.": head}, "corp.example.")
 		if err := os.Remove(s.path("zones/shop.example.zone")); err != nil {
 			t.Fatal(err)
 		}
-		shows(t, "the reload", s.reloadHeld(hidden+"}\nwatch: off\n"), "makes the server a hidden primary")
+		s.reloadHeld(closed + "}\nwatch: off\n")
+		s.geodns("reload", "--force")
 		s.requireTransfers("after the removal", provider, "corp", "")
 	})
-	t.Run("new zone while a hidden primary ends", func(t *testing.T) {
-		s := start(t, top+`zone: {"*": {query-allow: []}}`+"\n", map[string]string{"shop.example.": head}, "shop.example.")
-		s.reloadHeld(top + "zone: {" + corp + "}\n")
+	t.Run("new zone with a mistyped entry on a hidden primary", func(t *testing.T) {
+		s := start(t, hidden+"}\nwatch: off\n", map[string]string{"shop.example.": head}, "shop.example.")
 		s.write("zones/corp.example.zone", head)
-		awaitCorp(s)
+		shows(t, "the reload", s.reloadHeld(hidden+", corp: {"+private+"}}\nwatch: off\n"), "the private entry corp. matches no zone")
 		s.requireTransfers("during the hold", provider, "shop corp", "shop")
 	})
-	t.Run("copy arrives after the start", func(t *testing.T) {
+	t.Run("copy loses its entry on a hidden primary", func(t *testing.T) {
 		source := start(t, top, map[string]string{"corp.example.": head})
-		const hidden = top + `zone: {"*": {` + private + "}"
-		const exception = ", shop.example: {" + everyone + "}"
 		copies := fmt.Sprintf("}\nsecondary: [{zone: corp.example, primaries: [%q], key: all.}]\n", source.Addr())
-		s := start(t, hidden+exception+"}\n", map[string]string{"shop.example.": head})
-		s.reconfigure(hidden + exception + copies)
+		s := start(t, hidden+", "+corp+copies, map[string]string{"shop.example.": head}, "shop.example.")
 		awaitCorp(s)
-		shows(t, "the reload", s.reloadHeld(hidden+copies), "makes the server a hidden primary")
-		s.requireTransfers("during the hold", provider, "corp", "")
+		shows(t, "the reload", s.reloadHeld(hidden+copies), "sends a private zone to the secondaries")
+		s.requireTransfers("during the hold", provider, "shop corp", "shop")
+		s.restart(hidden+copies, "shop.example.")
+		awaitCorp(s)
+		s.requireTransfers("after a restart", provider, "shop corp", "shop")
+		s.geodns("reload", "--force")
+		s.requireTransfers("after the confirmation", provider, "shop corp", "shop corp")
+	})
+	t.Run("rollback on a hidden primary", func(t *testing.T) {
+		s := start(t, hidden+", "+corp+"}\nwatch: off\n", map[string]string{"corp.example.": head + "payroll A 10.0.0.1\n"}, "corp.example.")
+		s.write("zones/corp.example.zone", head)
+		s.configure(hidden + "}\nwatch: off\n")
+		s.geodns("reload", "--force")
+		s.requireTransfers("after the confirmation", provider, "corp", "corp")
+		s.geodns("zone", "rollback", "corp.example", "1", "--force")
+		shows(t, "the office", s.ask(office, "payroll.corp.example.", dns.TypeA), "10.0.0.1")
+		s.requireTransfers("after the rollback", provider, "corp", "")
+	})
+	t.Run("ALIAS on a hidden primary", func(t *testing.T) {
+		files := map[string]string{"shop.example.": head, "corp.example.": head + "payroll A 10.0.0.1\n"}
+		s := start(t, hidden+", "+corp+"}\nwatch: off\n", files, "shop.example.", "corp.example.")
+		s.write("zones/shop.example.zone", head+"pay ALIAS payroll.corp.example.\n")
+		run(t, nil, "reload", "--force", "--socket", s.path("c.sock"))
+		shows(t, "the provider's copy", s.ask(provider, "shop.example.", dns.TypeAXFR), "NOERROR", "!10.0.0.1")
 	})
 	t.Run("list for all is undone", func(t *testing.T) {
 		s := start(t, top+"watch: off\n", map[string]string{"shop.example.": head})
 		s.write("zones/corp.example.zone", head)
-		s.reloadHeld(top + "watch: off\n" + `zone: {"*": {query-allow: [10.0.0.0/8]}, ` + corp + "}\n")
+		s.reloadHeld(top + "watch: off\n" + `zone: {"*": {query-allow: [10.0.0.0/8], transfer: {}}, ` + corp + "}\n")
 		s.reconfigure(top + "watch: off\nzone: {" + corp + "}\n")
 		s.reloadHeld(top + "watch: off\nzone: {" + strings.Replace(corp, "corp", "crop", 1) + "}\n")
 		s.requireTransfers("after the typo", provider, "shop corp", "shop")
@@ -173,11 +194,9 @@ func TestActsThatOpenNothing(t *testing.T) {
 		const settings = "watch: off\nzone: {"
 		s := start(t, settings+"}\n", map[string]string{"shop.example.": head})
 		s.write("zones/corp.example.zone", head)
-		s.write("zones/store.example.zone", head)
-		typo := settings + strings.Replace(corp, "corp", "crop", 1) + "}\n"
-		shows(t, "the reload", s.reloadHeld(typo), "crop.example", "geodns zone reload corp.example. --force")
+		typo := settings + strings.Replace(corp, "corp.example", "intranet", 1) + "}\n"
+		shows(t, "the reload", s.reloadHeld(typo), "intranet", "geodns zone reload corp.example. --force")
 		shows(t, "after the typo", s.ask(stranger, "corp.example.", dns.TypeNS), "!NOERROR")
-		shows(t, "another new zone", s.ask(stranger, "store.example.", dns.TypeNS), "NOERROR")
 		s.restart(typo, "corp.example.")
 		shows(t, "after a restart", s.ask(stranger, "corp.example.", dns.TypeNS), "!NOERROR")
 		s.reconfigure(settings + corp + "}\n")
@@ -192,7 +211,7 @@ func TestActsThatOpenNothing(t *testing.T) {
 	})
 	t.Run("mistyped entry before the reload", func(t *testing.T) {
 		s := start(t, "", map[string]string{"shop.example.": head})
-		typo := "zone: {" + strings.Replace(corp, "corp", "crop", 1) + "}\n"
+		typo := "zone: {" + strings.Replace(corp, "corp.example", "corp", 1) + "}\n"
 		s.configure(typo)
 		s.write("zones/corp.example.zone", head)
 		s.eventually("the file is read", func() bool { return strings.Contains(s.Log(), "corp.example") })
@@ -209,6 +228,18 @@ func TestActsThatOpenNothing(t *testing.T) {
 		s.reconfigure("")
 		shows(t, "after the revert", s.ask(stranger, "corp.example.", dns.TypeNS), "NOERROR")
 	})
+}
+
+// A rebuilt server must come up, and an entry that a zone below it uses is no leftover.
+func TestSparePrivateEntries(t *testing.T) {
+	t.Parallel()
+	const used = "watch: off\nzone: {corp.example: {" + private + `}, "*.later.example": {` + private + "}"
+	s := start(t, used+", retired.example: {"+private+"}}\n", map[string]string{"shop.example.": head, "lab.corp.example.": head}, "lab.corp.example.")
+	shows(t, "at the first start", s.ask(stranger, "shop.example.", dns.TypeNS), "NOERROR")
+	s.write("zones/bakery.example.zone", head)
+	shows(t, "the reload", s.reloadHeld(used+", retired.example: {"+private+"}}\n"), "retired.example", "!zone.corp.example")
+	s.reconfigure(used + "}\n")
+	shows(t, "without the leftover", s.ask(stranger, "bakery.example.", dns.TypeNS), "NOERROR")
 }
 
 func TestCatalogFollowsOpening(t *testing.T) {

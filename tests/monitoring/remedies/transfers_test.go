@@ -19,6 +19,18 @@ var primaryCases = []remedy{
 		peers := s.reports().find(`set transfer.notify to (\[.*\])`)
 		s.reload("transfer: {allow: [127.0.0.0/8], notify: " + peers + "}")
 	}},
+	{code: problem.SecondariesStarved, quick: true, play: func(l *lab) {
+		const peers, hidden = "transfer: {allow: [192.0.2.54]}", `zone: {"*": {query-allow: [127.0.0.0/8]`
+		s := l.server(peers, hidden+"}}").start()
+		s.reports().says(`copy the top-level transfer under "*"`)
+		s.reload(hidden + ", " + peers + "}}")
+	}},
+	{code: problem.PrivateZoneMissed, play: func(l *lab) {
+		const peers, private = "transfer: {allow: [192.0.2.54], notify: [192.0.2.54]}", "zone: {shop.example: {query-allow: [127.0.0.0/8]}}"
+		s := l.server(peers, private).zone("@ NS ns2", "ns2 A 192.0.2.54").start()
+		s.reports().says("remove those NS records")
+		s.zone().reload()
+	}},
 	{code: problem.DecisionsNotAllowed, play: func(l *lab) {
 		s := l.server(`transfer: {allow: ["key:key."]}`).zone(twoNodes, site1, site2, sticky+`; lead=self"`).start()
 		s.reports().says("add the secondaries' key to transfer.decisions")

@@ -1,0 +1,94 @@
+package config
+
+import (
+	"net/netip"
+	"slices"
+
+	"geodns/internal/base/humanize"
+	"geodns/internal/base/lists"
+)
+
+// If "*" is private, the peers of the top-level transfer get no zone. A hidden primary needs the opposite, so the
+// operator must say which is meant. Nothing here decides who gets a zone.
+
+// StarvedRemedy is the remedy for Config.StarvedPeers.
+const StarvedRemedy = `on a hidden primary, copy the top-level transfer under "*", beside query-allow; ` +
+	`to send them nothing, write "transfer: {}" there`
+
+// StarvedPeers returns the peers of the top-level transfer that can get no zone, unless "*" says that this is meant.
+func (c *Config) StarvedPeers() []Peer {
+	all := c.SettingsOf("*.")
+	isOpen := func(z Zone) bool { return z.isOpen() && z.Name != c.Catalog.Produce }
+	if !all.Private || all.hasTransfer || slices.ContainsFunc(c.ZoneList, isOpen) {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(c.Transfer.Allow), func(p Peer) bool {
+		isListed := slices.ContainsFunc(c.ZoneList, func(z Zone) bool { return z.Trusted.lists(p) })
+		return isListed || c.Fleet.IsMemberKey(p.Key) || all.admitsAll(c.Transfer.locate(p))
+	})
+}
+
+// DescribeStarved names StarvedPeers, or returns "" if there are none.
+func (c *Config) DescribeStarved() string {
+	peers := c.StarvedPeers()
+	if len(peers) == 0 {
+		return ""
+	}
+	names := humanize.List(lists.Map(peers, Peer.describe), humanize.MaxListed)
+	return "the top-level transfer sends no zone to " + names + `, because "*" makes all zones private`
+}
+
+// StarvesOnPurpose reports whether "*" is private, and has an empty transfer.
+func (c *Config) StarvesOnPurpose() bool {
+	all := c.SettingsOf("*.")
+	return all.Private && all.hasTransfer && len(all.Trusted.Allow) == 0
+}
+
+// checkStarved lets a server start, because its secondaries then keep their copies, and its own clients their answers.
+func (r *reader) checkStarved(c *Config) {
+	if text := c.DescribeStarved(); text != "" {
+		r.warnKey("transfer.allow", "%s; %s", text, StarvedRemedy)
+		r.warnings[len(r.warnings)-1].Unusable = true
+	}
+}
+
+func (p Peer) describe() string {
+	switch {
+	case p.Key != "":
+		return keyPrefix + p.Key
+	case p.Prefix.IsSingleIP():
+		return p.Prefix.Addr().String()
+	}
+	return p.Prefix.String()
+}
+
+// locate returns the addresses that a peer may have, or nil if the settings do not tell.
+func (t *Transfer) locate(p Peer) (networks []netip.Prefix) {
+	if p.Key == "" {
+		return []netip.Prefix{p.Prefix}
+	}
+	if t.NotifyNS {
+		return nil
+	}
+	for _, to := range t.Notify {
+		addr := to.Addr.Addr().Unmap()
+		needsKey := !slices.ContainsFunc(t.Allow, func(other Peer) bool { return other.Prefix.Contains(addr) })
+		if to.Key == p.Key || (to.Key == "" && needsKey) {
+			networks = append(networks, netip.PrefixFrom(addr, addr.BitLen()))
+		}
+	}
+	return networks
+}
+
+// admitsAll reports whether there are networks, and all their addresses may query a private zone.
+func (z *Zone) admitsAll(networks []netip.Prefix) bool {
+	isRefused := func(n netip.Prefix) bool {
+		return !slices.ContainsFunc(z.QueryAllow, func(allowed netip.Prefix) bool { return allowed.Bits() <= n.Bits() && allowed.Contains(n.Addr()) })
+	}
+	return len(networks) > 0 && !slices.ContainsFunc(networks, isRefused)
+}
+
+// isOpen reports whether a zone answers everyone in at least one address family.
+func (z *Zone) isOpen() bool {
+	return !z.Private || slices.ContainsFunc(z.QueryAllow, func(n netip.Prefix) bool { return n.Bits() == 0 })
+}
