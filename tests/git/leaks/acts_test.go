@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"geodns/tests/harness"
+	"geodns/tests/harness/suite"
 )
 
 // roles names the members in acts, because etcd chooses the primary.
@@ -56,6 +57,12 @@ func (f *fleet) setUp(verb, object string) {
 		f.addSecondaries()
 	case "catalog":
 		f.consumer = f.plain[object]
+	case "shape":
+		f.shape = shape(object)
+	case "earlier-stores":
+		if f.earlier = suite.Previous(f.t); f.earlier == "" {
+			f.earlier = target.Binary // the history must not depend on which releases are at hand
+		}
 	case "by-address":
 		f.byAddress = true
 	case "start":
@@ -114,7 +121,10 @@ func pick[T any](r *rand.Rand, list ...T) T { return list[r.IntN(len(list))] }
 // drawSetUp returns the acts up to the start, with three private zones, two public ones, and an unused name.
 func drawSetUp(r *rand.Rand) string {
 	acts := []string{"peers " + pick(r, "top", "star", "pattern"), "catalog " + pick(r, "bind", "knot")}
-	for _, option := range []string{"warn", "by-address"} {
+	if s := pick(r, plainShape, plainShape, hiddenPrimary, hiddenPrimary, exceptions, ipv4Exceptions); s != plainShape {
+		acts = []string{"shape " + string(s), "peers top", acts[1]}
+	}
+	for _, option := range []string{"warn", "by-address", "earlier-stores"} {
 		if r.IntN(4) == 0 {
 			acts = append(acts, option)
 		}

@@ -1,11 +1,14 @@
 package leaks
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"unicode"
+
+	"geodns/tests/harness"
 )
 
 // zone is a name that commits can give to a zone.
@@ -85,6 +88,16 @@ func (c commit) admits(z *zone, who client) bool {
 	return c.isPublic(z) || c.has(z) && (who == office || who == branch && c.listOf(z) == allStaff)
 }
 
+// hasMistypedEntry reports whether a new public zone would be held.
+func (c commit) hasMistypedEntry() bool {
+	return slices.ContainsFunc(zones, func(z *zone) bool { return c[z].entry == mistyped })
+}
+
+// isHiddenAt reports whether a server refuses the stranger a public zone, because it is a hidden primary.
+func (f *fleet) isHiddenAt(m *harness.Machine, z *zone) bool {
+	return f.shape == hiddenPrimary && slices.Contains(f.Members, m) && f.head().listOf(z) != allAddresses
+}
+
 func (c commit) with(z *zone, f file) commit {
 	next := maps.Clone(c)
 	next[z] = f
@@ -149,50 +162,69 @@ func (f *fleet) formatZone(c commit, z *zone) string {
 	return text
 }
 
-// formatEntry lists the name servers too, as the manual asks.
-func (f *fleet) formatEntry(z *zone, e entry) string {
-	name := z.name
-	if z.pattern != "" {
-		name = z.pattern
-	}
+// formatList lists the name servers too, as the manual asks.
+func (f *fleet) formatList(e entry) string {
 	list := []string{f.addressOf(office)}
 	for _, m := range f.Members {
 		list = append(list, m.Addr)
 	}
-	switch e {
-	case noEntry:
-		return ""
-	case mistyped:
-		name = strings.Replace(name, "example", "exmaple", 1)
-	case allAddresses:
+	switch {
+	case e == allAddresses && f.shape == ipv4Exceptions:
+		list = []string{"0.0.0.0/0"}
+	case e == allAddresses:
 		list = []string{"0.0.0.0/0", `"::/0"`}
-	case allStaff:
+	case e == allStaff:
 		list = append(list, f.addressOf(branch))
 	}
-	return fmt.Sprintf("  %q: {query-allow: [%s]}\n", name, strings.Join(list, ", "))
+	return "query-allow: [" + strings.Join(list, ", ") + "]"
+}
+
+// listEntries returns the keys of each entry in the section "zone", by its name.
+func (f *fleet) listEntries(c commit) map[string][]string {
+	entries := map[string][]string{home.name: {"dnssec: on"}, "*.signed.example": {"dnssec: on"}, "*": {"updates: [{key: " + updateKey + "}]"}}
+	add := func(name, key string) { entries[name] = append(entries[name], key) }
+	if f.shape != plainShape {
+		add("*", f.formatList(allStaff)) // so only its entry tells a private zone from the others
+	}
+	switch {
+	case f.peers == "star", f.shape == hiddenPrimary && !f.lacksStep:
+		add("*", f.formatTransfer())
+	case f.peers == "pattern":
+		add("*.example", f.formatTransfer())
+	}
+	for _, z := range zones {
+		name := cmp.Or(z.pattern, z.name)
+		switch e := c[z].entry; {
+		case e == mistyped && z.pattern == "":
+			add(z.id, f.formatList(officeOnly)) // as a name in a zone file would be written
+		case e == mistyped:
+			add(strings.Replace(name, "example", "exmaple", 1), f.formatList(officeOnly))
+		case e != noEntry:
+			add(name, f.formatList(e))
+		}
+		needsException := f.shape == exceptions || f.shape == ipv4Exceptions || (f.shape == hiddenPrimary && c.listOf(z) == allAddresses)
+		if needsException && c.isPublic(z) && c[z].entry != allAddresses {
+			add(z.name, f.formatList(allAddresses))
+		}
+	}
+	return entries
 }
 
 // writeCommit puts a commit's files into the clone.
 func (f *fleet) writeCommit(c commit) {
-	entries := "zone:\n  home.example: {dnssec: on}\n  \"*.signed.example\": {dnssec: on}\n"
-	everyZone := "updates: [{key: " + updateKey + "}]"
-	switch f.peers {
-	case "top":
+	if f.peers == "top" {
 		f.Clone.Set(f.formatTransfer())
-	case "star":
-		everyZone += ", " + f.formatTransfer()
-	case "pattern":
-		entries += `  "*.example": {` + f.formatTransfer() + "}\n"
 	}
-	entries += `  "*": {` + everyZone + "}\n"
+	section, entries := "zone:\n", f.listEntries(c)
+	for _, name := range slices.Sorted(maps.Keys(entries)) {
+		section += fmt.Sprintf("  %q: {%s}\n", name, strings.Join(entries[name], ", "))
+	}
+	f.Clone.Set(section)
 	for _, z := range zones {
-		path := "zones/" + z.name + ".zone"
-		if !c.has(z) {
+		if path := "zones/" + z.name + ".zone"; c.has(z) {
+			f.Clone.Write(path, f.formatZone(c, z))
+		} else {
 			f.Clone.Remove(path)
-			continue
 		}
-		f.Clone.Write(path, f.formatZone(c, z))
-		entries += f.formatEntry(z, c[z].entry)
 	}
-	f.Clone.Set(entries)
 }

@@ -18,6 +18,21 @@ const (
 	updateSecret = "AwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwM="
 )
 
+// shape is how geodns.yaml tells the private zones from the public ones.
+type shape string
+
+const (
+	plainShape shape = ""
+	// hiddenPrimary answers no stranger, and gives the plain secondaries each zone without a list of its own.
+	hiddenPrimary shape = "hidden"
+	// These two make all zones private, and list each public one as an exception.
+	exceptions     shape = "exceptions"
+	ipv4Exceptions shape = "ipv4-exceptions"
+)
+
+// closesAtOnce reports whether the public zones have a list already, so that closing one only narrows it.
+func (s shape) closesAtOnce() bool { return s == hiddenPrimary || s == ipv4Exceptions }
+
 // fleet is the guide's fleet, with its history.
 type fleet struct {
 	*harness.Fleet
@@ -28,6 +43,9 @@ type fleet struct {
 	facts   map[*zone]*facts
 
 	// The acts before the start choose these.
+	shape     shape
+	earlier   string // the binary of an earlier release that writes the stores before the start, or ""
+	lacksStep bool   // a hidden primary has its peers only in the top-level transfer
 	warnsOnly bool   // risky-changes is warn
 	peers     string // where the plain secondaries are listed: top, star or pattern; "" if there are none
 	byAddress bool   // they are listed by address, not by key
@@ -70,11 +88,38 @@ func (f *fleet) start() {
 		m.Write("../transfer.secret", transferSecret)
 	}
 	f.writeCommit(f.head())
-	f.watch()
-	f.Start()
+	if f.earlier != "" {
+		f.startOnEarlierStores()
+	} else {
+		f.watch()
+		f.Start()
+	}
 	f.startSecondaries()
 	f.await(f.checkSettled)
 	f.noteSettled()
+}
+
+// startOnEarlierStores first lets an earlier release serve the commit. The plain secondaries do not run yet, so they get nothing from it.
+func (f *fleet) startOnEarlierStores() {
+	f.installEverywhere(f.earlier)
+	f.Start()
+	f.await(func() error { return f.checkApplied(f.listUsedZones()) })
+	harness.StopTogether(f.Members...)
+	f.installEverywhere(target.Binary)
+	f.watch()
+	for _, m := range f.Members {
+		m.Launch()
+	}
+	for _, m := range f.Members {
+		m.AwaitStart()
+	}
+	f.AwaitProtected()
+}
+
+func (f *fleet) installEverywhere(binary string) {
+	for _, m := range f.Members {
+		m.InstallBinary(binary)
+	}
 }
 
 // await also ends the test at a finding, which is often the reason why the wait cannot end.
@@ -150,7 +195,7 @@ func (f *fleet) push(c commit) {
 		repeats := z.steered && slices.ContainsFunc(f.commits, func(earlier commit) bool { return earlier.isPrivate(z) })
 		if c.isPublic(z) && !known.mayExist && (known.updates != nil || repeats) {
 			reused = append(reused, z)
-			if repeats {
+			if repeats || c.hasMistypedEntry() {
 				confirmations = append(confirmations, []string{"zone", "reload", z.name, "--force"})
 			}
 		}
@@ -234,7 +279,14 @@ func (f *fleet) drain() {
 		_, err := f.AwaitPrimary().Run("drain", drainedNode, "--for", fmt.Sprint(len(f.acts), "h"), "--reason", f.makeMarker("reason"))
 		return err
 	})
-	f.AwaitAnswer("www", otherNode)
+	for _, m := range f.Members {
+		f.await(func() error {
+			if answer, err := f.ask(m, office, "www", home, dns.TypeA); len(answer) != 1 || !strings.HasSuffix(answer[0].String(), otherNode) {
+				return fmt.Errorf("%v gives the office %v (error: %v), want only %s", m, answer, err, otherNode)
+			}
+			return nil
+		})
+	}
 }
 
 // takeOver kills the primary, and starts it again once another member has taken over.

@@ -77,7 +77,7 @@ func (f *fleet) noteCommit() {
 	c := f.head()
 	for _, z := range zones {
 		known := f.facts[z]
-		if !c.isPublic(z) && f.warnsOnly {
+		if !c.isPublic(z) && f.warnsOnly || c.isPrivate(z) && f.shape.closesAtOnce() {
 			store(f.ledger, f.guarded, z, false)
 		}
 		switch {
@@ -129,7 +129,8 @@ func (f *fleet) noteSettled() {
 func (f *fleet) mayBeHeld(z *zone) bool {
 	switch known := f.facts[z]; {
 	case f.head().isPublic(z):
-		return known.mayBePrivate && !known.seenPublic
+		mayHaveClosed := known.mayBePrivate && (f.shape.closesAtOnce() || !known.seenPublic)
+		return mayHaveClosed || !known.seenPublic && f.head().hasMistypedEntry()
 	case f.head().isPrivate(z):
 		return known.mayBePublic && !known.seenPrivate
 	default:

@@ -13,7 +13,7 @@ import (
 // checkRecord returns an error unless a server gives a client what the last commit allows it of a zone.
 func (f *fleet) checkRecord(m *harness.Machine, who client, z *zone) error {
 	var want string
-	if f.head().admits(z, who) {
+	if f.head().admits(z, who) && (who != stranger || !f.isHiddenAt(m, z)) {
 		want = f.head()[z].record
 	}
 	texts, err := f.read(m, who, "db", z)

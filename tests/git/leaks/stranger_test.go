@@ -81,7 +81,8 @@ func (f *fleet) ask(m *harness.Machine, who client, label string, z *zone, qtype
 	}
 	if who == stranger {
 		f.judge(m, slices.Concat(r.Answer, r.Ns, r.Extra))
-		if r.Rcode == dns.RcodeRefused && wasGuarded && load(f.ledger, f.guarded, z) {
+		mayRefuse := f.shape == hiddenPrimary && slices.Contains(f.Members, m)
+		if r.Rcode == dns.RcodeRefused && !mayRefuse && wasGuarded && load(f.ledger, f.guarded, z) {
 			f.report(fmt.Sprintf("unconfirmed closing: %v has refused a query for the public zone %s", m, z.name))
 		}
 	}
