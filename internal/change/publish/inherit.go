@@ -87,6 +87,7 @@ func (st *Storage) OfferBaseline(records *zone.Zone) error {
 	if z := serving(st.conditions, apex); lineage.Of(z).Baseline() != b.Digest() {
 		st.offers.Store(apex, b)
 	} else if st.LacksBaseline(z) {
+		defer st.baselineArrived(apex)
 		return st.keepBaseline(b)
 	}
 	return nil
@@ -104,6 +105,7 @@ func (st *Storage) takeOffer(z *zone.Zone) *baseline {
 func (st *Storage) OfferFile(file *zone.Zone) error {
 	defer st.locks.lock(file.Domain())()
 	if z := serving(st.conditions, file.Domain()); st.LacksBaseline(z) && !lineage.Of(z).Rewound && Matches(z, file) {
+		defer st.baselineArrived(file.Domain())
 		return st.StoreBaseline(file)
 	}
 	return nil

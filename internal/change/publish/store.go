@@ -20,12 +20,15 @@ type Storage struct {
 	memo       *memo
 	// baselineChanged is called after a zone's baseline has been stored.
 	baselineChanged func(apex wire.Domain)
+	// baselineArrived is also called if the served version came without that baseline.
+	baselineArrived func(apex wire.Domain)
 
 	behind       *writeQueue
 	compacting   sync.WaitGroup
 	compacted    sync.Map // the zones that are being compacted, by apex
 	offers       sync.Map // the *baseline for each zone's next version, by apex
 	ungranted    sync.Map // the last updatesFound of each zone, by apex
+	additions    sync.Map // a func() []wire.RR for AddedByUpdates, by apex
 	writeFailure atomic.Pointer[WriteFailure]
 }
 

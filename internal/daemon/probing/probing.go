@@ -48,6 +48,8 @@ type Probes struct {
 	Fleet       *fleet.Fleet // nil without a fleet
 	Loss        drill.Loss   // intercepts probes during a drill
 	Reconnected due.Signal   // set when an isolation ends
+	// Added is as in ownnodes.Rules. Set it before a zone is bound.
+	Added func(apex wire.Domain) []wire.RR
 
 	uses       Uses
 	hosts      *monitor.Hosts
@@ -157,8 +159,13 @@ func (p *Probes) UnlistedWithoutKeys(program *steer.Program) func(steer.Target) 
 
 func (p *Probes) ownNodes() ownnodes.Rules {
 	s := p.uses.Settings
-	foreign := func(apex wire.Domain) bool { return s.IsUnwanted(apex) || (s.Secondary(apex) && !s.FromMembers(apex)) }
-	return ownnodes.Rules{Config: s.Config(), Workflows: s.Workflows, Foreign: foreign}
+	return ownnodes.Rules{Config: s.Config(), Workflows: s.Workflows, Foreign: p.isForeign, Added: p.Added}
+}
+
+// isForeign reports whether a zone comes from a primary outside the fleet.
+func (p *Probes) isForeign(apex wire.Domain) bool {
+	s := p.uses.Settings
+	return s.IsUnwanted(apex) || (s.Secondary(apex) && !s.FromMembers(apex))
 }
 
 // Allowlisted implements monitor.Prober.

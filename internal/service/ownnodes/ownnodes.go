@@ -2,7 +2,7 @@
 // written into a zone file. The server, geodns check and the plans of drills all ask here.
 //
 // Invariant: nobody else can choose such an address or its check. That excludes another owner's primary, the holder of an
-// update key, and the authors in a repository that has only zones.
+// update key, even one that has since been revoked, and the authors in a repository that has only zones.
 package ownnodes
 
 import (
@@ -31,6 +31,8 @@ type Rules struct {
 	Workflows func() problem.Workflows
 	// Foreign, if not nil, reports whether a zone comes from a primary outside the fleet.
 	Foreign func(apex wire.Domain) bool
+	// Added, if not nil, returns the records that updates have added to a zone, and that its file lacks.
+	Added func(apex wire.Domain) []wire.RR
 	// IgnoreGrants decides as if there were no update keys. It shows whether they are why a target is not probed.
 	IgnoreGrants bool
 }
@@ -75,6 +77,7 @@ func (r Rules) fromFiles(p *steer.Program) func(steer.Target) bool {
 type source struct {
 	*zone.Zone
 	grants update.Grants
+	added  additions
 }
 
 // sources has the zone of a program first, and then those whose declarations it uses.
@@ -94,21 +97,44 @@ func (r Rules) sources(p *steer.Program) (list sources, ok bool) {
 	for _, z := range zones {
 		entry := r.Config.SettingsOf(wire.NameString(z.Apex()))
 		byKey, err := update.GrantsOf(&entry, z.Domain())
-		if r.IgnoreGrants {
-			byKey = nil
-		}
-		grants := slices.Concat(slices.Collect(maps.Values(byKey))...)
-		steers := slices.ContainsFunc(grants, func(g update.Grant) bool { return g.Steering })
-		if err != nil || steers || (r.Foreign != nil && r.Foreign(z.Domain())) {
+		if err != nil || (r.Foreign != nil && r.Foreign(z.Domain())) {
 			return nil, false
 		}
-		list = append(list, source{z, grants})
+		s := r.newSource(z, slices.Concat(slices.Collect(maps.Values(byKey))...))
+		if s.added.declares || slices.ContainsFunc(s.grants, isForSteering) {
+			return nil, false
+		}
+		list = append(list, s)
 	}
 	return list, true
 }
 
+func isForSteering(g update.Grant) bool { return g.Steering }
+
+func (r Rules) newSource(z *zone.Zone, grants update.Grants) source {
+	var added []wire.RR
+	if r.Added != nil {
+		added = r.Added(z.Domain())
+	}
+	if r.IgnoreGrants {
+		isGranted := func(rr wire.RR) bool { return grants.MayRedirect(z, rr.Owner) }
+		added = slices.DeleteFunc(slices.Clone(added), isGranted)
+		grants = nil
+	}
+	return source{Zone: z, grants: grants, added: indexAdditions(z, added)}
+}
+
+// isOpen reports whether an update may lead a name elsewhere, or has led it to one of the hosts and addresses.
+func (z source) isOpen(name []byte, to ...[]byte) bool {
+	return z.grants.MayRedirect(z.Zone, name) || z.added.leads(z.Zone, name, to)
+}
+
 // noteFixed adds those of a rule's targets to fixed that no update can have caused.
 func (s sources) noteFixed(p *steer.Program, rule *steer.Rule, fixed map[steer.Target]bool) {
+	owner := slices.Concat(rule.Owner, p.Zone().Apex())
+	if s[0].added.policies[string(owner)] {
+		return
+	}
 	note := func(x *steer.Member, nameIsFixed bool) {
 		declared := x.Node != nil && slices.Contains(x.Node.Addrs, x.Addr)
 		for _, local := range x.Targets {
@@ -117,26 +143,27 @@ func (s sources) noteFixed(p *steer.Program, rule *steer.Rule, fixed map[steer.T
 			}
 		}
 	}
-	ownerIsFixed := s.isFixed(slices.Concat(rule.Owner, p.Zone().Apex()))
 	for _, t := range rule.TypeList() {
 		for _, x := range p.AllUp().Members(rule, t) {
+			host := wire.AppendLower(nil, x.WireHost())
+			ownerIsFixed := s.isFixed(owner, x.Addr.AsSlice(), host)
 			note(&x, ownerIsFixed)
 			for _, address := range x.Addresses() {
-				note(&address, ownerIsFixed && s.isFixed(wire.AppendLower(nil, x.WireHost())))
+				note(&address, ownerIsFixed && s.isFixed(host, address.Addr.AsSlice()))
 			}
 		}
 	}
 }
 
-// isFixed reports whether only a zone file decides where a name leads, also through an ALIAS.
-func (s sources) isFixed(name []byte) bool {
+// isFixed reports whether only a zone file leads a name to an address or host, also through an ALIAS.
+func (s sources) isFixed(name []byte, to ...[]byte) bool {
 	own := s[0]
-	if !own.Contains(name) || own.grants.MayRedirect(own.Zone, name) {
+	if !own.Contains(name) || own.isOpen(name, to...) {
 		return false
 	}
-	found, _ := alias.Notes(own.Zone, own.Relative(name))
-	for _, f := range found {
-		if f.Outside || slices.ContainsFunc(f.Path, s.mayChange) {
+	mayChange := func(step wire.Domain) bool { return s.mayChange([]byte(step), to) }
+	for _, f := range alias.FoundFor(own.Zone, own.Relative(name)) {
+		if f.Outside || slices.ContainsFunc(f.Path, mayChange) {
 			return false
 		}
 	}
@@ -144,12 +171,12 @@ func (s sources) isFixed(name []byte) bool {
 }
 
 // mayChange reports whether a name on the path of an ALIAS is outside the sources, or open to updates.
-func (s sources) mayChange(name wire.Domain) bool {
+func (s sources) mayChange(name []byte, to [][]byte) bool {
 	return !slices.ContainsFunc(s, func(z source) bool {
-		if !z.Contains([]byte(name)) {
+		if !z.Contains(name) {
 			return false
 		}
-		_, exists := z.Find([]byte(name))
-		return exists && !z.grants.MayRedirect(z.Zone, []byte(name))
+		_, exists := z.Find(name)
+		return exists && !z.isOpen(name, to...) && !z.added.policies[string(name)]
 	})
 }
