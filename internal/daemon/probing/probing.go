@@ -56,6 +56,7 @@ type Probes struct {
 	entries    atomic.Pointer[map[string]*probe.Entry] // the "checks" section, by entry name
 	held       *probe.Holder                           // keeps connections open between probes; may be nil
 	interfaces func() ([]net.Addr, error)              // this machine's addresses, read once
+	ownName    ownName
 }
 
 // New creates the monitor without starting it.
@@ -91,7 +92,7 @@ func (p *Probes) target(k monitor.Key, check *steertxt.Check) probe.Target {
 	}
 	return probe.Target{
 		Addr: k.Addr, Check: check, Entry: (*p.entries.Load())[check.Use], Sendable: p.uses.Settings.Config().ProbeSend,
-		Guard: guard, Reached: p.uses.Reached, Source: p.source(k.Addr), Subjects: &p.Subjects,
+		Guard: guard, Reached: p.uses.Reached, Source: p.source(k.Addr), ServerName: p.serverName,
 		Serves: func(host string) bool { return p.hosts.Serves(host, k.Addr) },
 	}
 }
@@ -294,12 +295,14 @@ func (p *Probes) Closed(a netip.Addr, check *steertxt.Check) bool {
 	if check.Port == 0 || p.uses.Answering() {
 		return false
 	}
-	local := func() bool {
-		list, _ := p.interfaces()
-		return a.IsLoopback() || slices.ContainsFunc(list, func(i net.Addr) bool { return strings.HasPrefix(i.String(), a.String()+"/") })
-	}
 	cfg := p.uses.Settings.Start
 	return slices.ContainsFunc(slices.Concat(cfg.Listen, cfg.TLS.Listen, []netip.AddrPort{cfg.HTTP}), func(at netip.AddrPort) bool {
-		return at.Port() == check.Port && (at.Addr() == a || (at.Addr().IsUnspecified() && local()))
+		return at.Port() == check.Port && (at.Addr() == a || (at.Addr().IsUnspecified() && p.isLocal(a)))
 	})
+}
+
+// isLocal reports whether an address is this machine's.
+func (p *Probes) isLocal(a netip.Addr) bool {
+	list, _ := p.interfaces()
+	return a.IsLoopback() || slices.ContainsFunc(list, func(i net.Addr) bool { return strings.HasPrefix(i.String(), a.String()+"/") })
 }

@@ -135,8 +135,9 @@ var checkDocs = []TagDoc{
 		Example: "expect=ESMTP",
 	},
 	{
-		Record: check, Tag: "helo", Values: "NAME", Default: "the name server's host name, or its address if that name has no domain",
-		Text: "The probe sends this host name in EHLO", Example: "helo=ns1",
+		Record: check, Tag: "helo", Values: "NAME", Example: "helo=ns1",
+		Default: "the name server's host name. If that has no domain, its name in a steered zone's NS records, or else its address",
+		Text:    "The probe sends this host name in EHLO",
 	},
 	{
 		Record: check, Tag: "mail", Values: "yes|no", Default: "no",

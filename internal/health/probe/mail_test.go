@@ -141,6 +141,13 @@ func TestHeloName(t *testing.T) {
 		if got := r.heloName(c); got != want {
 			t.Errorf("a machine named %s sends %s, want %s", name, got, want)
 		}
+		r.t.ServerName = func() string { return "ns1.example.org" }
+		if !fitsHelo(name, to.Check) {
+			want = "ns1.example.org"
+		}
+		if got := r.heloName(c); got != want {
+			t.Errorf("a machine named %s, which an NS record names, sends %s, want %s", name, got, want)
+		}
 		r.close()
 	}
 }

@@ -40,6 +40,8 @@ type Target struct {
 	Guard *egress.Guard
 	// Serves, if not nil, reports whether the zones served here give Addr to a host. A redirect may then lead to that host.
 	Serves func(host string) bool
+	// ServerName, if not nil, returns this name server's name in the zones, or "".
+	ServerName func() string
 	// Reached, if not nil, counts the limits that are reached.
 	Reached *limit.Counts
 }

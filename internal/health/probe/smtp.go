@@ -165,6 +165,12 @@ func (r *attempt) heloName(c net.Conn) string {
 	if name, err := os.Hostname(); err == nil && fitsHelo(name, r.c) {
 		return name
 	}
+	// Some servers delay a client that gives only its address.
+	if r.t.ServerName != nil {
+		if name := r.t.ServerName(); fitsHelo(name, r.c) {
+			return name
+		}
+	}
 	return literal(c)
 }
 

@@ -23,8 +23,10 @@ const (
 	MailFull
 	// MailFailed is a local error, such as a dead mail filter. Some servers reply the same to greylist a client.
 	MailFailed
-	// MailRefused says nothing about other senders. The server may limit this client, require a login, or be slow.
+	// MailRefused says nothing about other senders. The server may limit this client, or require a login.
 	MailRefused
+	// MailSlow means that no reply came in time. The server may be overloaded, or delay only this client.
+	MailSlow
 )
 
 // tryMail begins a mail transaction with the null sender, which the logout aborts. No reply fails the probe.
@@ -35,6 +37,9 @@ func (d *dialog) tryMail() *MailReply {
 	}
 	if err == nil {
 		return &MailReply{Outcome: MailAccepted}
+	}
+	if timedOut(err) {
+		return &MailReply{Outcome: MailSlow, Reason: clean(err.Error())}
 	}
 	return &MailReply{Outcome: sortMailFailure(reply), Reason: clean(err.Error())}
 }

@@ -1,6 +1,10 @@
 package probe
 
 import (
+	"bufio"
+	"context"
+	"io"
+	"net"
 	"testing"
 	"time"
 )
@@ -46,5 +50,24 @@ func TestProbePassesIfATriedMailGetsNoReply(t *testing.T) {
 	to.Check.TriesMail = true
 	if res := ask(t, to, plenty); !res.OK || res.Mail == nil || res.Mail.Outcome != MailRefused {
 		t.Errorf("Probe = %+v with %+v, want a success with a refused MAIL", res, res.Mail)
+	}
+}
+
+func TestSlowReplyToMailIsNoRefusal(t *testing.T) {
+	ctx, timeOut := context.WithCancel(t.Context())
+	defer timeOut()
+	silentAtMail := func(c net.Conn) {
+		lines := bufio.NewScanner(c)
+		for _, reply := range []string{"220 mx\r\n", "250 mx\r\n"} {
+			io.WriteString(c, reply)
+			lines.Scan()
+		}
+		timeOut()
+		lines.Scan()
+	}
+	to := target(t, serve(t, loopback4, silentAtMail), "type=smtp")
+	to.Check.TriesMail = true
+	if res := askUntil(ctx, t, to); !res.OK || res.Mail == nil || res.Mail.Outcome != MailSlow {
+		t.Errorf("Probe = %+v with %+v, want a success with a slow MAIL", res, res.Mail)
 	}
 }

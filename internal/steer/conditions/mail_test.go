@@ -123,6 +123,35 @@ func TestGreylistingDoesNotHideAFullQueue(t *testing.T) {
 	})
 }
 
+func TestSlowRepliesDoNotHideAFullQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := startMailFarm(t, probe.MailSlow, steerNodes("mx", "check=smtp; "+mailFailover))
+		for f.asked.Load() == 0 {
+			synctest.Sleep(time.Second)
+		}
+		f.reply(probe.MailFull)
+		f.wantNodes(time.Minute, "mx", "1 2") // although the first reply was slow
+		f.reply(probe.MailSlow)
+		f.wantNodes(10*time.Minute, "mx", "1 2") // the queue may still be full
+		f.reply(probe.MailAccepted)
+		f.wantNodes(5*time.Minute, "mx", "1")
+		f.asked.Store(0)
+		f.reply(probe.MailSlow)
+		f.wantNodes(time.Hour, "mx", "1")
+		f.wantAsked(15, 20)
+		f.reply(probe.MailFull)
+		f.wantNodes(5*time.Minute, "mx", "1 2")
+	})
+}
+
+func TestServerThatIsAlwaysSlowIsLeftAlone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := startMailFarm(t, probe.MailSlow, steerNodes("mx", "check=smtp; "+mailFailover))
+		f.wantNodes(2*time.Hour, "mx", "1")
+		f.wantAsked(4, 4)
+	})
+}
+
 func TestMailIsSentOnlyWhereItCanAddAnAddress(t *testing.T) {
 	for _, tags := range []string{"policy=all", mailFailover + "; failover=manual", mailFailover + "; failback=manual"} {
 		synctest.Test(t, func(t *testing.T) {

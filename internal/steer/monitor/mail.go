@@ -34,7 +34,9 @@ type mailState struct {
 	accepted bool // at least once
 	// deferrals and refusals count the replies in a row. Only deferrals concern other senders.
 	deferrals, refusals int
-	last                probe.MailReply
+	// timeouts counts the MAIL commands without a reply, since the server last accepted or deferred one.
+	timeouts int
+	last     probe.MailReply
 }
 
 // mail returns the state of the target's mail server, which its names share.
@@ -83,6 +85,9 @@ func (t *target) noteMail(log *slog.Logger, reply *probe.MailReply, now time.Tim
 		return
 	}
 	s := t.mail()
+	if reply.Outcome == probe.MailSlow && s.excuseTimeout(t.check.Every, now) {
+		return
+	}
 	wasDeferring := s.deferrals > 0
 	s.note(reply, t.check.Every, now)
 	log = log.With("address", t.key.Node(), "check", t.name, "zone", t.zone)
@@ -96,17 +101,33 @@ func (t *target) noteMail(log *slog.Logger, reply *probe.MailReply, now time.Tim
 	}
 }
 
+// backOff skips MAIL for twice as long after each failure in a row.
+func (s *mailState) backOff(earlierFailures int, every time.Duration, now time.Time) {
+	s.pause(min(mailPause<<min(earlierFailures, 8), deferringPause), every, now)
+}
+
+// excuseTimeout records a MAIL without a reply, and reports whether it is no refusal. A server that is short of room
+// may delay MAIL before it defers it. But one that has never accepted or deferred MAIL may always delay this client.
+func (s *mailState) excuseTimeout(every time.Duration, now time.Time) bool {
+	if hasReplied := s.accepted || s.deferrals > 0; !hasReplied && s.timeouts > 0 {
+		return false
+	}
+	s.backOff(s.timeouts, every, now)
+	s.timeouts++
+	return true
+}
+
 func (s *mailState) note(reply *probe.MailReply, every time.Duration, now time.Time) {
 	s.last = *reply
 	switch {
 	case reply.Outcome == probe.MailAccepted:
 		s.accepted = true
-		s.deferrals, s.refusals = 0, 0
+		s.deferrals, s.refusals, s.timeouts = 0, 0, 0
 	// A server that has never accepted MAIL may greylist it with the code of a local error.
 	case reply.Outcome == probe.MailFull, reply.Outcome == probe.MailFailed && s.accepted:
-		s.pause(min(mailPause<<min(s.deferrals, 8), deferringPause), every, now)
+		s.backOff(s.deferrals, every, now)
 		s.deferrals++
-		s.refusals = 0
+		s.refusals, s.timeouts = 0, 0
 	default:
 		s.deferrals = 0
 		s.refusals++
