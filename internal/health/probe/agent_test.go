@@ -95,6 +95,9 @@ func TestFile(t *testing.T) {
 	to.Entry = &Entry{Name: "state", File: name}
 	wantFail(t, ask(t, to, plenty), "the status file does not exist")
 	for _, tt := range agentTests {
+		if !isAgentLine(firstWord.FindString(tt.line)) {
+			continue // in a file, such a word names a node: see TestFileOfStates
+		}
 		if err := os.WriteFile(name, []byte(tt.line), 0o600); err != nil {
 			t.Fatal(err)
 		}

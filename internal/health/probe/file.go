@@ -32,8 +32,8 @@ var (
 	errUnlisted = errors.New("not listed in the status file")
 )
 
-// File reads the configured status file, which must exist. The first line is parsed like an agent's
-// reply, and an empty file means that the target is up. See stateIn for a file with a line for each target.
+// File reads the configured status file, which must exist. If it begins with a state, that line is parsed like an
+// agent's reply, and an empty file means that the target is up. See stateIn for a file with a line for each target.
 func (r *attempt) File() (string, error) {
 	e, err := r.t.entry()
 	if err != nil {
@@ -53,7 +53,7 @@ func (r *attempt) File() (string, error) {
 		return "", local("%s does not exist", e.File) // it may be about to be replaced
 	case f.err != nil:
 		return "", f.err
-	case e.Unlisted != "" || s.isList(r.t.Subjects.of(e)):
+	case e.Unlisted != "" || s.isList:
 		return r.stateIn(e, s)
 	}
 	return r.parseFile(f.text)

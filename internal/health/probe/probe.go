@@ -29,8 +29,6 @@ type Target struct {
 	Check *steertxt.Check
 	// Entry is the configuration entry named by Check.Use. If it is nil, checks that need one fail.
 	Entry *Entry
-	// Subjects, if not nil, has the nodes that a status file may name.
-	Subjects *Subjects
 	// Roots are the CAs used to verify certificates, unless Entry has some. If nil, the system roots
 	// are used.
 	Roots *x509.CertPool

@@ -6,7 +6,6 @@ import (
 	"iter"
 	"net/netip"
 	"regexp"
-	"slices"
 	"strings"
 )
 
@@ -16,8 +15,9 @@ type states struct {
 	lines map[string]string // agent lines, by address or lower-case node label
 	err   error
 	heads []string // the first word of each line, written like the keys of lines
-	// evident is set if the form of the file shows that it is a list, whatever the nodes are called.
-	evident bool
+	// isList is false if the file begins with a state, which then applies to all nodes. Any other word names a node,
+	// even if no node has that name, because a typo must not mark them all down.
+	isList bool
 }
 
 const statePair = `"?([^\s"=,]+)"?\s*=>?\s*"?((?i:up|down))(?:/\d+)?"?[\s,]*`
@@ -27,7 +27,7 @@ var (
 	onePair   = regexp.MustCompile(statePair)
 	onlyPairs = regexp.MustCompile(`^(?:` + statePair + `)+$`)
 	namedLine = regexp.MustCompile(`^([^\s"=,]+)(\s*=>\s*|\s+)(\w.*)$`)
-	twoWords  = regexp.MustCompile(`^[\w.-]+\s+\w+$`)
+	assigns   = regexp.MustCompile(`^"?[^\s"=,]+"?\s*=`) // a node may be named like a state
 	firstWord = regexp.MustCompile(`[^\s"=,]+`)
 )
 
@@ -47,34 +47,6 @@ func stateLines(text string) iter.Seq2[int, string] {
 	}
 }
 
-// listsStates reports whether a status file begins with the state of an address or node, and not with one for all.
-func listsStates(text string) bool {
-	for _, line := range stateLines(text) {
-		m := namedLine.FindStringSubmatch(line)
-		if m == nil {
-			return onlyPairs.MatchString(line)
-		}
-		_, err := netip.ParseAddr(m[1])
-		return err == nil || strings.Contains(m[2], "=>") || onlyPairs.MatchString(line)
-	}
-	return false
-}
-
-// isList reports whether the file has states for single nodes. Only the labels of the nodes can tell
-// "web1 down" from "service down".
-func (s *states) isList(known func(name string) bool) bool {
-	if s.evident {
-		return true
-	}
-	if len(s.heads) == 0 || isAgentLine(s.heads[0]) {
-		return false
-	}
-	return slices.ContainsFunc(s.heads, func(name string) bool {
-		_, err := netip.ParseAddr(name)
-		return err == nil || known(name)
-	})
-}
-
 // subjectName returns the canonical form of an address or label, which may be followed by a colon.
 func subjectName(word string) string {
 	bare := strings.TrimSuffix(word, ":")
@@ -88,11 +60,12 @@ func subjectName(word string) string {
 
 func parseStates(text string) *states {
 	s := &states{text: text, lines: map[string]string{}}
-	table := true // each line so far has two words, and the first is not a state
 	for number, line := range stateLines(text) {
 		head := subjectName(cmp.Or(firstWord.FindString(line), line))
+		if len(s.heads) == 0 {
+			s.isList = !isAgentLine(head) || assigns.MatchString(line)
+		}
 		s.heads = append(s.heads, head)
-		table = table && twoWords.MatchString(line) && !isAgentLine(head)
 		if onlyPairs.MatchString(line) {
 			for _, m := range onePair.FindAllStringSubmatch(line, -1) {
 				s.lines[subjectName(m[1])] = strings.ToLower(m[2])
@@ -103,7 +76,6 @@ func parseStates(text string) *states {
 			s.err = fmt.Errorf("line %d is not valid; write an address or node and its state, as in: 192.0.2.10 => down", number)
 		}
 	}
-	s.evident = listsStates(text) || (table && len(s.lines) > 1)
 	return s
 }
 

@@ -26,7 +26,7 @@ func TestUnmatchedStates(t *testing.T) {
 		"WEB1 down\n127.0.0.2: up\n":   "[]",
 		"web1 down\nwbe2 down\n::9 up": "::9",
 		"wbe2 => down\n":               "wbe2",
-		"wbe2 down\n":                  "applies to all nodes",
+		"wbe2 down\n":                  "wbe2",
 		"up\nweb2 => down\n":           "applies to all nodes",
 	} {
 		e.states(text)
@@ -73,8 +73,13 @@ func TestFileOfStates(t *testing.T) {
 		{"# state\nup\n", "", "up"},
 		{"; web2 => down\n", "", "up"},
 		{"; state\nup\n", "", "up"},
-		{"status: down\n", "", "down"},
-		{"service down\nback up at noon\n", "", "down"},
+		{"wbe1 down\n", "", "up"},
+		{"wbe1: drain\n", "", "up"},
+		{"192.0.2.300 down for repair\n", "", "up"},
+		{"wbe1 down for repair\nwbe2 50%\n", "", "up"},
+		{"wbe1 dwon\n", "", "line 1 is not valid"},
+		{"upp\n", "", "line 1 is not valid"},
+		{"maint => down\n", "", "up"},
 		{"down for repair\nweb1 is up next\n", "", "down"},
 		{"", UnlistedDown, "down"},
 		{"127.0.0.1 => DOWN\n127.0.0.2 => DWON\n", "", "line 2 is not valid"},
@@ -86,7 +91,6 @@ func TestFileOfStates(t *testing.T) {
 		}
 		to := target(t, netip.AddrPortFrom(loopback4, 0), "type=file; use=state")
 		to.Entry, to.Check.Node = &Entry{Name: "state", File: name, Unlisted: tt.unlisted}, "web1"
-		to.Subjects = twoNodes()
 		if tt.text == missing {
 			to.Entry.File += ".absent"
 		}

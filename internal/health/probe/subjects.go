@@ -39,35 +39,26 @@ func (s *Subjects) Count(a netip.Addr, c *steertxt.Check, n int) {
 	}
 }
 
-// of returns a function that reports whether an entry has a subject. s may be nil.
-func (s *Subjects) of(e *Entry) func(name string) bool {
-	return func(name string) bool {
-		if s == nil {
-			return false
-		}
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		return s.targets[subject{e.Name, name}] > 0
-	}
-}
-
 // Problems warns of the names without an effect in an entry's status file, as it was last read.
 func (s *Subjects) Problems(e *Entry) []problem.Problem {
 	e.mu.Lock()
-	file, known := e.parsed, s.of(e)
+	file := e.parsed
 	e.mu.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	known := func(name string) bool { return s.targets[subject{e.Name, name}] > 0 }
 	if file == nil || len(file.heads) == 0 || !known("") {
 		return nil
 	}
 	warn := func(text, remedy string) []problem.Problem {
 		return []problem.Problem{{Code: problem.StatusFileUnmatched, Text: humanize.Text("the status file " + e.File + text), Remedy: remedy}}
 	}
-	if e.Unlisted != "" || file.isList(known) {
+	if e.Unlisted != "" || file.isList {
 		if names := slices.DeleteFunc(slices.Sorted(maps.Keys(file.lines)), known); len(names) > 0 {
 			return warn(" has names that match no node or address of its checks: "+humanize.Clip(humanize.List(names, 5), maxReason, ".."),
 				"correct or remove them")
 		}
-	} else if !isAgentLine(file.heads[0]) || slices.ContainsFunc(file.heads[1:], known) {
+	} else if slices.ContainsFunc(file.heads[1:], known) {
 		return warn(" names no node in its first line, so that line applies to all nodes",
 			`write only a state, or a line for each node, such as "web1 => down"`)
 	}
