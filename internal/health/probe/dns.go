@@ -94,6 +94,7 @@ func (r *attempt) dnsUDP(q *dns.Msg, wire []byte) (*dns.Msg, error) {
 		if n < headerSize || binary.BigEndian.Uint16(buf) != q.Id {
 			continue
 		}
+		r.res.Replied = true
 		return unpack(q, buf[:n])
 	}
 	return nil, fmt.Errorf("received %d datagrams that do not match the query", maxStray)

@@ -48,6 +48,7 @@ func (r *attempt) File() (string, error) {
 		return "", local("timed out reading the status file for %q; check for an unresponsive network file system", r.c.Use)
 	case <-f.done:
 	}
+	r.res.Replied = f.err == nil
 	switch s := e.states(f.text); {
 	case errors.Is(f.err, errNoFile) && e.Unlisted != "":
 		return "", local("%s does not exist", e.File) // it may be about to be replaced

@@ -118,6 +118,8 @@ type Result struct {
 	Silent bool
 	// Connected is true if the target accepted the probe's last connection, and Closed if it refused it.
 	Connected, Closed bool
+	// Replied is true if a check that makes no connection got a reply: a DNS response over UDP, or a status file's state.
+	Replied bool
 	// Shed is true if the target dropped the connection, or asked the probe to try again later.
 	Shed bool
 	// Refused is true if Target.Guard forbids contacting the target. It implies Local.

@@ -4,6 +4,8 @@ import (
 	"context"
 	"net"
 	"net/netip"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -63,5 +65,24 @@ func TestReachICMP(t *testing.T) {
 		if r.OK == r.Local || r.Local && !strings.Contains(r.Reason, "CAP_NET_RAW") {
 			t.Errorf("pinging %s = %+v, want success, or a local failure that names CAP_NET_RAW", at, r)
 		}
+	}
+}
+
+func TestFailureWithoutAConnectionShowsAReply(t *testing.T) {
+	servfail := serveDNS(t, loopback4, func(w dns.ResponseWriter, q *dns.Msg) {
+		w.WriteMsg(new(dns.Msg).SetRcode(q, dns.RcodeServerFailure))
+	})
+	for at, want := range map[netip.AddrPort]bool{servfail: true, netip.AddrPortFrom(loopback4, closedPort): false} {
+		if res := ask(t, target(t, at, "type=dns; name=www"), plenty); res.OK || res.Replied != want {
+			t.Errorf("%s: Probe = %+v, want a failure with Replied %t", at, res, want)
+		}
+	}
+	file := target(t, netip.AddrPortFrom(loopback4, 0), "type=file; use=state")
+	file.Entry = &Entry{Name: "state", File: filepath.Join(t.TempDir(), "state")}
+	if err := os.WriteFile(file.Entry.File, []byte("127.0.0.1 down\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if res := ask(t, file, plenty); res.OK || !res.Replied {
+		t.Errorf("a status file: Probe = %+v, want a failure with a reply", res)
 	}
 }

@@ -25,7 +25,7 @@ func describeHealthy(s *survey) control.Incident {
 	case slices.ContainsFunc(s.nodes, func(n *node) bool { return n.Health == control.HealthUnknown && n.unknown }):
 		x.Headline, x.Detail = "No node is known to be down.", "Waiting for probe results."
 	case count[control.HealthUnknown] > 0 && up == 0:
-		x.Headline, x.Detail = "No node is known to be down.", "Nodes count as live until they have once passed a probe."
+		x.Headline, x.Detail = "No node is known to be down.", "Nodes count as live until they have once replied to a probe."
 	case count[control.HealthUnknown] > 0:
 		x.Headline, x.Detail = "All nodes that have ever passed a probe are up.", "The others count as live."
 	case up == 0:

@@ -113,6 +113,7 @@ func (m *Monitor) acquire(req *bindRequest, b *binding, whole bool, arrivals fun
 		t := m.targets.bySlot[slot]
 		t.unbundle()
 		t.refusedByKey = req.byKey[i]
+		t.balancer = t.balancer || p.Targets[i].Tentative
 		if t.task != nil {
 			m.schedules.of(&t.check).Share(t.task, req.zone)
 		}

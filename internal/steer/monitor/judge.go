@@ -31,6 +31,7 @@ type judge struct {
 // apply updates a target with a result of the check that decides.
 func (j *judge) apply(t *target, r probe.Result, began, now time.Time) {
 	j.passes.lend(t)
+	t.noteReply(&r)
 	if t.ignoresDrill(&r) {
 		return
 	}

@@ -49,7 +49,7 @@ type Key struct {
 	Near bool
 	// Unlisted is true if the target is probed only because it is in the operator's own zone file: see Prober.Unlisted.
 	Unlisted bool
-	// Tentative is true if the target's failures count only after it has once passed: see tentative.go.
+	// Tentative is true if the target's failures count only after a probe has once got through: see tentative.go.
 	Tentative bool
 }
 

@@ -50,7 +50,8 @@ type target struct {
 	undrilled *undrilled // nil outside a drill
 
 	// passes
-	endpointPassed bool // another target with the same address and port has passed
+	endpointPassed bool // no firewall blocks the address and port
+	balancer       bool // steer.Target.Tentative, in any program
 
 	// comparisons
 	standing standing

@@ -12,8 +12,8 @@ import (
 )
 
 // Nobody has said that the name servers can reach a tentative target. A firewall and a dead node look the same, so its
-// failures count only after it has once passed a probe from this server. Until then it has no verdict here: it counts as
-// live, this server abstains, and the peers that reach it decide.
+// failures count only after a probe from this server has once passed, or got through to it. Both are called a pass here.
+// Until then it has no verdict here: it counts as live, this server abstains, and the peers that reach it decide.
 //
 // A pass proves that no firewall is in the way, so it counts for all targets with the same address and port.
 //
@@ -78,6 +78,14 @@ func (p passes) lend(t *target) {
 	}
 }
 
+// noteReply lets a target's failures count once it replies. A refused connection is no reply, because firewalls refuse too.
+// A balancer must really pass, because its check was written for the servers behind it.
+func (t *target) noteReply(r *probe.Result) {
+	if (r.Connected || r.Replied) && !t.balancer {
+		t.endpointPassed = true
+	}
+}
+
 func (p passes) expire(now time.Time) {
 	maps.DeleteFunc(p, func(_ endpoint, at time.Time) bool { return now.Sub(at) > passKeptFor })
 }
@@ -109,7 +117,7 @@ func (t *target) ignoresDrill(r *probe.Result) bool {
 func (j *judge) excuse(t *target) {
 	if !t.excused {
 		t.excused = true
-		t.logger(j.log).Info("node has never passed a probe from here: its failures do not count until it does", "event", "node-never-passed",
+		t.logger(j.log).Info("node has never passed a probe from here: its failures do not count until it replies", "event", "node-never-passed",
 			"address", t.key.Node(), "check", t.name, "zone", t.zone, "reason", t.last.Reason)
 		j.dirty.Wake()
 	}

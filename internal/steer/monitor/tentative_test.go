@@ -1,6 +1,7 @@
 package monitor
 
 import (
+	"context"
 	"net/netip"
 	"slices"
 	"testing"
@@ -8,7 +9,9 @@ import (
 	"time"
 
 	"geodns/internal/base/egress"
+	"geodns/internal/dns/steertxt"
 	"geodns/internal/health"
+	"geodns/internal/health/probe"
 	"geodns/internal/steer"
 )
 
@@ -180,6 +183,37 @@ func TestPassCountsForTheAddressAndPort(t *testing.T) {
 			b.want(slots[0], health.Down, "another name, "+when)
 			b.wantNeverPassed(slots[1], "another address, "+when)
 			b.wantNeverPassed(otherPort, "another port, "+when)
+		})
+	}
+}
+
+func TestReplyProvesThatNoFirewallBlocks(t *testing.T) {
+	for name, tt := range map[string]struct {
+		result   probe.Result
+		balancer bool
+		want     health.State
+	}{
+		"503":                   {result: probe.Result{Connected: true, Status: 503}, want: health.Down},
+		"a hung service":        {result: probe.Result{Connected: true, Silent: true}, want: health.Down},
+		"SERVFAIL":              {result: probe.Result{Replied: true}, want: health.Down},
+		"a closed port":         {result: probe.Result{Closed: true}, want: health.Unknown},
+		"a balancer's own page": {result: probe.Result{Connected: true, Status: 404}, balancer: true, want: health.Unknown},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			b := run(t, egress.New(nil).MayProbe, func(_ *bench, o *options) {
+				o.unlisted = netip.Addr.IsPrivate
+				o.Probe = func(context.Context, Key, *steertxt.Check) probe.Result { return tt.result }
+			})
+			p := program(t, webCheck, privateNode, netip.MustParseAddr("fd00::1"))
+			for i := range p.Targets {
+				p.Targets[i].Tentative = tt.balancer
+			}
+			slots := b.m.Bind(p, nil)
+			b.serve()
+			synctest.Sleep(10 * time.Second)
+			for _, slot := range slots {
+				b.want(slot, tt.want, name)
+			}
 		})
 	}
 }

@@ -103,7 +103,7 @@ func declare(im *Import) *declared {
 		}
 	}
 	if len(probed) > 0 {
-		im.Settings.Comment("A private address that is not listed counts as down only after it has once passed a probe.", "probe-allow")
+		im.Settings.Comment("A private address that is not listed counts as down only after it has once replied to a probe.", "probe-allow")
 		im.Settings.Set(List(slices.Sorted(maps.Keys(probed))...), "probe-allow")
 	}
 	return d

@@ -111,7 +111,7 @@ func describeUnprobed(p *drill.Plan) (lines []string) {
 
 func listPlanNotes(p *drill.Plan, most int) (notes []string) {
 	if p.Unnoticed > 0 {
-		notes = append(notes, "a record is probed only with check=, and an address that is not public counts only once it has passed a probe, or if probe-allow lists it")
+		notes = append(notes, "a record is probed only with check=, and an address that is not public counts only once it has replied to a probe, or if probe-allow lists it")
 	}
 	if s := p.NameServers; s != nil && len(s.Unlisted) > 0 {
 		notes = append(notes, "unknown whether these name servers steer, which the plan assumes: "+humanize.List(s.Unlisted, most))
