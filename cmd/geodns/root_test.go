@@ -148,3 +148,16 @@ func TestCommitOf(t *testing.T) {
 		}
 	}
 }
+
+// Regression: every switch was shown as --force[=true|false].
+func TestHelpShowsPlainSwitches(t *testing.T) {
+	for commands := newRoot().Commands(); len(commands) > 0; commands = commands[1:] {
+		commands = append(commands, commands[0].Commands()...)
+		args := append(strings.Fields(commands[0].CommandPath())[1:], "--help")
+		var text strings.Builder
+		run(args, &text, &text)
+		if got := text.String(); !strings.Contains(got, " --help  ") || strings.Contains(got, "=true") || strings.Contains(got, "(default false)") {
+			t.Fatalf("geodns %v printed:\n%s\nwant switches without a value", args, got)
+		}
+	}
+}

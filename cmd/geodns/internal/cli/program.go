@@ -16,6 +16,7 @@ func Execute(root *cobra.Command, args []string, stdout, stderr io.Writer) (*cob
 	root.SilenceErrors = true
 	root.SilenceUsage = true
 	root.SetFlagErrorFunc(rejectFlag)
+	showPlainSwitches(root)
 	root.SetArgs(args)
 	root.SetOut(stdout)
 	root.SetErr(stderr)
