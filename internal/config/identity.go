@@ -41,17 +41,21 @@ func (c *Config) OwnEntry(name string) (*Member, error) {
 		return m, nil
 	}
 	local := localaddr.Addresses()
-	own := slices.DeleteFunc(slices.Clone(f.Servers), func(m Member) bool { return !slices.ContainsFunc(local, m.Has) })
+	isElsewhere := func(m Member) bool {
+		// The interface lists only 127.0.0.1, but receives for all loopback addresses.
+		return !m.Address.Addr().IsLoopback() && !slices.ContainsFunc(local, m.Has)
+	}
+	own := slices.DeleteFunc(slices.Clone(f.Servers), isElsewhere)
 	if len(own) == 1 {
 		return f.Member(own[0].Name), nil
-	}
-	if len(own) > 1 {
-		return nil, fmt.Errorf("%v: none is named %q, and %d have an address of this machine; run geodns serve --name with one of %s",
-			ErrUnknownEntry, host, len(own), listed) // %v, because the other members cannot tell either
 	}
 	saved, _ := readFile(c.NameFile())
 	if m := f.firstNamed(string(bulkinput.Decode(saved))); m != nil {
 		return m, nil
+	}
+	if len(own) > 1 {
+		return nil, fmt.Errorf("%v: none is named %q, and %d have an address of this machine; run geodns serve --name with one of %s",
+			ErrUnknownEntry, host, len(own), listed) // %v, because the other members cannot tell either
 	}
 	return nil, fmt.Errorf("%w: none of %s is named %q or has an address of this machine", ErrUnknownEntry, listed, host)
 }

@@ -42,9 +42,6 @@ func (j *Job) withCopy(ctx context.Context, from pull.Checkout, cfg *config.Conf
 // identify returns the name of this machine's entry, as the server will find it.
 func (j *Job) identify(ctx context.Context, cfg *config.Config) (string, error) {
 	self, unknown := cfg.OwnEntry("")
-	if unknown != nil && !errors.Is(unknown, config.ErrUnknownEntry) {
-		return "", unknown
-	}
 	if j.Name != "" {
 		named, err := cfg.OwnEntry(j.Name)
 		if err != nil {
@@ -58,6 +55,9 @@ func (j *Job) identify(ctx context.Context, cfg *config.Config) (string, error) 
 	}
 	if unknown == nil {
 		return self.Name, nil
+	}
+	if !errors.Is(unknown, config.ErrUnknownEntry) {
+		return "", unknown
 	}
 	ctx, cancel := context.WithTimeout(ctx, rollCallWait)
 	defer cancel()
