@@ -26,7 +26,9 @@ func (c *Config) Fingerprints() map[string]Fingerprint {
 	keys := slices.DeleteFunc(slices.Clone(c.Keys), func(k Key) bool { return f.IsMemberKey(k.Name) })
 	zones := slices.DeleteFunc(slices.Clone(c.ZoneList), func(z Zone) bool { return z.Implied })
 	for i := range zones {
-		zones[i].Trusted = ZoneTransfer{} // it follows from the other settings
+		// These follow from the other settings.
+		zones[i].Trusted = ZoneTransfer{}
+		zones[i].Updates = slices.DeleteFunc(slices.Clone(zones[i].Updates), func(u Updates) bool { return u.Kept })
 	}
 	sections := map[string]string{
 		"api":             canonical(c.API.Tokens) + canonical(len(c.API.Listen) > 0),

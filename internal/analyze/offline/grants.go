@@ -40,19 +40,3 @@ func describeUselessGrant(u *config.Updates) string {
 	}
 	return fmt.Sprintf("the grant of the names [%s] to the key %s allows no update; %s", strings.Join(u.Names, ", "), u.Key, remedy)
 }
-
-// noteReplacedGrants returns a note for each entry whose own grants leave out a wildcard's key for ACME challenges.
-// That shows only weeks later, when a certificate is renewed.
-func noteReplacedGrants(cfg *config.Config) (notes []string) {
-	for _, entry := range cfg.ZoneList {
-		for _, lost := range cfg.SettingsAbove(entry.Name).Updates {
-			sameKey := func(u config.Updates) bool { return u.Key == lost.Key }
-			mayAddChallenges := lost.ACME || slices.ContainsFunc(lost.Names, func(n string) bool { return strings.Contains(n, "_acme-challenge") })
-			if mayAddChallenges && len(entry.Updates) > 0 && !slices.ContainsFunc(entry.Updates, sameKey) {
-				notes = append(notes, fmt.Sprintf("the key %s cannot renew the certificates of %s, whose own updates: list "+
-					"replaces that of the wildcard; if it should, repeat its grant there", lost.Key, entry.Name))
-			}
-		}
-	}
-	return slices.Compact(notes)
-}
