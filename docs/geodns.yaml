@@ -64,7 +64,8 @@ risky-changes: strict
 # geodns raises the serial itself. With "strict", geodns refuses the file.
 #
 # updates: These TSIG keys may change the zone with dynamic updates (RFC 2136). Each entry gives one
-# TSIG key, and the names and types that it may change. See update.md.
+# TSIG key, and the names and types that it may change. The list replaces that of a wildcard entry, but
+# keeps the wildcard's grants for ACME challenges unless it is empty. See update.md.
 #
 # updates.key: Give the name of a TSIG key, such as "farm.". geodns accepts dynamic updates that are
 # signed with that key.
@@ -89,7 +90,7 @@ risky-changes: strict
 #
 # drift: Choose what happens if a dynamic update deletes or replaces a record that came from the
 # zone file. With "warn", geodns accepts the update and reports it. With "refuse", geodns rejects the
-# update. With "ignore", geodns accepts the update silently.
+# update, unless the key's grant lists that exact name. With "ignore", geodns accepts the update silently.
 #
 # transfer.allow: These secondaries may transfer this zone, in addition to the secondaries in the
 # top-level transfer.allow. Both lists have the same format.

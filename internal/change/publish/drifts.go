@@ -150,16 +150,16 @@ func (t *trackedZone) advance(z *zone.Zone) {
 	t.last = z
 }
 
-// refusal returns an error if an update deletes or replaces a record of the file, and the zone does not allow that.
-func (ds *Drifts) refusal(d *draft, updates []Version) (refused *RiskError) {
+// refusal returns an error if an update deletes or replaces a record of the file, and neither the zone nor a grant allows that.
+func (ds *Drifts) refusal(d *draft, updates []Version, j Judge) (refused *RiskError) {
 	switch {
 	case !d.rules.RefuseDrift:
 	case d.kept.lacksUpdates(d.cur):
-		refused = deletion(d, updates, func(rr *wire.RR) bool { return has(d.cur, rr) })
+		refused = deletion(d, updates, j, func(rr *wire.RR) bool { return has(d.cur, rr) })
 	default:
 		ds.with(d.cur, func(t *trackedZone) {
 			if t != nil {
-				refused = deletion(d, updates, t.inFile)
+				refused = deletion(d, updates, j, t.inFile)
 			}
 		})
 	}
@@ -170,14 +170,15 @@ func (ds *Drifts) refusal(d *draft, updates []Version) (refused *RiskError) {
 const maxQuoted = 120
 
 // deletion describes the first record of the file that an update deletes, or returns nil.
-func deletion(d *draft, updates []Version, inFile func(*wire.RR) bool) *RiskError {
+func deletion(d *draft, updates []Version, j Judge, inFile func(*wire.RR) bool) *RiskError {
 	for _, v := range updates {
 		for _, rr := range Authored(d.cur, v.Changes.Del) {
-			if inFile(&rr) && !has(v.Zone, &rr) {
+			if inFile(&rr) && !has(v.Zone, &rr) && !j.ListsName(d.cur, v.By, &rr) {
 				return &RiskError{
 					Harm:    "deletes a record of the zone file: " + humanize.Clip(zonefile.Lines([]wire.RR{rr}, 1)[0], maxQuoted, "..."),
 					Summary: "deletes a record of the zone file",
-					Remedy:  `stop or correct the program that sent it; if it is intended, change the file instead, or set "drift: warn" for the zone`,
+					Remedy: `stop or correct the program that sent it; if it is intended, change the file instead, ` +
+						`list that exact name in the key's grant, or set "drift: warn" for the zone`,
 				}
 			}
 		}
