@@ -37,4 +37,5 @@ func OpenWriters() (*Writers, error)              { return nil, errors.ErrUnsupp
 func (*Writers) Close()                           {}
 func (*Writers) Watch(string)                     {}
 func (*Writers) Writing(string, fs.FileInfo) bool { return false }
+func (*Writers) Learn(string, bool)               {}
 func (*Writers) Poll() (finished, waiting bool)   { return false, false }

@@ -30,8 +30,8 @@ type reading struct {
 	deps     []string // other paths that the file depends on; see depsOf
 	sum      uint64   // hash of the input and the findings
 	busy     bool     // a writer is active, so the read was skipped or is inconsistent
-	// unfinished means that a writer had a file open when the scan stopped waiting.
-	unfinished bool
+	// unfinished is a file or include that a writer has open, or "".
+	unfinished string
 	absent     bool // the file vanished after it was listed
 }
 
@@ -47,13 +47,8 @@ func newLoader(s *scan) *loader { return &loader{s, zone.NewBuilder(), xxhash.Ne
 // errShuttingDown aborts a read. See Dir.End.
 var errShuttingDown = errors.New("the server is shutting down")
 
-// While an older version of the zone is being served, a file that may be incomplete is read only
-// after it has stopped changing: for openFileWait if it is open for writing, or for partialLineWait
-// if it ends mid-line.
-const (
-	openFileWait    = time.Minute
-	partialLineWait = 2 * time.Second
-)
+// partialLineWait is how long a file that ends mid-line must stay unchanged, while an older version of the zone is served.
+const partialLineWait = 2 * time.Second
 
 // OpenFlags are the flags for opening zone files. O_NONBLOCK avoids hanging on a named pipe.
 const OpenFlags = os.O_RDONLY | syscall.O_NONBLOCK
@@ -68,9 +63,10 @@ type attempt struct {
 }
 
 // load reads a file and compiles its zone, retrying until no write overlaps the read. After the
-// deadline, the file is accepted unless it is still being written. A git checkout can extend the
+// deadline, a file that is still being written is refused. A git checkout can extend the
 // wait (see gitPatience).
 func (l *loader) load(name string, deadline time.Time) reading {
+	wasUnfinished := l.files[name] != nil && l.files[name].unfinished
 	for begin := time.Now(); ; {
 		a := &attempt{loader: l, began: time.Now()}
 		a.pastDeadline = !deadline.IsZero() && a.began.After(deadline)
@@ -91,6 +87,8 @@ func (l *loader) load(name string, deadline time.Time) reading {
 		switch {
 		case a.pastDeadline && !retry, l.ended.Load():
 			return a.unsteady(name)
+		case wasUnfinished && a.r.unfinished != "" && !retry: // waiting again would delay the other zones at every scan
+			return a.unsteady(name)
 		case deadline.IsZero():
 			a.r.busy = true
 			return a.r
@@ -99,13 +97,18 @@ func (l *loader) load(name string, deadline time.Time) reading {
 	}
 }
 
-// unsteady returns the result for a file that kept changing.
+// unsteady returns the result for a file that kept changing, or stayed open.
 func (a *attempt) unsteady(name string) reading {
 	r := reading{Result: Result{File: filepath.Join(a.path, name), Name: name, Apex: a.r.Apex, Took: a.r.Took}}
 	r.deps = a.r.deps // the next write to an include must start a scan
+	r.unfinished = a.r.unfinished
 	a.hash.Reset()
-	r.problem("being-written", "the file is still being written",
-		"wait for the write to finish; to update a file atomically, write to a temporary file and rename it")
+	file := "the file"
+	if r.unfinished != "" && r.unfinished != name {
+		file = "the included file " + r.unfinished
+	}
+	r.problem("being-written", file+" is still being written",
+		"wait until the program that writes it has closed it; if that program has ended, touch the file")
 	r.sum = a.sumOf(&r)
 	return r
 }
@@ -171,17 +174,17 @@ func (a *attempt) note(f *os.File, name string, info fs.FileInfo) {
 	s := stampOf(name, info).readAt(a.began)
 	a.r.stamps = append(a.r.stamps, s)
 	open, known := a.isOpen(f, name, info)
+	if open {
+		a.r.unfinished = name
+	}
 	switch age := s.age(a.began); {
 	case a.pastDeadline:
-		a.r.unfinished = a.r.unfinished || (open && age < openFileWait)
-		a.writer = a.r.unfinished && (a.quiet > 0 || a.hasVersion(a.r.Name))
+		// A command that only checks files reads an open one, because its caller may be the writer.
+		a.writer = a.r.unfinished != "" && (a.quiet > 0 || a.forServer)
 	case open, !known && age < a.quiet, a.quiet > 0 && age < partialLineWait && endsMidLine(f, info.Size()):
 		a.writer = true
 	}
 }
-
-// hasVersion reports whether a file's zone has an accepted version, from this run or the previous one.
-func (d *Dir) hasVersion(name string) bool { return d.files[name] != nil && d.files[name].loaded }
 
 // endsMidLine reports whether a file ends mid-line, as a partial copy usually does.
 func endsMidLine(f *os.File, size int64) bool {

@@ -75,7 +75,7 @@ func (s *scan) readChanged() (there []string, readings []reading, err error) {
 	readings = slices.DeleteFunc(s.preloaded, func(r reading) bool {
 		f := s.files[r.Name]
 		unexpectedZone := f != nil && f.apex != r.Apex
-		return r.Zone == nil || unexpectedZone || r.unfinished
+		return r.Zone == nil || unexpectedZone || r.unfinished != ""
 	})
 	s.preloaded = nil
 	for again := false; ; again = true {

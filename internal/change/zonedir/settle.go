@@ -108,6 +108,7 @@ func (t *reconciler) validate(r *reading) {
 	f := t.file(name)
 	f.waits = r.Zone == nil && r.Needs != nil
 	f.stamps = r.stamps
+	f.unfinished = r.unfinished != ""
 	f.nameDiffers = !t.places.named().Implies(name, []byte(r.Apex))
 	t.places.set(name, r.deps)
 	if r.Zone == nil && f.loaded {

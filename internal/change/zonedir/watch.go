@@ -54,7 +54,8 @@ type WatchOptions struct {
 	Log *slog.Logger
 	// Reached, if not nil, counts the limits that are reached.
 	Reached *limit.Counts
-	// Writers makes scans wait for the writers of files that allow no lease, in every Mode.
+	// Writers is for a server, in every Mode. Scans then find the writers of files that allow no lease, and even the first scan
+	// refuses an open file.
 	Writers bool
 
 	// open lets tests substitute the notifier.

@@ -19,15 +19,16 @@ func (d *Dir) isOpen(f *os.File, name string, info fs.FileInfo) (open, known boo
 		return open, known
 	}
 	_, path := hops(d.places.real(), name)
-	written := d.writers.Writing(path, info) // with a lease too, so that the close starts a scan
 	if known {
+		d.writers.Learn(path, open) // the close must start a scan
 		return open, true
 	}
-	return written, false
+	return d.writers.Writing(path, info), false
 }
 
 // watchWriters starts following the writes in the zones directory. Scans add the directories of the files that they read.
 func (w *Watcher) watchWriters() {
+	w.dir.forServer = true
 	var err error
 	if w.dir.writers, err = osfile.OpenWriters(); err != nil && !errors.Is(err, errors.ErrUnsupported) {
 		w.o.Log.Warn("file events are unavailable; a zone file of another user may be loaded while it is being written",

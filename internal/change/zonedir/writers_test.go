@@ -81,17 +81,118 @@ func TestFinishedFilesDoNotWait(t *testing.T) {
 	f.changed("a.test.zone a.test. 4")
 }
 
-// A file that stays open must not hold its zone back for ever.
-func TestIdleWriterIsPassed(t *testing.T) {
+// Regression: a file was served in part once its writer had been idle for a minute.
+func TestIdleWriterHoldsItsFile(t *testing.T) {
 	f := newForeignFolder(t, WatchOptions{Mode: Off})
 	w := f.rewrite("a.test.zone", text(2, 1))
 	info, err := w.Stat()
 	f.must(err)
-	for idle, want := range map[time.Duration]bool{openFileWait / 2: true, 2 * openFileWait: false} {
-		a := &attempt{loader: newLoader(&scan{Dir: f.dir, quiet: DefaultQuiet}), began: time.Now().Add(idle), pastDeadline: true}
-		if a.note(w, "a.test.zone", info); a.writer != want {
-			t.Errorf("after %v without a write, the file counts as being written: %t, want %t", idle, a.writer, want)
-		}
+	a := &attempt{loader: newLoader(&scan{Dir: f.dir, quiet: DefaultQuiet}), began: time.Now().Add(24 * time.Hour), pastDeadline: true}
+	if a.note(w, "a.test.zone", info); !a.writer {
+		t.Error("after a day without a write, the open file counts as finished, want it held")
+	}
+}
+
+// Regression: a rename, or the close of another program, made a file without a lease count as finished.
+func TestOpenFileStaysHeld(t *testing.T) {
+	now := time.Now()
+	for name, begin := range map[string]func(f *watched) *os.File{
+		"renamed": func(f *watched) *os.File {
+			w := f.rewrite("new.tmp", text(2, 1))
+			f.rename("new.tmp", "a.test.zone")
+			return w
+		},
+		"renamed twice, from another folder": func(f *watched) *os.File {
+			w := f.rewrite("parts/new.tmp", text(2, 1))
+			f.rename("parts/new.tmp", "new.tmp")
+			f.rename("new.tmp", "a.test.zone")
+			return w
+		},
+		"touched": func(f *watched) *os.File {
+			w := f.rewrite("a.test.zone", text(2, 1))
+			other := f.held("a.test.zone")
+			f.must(os.Chtimes(other.Name(), now, now))
+			f.must(other.Close())
+			return w
+		},
+		"opened in a folder that is not watched": func(f *watched) *os.File {
+			w := f.rewrite("../new.tmp", "")
+			f.rename("../new.tmp", "a.test.zone")
+			f.add(w, text(2, 1))
+			return w
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newForeignFolder(t, WatchOptions{Mode: Off})
+			w := begin(f)
+			f.changed(stillWritten)
+			f.changed()
+			f.must(w.Close())
+			f.changed("a.test.zone a.test. 2")
+		})
+	}
+}
+
+// Setting only the modification time causes the event of a write, and no close follows.
+func TestNewTimeHoldsNothingBack(t *testing.T) {
+	f := newForeignFolder(t, WatchOptions{Mode: Off})
+	setTime := func(name string) { f.must(os.Chtimes(f.path(name), time.Time{}, time.Now().Add(-time.Hour))) }
+	setTime("a.test.zone")
+	f.changed()
+
+	f.write("a.test.zone", text(2, 2))
+	setTime("a.test.zone")
+	f.changed("a.test.zone a.test. 2")
+
+	f.write("new.tmp", text(3, 3))
+	setTime("new.tmp")
+	f.rename("new.tmp", "a.test.zone")
+	f.changed("a.test.zone a.test. 3")
+}
+
+// cp -p sets the times before it closes the file, which a reader may have opened just then.
+func TestReadersHoldNothingBack(t *testing.T) {
+	f := newForeignFolder(t, WatchOptions{Mode: Off})
+	open := func() *os.File {
+		r, err := os.Open(f.path("a.test.zone"))
+		f.must(err)
+		f.Cleanup(func() { _ = r.Close() })
+		return r
+	}
+	finish := func(w *os.File) {
+		f.must(os.Chtimes(w.Name(), time.Now(), time.Now()))
+		f.must(w.Close())
+	}
+	w := f.rewrite("a.test.zone", text(2, 1))
+	brief := open()
+	finish(w)
+	f.must(brief.Close())
+	f.changed("a.test.zone a.test. 2")
+
+	open()
+	finish(f.rewrite("a.test.zone", text(3, 1)))
+	f.changed("a.test.zone a.test. 3")
+}
+
+func TestOpenIncludeIsNamed(t *testing.T) {
+	f := newForeignFolder(t, WatchOptions{Mode: Off})
+	f.rewrite("parts/hosts", "two A 192.0.2.2\n")
+	f.changed(stillWritten)
+	if got := f.dir.StateOf("a.test.").First.Message; !strings.Contains(got, "parts/hosts") {
+		t.Errorf("the finding is %q, want it to name parts/hosts", got)
+	}
+}
+
+// A file that stays open must not delay the other zones at each scan.
+func TestHeldFileDelaysNoScan(t *testing.T) {
+	f := newForeignFolder(t, WatchOptions{Mode: Off})
+	f.rewrite("a.test.zone", text(2, 1))
+	f.changed(stillWritten)
+	l := newLoader(&scan{Dir: f.dir})
+	l.root, _ = os.OpenRoot(f.at)
+	defer l.root.Close()
+	if r := l.load("a.test.zone", time.Time{}); r.busy {
+		t.Error("the next scan waits for the writer again, want it to go on")
 	}
 }
 
@@ -122,14 +223,22 @@ func TestCloseStartsScan(t *testing.T) {
 	f.until("a.test. 2", "b.test. 1")
 }
 
-// A start prefers the stored version to a file that is still open.
+// A server that starts during a write has seen no event, and may have no other version of the zone.
 func TestStartDuringWrite(t *testing.T) {
-	f := newFolder(t)
-	f.dir.Patience = 20 * time.Millisecond
-	w := f.rewrite("a.test.zone", text(2, 1))
-	f.must(f.dir.Preload())
-	f.dir.Expect("a.test.zone", "\x01a\x04test\x00", 4)
-	f.changed(stillWritten)
-	f.must(w.Close())
-	f.changed("a.test.zone a.test. 2")
+	for isStored, want := range map[bool]string{true: stillWritten, false: "a.test.zone a.test. broken being-written"} {
+		f := newFolder(t)
+		f.dir.Patience = 20 * time.Millisecond
+		w := f.rewrite("a.test.zone", text(2, 1))
+		f.must(f.dir.Preload())
+		if isStored {
+			f.dir.Expect("a.test.zone", "\x01a\x04test\x00", 4)
+		}
+		defer f.dir.Watch(WatchOptions{Mode: Off, Writers: true}).Close()
+		f.changed(want)
+		f.must(w.Close())
+		if finished, _ := f.dir.writers.Poll(); !finished {
+			t.Error("the close starts no scan, want one")
+		}
+		f.changed("a.test.zone a.test. 2")
+	}
 }

@@ -121,7 +121,7 @@ func TestWaitsForWriters(t *testing.T) {
 	}
 }
 
-// A file that stays open but does not change is read after the timeout.
+// geodns check reads an open file after the timeout, because its caller may be the writer.
 func TestPatienceWithWriters(t *testing.T) {
 	f := newFolder(t)
 	f.dir.Patience = 20 * time.Millisecond

@@ -73,7 +73,7 @@ type Dir struct {
 	// MaxSize limits the expanded size of one file, in octets (see zonefile.Options). It may be
 	// changed between scans.
 	MaxSize int64
-	// Patience limits the total time that a scan waits for files that are open for writing. It is
+	// Patience limits the total time that a scan waits before it refuses the files that are open for writing. It is
 	// also the timeout for a git lock without any sign of activity.
 	Patience time.Duration
 	// Quiet is how long a file must stay unchanged before it is read, if writers can't be detected.
@@ -108,6 +108,7 @@ type Dir struct {
 	states    states
 	places    places
 	writers   *osfile.Writers                   // nil unless a Watcher has set it
+	forServer bool                              // see WatchOptions.Writers
 	tryLease  func(*os.File) (open, known bool) // tests replace osfile.Writing
 }
 
@@ -123,6 +124,7 @@ type file struct {
 	reported    readResult         // the last outcome reported
 	loaded      bool               // a valid version has been loaded
 	waits       bool               // the file is refused, and Result.Needs names other zones
+	unfinished  bool               // a writer had the file or an include open at the last read
 	nameDiffers bool               // the file is not named after its zone
 }
 
