@@ -64,7 +64,7 @@ func Summarise(theirs, ours *zone.Zone) (s Summary) {
 	var key []byte
 	for owner, set := range theirs.Each {
 		transient := isTransient(theirs, owner, set.Type) || isTransient(ours, owner, set.Type)
-		for data := range wire.Records(set.Records) {
+		for data := range wire.Records(comparedRecords(theirs, ours, owner, set)) {
 			key = binary.BigEndian.AppendUint64(append(key[:0], owner...), uint64(set.Type)<<32|uint64(set.TTL))
 			key = wire.AppendCaselessData(key, set.Type, data)
 			part := &s.public
@@ -79,6 +79,22 @@ func Summarise(theirs, ours *zone.Zone) (s Summary) {
 		}
 	}
 	return s
+}
+
+// comparedRecords returns the packed records of a set, without the address hints that a transfer may leave out.
+func comparedRecords(theirs, ours *zone.Zone, owner []byte, set *zone.RRset) []byte {
+	rel := theirs.Relative(owner)
+	if set.Type == wire.TypeRRSIG && alias.HasNarrowedHints(ours, rel, set.Covered()) {
+		return nil
+	}
+	if alias.HasNarrowedHints(ours, rel, set.Type) {
+		for _, hintless := range steer.HintlessSets(theirs, rel) {
+			if hintless.Type == set.Type {
+				return hintless.Packed
+			}
+		}
+	}
+	return set.Records
 }
 
 // CompareWith compares the copy with one version.

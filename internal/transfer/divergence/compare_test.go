@@ -54,3 +54,15 @@ func TestCompare(t *testing.T) {
 		}
 	}
 }
+
+// A copy that was sent without the hints of an ALIAS has lost nothing.
+func TestCopyWithoutHints(t *testing.T) {
+	const note = `_alias._state TXT "v=found1; target=w.test.; addr=192.0.2.1; steered=w.test.; in-service=192.0.2.1"`
+	ours := parseZone(t, 1, note+"\n@ A 192.0.2.1\n@ HTTPS 1 . alpn=h2 ipv4hint=192.0.2.1\n")
+	for parameters, want := range map[string]Contents{"alpn=h2": Identical, "alpn=h3": Different} {
+		theirs := parseZone(t, 1, "@ A 192.0.2.1\n@ HTTPS 1 . "+parameters+"\n")
+		if got := Summarise(theirs, ours).CompareWith(ours); got != want {
+			t.Errorf("a copy with %s has the contents %d, want %d", parameters, got, want)
+		}
+	}
+}

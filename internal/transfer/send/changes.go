@@ -93,6 +93,9 @@ func (s *Sender) collect(t *stream) (*zone.Changeset, error) {
 		if t.replacesDigests(one) {
 			return errTooManyForDigest
 		}
+		if t.mayChangeHints(one) {
+			return errOtherHints
+		}
 		// Check the size only after buffering has stopped, because buffered changes may still
 		// cancel out.
 		if octets += t.size(&zone.Changeset{Del: t.visible(one.Del), Add: t.visible(one.Add)}); octets > most {

@@ -20,15 +20,18 @@ var errTooManyForDigest = errors.New("the changes are too many to compute the di
 // digestsOf returns the ZONEMD records that the client gets with a version.
 func (t *stream) digestsOf(z *zone.Zone) []wire.RR {
 	own := z.Set(z.Apex(), wire.TypeZONEMD).AppendTo(nil, z.Apex())
+	ofPart := func() []wire.RR {
+		return zonemd.RecordsForPart(z, func(rel []byte, s zone.RRset) zone.RRset { return t.part(z, rel, s) })
+	}
 	switch {
 	case len(own) == 0, t.isComplete(), dnssec.Managed(z), t.omit == nil && !steer.HasHiddenRecords(z):
 		return own
 	case z.Signed():
 		return nil // another digest would have no signature
 	case t.omit != nil, t.editable != nil:
-		return zonemd.RecordsForPart(z, t.part)
+		return ofPart()
 	}
-	return t.digests.public(z)
+	return t.digests.public(z, ofPart)
 }
 
 // replacesDigests reports whether the client may need other ZONEMD records than those in c.
@@ -43,6 +46,9 @@ func (t *stream) isDigest(rr wire.RR) bool {
 
 // visibleChanges returns what the client gets of all, which leads from its version to ours.
 func (t *stream) visibleChanges(all *zone.Changeset) (*zone.Changeset, error) {
+	if err := t.checkHints(all); err != nil {
+		return nil, err
+	}
 	c := &zone.Changeset{Del: t.visible(all.Del), Add: t.visible(all.Add)}
 	if !t.replacesDigests(all) {
 		return c, nil
@@ -70,7 +76,8 @@ type versionID struct {
 // maxCachedDigests limits a digestCache, which is emptied when it is full.
 const maxCachedDigests = 1024
 
-func (c *digestCache) public(z *zone.Zone) []wire.RR {
+// public returns the result of compute, which must be for the whole public view of z.
+func (c *digestCache) public(z *zone.Zone, compute func() []wire.RR) []wire.RR {
 	id := versionID{z.Domain(), z.Digest()}
 	c.mu.Lock()
 	records, ok := c.versions[id]
@@ -78,7 +85,7 @@ func (c *digestCache) public(z *zone.Zone) []wire.RR {
 		if c.versions == nil || len(c.versions) >= maxCachedDigests {
 			c.versions = map[versionID]func() []wire.RR{}
 		}
-		records = sync.OnceValue(func() []wire.RR { return zonemd.RecordsForPart(z, dnssec.Public) })
+		records = sync.OnceValue(compute)
 		c.versions[id] = records
 	}
 	c.mu.Unlock()

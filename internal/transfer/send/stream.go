@@ -158,7 +158,8 @@ func (t *stream) contents() error {
 	z := t.req.Zone
 	for it := z.ApexNode().All(); it.Next(); {
 		if it.Set.Type != wire.TypeSOA && it.Set.Type != wire.TypeZONEMD {
-			if err := t.set(z.Apex(), &it.Set); err != nil {
+			part := t.part(z, nil, it.Set)
+			if err := t.set(z.Apex(), &part); err != nil {
 				return err
 			}
 		}
@@ -170,7 +171,7 @@ func (t *stream) contents() error {
 	}
 	for owner, s := range z.Each {
 		if rel := z.Relative(owner); len(rel) > 0 {
-			part := t.part(rel, *s)
+			part := t.part(z, rel, *s)
 			if err := t.set(owner, &part); err != nil {
 				return err
 			}

@@ -52,13 +52,16 @@ func (v *view) omits(rel []byte) bool { return v.omit != nil && v.omit(rel) }
 // edits reports whether the client may change the steering records at a relative name.
 func (v *view) edits(rel []byte) bool { return v.editable != nil && v.editable(rel) }
 
-// part returns the records of an RRset that the client gets.
-func (v *view) part(rel []byte, s zone.RRset) zone.RRset {
+// part returns the records of an RRset in z that the client gets.
+func (v *view) part(z *zone.Zone, rel []byte, s zone.RRset) zone.RRset {
 	if v.omits(rel) {
 		return zone.RRset{Type: s.Type}
 	}
 	if !v.public {
 		return s
+	}
+	if v.dropsHints() {
+		s = withoutNarrowedHints(z, rel, s)
 	}
 	if public := dnssec.Public(rel, s); len(public.Records) < len(s.Records) && !v.edits(rel) {
 		return public
