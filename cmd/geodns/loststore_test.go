@@ -75,11 +75,11 @@ func TestRebuiltPrimaryWaits(t *testing.T) {
 	primary.awaitSerial("a.example", 10)
 	primary.write("zones/a.example.zone", strings.ReplaceAll(secondary.must("zone", "export", "a.example"), " 11 ", " 12 "))
 	primary.geodns("reload")
+	primary.failsUpdate() // a higher serial confirms nothing
+	primary.must("zone", "reload", "a.example", "--force")
 	primary.add("more.a.example. 60 A 192.0.2.78")
 	secondary.awaitSerial("a.example", 13)
 	secondary.answers("dyn", "192.0.2.77")
-	primary.says("replaced serial 11", "status")
-	primary.must("zone", "reload", "a.example", "--force")
 	primary.healthy()
 }
 

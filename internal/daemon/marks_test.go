@@ -29,8 +29,7 @@ func TestPassedMarksAreCleared(t *testing.T) {
 		serial string
 		stays  bool
 	}{
-		{storelayout.Diverged, "15", false},
-		{storelayout.Diverged, "10", false}, // the transfer log keeps the journal from a secondary with other records
+		{storelayout.Diverged, "15", true}, // the file of a rebuilt primary may have passed the copy
 		{storelayout.Diverged, "20", true},
 		{storelayout.Diverged, "25", true},
 		{storelayout.Recovered, "10", false},

@@ -109,6 +109,8 @@ func (trial) WasSentWhole(*zone.Zone, netip.Addr, uint32) bool { return true }
 
 func (trial) BeforeTransfer(*zone.Zone, netip.Addr, string, *uint32) bool { return true }
 
+func (trial) MayTransfer(*zone.Zone, *uint32) error { return nil }
+
 func (trial) Access(apex wire.Domain) *transfer.Zone {
 	z := &transfer.Zone{Allow: []transfer.Peer{{Key: "k."}}, Updates: map[string]update.Grants{"k.": {{Steering: true}}}}
 	if apex.String() == "vip.example." {

@@ -54,6 +54,8 @@ type Zones interface {
 	// is not called for a peer that is up to date. has is the peer's serial, or nil for AXFR. The result
 	// is true if the peer's copy is known to come from this history.
 	BeforeTransfer(z *zone.Zone, peer netip.Addr, key string, has *uint32) (ours bool)
+	// MayTransfer follows BeforeTransfer. It returns an error if z could replace the only copy of dynamic records.
+	MayTransfer(z *zone.Zone, has *uint32) error
 	// WasSentWhole reports whether an address has had a transfer of z or an earlier version, and has no known foreign copy with a serial.
 	WasSentWhole(z *zone.Zone, peer netip.Addr, serial uint32) bool
 	// Update applies a request to a zone and calls done with the result, possibly asynchronously.
@@ -236,6 +238,10 @@ func (e *Exchanger) transfer(x *server.Exchange, apex wire.Domain) {
 		// A client that has had the zone, and then names an older serial without its SOA, only reads the history.
 		readsHistory := req.HasOnlySerial() && e.o.Zones.WasSentWhole(s.Zone, x.From.Addr().Unmap(), req.Serial)
 		req.Foreign = !e.o.Zones.BeforeTransfer(s.Zone, x.From.Addr().Unmap(), signer(x), has) && !readsHistory
+		if err := e.o.Zones.MayTransfer(s.Zone, has); err != nil {
+			e.deny(x, apex, wire.RcodeServFail, err.Error())
+			return
+		}
 		if !e.sending.take(x.From.Addr()) {
 			e.deny(x, apex, wire.RcodeServFail, "too many outgoing transfers; look for a slow secondary, or raise limits.transfers-out")
 			return

@@ -26,6 +26,8 @@ type ZoneInfo struct {
 	Changes int
 	Octets  int64
 	Oldest  uint32
+	// Trimmed is false if Oldest is the serial with which the history began.
+	Trimmed bool
 	// Removed is when the zone stopped being served, or zero if it is still served.
 	Removed time.Time
 	Member  Member
@@ -88,7 +90,7 @@ func (s *Store) Records(apex wire.Domain) (n int, err error) {
 func (s *Store) info(apex wire.Domain, h *head) ZoneInfo {
 	z := ZoneInfo{
 		Apex: apex, Newest: h.tail, Source: h.source,
-		Changes: int(h.next - h.first), Octets: h.octets, Oldest: h.oldest,
+		Changes: int(h.next - h.first), Octets: h.octets, Oldest: h.oldest, Trimmed: h.first > 0,
 		Removed: h.removed, Member: h.member, Privacy: h.privacy, LacksPrivacy: h.lacksPrivacy,
 	}
 	if h.has(Current) {

@@ -100,19 +100,19 @@ func (p *Publisher) situationOf(d *draft) situation {
 	if d.cur != nil {
 		s.ceiling = p.o.Secondaries.Ceiling(d.cur)
 	}
-	if theirs, err := p.o.Secondaries.DivergenceError(d.apex); err != nil && !p.passesDivergence(d, theirs) {
+	if _, err := p.o.Secondaries.DivergenceError(d.apex); err != nil && !p.passesDivergence(d) {
 		s.diverged = err
 	}
 	return s
 }
 
-// passesDivergence reports whether a draft may go ahead although a secondary has diverged at the serial theirs.
-// A confirmed file or a newer serial resolves the divergence, and the file that is served already changes nothing.
-func (p *Publisher) passesDivergence(d *draft, theirs uint32) bool {
+// passesDivergence reports whether a draft may go ahead although a secondary has diverged.
+// A confirmed file resolves the divergence, and the file that is served already changes nothing.
+func (p *Publisher) passesDivergence(d *draft) bool {
 	if d.origin != fromFile {
 		return false
 	}
-	return d.file.Confirmed || wire.NewerSerial(d.file.Zone.Serial(), theirs) || p.Storage.last(d.apex).source.FileHash == d.file.FileHash
+	return d.file.Confirmed || p.Storage.last(d.apex).source.FileHash == d.file.FileHash
 }
 
 // IsBehind reports whether a secondary has a newer serial of a zone, and so ignores its changes.

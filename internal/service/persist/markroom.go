@@ -47,8 +47,8 @@ func (st *Store) surplus(kind storelayout.Mark, marks map[wire.Domain]numberedMa
 }
 
 func (st *Store) guardsUpdates(zone wire.Domain, diverged Mark) bool {
-	serial, err := strconv.ParseUint(diverged.Value, 10, 32)
-	return err == nil && st.LacksUpdates(zone, uint32(serial))
+	_, err := strconv.ParseUint(diverged.Value, 10, 32)
+	return err == nil && st.StoresUpdates(zone)
 }
 
 // replaceEntries is replaceMakingRoom for a caller that does not hold markTable.writing.

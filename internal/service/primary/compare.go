@@ -98,3 +98,10 @@ func (pr *Primary) remembersSerial(z *zone.Zone, serial uint32, madeHere bool) b
 	info, err := pr.store.DB.Zone(z.Domain())
 	return err == nil && info.Changes > 0 && !wire.NewerSerial(info.Oldest, serial)
 }
+
+// predatesStore reports whether a serial is older than a lone server's first version. No earlier run with this store can have sent it.
+func (pr *Primary) predatesStore(apex wire.Domain, serial uint32) bool {
+	info, err := pr.store.DB.Zone(apex)
+	hasAllVersions := err == nil && !info.Trimmed && !pr.store.DB.Rebuilt() && pr.isAlone()
+	return hasAllVersions && wire.NewerSerial(info.Oldest, serial)
+}

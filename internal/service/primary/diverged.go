@@ -6,17 +6,19 @@ import (
 	"net/netip"
 
 	"geodns/internal/base/problem"
+	"geodns/internal/change/publish"
 	"geodns/internal/control"
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/transfer/divergence"
 )
 
 // A store that was lost or restored from a backup lacks versions that secondaries have. A zone has
 // diverged if a secondary has such a version, and replacing it might destroy the only copy of some
-// records. That ends when no listed secondary has the version any more, with a higher serial in the zone file, or with
-// AcceptZone.
+// records. That ends when no listed secondary has the version any more, or with AcceptZone. In a zone without
+// updates, a higher serial ends it too.
 
 // diverge records that a secondary has a zone version unknown to this server.
 func (pr *Primary) diverge(apex wire.Domain, peer netip.AddrPort, serial uint32) {
@@ -41,6 +43,24 @@ func (pr *Primary) reviewDivergence(apex wire.Domain) {
 		pr.diverged.Clear(apex)
 		pr.Publisher.State.Refresh()
 		pr.Files.Retry(apex)
+		pr.announceWithheld(apex)
+	}
+}
+
+// MayTransfer implements transfer.Zones.
+func (pr *Primary) MayTransfer(z *zone.Zone, has *uint32) error {
+	theirs, refuses := pr.findRefusal(z.Domain())
+	if refuses && divergence.Withholds(z.Serial(), theirs, has) {
+		return fmt.Errorf("serial %d on a secondary may be the only copy of the dynamic records; see geodns status", theirs)
+	}
+	return nil
+}
+
+// announceWithheld notifies the secondaries again, because they may wait for long after a refused transfer.
+func (pr *Primary) announceWithheld(apex wire.Domain) {
+	for z, announced := pr.Publisher.Serving(apex), (*zone.Zone)(nil); z != nil && z != announced; z = pr.Publisher.Serving(apex) {
+		pr.announce(z) // again if a version has appeared, so that the newest is announced last
+		announced = z
 	}
 }
 
@@ -63,8 +83,16 @@ func (pr *Primary) adviseOnDiverged(p problem.Problem, condition string, serial 
 	if pr.isCatalog(apex) {
 		return pr.adviseOnAhead(p, condition, peer, serial)
 	}
-	return p.Advise(condition+"save the secondary's version with", digCommand(peer, p.Zone)).
-		Then(fmt.Sprintf("copy the records that you need into the zone file here, and raise its serial to %d or more", pr.serialToWrite(apex, serial)))
+	p = p.Advise(condition+"save the secondary's version with", digCommand(peer, p.Zone))
+	edit := "copy the records that you need into the zone file here"
+	raise := fmt.Sprintf(", and raise its serial to %d or more", pr.serialToWrite(apex, serial))
+	if !pr.store.StoresUpdates(apex) {
+		return p.Then(edit + raise)
+	}
+	if z := pr.Publisher.Serving(apex); z != nil && pr.hasFixedSerial(z) && !wire.NewerSerial(z.Serial(), serial) {
+		edit += raise
+	}
+	return p.Then(edit + "; then run " + publish.ConfirmCommand(p.Zone))
 }
 
 // digCommand returns the command that prints a secondary's copy. peer is zero if it is unknown.
@@ -91,8 +119,12 @@ func (pr *Primary) DivergenceError(apex wire.Domain) (theirs uint32, err error) 
 }
 
 func (pr *Primary) describeRefusal(apex wire.Domain, theirs uint32) problem.Problem {
-	text := fmt.Sprintf("updates and edits to %s are refused: this server's store is new or may come from a backup, "+
-		"and serial %d on a secondary may be the only copy of the dynamic records", apex.String(), theirs)
+	refused := "updates and edits to"
+	if z := pr.Publisher.Serving(apex); z != nil && divergence.Withholds(z.Serial(), theirs, nil) {
+		refused = "transfers, updates and edits of"
+	}
+	text := fmt.Sprintf("%s %s are refused: this server's store is new or may come from a backup, "+
+		"and serial %d on a secondary may be the only copy of the dynamic records", refused, apex.String(), theirs)
 	return pr.adviseOnDiverged(problem.Problem{Code: problem.ZoneDiverged, Zone: apex.String(), Text: text}, "", theirs)
 }
 
@@ -102,7 +134,11 @@ func (pr *Primary) findRefusal(apex wire.Domain) (theirs uint32, refuses bool) {
 		return 0, false
 	}
 	pr.Publisher.Storage.WaitStored(apex)
-	return known.n, pr.store.LacksUpdates(apex, known.n)
+	if !pr.store.StoresUpdates(apex) {
+		return 0, false
+	}
+	info, err := pr.store.DB.Zone(apex)
+	return known.n, err == nil && info.Removed.IsZero()
 }
 
 // divergedProblems lists the diverged zones that the operator must resolve.

@@ -6,6 +6,7 @@ import (
 
 	"geodns/internal/dns/wire"
 	"geodns/internal/service/persist"
+	"geodns/internal/transfer/divergence"
 )
 
 // serialMarks are stored marks that hold the serial of a secondary's copy.
@@ -42,18 +43,31 @@ func (m serialMarks) apexes() (list []wire.Domain) {
 	return list
 }
 
-// clearPassedMarks deletes a zone's marks once its stored version is newer than their serials.
-func (pr *Primary) clearPassedMarks(apex wire.Domain) {
-	passed := func(theirs optionalSerial) bool {
-		if !theirs.ok || pr.store.DB == nil {
-			return false
-		}
-		info, err := pr.store.DB.Zone(apex)
-		return err == nil && wire.NewerSerial(info.Newest.Serial, theirs.n)
+// clearPassedMarks deletes the mark of a zone's recovered drains once the stored version is newer than their copy.
+func (pr *Primary) clearPassedMarks(apex wire.Domain) { pr.clearIfPassed(pr.recovered, apex) }
+
+// clearCopyMarks is like clearPassedMarks for the marks of divergence. Those of a dynamic zone outlast a higher serial: the
+// refusal until it is confirmed, and the confirmation until no secondary can have the copy.
+func (pr *Primary) clearCopyMarks(apex wire.Domain) {
+	if _, marked := pr.diverged.Get(apex); !marked {
+		return
 	}
-	for _, marks := range []serialMarks{pr.recovered, pr.diverged, pr.passable} {
-		if passed(marks.serial(apex)) {
-			marks.Clear(apex)
-		}
+	isDynamic := !pr.Settings.Secondary(apex) && pr.store.StoresUpdates(apex)
+	if !isDynamic {
+		pr.clearIfPassed(pr.diverged, apex)
+	}
+	follows := func(c divergence.Copy) bool { return c.IsSafe() && c.Origin == divergence.Ours }
+	if !isDynamic || len(pr.peersUnless(apex, pr.outsidePeers(apex), follows)) == 0 {
+		pr.clearIfPassed(pr.passable, apex)
+	}
+}
+
+func (pr *Primary) clearIfPassed(marks serialMarks, apex wire.Domain) {
+	theirs := marks.serial(apex)
+	if !theirs.ok || pr.store.DB == nil {
+		return
+	}
+	if info, err := pr.store.DB.Zone(apex); err == nil && wire.NewerSerial(info.Newest.Serial, theirs.n) {
+		marks.Clear(apex)
 	}
 }

@@ -78,6 +78,7 @@ func (pr *Primary) AcceptZone(apex wire.Domain) {
 	entry.passing.Unlock()
 	if theirs := pr.diverged.serial(apex); theirs.ok {
 		pr.passable.setSerial(apex, theirs.n) // it replaces the other mark
+		pr.announceWithheld(apex)
 	}
 	for _, c := range givenUp {
 		// A fixed serial is left to the file, and the status keeps asking for it.

@@ -74,6 +74,7 @@ func (pr *Primary) findBeginning(apex wire.Domain) divergence.Beginning {
 // ahead of the previous version.
 func (pr *Primary) recordVersion(z *zone.Zone) (wasBehind bool) {
 	apex := z.Domain()
+	defer pr.clearCopyMarks(apex)
 	pr.zones.Edit(apex, func(z *zoneState) { z.foundAtStart = false })
 	if !pr.Settings.Secondary(apex) {
 		return pr.passCopies(z) || pr.diverged.serial(apex).ok
@@ -156,6 +157,9 @@ func (pr *Primary) gatherFacts(z *zone.Zone, c divergence.Copy) (f divergence.Fa
 	} else if !pr.atStart.Any.Notifies(c.Peer) {
 		f.Standing = max(f.Standing, divergence.MovedIn)
 	}
+	if f.Dynamic && f.Standing == divergence.Unverified && f.Origin == divergence.Plausible && pr.predatesStore(apex, c.Serial) {
+		f.Origin = divergence.Foreign
+	}
 	if pr.store.DB == nil && f.FixedSerial {
 		f.Origin = min(f.Origin, divergence.Doubtful) // without a store, every restart would report the zone
 	}
@@ -175,6 +179,7 @@ func (pr *Primary) judgeCopy(z *zone.Zone, c divergence.Copy, f divergence.Facts
 	}
 	var theirs *zone.Zone
 	if f.NeedsContents() {
+		c.Origin = max(c.Origin, f.Origin)
 		theirs, f.Contents = pr.readCopy(z, c)
 		if z = pr.Publisher.Serving(apex); z == nil || f.Contents == divergence.Unread || pr.Settings.Secondary(apex) {
 			return

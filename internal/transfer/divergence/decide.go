@@ -9,6 +9,8 @@
 // says so, Decide and TransferLog.Settle. TransferLog.Pass then tells which copies a new version replaces.
 package divergence
 
+import "geodns/internal/dns/wire"
+
 // Origin is what a copy's serial says about where the copy came from.
 type Origin uint8
 
@@ -42,7 +44,7 @@ const (
 	PassByEdit Action = iota
 	// PassNow raises the serial above the copy's.
 	PassNow
-	// Diverge asks the operator. Meanwhile, a dynamic zone refuses changes.
+	// Diverge asks the operator. Meanwhile, a dynamic zone refuses changes, and the transfers that would replace the copy.
 	Diverge
 	// NeverPass keeps the jump with which a successor has fenced this server.
 	NeverPass
@@ -75,10 +77,29 @@ func Decide(f Facts) Action {
 	switch {
 	case f.Lead > 0:
 		return f.decideAhead()
-	case f.Lead == 0 && f.Origin != Ours && f.Contents != Identical:
+	case f.Origin == Ours, f.Contents == Identical:
+		return PassByEdit
+	case f.Lead == 0:
 		return f.decideEqual()
 	}
+	return f.decideBehind()
+}
+
+// decideBehind protects a copy that the file's own serial has passed, as a date does.
+func (f Facts) decideBehind() Action {
+	isUnknown := f.Origin == Foreign || (f.Origin == Doubtful && f.Contents == Different)
+	// A takeover also passes serials, and the former primary reports its own last versions.
+	if isUnknown && f.Start != Inherited && f.mayHoldLostUpdates() {
+		return Diverge
+	}
 	return PassByEdit
+}
+
+// Withholds reports whether a transfer of the serial ours must wait, while a dynamic zone has diverged at the serial theirs.
+// has is the client's serial, or nil. Any client may pass the zone on, so only one that is already past theirs gets it.
+func Withholds(ours, theirs uint32, has *uint32) bool {
+	isPast := has != nil && wire.NewerSerial(*has, theirs)
+	return wire.NewerSerial(ours, theirs) && !isPast
 }
 
 func (f Facts) decideAhead() Action {

@@ -15,6 +15,7 @@ import (
 // side has, and asks only what the operator needs:
 //
 //   - A copy with changes that the primary lacks is not replaced, or left under our serial, without a trace.
+//   - If those changes may be updates, and the first run after the loss hears the secondary, the copy stays until a confirmation.
 //   - Nothing is saved, refused or reported if no store was lost, or if a copy that can be read has lost nothing.
 //     The copy of a secondary that alters records may be saved and reported, but causes no refusal unless a store was lost.
 //   - An increment builds only on the records that the primary has under that serial.
@@ -75,6 +76,7 @@ type world struct {
 	acts    string
 
 	edits, hosts  int
+	fileSerial    uint32
 	store, backup store
 	transferLog   TransferLog
 	newStore      bool
@@ -84,7 +86,9 @@ type world struct {
 	// For the oracle. forgotten is true if the store has lost the secondary's version.
 	forgotten, noticed bool
 	storeReplaced      bool
-	atStart            records
+	// mayReplace is true after a confirmation, or if the copy had lost nothing when it was heard.
+	mayReplace bool
+	atStart    records
 	// lookedLate is true if the primary has started again since that loss, before it heard the secondary.
 	lookedLate bool
 }
@@ -105,6 +109,8 @@ func (w *world) explore(depth int) (histories int) {
 		acts["refetch"] = (*world).refetch
 	}
 	if w.dynamic {
+		acts["lose+date"] = func(w *world) { w.replaceStoreAndDateFile(store{}) }
+		acts["restore+date"] = func(w *world) { w.replaceStoreAndDateFile(w.backup) }
 		acts["add"] = func(w *world) {
 			w.hosts++
 			w.change(func(v *version) { v.hosts |= 1 << w.hosts })
@@ -163,6 +169,13 @@ func (w *world) replaceStore(s store) {
 	w.start(nil)
 }
 
+// replaceStoreAndDateFile also edits the file, and gives it a serial above all earlier ones.
+func (w *world) replaceStoreAndDateFile(s store) {
+	w.edits++
+	w.fileSerial = 100 * uint32(w.edits)
+	w.replaceStore(s)
+}
+
 // start takes nil unless the store is untouched.
 func (w *world) start(kept *Kept) {
 	w.lookedLate = w.forgotten && w.store.history != nil && w.theirs.serial <= w.ours().serial
@@ -184,11 +197,12 @@ func (w *world) start(kept *Kept) {
 	}
 	if isNewZone || (next.edit != w.edits && !w.refuses()) {
 		next.edit = w.edits
+		next.serial = max(next.serial, w.fileSerial)
 		w.publish(next)
 	}
 }
 
-func (w *world) refuses() bool { return w.dynamic && w.store.diverged >= w.ours().serial }
+func (w *world) refuses() bool { return w.dynamic && w.store.diverged != 0 }
 
 func (w *world) edit() {
 	w.edits++
@@ -261,7 +275,11 @@ func (w *world) sync() {
 		w.look()
 		w.checkTrace()
 	}
-	if ours := w.ours(); ours.serial > w.theirs.serial {
+	withheld := w.refuses() && Withholds(w.ours().serial, w.store.diverged, &w.theirs.serial)
+	if ours := w.ours(); ours.serial > w.theirs.serial && !withheld {
+		if w.dynamic && w.hasLoss() && !w.lookedLate && !w.mayReplace {
+			w.fail("the secondary's changes are replaced, want them kept until a confirmation")
+		}
 		w.transferLog.Relay(ours.serial)
 		if increment := w.transferLog.RecordTransfer(w.build(ours), peer().Addr(), &w.theirs.serial, false, true); increment && w.forgotten {
 			w.fail("got an increment on top of another history, want the whole zone")
@@ -269,6 +287,7 @@ func (w *world) sync() {
 		w.theirs = ours
 		w.forgotten = false
 		w.noticed = false
+		w.mayReplace = false
 		w.look()
 	}
 }
@@ -307,6 +326,7 @@ func (w *world) checkAlarm(f Facts) {
 
 func (w *world) checkTrace() {
 	w.noticed = w.noticed || (w.forgotten && !w.hasLoss())
+	w.mayReplace = w.mayReplace || (w.forgotten && !w.hasLoss())
 	// The manual states this limit: an old serial alone shows nothing.
 	invisible := w.lookedLate && !(w.dynamic && w.readable)
 	// Without updates, the files have all records, and only a copy that stays is harmful.
@@ -321,6 +341,7 @@ func (w *world) finish() {
 	w.sync()
 	w.transferLog.GiveUp()
 	w.store.diverged = 0
+	w.mayReplace = true
 	w.edit()
 	if w.sync(); w.theirs != w.ours() || w.theirs.edit != w.edits {
 		w.fail("the secondary lacks the edit after a confirmation, want it served")

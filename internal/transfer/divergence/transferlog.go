@@ -75,6 +75,8 @@ type Copy struct {
 	shown, wasEmpty bool
 	// excused is true if the copy differs, but a plausible serial lets changes pass it. That also holds at later looks.
 	excused bool
+	// withheld is true if the copy gets no newer version until it is given up.
+	withheld bool
 }
 
 // IsJudged reports whether the secondary has shown a serial, and that has been dealt with.
@@ -154,8 +156,11 @@ func (x *TransferLog) Facts(c Copy, ours uint32, s Setting) Facts {
 	if c.excused {
 		f.Origin = Plausible
 	}
-	isTrusted := c.standing == Trusted && x.past != nil // Follow may have run since See
-	if isTrusted && !s.Catalog && !c.Diverged {
+	if c.Diverged && c.standing == Trusted {
+		f.Standing = Unverified // a request that was refused does not make a follower
+	}
+	isTrusted := f.Standing == Trusted && x.past != nil // Follow may have run since See
+	if isTrusted && !s.Catalog {
 		if checked, ok := x.past.Followers[c.Peer]; ok && checked == c.Serial {
 			f.Contents = Equivalent
 		}
@@ -182,6 +187,7 @@ func (x *TransferLog) Settle(peer netip.AddrPort, f Facts, summary Summary) {
 	c.AtRisk = f.IsAtRisk()
 	c.Stale = f.Lead == 0 && (c.AtRisk || (f.Contents == Equivalent && f.isNews()))
 	c.Summary = summary
+	c.withheld = v == Diverge && f.Dynamic
 	// A catalog's missing zones may return, and the operator may allow the transfer that ends a refusal.
 	catalogWaits := f.Catalog && (v == Diverge || (v == PassByEdit && f.Lead > 0))
 	refusesUnread := v == Diverge && f.Dynamic && f.Contents == Unreadable
@@ -212,7 +218,7 @@ func (x *TransferLog) Pass(serial uint32) (replaced []Copy, wasBehind bool) {
 			c.Pending = true
 		}
 		c.Ahead = c.Ahead && wire.NewerSerial(c.Serial, serial)
-		if c.AtRisk && wire.NewerSerial(serial, c.Serial) {
+		if c.AtRisk && !c.withheld && wire.NewerSerial(serial, c.Serial) {
 			replaced = append(replaced, *c)
 			c.AtRisk = false
 			c.Pending = false

@@ -69,9 +69,9 @@ var primaryCases = []remedy{
 		primary, _ := l.divergedPair()
 		r := primary.reports()
 		r.run("dig AXFR")
-		primary.Write("zones/shop.example.zone", zoneText(r.find(`raise its serial to (\d+)`), "dynamic A 192.0.2.1"))
-		primary.reload()
-		primary.reportsOther(problem.SecondaryReplaced).runbook().run("geodns zone reload")
+		primary.sh("echo dynamic A 192.0.2.1 >> zones/shop.example.zone")
+		r.run("geodns zone reload")
+		primary.awaitName("dynamic")
 	}},
 	{code: problem.CopySaved, play: func(l *lab) {
 		primary, secondary := l.divergedPair()

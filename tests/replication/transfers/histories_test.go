@@ -234,23 +234,12 @@ func restoreAfterUpdate(t *testing.T, script string) {
 		t.Fatalf("%q printed %q, want the lost record", dig, out)
 	}
 	h.hosts[dynamicZone] = h.updates
-	h.save(dynamicZone, advisedSerial(text))
+	h.save(dynamicZone, 10)
+	h.confirm()
 	if !h.update() {
 		t.Error("an update was refused after the remedy, want it accepted")
 	}
 	h.awaitCopies(dynamicZone)
-}
-
-// Regression: a file with a newer serial deleted the updates without a warning.
-func TestRebuildWithANewerFile(t *testing.T) {
-	h := newHistory(t)
-	h.update()
-	h.awaitCopies(dynamicZone)
-	h.main.Kill()
-	h.main.Remove("store")
-	h.edit(dynamicZone, 100)
-	h.main.boot()
-	h.awaitProblem(problem.SecondaryReplaced, dynamicZone)
 }
 
 // Regression: a restored catalog stayed behind its copies, so that new zones were missing there.
@@ -389,7 +378,7 @@ func (h *history) followRemedy(p problem.Problem) {
 		h.updates = nil
 	}
 	h.save(p.Zone, max(h.serials[p.Zone], advisedSerial(p.Text+p.Remedy)))
-	if p.Code == problem.SecondaryReplaced {
+	if strings.Contains(p.Remedy, "--force") || p.Code == problem.SecondaryReplaced {
 		_, _ = h.main.RunWithConfig("zone", "reload", p.Zone, "--force") // another problem may still refuse the file
 	}
 }

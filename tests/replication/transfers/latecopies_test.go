@@ -77,6 +77,7 @@ func TestSecondaryReturnsLate(t *testing.T) {
 		"restart":               {restore, acts{restart}, problem.SecondaryDiffers},
 		"crash":                 {restoreSnapshot, acts{crash}, problem.SecondaryDiffers},
 		"transfer":              {restore, acts{transfer}, problem.ZoneDiverged},
+		"passed serial":         {restore, acts{update}, problem.ZoneDiverged},
 		"lost store":            {lose, acts{update, restart}, problem.SecondaryReplaced},
 		"lost store, and crash": {lose, acts{transfer, crash}, problem.SecondaryDiffers},
 	} {
@@ -102,7 +103,7 @@ func TestAwaitedSecondaryAsksFirst(t *testing.T) {
 		// This is the request of BIND, which is still stopped.
 		h.main.MustShell(fmt.Sprintf("dig -b %s -y hmac-sha256:%s:%s @%s -p %d %s IXFR=%d",
 			h.main.n.addr(bindHost), keyName, secret, h.main.addr(), h.main.n.port, dynamicZone, theirs))
-		h.awaitProblem(problem.SecondaryReplaced, dynamicZone)
+		h.awaitProblem(problem.ZoneDiverged, dynamicZone)
 	})
 }
 
@@ -118,7 +119,10 @@ func TestLateSecondaryRefusesTransfer(t *testing.T) {
 
 // Regression: a restart ended the warning, and nothing else showed the loss.
 func TestReplacementOutlastsRestart(t *testing.T) {
-	h := restoreUnheard(t, restore, func(h *history) { h.update() })
+	h := restoreUnheard(t, restore, func(h *history) {
+		h.update()
+		h.restart() // after this, the primary may have sent the serial of the copies
+	})
 	h.awaitProblem(problem.SecondaryReplaced, dynamicZone)
 	h.updates = h.updates[1:] // the first one is lost
 	h.awaitCopies(dynamicZone)
