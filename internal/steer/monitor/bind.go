@@ -22,10 +22,9 @@ func (m *Monitor) Extend(bound []uint32, p *steer.Program, arrivals func() []ste
 	if len(p.Targets) == len(bound) {
 		return bound
 	}
-	whole := len(bound) == 0
 	var b binding
 	m.mu.Lock()
-	if whole {
+	if len(bound) == 0 {
 		b = m.bindings.open(p)
 	} else {
 		b = m.bindings.take(bound) // append may move the slots, which identify the binding
@@ -36,7 +35,8 @@ func (m *Monitor) Extend(bound []uint32, p *steer.Program, arrivals func() []ste
 	part.Targets = p.Targets[len(bound):]
 	req := newBindRequest(&part, m.o.Prober, m.o.Unlisted(p))
 	req.blameKeys(m.o.UnlistedWithoutKeys(p))
-	slots := append(bound, m.acquire(req, &b, whole, arrivals)...)
+	req.whole = p
+	slots := append(bound, m.acquire(req, &b, arrivals)...)
 
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -51,7 +51,13 @@ type bindRequest struct {
 	keys     []Key
 	refusals []string // why each target may not be probed, or ""
 	byKey    []bool   // whether an update key is the only cause of that
+
+	whole    *steer.Program         // program, with the targets that a revision has bound already
+	switches map[uint32]formerCheck // by the slot of an added target
 }
+
+// countBound returns how many targets are bound already. It is 0 unless the program is a revision.
+func (req *bindRequest) countBound() int { return len(req.whole.Targets) - len(req.program.Targets) }
 
 // newBindRequest works out the keys of a program's targets, except for Key.Near.
 func newBindRequest(p *steer.Program, prober Prober, unlisted func(steer.Target) bool) *bindRequest {
@@ -88,9 +94,8 @@ func (req *bindRequest) blameKeys(unlistedWithoutKeys func(steer.Target) bool) {
 	}
 }
 
-// acquire adds a reference to each of a program's targets and returns their slots. whole is false for a
-// revision, which edits no check.
-func (m *Monitor) acquire(req *bindRequest, b *binding, whole bool, arrivals func() []steer.Arrival) []uint32 {
+// acquire adds a reference to each of a program's targets and returns their slots.
+func (m *Monitor) acquire(req *bindRequest, b *binding, arrivals func() []steer.Arrival) []uint32 {
 	p := req.program
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -101,10 +106,13 @@ func (m *Monitor) acquire(req *bindRequest, b *binding, whole bool, arrivals fun
 		if arrivals != nil {
 			arrival = arrivals()
 		}
+		req.switches = m.findSwitches(req, slots)
 		m.beginAll(req, arrival, slots, added)
-		if whole {
-			m.trials.begin(m.trials.editsOf(req, added, slots))
+		edits := m.switchEdits(req, added)
+		if req.countBound() == 0 { // a revision edits no check
+			edits = append(edits, m.trials.editsOf(req, added, slots)...)
 		}
+		m.trials.begin(edits)
 		for _, slot := range added {
 			m.trials.admit(m.targets.bySlot[slot])
 		}
@@ -118,7 +126,6 @@ func (m *Monitor) acquire(req *bindRequest, b *binding, whole bool, arrivals fun
 			m.schedules.of(&t.check).Share(t.task, req.zone)
 		}
 	}
-	m.trials.acceptRenamed(p, slots)
 	b.noteWritten(p, slots, m.targets)
 	m.machines.seatAll(p, slots, m.targets)
 	// This comes last, because new targets find their predecessors under the same names.
@@ -141,7 +148,7 @@ func (m *Monitor) beginAll(req *bindRequest, arrival []steer.Arrival, slots, add
 	for _, slot := range added {
 		i := indexOf[slot]
 		t := newTarget(slot, req.keys[i], &p.Checks[p.Targets[i].Check], req.refusals[i])
-		m.begin(t, req.zone, arrival[i])
+		m.begin(t, req, arrival[i])
 		if req.refusals[i] != "" {
 			refused++
 			lastReason = req.refusals[i]
@@ -153,8 +160,8 @@ func (m *Monitor) beginAll(req *bindRequest, arrival []steer.Arrival, slots, add
 	}
 }
 
-// begin starts probing a new target for a zone. m.mu must be held.
-func (m *Monitor) begin(t *target, zone string, arrival steer.Arrival) {
+// begin starts probing a new target of a program. m.mu must be held.
+func (m *Monitor) begin(t *target, req *bindRequest, arrival steer.Arrival) {
 	m.targets.put(t)
 	m.bindings.vicinity.countTarget(t.key, 1)
 	m.Subjects.Count(t.key.Addr, &t.check, 1)
@@ -168,7 +175,7 @@ func (m *Monitor) begin(t *target, zone string, arrival steer.Arrival) {
 	// The first verdict is a kept one, or else that of the check before an edit.
 	recalled, fresh := m.kept.recall(t, now)
 	t.poll.carried = fresh && m.kept.fromUpgrade()
-	inherited := !recalled && t.inherit(m.targets.predecessor(t))
+	inherited := !recalled && t.inherit(m.verdictSource(t, req))
 	// The server's own port opens only after startup, so startup must not wait for it.
 	t.waitOver = fresh || inherited || m.portClosed(t)
 	if !t.waitOver {
@@ -176,7 +183,7 @@ func (m *Monitor) begin(t *target, zone string, arrival steer.Arrival) {
 	}
 	m.recorder.record(t, now)
 
-	m.setTask(t, zone)
+	m.setTask(t, req.zone)
 	m.probeGroups.join(t)
 	m.schedules.of(&t.check).Add(t.task)
 }

@@ -26,7 +26,7 @@ func (e edit) exempt() bool {
 	return notProbed || sameCheck || hasRole
 }
 
-// editsOf returns the added targets that replace one of the zone's. If the zone still uses the predecessor under
+// editsOf returns the added targets whose check has been edited. If the zone still uses the predecessor under
 // the same check name, the new target is only another variant of the check, such as a pool's check-port=.
 func (ts *trials) editsOf(req *bindRequest, added, slots []uint32) (list []edit) {
 	type use struct {
@@ -39,23 +39,30 @@ func (ts *trials) editsOf(req *bindRequest, added, slots []uint32) (list []edit)
 		used[use{slot, checkName{check.Zone, check.Name}}] = true
 	}
 	for _, slot := range added {
+		if _, switched := req.switches[slot]; switched {
+			continue
+		}
 		t := ts.targets.bySlot[slot]
 		old := ts.targets.predecessor(t)
 		if old == nil || old.task == nil || !ts.schedules.of(&old.check).Serves(old.task, req.zone) {
 			continue
 		}
-		if used[use{old.slot, t.checkName()}] {
-			continue
+		if !used[use{old.slot, t.checkName()}] {
+			list = append(list, newEdit(t, old))
 		}
-		from := fallback{key: old.key, check: old.check}
-		if f := old.fallback; f != nil { // after a second edit, the check that worked still decides
-			from = fallback{key: f.key, check: f.check}
-		}
-		old.refresh()
-		from.wasUp = old.voted() == health.Up || (old.feelsLoad() && old.serves(time.Now()))
-		list = append(list, edit{target: t, from: from})
 	}
 	return list
+}
+
+// newEdit pairs a new target with the check that decides for the one before it.
+func newEdit(t, old *target) edit {
+	from := fallback{key: old.key, check: old.check}
+	if f := old.fallback; f != nil { // after a second edit, the check that worked still decides
+		from = fallback{key: f.key, check: f.check}
+	}
+	old.refresh()
+	from.wasUp = old.voted() == health.Up || (old.feelsLoad() && old.serves(time.Now()))
+	return edit{target: t, from: from}
 }
 
 // variant identifies a target's check apart from the node, and from a steered name that it sends.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"geodns/internal/base/due"
+	"geodns/internal/health"
 )
 
 // Run probes targets and publishes their verdicts until ctx is cancelled.
@@ -45,7 +46,14 @@ func (m *Monitor) resumeTrials() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.passes.noteSaved(m.kept.verdicts, m.targets, time.Now())
-	m.trials.begin(m.trials.editsSince(m.kept))
+	edits := m.trials.editsSince(m.kept)
+	for _, e := range edits {
+		// A node that is down stays down under its new check, as it does after target.inherit.
+		if m.kept.verdicts[e.from.key.stored()].State == health.Down {
+			e.target.endpointPassed = true
+		}
+	}
+	m.trials.begin(edits)
 	m.kept.trials = nil
 	for t := range m.targets.all {
 		m.passes.note(t, time.Now())

@@ -16,6 +16,8 @@ import (
 // also probed with the previous check, and takes those results as its own. So votes, failovers and isolation work as
 // usual, and a node that dies still leaves the answers.
 //
+// A check that a policy has newly named is on trial in the same way: see switches.go.
+//
 // During a trial, a node with several check-port= values for the check is judged by only one of those ports.
 
 // trials owns the edited checks that are on trial. edits.go finds the edits.
@@ -134,24 +136,6 @@ func (ts *trials) acceptEdits(passed *target) {
 	}
 }
 
-// acceptRenamed ends the trial of the targets whose check a program has renamed. Call it before targetSet.name.
-func (ts *trials) acceptRenamed(p *steer.Program, slots []uint32) {
-	if len(ts.byCheck) == 0 {
-		return
-	}
-	used := map[checkName]bool{}
-	for _, c := range p.Checks {
-		used[checkName{c.Zone, c.Name}] = true
-	}
-	for i, slot := range slots {
-		t, c := ts.targets.bySlot[slot], &p.Checks[p.Targets[i].Check]
-		isNewName := !slices.ContainsFunc(t.names, func(k nameKey) bool { return k.zone == c.Zone && k.check == c.Name })
-		if t.fallback != nil && t.zone == c.Zone && isNewName && !used[t.checkName()] {
-			ts.leave(t)
-		}
-	}
-}
-
 // startFallback starts probing a target with its previous check.
 func (ts *trials) startFallback(t *target, f *fallback) {
 	t.turn.countFallback(1)
@@ -194,10 +178,10 @@ func (ts *trials) leave(t *target) {
 }
 
 // review logs the edits that have just been proved to fail, and reports whether there are any. A report is renewed once
-// its node or its check has left the trial.
+// its node or its check has left the trial, or the check has another name.
 func (ts *trials) review(now time.Time) (found bool) {
 	for _, tr := range ts.byCheck {
-		if f := tr.failed; f != nil && slices.Contains(ts.checksOf(f.example), checkName{f.Zone, f.Check}) {
+		if f := tr.failed; f != nil && f.example.fallback != nil && ts.newestCheckOf(f.example) == (checkName{f.Zone, f.Check}) {
 			continue
 		}
 		if tr.failed = ts.failure(tr, now); tr.failed != nil {
@@ -223,7 +207,7 @@ func (ts *trials) failure(tr *trial, now time.Time) *Trial {
 		return nil
 	}
 	f := tr.targets[example]
-	check := ts.checksOf(example)[0]
+	check := ts.newestCheckOf(example)
 	return &Trial{
 		Zone: check.zone, Check: check.name, Edit: describeEdit(&f.check, &example.check), Previous: f.check.String(),
 		Node: example.subject(), Failure: f.failure, sentName: f.check.SentName(), example: example,
@@ -245,6 +229,12 @@ func (ts *trials) checksOf(t *target) (list []checkName) {
 		return []checkName{t.checkName()}
 	}
 	return list
+}
+
+// newestCheckOf returns the last of checksOf, which is the current name of a renamed check.
+func (ts *trials) newestCheckOf(t *target) checkName {
+	list := ts.checksOf(t)
+	return list[len(list)-1]
 }
 
 // failing returns the edited checks that no node passes, sorted by zone and name.

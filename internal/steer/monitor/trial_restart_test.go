@@ -15,7 +15,11 @@ import (
 // restart returns the next process, which starts with what e has saved, and with a program.
 func (e *edited) restart(p *steer.Program) *edited {
 	next := &edited{bench: e.bench.successor()}
-	next.m.Restore(e.m.Export())
+	saved := e.m.Export()
+	for i := range saved {
+		saved[i].Key = saved[i].stored()
+	}
+	next.m.Restore(saved)
 	next.m.RestoreTrials(e.m.ExportTrials())
 	next.slots = next.m.Bind(p, nil)
 	go next.m.Run(e.t.Context())
@@ -93,9 +97,10 @@ func TestTrialSurvivesRestarts(t *testing.T) {
 		},
 		"the check is renamed": func(e *edited) {
 			e.edit(onPort("81"))
-			e.restart(renamed(both(e, onPort("81")))).expect("renamed while stopped", down, down, "")
+			e.restart(renamed(both(e, onPort("81")))).expect("renamed while stopped", up, up, "check web2 in")
 			e.bind(renamed(both(e, onPort("81"))))
-			e.expect("renamed", down, down, "")
+			e.expect("renamed", up, up, "check web2 in")
+			e.restart(renamed(both(e, onPort("81")))).expect("renamed, and restarted", up, up, "check web2 in")
 		},
 		"all nodes are down": func(e *edited) {
 			e.edit(onPort("81"))

@@ -38,6 +38,7 @@ func (e *edited) edit(check string) { e.bind(program(e.t, check, addr(1), addr(2
 func (e *edited) bind(p *steer.Program) {
 	old := e.slots
 	e.slots = e.m.Bind(p, nil)
+	e.publishProgram(p)
 	e.m.Unbind(old)
 	e.serve()
 	synctest.Sleep(10 * time.Second)

@@ -111,16 +111,11 @@ func (s savedKeys) find(t *target) []Key {
 	return nil
 }
 
-// indexUnused returns the keys of the saved verdicts that no target has. It omits those of the saved trials, which
-// belong to a check's name and end with a renaming.
+// indexUnused returns the keys of the saved verdicts that no target has.
 func (ts *trials) indexUnused(kept *keptVerdicts) savedKeys {
-	onTrial := map[string]bool{}
-	for _, tr := range kept.trials {
-		onTrial[tr.Previous] = true
-	}
 	index := savedKeys{}
 	for k := range kept.verdicts {
-		if ts.targets.hasSaved(k) || onTrial[k.Check] {
+		if ts.targets.hasSaved(k) {
 			continue
 		}
 		subject := savedSubject{node: k.Node()}
@@ -144,11 +139,9 @@ func (t *target) guessPrevious(unused savedKeys) *fallback {
 
 // closestOf returns the check that differs from the target's in the fewest tags, or nil.
 func (t *target) closestOf(keys []Key) (best *fallback) {
-	tags := strings.Split(t.key.Check, "; ")
 	least := math.MaxInt
 	for _, k := range keys {
-		others := strings.Split(k.Check, "; ")
-		distance := countMissing(tags, others) + countMissing(others, tags)
+		distance := t.key.distanceTo(k)
 		if isCloser := distance < least || (distance == least && k.Check < best.key.Check); !isCloser {
 			continue
 		}
@@ -157,6 +150,12 @@ func (t *target) closestOf(keys []Key) (best *fallback) {
 		}
 	}
 	return best
+}
+
+// distanceTo returns the number of tags in which two checks differ.
+func (k Key) distanceTo(other Key) int {
+	tags, others := strings.Split(k.Check, "; "), strings.Split(other.Check, "; ")
+	return countMissing(tags, others) + countMissing(others, tags)
 }
 
 // countMissing returns how many of the tags other lacks.
