@@ -72,7 +72,7 @@ func newRoot() *cobra.Command {
 	root.SuggestionsMinimumDistance = 2
 	addSection(root, "start", "Set up and run a server:",
 		setup.NewDemo(version), setup.NewInit(), setup.NewJoin(), setup.NewImport(),
-		setup.NewServe(version), setup.NewUpgrade(version), setup.NewBackup())
+		setup.NewServe(version), setup.NewUpgrade(), setup.NewBackup())
 	addSection(root, "change", "Check and apply changes:",
 		review.NewCheck(), review.NewTest(), review.NewDiff(), zones.NewReload(), zones.NewPull(), zones.NewZone())
 	addSection(root, "inspect", "Find out what is happening:",

@@ -39,7 +39,7 @@ type Peer struct {
 	Key string
 	// Strip omits the steering records even if the peer asks for them (strip: true).
 	Strip bool
-	// unasked is unexported to keep it out of the Fingerprint, in which release 1.8.0 reads "strip: false" like no key.
+	// unasked is unexported to keep it out of the Fingerprint, in which release 2.0.0 treats "strip: false" like no key.
 	unasked bool
 }
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// Release 1.8.0 reads "strip: false" like no key, and its members must not report another configuration.
+// Release 2.0.0 leaves "strip: false" out of the fingerprint, and its members must not report another configuration.
 func TestStripFalseKeepsTheFingerprint(t *testing.T) {
 	explicit := strings.Replace(fingerprinted, "[192.0.2.0/24]", "[{peer: 192.0.2.0/24, strip: false}]", 1)
 	got, want := fingerprintOf(t, "ns1", explicit, "key"), fingerprintOf(t, "ns1", fingerprinted, "key")

@@ -129,7 +129,6 @@ func (h *Handlers) routes() map[string]route {
 		pathPromote: post(h, "promote", Commands.Promote, `{"force": false, "dry-run": false}, or empty`, func(o *PromoteRequest) []any {
 			return []any{"force", o.Force, "dry-run", o.DryRun, "new-etcd", o.NewEtcd}
 		}),
-		pathVersion:   get(func(*http.Request) (any, error) { return versioned{h.Version}, nil }),
 		pathUpgrade:   {http.MethodPost, h.upgrade},
 		pathDrill:     {http.MethodPost, h.drill},
 		pathDrillPlan: {http.MethodPost, h.drillPlan},
@@ -183,7 +182,7 @@ type ReloadRequest struct {
 	Stale bool
 }
 
-// reload takes Stale from the URL, where release 1.8.0 sends and expects it.
+// reload takes Stale from the URL, where release 2.0.0 sends and expects it.
 func (h *Handlers) reload(w http.ResponseWriter, r *http.Request) {
 	stale := r.URL.Query().Get("stale") == "true"
 	do := func(c Commands, o options) (Reload, error) {

@@ -32,7 +32,7 @@ type DrillPlanRequest struct {
 	Zone  string   `json:"zone"`
 	Names []string `json:"names"`
 	// Weight is how clients count without a log: "addresses" (the default) or "users". It travels in the URL,
-	// where release 1.8.0 sends and expects it.
+	// where release 2.0.0 sends and expects it.
 	Weight string `json:"-"`
 	// Log is the optional query log, as parsed and encoded by geodns drill plan.
 	Log json.RawMessage `json:"log"`

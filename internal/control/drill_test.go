@@ -45,7 +45,7 @@ func TestDrillWeight(t *testing.T) {
 	}
 }
 
-// A package upgrade replaces the command before the server, and release 1.8.0 refuses this field in the body.
+// A package upgrade replaces the command before the server, and release 2.0.0 refuses this field in the body.
 func TestDrillWeightIsNotInTheBody(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "control.sock")
 	l, err := net.Listen("unix", path)

@@ -35,8 +35,6 @@ type Handlers struct {
 	Local LocalCommands
 	Relay Relay // nil without fleet.servers
 	Log   *slog.Logger
-	// Version is the server's release.
-	Version string
 	// Caller, if not nil, identifies a remote client in the log, in place of its user and process.
 	Caller []any
 }

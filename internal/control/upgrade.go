@@ -13,10 +13,7 @@ import (
 	"geodns/internal/base/handover"
 )
 
-const (
-	pathUpgrade = "/v1/upgrade"
-	pathVersion = "/v1/version"
-)
+const pathUpgrade = "/v1/upgrade"
 
 // UpgradeTimeout is the default for UpgradeRequest.Timeout.
 const UpgradeTimeout = time.Minute
@@ -41,21 +38,6 @@ type UpgradeResult struct {
 	Seconds float64 `json:"seconds"`
 	// Held is how many seconds updates and commands were held back.
 	Held float64 `json:"held"`
-}
-
-// versioned is the response to GET /v1/version.
-type versioned struct {
-	Version string `json:"version"`
-}
-
-// Version returns the server's release. Up to 1.8.0, only the status has it, which costs far more with many zones.
-func (c *Client) Version(ctx context.Context) (string, error) {
-	var v versioned
-	if c.do(ctx, http.MethodGet, pathVersion, nil, &v) == nil {
-		return v.Version, nil
-	}
-	s, err := c.Status(ctx, false)
-	return s.Version, err
 }
 
 // Upgrade replaces the server's process and waits for the result.

@@ -91,7 +91,7 @@ func (d *instance) openControl() error {
 	if d.Settings.Start.Control == "" {
 		return nil
 	}
-	handlers := control.Handlers{Commands: d.admin.Commands, Keys: d.keys, Local: d.admin.Local, Relay: d.admin.Relay, Log: d.Log, Version: d.o.Version}
+	handlers := control.Handlers{Commands: d.admin.Commands, Keys: d.keys, Local: d.admin.Local, Relay: d.admin.Relay, Log: d.Log}
 	s, err := control.Listen(d.Settings.Start.Control, handlers, d.inherited)
 	if err != nil {
 		remedy := `set "control" in the configuration to another path, or to "" to disable it`

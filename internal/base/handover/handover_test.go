@@ -54,29 +54,21 @@ func TestOldSuccessorGetsNoSockets(t *testing.T) {
 	}
 }
 
-// Without these flags, release 1.8.0 skips two steps that this release waits for.
-func TestBothSidesAnnounceOverlap(t *testing.T) {
-	next, old, err := InProcess()
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer next.Close()
-	defer old.link.Close()
-	received := make(chan Terms, 1)
-	go func() {
-		_, _ = old.Sockets(release.Oldest) // an error leaves the terms empty
-		received <- old.Terms
-		_ = old.link.send(message{Step: stepLoaded})
-	}()
-	started, err := next.link.expect(stepStarted)
-	if err != nil || !started.Overlap {
-		t.Fatalf("the new process began with %+v (error %v), want Overlap", started, err)
-	}
-	if err := old.link.send(started); err != nil { // Load needs it too
-		t.Fatal(err)
-	}
-	err = next.Load(t.Context(), &Sockets{}, Terms{Version: "2.0.0"})
-	if terms := <-received; err != nil || !terms.Overlap {
-		t.Errorf("Load = %v with the terms %+v, want Overlap", err, terms)
+func TestOldPredecessorIsRefused(t *testing.T) {
+	for version, isRefused := range map[string]bool{"": true, "1.8.0+12.g54e00409": true, release.Oldest: false, "nightly": false} {
+		next, old, err := InProcess()
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer next.Close()
+		defer old.link.Close()
+		if err := next.link.send(message{Step: stepLoad, Terms: Terms{Version: version, Force: true}}); err != nil {
+			t.Fatal(err)
+		}
+		_, err = old.Sockets("2.1.0")
+		advises := err != nil && strings.Contains(err.Error(), "to "+release.Oldest+" first")
+		if advises != isRefused || (err != nil) != isRefused {
+			t.Errorf("Sockets from the release %q = %v, want a refusal: %t", version, err, isRefused)
+		}
 	}
 }

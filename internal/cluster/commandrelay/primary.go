@@ -54,10 +54,10 @@ func (r *Relay) Reattach() {
 // offerTicket answers a request for a ticket. The secondary asks again if the answer is lost.
 func (r *Relay) offerTicket(x exchange, ask message) {
 	if err := r.refusal(ask); err != nil {
-		_ = r.send(x, message{Kind: kindRefused, Why: err.Error(), ForDrill: ask.ForDrill})
+		_ = r.send(x, message{Kind: kindRefused, Why: err.Error()})
 		return
 	}
-	_ = r.send(x, message{Kind: kindTicket, Ticket: r.issue(x), ForDrill: ask.ForDrill})
+	_ = r.send(x, message{Kind: kindTicket, Ticket: r.issue(x)})
 }
 
 func (r *Relay) issue(x exchange) (number uint64) {

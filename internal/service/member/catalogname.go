@@ -20,9 +20,6 @@ func (m *Member) nextCatalog() string {
 		return ""
 	}
 	name := cmp.Or(report.Catalog, config.MembersCatalog)
-	if !report.HidesSteering { // release 1.8.0 reports no name
-		name = f.OwnCatalog
-	}
 	if name == f.Catalog {
 		return ""
 	}

@@ -117,8 +117,6 @@ type Members interface {
 	Unchallenged(after time.Time) bool
 	// AllFollow reports whether all of them are heard, and have this server's term.
 	AllFollow() bool
-	// AnySendsUnasked reports whether one of them is heard that sends hidden records to every secondary.
-	AnySendsUnasked() bool
 	// BeginUpdate is role.Auto.BeginUpdate. It requires fleet.etcd.
 	BeginUpdate(zone wire.Domain) (acknowledge func() error)
 }

@@ -27,8 +27,6 @@ type surroundings struct {
 	serials map[netip.AddrPort]uint32
 }
 
-func (*surroundings) AnySendsUnasked() bool { return false }
-
 func (*surroundings) Unchallenged(after time.Time) bool { return time.Since(after) > time.Minute }
 
 func (*surroundings) Watched(wire.Domain) []converge.Peer {

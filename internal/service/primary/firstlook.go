@@ -50,7 +50,6 @@ func (pr *Primary) BeforeTransfer(z *zone.Zone, to netip.Addr, key string, has *
 		return false // it gets only the SOA
 	}
 	shared := !member && (pr.Settings.Secondary(apex) || (pr.Members != nil && pr.Members.AllFollow()))
-	shared = shared && !pr.anyMemberSendsUnasked()
 	public := !pr.Settings.Access(apex).SendsUnasked(to, key)
 	pr.transferLogs.edit(apex, func(x *divergence.TransferLog) {
 		x.Relay(z.Serial())

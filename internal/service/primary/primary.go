@@ -174,9 +174,6 @@ func (pr *Primary) Start(ctx context.Context, work *sync.WaitGroup, reloading sy
 	})
 	work.Go(func() { pr.renewCopies(ctx, first) })
 	work.Go(func() { pr.followAccess(ctx) })
-	if pr.Members != nil {
-		work.Go(func() { pr.watchMembers(ctx) })
-	}
 	work.Go(func() {
 		for {
 			select {

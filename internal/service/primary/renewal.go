@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"geodns/internal/base/due"
 	"geodns/internal/base/humanize"
 	"geodns/internal/base/storelayout"
 	"geodns/internal/change/publish"
@@ -18,8 +17,8 @@ import (
 	"geodns/internal/steer"
 )
 
-// The records that a secondary gets can change although no zone has: with a "strip" option in transfer.allow, and after
-// release 1.8.0, which sent hidden records unasked. Each affected zone then gets a version that cannot be sent
+// The records that a secondary gets can change although no zone has: with a "strip" option in transfer.allow, and after a
+// start on a store of release 1.8.0, which sent hidden records unasked. Each affected zone then gets a version that cannot be sent
 // incrementally (see Primary.Changes), so that the secondaries replace their copies.
 
 const (
@@ -66,21 +65,6 @@ func (pr *Primary) renewCopies(ctx context.Context, first *settings.Zones) {
 	}
 }
 
-// watchMembers wakes renewCopies while a member sends hidden records unasked, and once afterwards.
-func (pr *Primary) watchMembers(ctx context.Context) {
-	mixed := true // renewCopies may have heard such a member already
-	for due.Rest(ctx, 2*time.Second) {
-		wasMixed := mixed
-		if mixed = pr.Members.AnySendsUnasked(); mixed || wasMixed {
-			pr.reconfigured.Wake()
-		}
-	}
-}
-
-func (pr *Primary) anyMemberSendsUnasked() bool {
-	return pr.Members != nil && pr.Members.AnySendsUnasked()
-}
-
 // advance renews the zones that need it, and returns false if it must be called again soon.
 func (r *renewal) advance() (done bool) {
 	cfg, phase := r.Settings.Config(), r.Settings.Role().Phase
@@ -88,9 +72,7 @@ func (r *renewal) advance() (done bool) {
 		return false
 	}
 	now := views{viewsFingerprint(r.Settings.Zones(), cfg.Catalog.Produce), r.begun.clean}
-	if r.anyMemberSendsUnasked() {
-		now.clean = false // a secondary might fetch the new version from that member
-	} else if cfg.Fleet.Self == "" || cfg.Fleet.Leads {
+	if cfg.Fleet.Self == "" || cfg.Fleet.Leads {
 		now.clean = true // another member leaves this to the primary, or to its own takeover
 	}
 	if stripChanged := now.fingerprint != r.begun.fingerprint; stripChanged || (now.clean && !r.begun.clean) {

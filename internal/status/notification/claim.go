@@ -67,7 +67,7 @@ type claim struct {
 	// Sees is set if its status has the incident, and Explains if that is as a consequence.
 	Sees     bool `json:"sees"`
 	Explains bool `json:"explains"`
-	// Unreported is set if it explains the incident by a cause that the receiver has not heard of. Release 1.8 never sets it.
+	// Unreported is set if it explains the incident by a cause that the receiver has not heard of.
 	Unreported bool `json:"unreported,omitempty"`
 	// Willing is set if it would send the next message. Tries counts its failures to do so.
 	Willing bool `json:"willing"`

@@ -27,39 +27,27 @@ func TestUpgrade(t *testing.T) {
 					m.InstallBinary(m.Binary)
 				}
 				e.launch()
-				e.moveMailboxes(setting != "")
+				e.moveMailboxes()
 				e.upgradeAll()
-				e.requireOneKind()
+				e.losePrimary()
 			})
 		}
 	}
 }
 
-// moveMailboxes switches the mailboxes to New York, so that the first choice is the standby. Without the key, each
-// ALIAS of 1.8.0 needs its own command, and the operator forgets one target and one ALIAS.
-func (e *estate) moveMailboxes(hasKey bool) {
-	names := []string{"box." + signed, "box." + subzone, "box." + unsigned}
-	if !hasKey {
-		names = append(names[:2], signed, "to-box."+signed, "far-box."+signed, "to-box."+unsigned)
-	}
-	for _, name := range names {
+// moveMailboxes switches the mailboxes to New York, so that the first choice is the standby.
+func (e *estate) moveMailboxes() {
+	for _, zone := range zones {
+		name := "box." + zone
 		e.primary.MustRun("failback", name, "--to", "nyc")
 		for _, m := range e.Members {
 			e.await(func() error { return m.Expect(name, e.nyc) })
 		}
+		e.active[zone] = "nyc"
 	}
 	e.awaitCopies()
-	for _, a := range e.listMailAliases() {
-		// Without the key, 1.8.0 publishes the standby too. So that is no fault until the primary is upgraded.
-		for _, m := range e.servers() {
-			e.allowOnly([]*harness.Machine{m}, a.name, e.mustLookUp(m, a.name)...)
-		}
-	}
+	e.settle(briefly)
 	e.watch()
-}
-
-func (e *estate) listMailAliases() []alias {
-	return slices.DeleteFunc(slices.Clone(e.aliases), func(a alias) bool { return a.target.label != manual })
 }
 
 func (e *estate) mustLookUp(m *harness.Machine, name string) (addresses []string) {
@@ -116,20 +104,8 @@ func (e *estate) awaitRoundRobin() {
 	}
 }
 
-// requireOneKind checks that the upgraded servers follow the rules of a new estate, also without their primary.
-func (e *estate) requireOneKind() {
-	for _, a := range e.listMailAliases() {
-		active := e.mustLookUp(e.primary, a.name)[0]
-		e.await(func() error { return e.outside[0].Expect(a.name, active) })
-		e.allowOnly(e.outside, a.name, active)
-		e.allowAlso(a.name, e.nyc)
-	}
-	for _, name := range []string{"box." + unsigned, "far-box." + unsigned} { // those that the operator forgot
-		e.primary.MustRun("failback", name, "--to", "nyc", "--force") // the node may still be recovering
-	}
-	for _, zone := range zones {
-		e.active[zone] = "nyc"
-	}
+// losePrimary checks that the upgraded servers follow the rules of a new estate, also without their primary.
+func (e *estate) losePrimary() {
 	e.settle(briefly)
 
 	e.t.Log("loses the primary, and the node in London")

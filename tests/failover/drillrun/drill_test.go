@@ -135,7 +135,6 @@ func TestDrillWithThePreviousRelease(t *testing.T) {
 	f := newFleet(t)
 	old := f.Members[2]
 	old.Binary = previous
-	f.Clone.Replace("geodns.yaml", "\nfleet:\n", "\nfleet:\n  relay-commands: true\n") // that release's default is false
 	f.start()
 	got := f.startDrill("--fleet --for 1s")()
 	if len(got.Members) != 3 || got.Members[2].Error != "" {

@@ -50,12 +50,8 @@ func (c *company) drainOrUndrain() {
 		c.drained = ""
 		return
 	}
-	c.drainAt(c.pickMember)
-}
-
-func (c *company) drainAt(member func() *harness.Machine) {
 	c.drained = pick(c.random, c.Web...)
-	member().MustRun("drain", c.drained, "--for", "2h")
+	c.pickMember().MustRun("drain", c.drained, "--for", "2h")
 }
 
 // awaitSafe is what the manual asks for before a server is stopped.

@@ -106,13 +106,9 @@ func TestRandomReboots(t *testing.T) {
 	t.Parallel()
 	random := suite.Rand(t, 0)
 	c := startCompany(t, drawSetup(random, pick(random, 1, 2, 2, 3, 3)), random, previous)
+	c.perform("drain")
 	if previous != "" {
-		c.perform("in-service")  // without it, release 1.8.0 leaves a drained node in the provider's copy of an ALIAS
-		c.drainAt(c.findPrimary) // its secondaries pass no command on
-		c.judge()
 		c.perform("upgrade")
-	} else {
-		c.perform("drain")
 	}
 	c.perform("reboot add-domain")
 }

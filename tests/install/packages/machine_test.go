@@ -26,7 +26,7 @@ import (
 var dist = os.Getenv("GEODNS_TEST_DIST")
 
 // oldestCommit is that of release.Oldest.
-const oldestCommit = "6aabe981"
+const oldestCommit = "2e3d1ba3"
 
 func TestMain(m *testing.M) { os.Exit(buildAndRun(m)) }
 

@@ -160,32 +160,6 @@ func TestHandoverSpreadsNoLocalDrain(t *testing.T) {
 	c.must(cmp.Or(standby.Expect("www.z0.example", atSecond), without(c.servers, primary, standby)[0].Expect("www.z0.example", atBoth)))
 }
 
-func TestPreviousReleaseIgnoresTheScope(t *testing.T) {
-	previous := suite.Previous(t)
-	if previous == "" {
-		t.Skip("make conformance runs this test with the previous release")
-	}
-	t.Parallel()
-	c := newMembers(t, 2)
-	c.writeSubject(0, "")
-	older := c.servers[1]
-	older.InstallBinary(previous)
-	primary := c.startMembers()
-	c.awaitEverywhere("www.z0.example", atBoth)
-	before := len(older.Log())
-	primary.MustRun("drain", "one")
-	c.awaitEverywhere("www.z0.example", atSecond)
-	if got := older.MustRun("zone", "status", subjectZone(0)); strings.Contains(got, "_state") {
-		t.Errorf("the previous release shows %q, want no finding about a drain", got)
-	}
-	primary.MustRun("undrain", "one")
-	c.awaitEverywhere("www.z0.example", atBoth)
-	older.Stop()
-	if got := older.Log()[before:]; strings.Contains(got, "WARN") {
-		t.Errorf("the previous release logged %s, want no warning", got)
-	}
-}
-
 // A busy machine may need longer than a stop waits. GEODNS_TEST_SIZE sets the number of stops.
 func TestStopStrandsNoUpdate(t *testing.T) {
 	suite.Timings.Only(t)

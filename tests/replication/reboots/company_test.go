@@ -114,13 +114,11 @@ func (c *company) rebootPrimary() {
 		c.checkMembers()
 	}
 	former.Start()
+	c.expectSigning(before)
 	if c.layout == mixedFleet {
-		// The previous release may repeat a wait, so only the answers and the end are judged.
 		c.AwaitProtected()
 		c.judge()
 		c.promote(c.Members[2-at])
-	} else {
-		c.expectSigning(before)
 	}
 	c.runTimer(c.AwaitPrimary())
 	c.t.Logf("%s was rebooted, and %s is the primary", former, c.AwaitPrimary())

@@ -145,18 +145,15 @@ type leakingPair struct {
 	t                  *testing.T
 	primary, secondary *server
 	plain              []*server
-	previous           string
 }
 
-// startLeakingPair runs release 1.8.0. Without that release, "strip: false" has the same effect.
-func startLeakingPair(t *testing.T, previous string, isFleet bool) *leakingPair {
+// startLeakingPair starts both servers with "strip: false".
+func startLeakingPair(t *testing.T, isFleet bool) *leakingPair {
 	n, gossip := newNetwork(t), harness.FreePort(t).Port()
-	p := &leakingPair{t: t, previous: previous}
+	p := &leakingPair{t: t}
 	start := func(host int) *server {
 		own := setup{notify: []int{bindHost, 3, 4}, more: "zone: {shop.example: {serial: strict, zonemd: make, updates: [{key: " + updName + "}]}}\n"}
-		if previous == "" {
-			own.strip = "false"
-		}
+		own.strip = "false"
 		command := []string{"serve", "--config", n.home(host) + "/geodns.yaml"}
 		switch {
 		case isFleet:
@@ -175,7 +172,7 @@ func startLeakingPair(t *testing.T, previous string, isFleet bool) *leakingPair 
 			write(t, shopHosts+shopSteering, n.home(host), "zones", "shop.example.zone")
 		}
 		n.configure(host, own)
-		return n.serve(harness.Geodns, host, cmp.Or(previous, target.Binary), command...)
+		return n.serve(harness.Geodns, host, target.Binary, command...)
 	}
 	p.primary, p.secondary = start(1), start(2)
 	if isFleet {
@@ -196,28 +193,23 @@ func startLeakingPair(t *testing.T, previous string, isFleet bool) *leakingPair 
 	return p
 }
 
-// upgrade restarts a server, so that it sends hidden records only on request.
-func (p *leakingPair) upgrade(s *server) {
-	if p.previous == "" {
-		s.Replace("geodns.yaml", ", strip: false}", "}")
-	}
-	p.restart(s, target.Binary)
+// stopLeaking restarts a server, so that it sends hidden records only on request.
+func (p *leakingPair) stopLeaking(s *server) {
+	s.Replace("geodns.yaml", ", strip: false}", "}")
+	p.restart(s)
 }
 
-func (p *leakingPair) downgrade(s *server) {
-	if p.previous == "" {
-		s.Replace("geodns.yaml", `{peer: "key:`+keyName+`"`, `{peer: "key:`+keyName+`", strip: false`)
-	}
-	p.restart(s, cmp.Or(p.previous, target.Binary))
+func (p *leakingPair) leak(s *server) {
+	s.Replace("geodns.yaml", `{peer: "key:`+keyName+`"`, `{peer: "key:`+keyName+`", strip: false`)
+	p.restart(s)
 }
 
 // restart lets the plain secondaries catch up first, because they avoid a primary that has refused a connection.
-func (p *leakingPair) restart(s *server, binary string) {
+func (p *leakingPair) restart(s *server) {
 	for _, other := range append(slices.Clone(p.plain), p.secondary) {
 		reaches(p.t, other, shopZone, serialOf(p.primary.at(), shopZone))
 	}
 	s.Stop()
-	s.command[0] = binary
 	s.boot()
 }
 
@@ -234,32 +226,26 @@ func (p *leakingPair) addHost(label string) {
 // Copies with hidden records are replaced without an edit, and without an alarm.
 func TestLeakedCopiesAreReplaced(t *testing.T) {
 	t.Parallel()
-	previous := suite.Previous(t)
 	for _, isFleet := range []bool{false, true} {
 		t.Run(fmt.Sprint("fleet ", isFleet), func(t *testing.T) {
-			suite.Extra.Case(t, !isFleet || previous != "") // the case without a fleet stays
+			suite.Extra.Case(t, !isFleet) // the case without a fleet stays
 			t.Parallel()
-			p := startLeakingPair(t, harness.OnlyRelease(t, previous, "1.8.0"), isFleet)
-			p.upgrade(p.secondary)
+			p := startLeakingPair(t, isFleet)
+			p.stopLeaking(p.secondary)
 			p.addHost("mixed")
-			p.upgrade(p.primary)
-			expectCopies(t, "after the upgrade", p.primary, p.plain...)
+			p.stopLeaking(p.primary)
+			expectCopies(t, "after the first repair", p.primary, p.plain...)
 
-			p.downgrade(p.primary)
+			p.leak(p.primary)
 			awaitPublished(t, p.plain[1])
-			p.downgrade(p.secondary)
+			p.leak(p.secondary)
 			p.addHost("back")
 			awaitPublished(t, p.plain[0])
 
-			// Only a fleet's primary learns when the last server with 1.8.0 has gone.
-			order := []*server{p.secondary, p.primary}
-			if isFleet && p.previous != "" {
-				slices.Reverse(order)
-			}
-			p.upgrade(order[0])
+			p.stopLeaking(p.secondary)
 			p.addHost("mixed-again")
-			p.upgrade(order[1])
-			expectCopies(t, "after the second upgrade", p.primary, p.plain...)
+			p.stopLeaking(p.primary)
+			expectCopies(t, "after the second repair", p.primary, p.plain...)
 			for _, alarm := range []string{"zone-diverged", "secondary-differs", "secondary-copy-saved", "secondary-version-replaced"} {
 				if log := p.primary.log(); strings.Contains(log, alarm) {
 					t.Errorf("the primary has logged %q, want no alarm:\n%s", alarm, log)
