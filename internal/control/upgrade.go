@@ -3,11 +3,8 @@ package control
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"net"
 	"net/http"
-	"syscall"
 	"time"
 
 	"geodns/internal/base/handover"
@@ -107,14 +104,4 @@ func (s *Server) Reattach(exported *handover.Sockets) error {
 		s.Serve()
 	}
 	return err
-}
-
-// InUse reports whether a program listens on the socket at path.
-func InUse(path string) bool {
-	conn, err := net.Dial("unix", path)
-	if err != nil {
-		return errors.Is(err, syscall.EAGAIN) // its queue is full
-	}
-	_ = conn.Close()
-	return true
 }

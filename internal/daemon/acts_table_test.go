@@ -152,13 +152,7 @@ func (x *stage) reload() {
 // startLocked restarts the server while another process has the store, and then frees the store.
 func (x *stage) startLocked(*actedZone, int) {
 	x.server.stop()
-	unlock := x.lockStore()
-	err := x.server.start()
-	unlock()
-	if err == nil {
-		err = x.server.awaitStore()
-	}
-	x.started(err)
+	x.started(x.server.startLocked(x.lockStore()))
 }
 
 // lockStore opens the store as a running server does.

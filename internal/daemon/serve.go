@@ -117,16 +117,12 @@ type inheritance struct {
 	predecessor *handover.Predecessor // nil unless an upgrade started this instance
 	resumed     *config.Config        // the predecessor's configuration, if it is in this process
 	inherited   *handover.Sockets
-	interim     *interim // set if the predecessor is in this process, and found the store locked
 }
 
 func (d *instance) manager() process.Manager { return process.Manager{Log: d.Log} }
 
 // prepare loads what does not depend on the store.
 func (d *instance) prepare() (err error) {
-	if err := d.inheritSockets(); err != nil {
-		return err
-	}
 	cfg := d.resumed
 	if cfg == nil {
 		if cfg, err = d.configure(); err != nil {
@@ -178,7 +174,11 @@ func (d *instance) prepare() (err error) {
 // have stopped.
 func (d *instance) serve(ctx context.Context) error {
 	defer d.closeSockets()
-	if err := d.prepare(); err != nil {
+	if err := d.inheritSockets(); err != nil {
+		return err
+	}
+	d.store = &persist.Store{Parts: &d.Parts}
+	if isReady, err := d.prepareAndOpenStore(ctx); !isReady {
 		return err
 	}
 
@@ -191,7 +191,6 @@ func (d *instance) serve(ctx context.Context) error {
 			d.Conditions.Pending.Save.Wake()
 		},
 	})
-	d.store = &persist.Store{Parts: &d.Parts, Interim: d.interim.ownSerials()}
 	defer d.probes.Close()
 	// Closing the store may be slow, so it is exempt from the shutdown timeout.
 	defer d.store.Close()
@@ -266,7 +265,6 @@ func (d *instance) serve(ctx context.Context) error {
 	d.work.Go(func() { d.admin.Incidents.ShareCritical(alive) })
 	d.work.Go(func() { d.admin.Historian.KeepRecord(alive, d.predecessor != nil) })
 	d.work.Go(func() { d.admin.Delegations.Run(alive) })
-	d.awaitOtherServer(alive)
 	d.runWhen(func() bool { return d.member.AwaitBuiltIn(alive) }, d.startOver)
 	d.runWhen(func() bool { return identity.AwaitMove(alive, d.Settings.Config, d.store.SaveAll) }, func(ctx context.Context) int {
 		d.Log.Info("this machine's addresses have changed: opening the sockets again", "event", "addresses-changed")
@@ -295,7 +293,6 @@ func (d *instance) watchNodes(ctx, alive context.Context) error {
 	d.work.Go(func() { d.store.Run(alive) })
 	announced := d.primary.Start(alive, &d.work.WaitGroup, d.files)
 	d.secondary.Start(alive, &d.work.WaitGroup, d.files)
-	d.refreshInterimCopies()
 	d.work.Go(func() { d.Publisher.State.Run(alive) })
 	d.work.Go(func() { d.Publisher.Signer.Run(alive, d.files.Reread) })
 	d.work.Go(func() { d.keys.Run(alive) })
@@ -307,8 +304,7 @@ func (d *instance) watchNodes(ctx, alive context.Context) error {
 		})
 	}
 	begin, gathered := time.Now(), make(chan func(), 1)
-	upgraded := d.predecessor != nil && d.interim == nil
-	go func() { gathered <- d.primary.Gather(ctx, d.probes.Stopped(), upgraded) }()
+	go func() { gathered <- d.primary.Gather(ctx, d.probes.Stopped(), d.predecessor != nil) }()
 	d.Aliases.AwaitFirst(ctx, d.Settings.Start.StartWait)
 	late := d.probes.AwaitFirstResults(ctx, d.Settings.Start.StartWait)
 	catchUp := <-gathered

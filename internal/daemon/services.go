@@ -98,9 +98,6 @@ func (d *instance) openControl() error {
 		if errors.Is(err, fs.ErrPermission) {
 			remedy = `give this user access to the directory and remove any socket that another user left there, or ` + remedy
 		}
-		if d.awaitsControl() {
-			remedy = "stop the other server, and this one opens the socket by itself; if both must run, " + remedy
-		}
 		d.Log.Error("cannot open control socket: geodns status and geodns reload are unavailable; use SIGHUP to reload",
 			"event", "control-listen-failed", "error", err, "remedy", remedy)
 		return err

@@ -25,7 +25,7 @@ import (
 )
 
 // shared holds what the instances in one process share. There is a second instance only after a
-// failed upgrade, or once a locked store is free.
+// failed upgrade, or after startOver.
 type shared struct {
 	ctx       context.Context
 	instances sync.WaitGroup
@@ -98,12 +98,11 @@ func (d *instance) inheritSockets() (err error) {
 	return nil
 }
 
-// takeStore opens the store. During an upgrade it first does everything else that is slow or may
+// takeStore opens the store during an upgrade. It first does everything else that is slow or may
 // fail, to shorten the time in which neither process can make changes.
 func (d *instance) takeStore() error {
 	old := d.predecessor
 	if old == nil {
-		d.store.Open()
 		d.store.WarnOfUncleanStop()
 		return nil
 	}
@@ -113,12 +112,10 @@ func (d *instance) takeStore() error {
 			return err
 		}
 	}
-	d.store.Open()
-	if old.Force || d.store.DB == nil || d.store.DB.Rebuilt() { // the store may lack what the old process confirmed
-		d.upgrade.carried.InSync = nil
+	if err := d.store.Open(); err != nil {
+		return err
 	}
-	if d.interim != nil { // the stored role counts, as after a restart
-		d.upgrade.carried.Writing = false
+	if old.Force || d.store.DB == nil || d.store.DB.Rebuilt() { // the store may lack what the old process confirmed
 		d.upgrade.carried.InSync = nil
 	}
 	d.probes.RestoreAgents(d.upgrade.carried.Agents)

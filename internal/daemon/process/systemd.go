@@ -19,8 +19,15 @@ type Manager struct {
 
 // Ready signals that startup or a reload has finished.
 func (m Manager) Ready(status string) {
-	m.send(daemon.SdNotifyReady, "STATUS="+strings.ReplaceAll(status, "\n", " ")) // a newline would start another assignment
+	m.send(daemon.SdNotifyReady, statusLine(status))
 }
+
+// Waiting shows in systemctl status what the start waits for. It does not extend the start timeout, so that
+// systemctl start reports a failure instead of blocking forever.
+func (m Manager) Waiting(status string) { m.send(statusLine(status)) }
+
+// statusLine removes newlines, which would start another assignment.
+func statusLine(status string) string { return "STATUS=" + strings.ReplaceAll(status, "\n", " ") }
 
 // Reloading signals that a reload has begun. A call to Ready must follow, even on failure.
 // Type=notify-reload requires the timestamp.

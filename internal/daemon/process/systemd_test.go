@@ -35,6 +35,10 @@ func TestNotify(t *testing.T) {
 	if got, want := receive(), "READY=1\nSTATUS=3 zones STOPPING=1"; got != want {
 		t.Errorf("ready sent %q, want %q", got, want)
 	}
+	m.Waiting("for the store\nREADY=1")
+	if got, want := receive(), "STATUS=for the store READY=1"; got != want {
+		t.Errorf("waiting sent %q, want %q", got, want)
+	}
 	m.Reloading()
 	var usec int64
 	if got := receive(); !scans(got, "RELOADING=1\nMONOTONIC_USEC=%d", &usec) || usec <= 0 {

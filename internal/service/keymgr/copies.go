@@ -200,9 +200,6 @@ func (k *KeyKeeper) StoreCopies(copies []Copy, fromPrimary bool) error {
 	if k.Paused.Load() {
 		return errors.New("the server is being upgraded")
 	}
-	if k.StoreLocked {
-		return errStoreLocked
-	}
 	added := false
 	err := os.MkdirAll(string(k.files.dir), 0o700)
 	k.mu.Lock()

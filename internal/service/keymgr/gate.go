@@ -328,9 +328,6 @@ func (ev *evidence) refusal(s *state, rival *witness, last, served *zone.Zone, e
 }
 
 func (k *KeyKeeper) firstKey(e *entry, s state, setting config.Signing) error {
-	if k.StoreLocked {
-		return errStoreLocked
-	}
 	if !k.hasStore {
 		return errors.New(`signing requires a store; set "store" to a writable path and restart the server`)
 	}

@@ -46,7 +46,7 @@ type Uses struct {
 	Settings *settings.Current
 	Snapshot *snapshot.Current
 	Paused   *atomic.Bool // see service.Parts
-	// StoreLocked is true if another server has the store, and therefore owns the key directory.
+	// StoreLocked is not read.
 	StoreLocked bool
 	// Publisher is set after New and before the first version, because it needs the KeyKeeper as its keyring.
 	Publisher *publish.Publisher
@@ -232,7 +232,7 @@ func (k *KeyKeeper) commit(e *entry, s state, pairs ...*pair) error {
 	if k.Signers != nil {
 		s.Edition = s.editionAfter(k.newestState(e.apex), k.termOfStep(&e.state, &s))
 	}
-	if err := k.save(&s, pairs); err != nil {
+	if err := k.files.dir.write(&s, pairs...); err != nil {
 		return err
 	}
 	if s.Edition != e.state.Edition {
@@ -244,32 +244,18 @@ func (k *KeyKeeper) commit(e *entry, s state, pairs ...*pair) error {
 		e.private = append(slices.DeleteFunc(e.private, func(old *pair) bool { return old.public == p.public }), p)
 		k.files.revision++
 	}
-	if !slices.Equal(s.Keys, e.state.Keys) && !k.StoreLocked {
+	if !slices.Equal(s.Keys, e.state.Keys) {
 		k.files.dir.retire(&s)
 	}
 	changed := s.Phase != e.state.Phase
 	k.set(e, s)
-	if changed && s.Phase == control.KeysSecure && !k.StoreLocked {
+	if changed && s.Phase == control.KeysSecure {
 		e.retireReplaced(&k.files)
 	}
 	if changed {
 		waits, todo := s.describe(&e.seen)
 		k.Log.Info("DNSSEC state changed", "event", "dnssec-state-changed", "zone", s.Zone,
 			"state", s.Phase, "waits-for", waits, "todo", todo)
-	}
-	return nil
-}
-
-var errStoreLocked = lasting.WithKind("store locked", errors.New("another process has the store and its keys; stop that process"))
-
-// save writes a state and its keys. While another server owns the directory, the state stays in memory, so that
-// the zone is still signed. A key that has no file is then refused, because it would be lost.
-func (k *KeyKeeper) save(s *state, pairs []*pair) error {
-	if !k.StoreLocked {
-		return k.files.dir.write(s, pairs...)
-	}
-	if slices.ContainsFunc(pairs, func(p *pair) bool { return !k.files.has(s.Zone, p.public) }) {
-		return errStoreLocked
 	}
 	return nil
 }

@@ -143,7 +143,7 @@ func (k *KeyKeeper) dropState(e *entry) {
 // ResumeStates puts the usable spares in force, discards the others, and has all zones checked. A new primary calls it
 // before its first versions. It calls it again once the zones are local, because copies get no checks.
 func (k *KeyKeeper) ResumeStates() {
-	if k.StoreLocked || k.Paused.Load() {
+	if k.Paused.Load() {
 		return
 	}
 	k.mu.Lock()

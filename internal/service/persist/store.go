@@ -15,7 +15,6 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"maps"
 	"os"
 	"slices"
 	"sync"
@@ -46,7 +45,6 @@ const unusableEffects = "the drains and failover choices in it are not applied, 
 
 const (
 	unusableRemedy = `make the file readable and writable, or set "store" to another path, then restart the server`
-	lockedRemedy   = `stop the other process, and this server opens the store by itself; if both must run, set "store" to another path and restart`
 	readOnlyRemedy = "make the store file writable and restart the server"
 )
 
@@ -58,9 +56,6 @@ type Store struct {
 	Err error
 	// New is true if there was no store at startup, so earlier serials are unknown.
 	New bool
-	// Interim holds the serials, by apex, that this process gave its own zones while the store was locked. Set it
-	// before Open.
-	Interim map[wire.Domain]uint32
 
 	found      fs.FileInfo            // of the file before Open, or nil
 	encodeSent func() json.RawMessage // see KeepSent; nil after Close
@@ -87,29 +82,31 @@ type zoneState struct {
 var ErrNone = errors.New(`zone history requires a store: set "store" in the configuration and restart the server`)
 
 // Open opens the database. If that fails, the server still serves the zones that don't need
-// it, and readiness reports the error.
-func (st *Store) Open() {
+// it, and readiness reports the error. Only zonestore.ErrInUse is returned, and Open may then be called again.
+func (st *Store) Open() error {
 	var err error
 	st.found, err = os.Stat(st.Settings.Start.Store)
 	st.New = st.Settings.Start.Store == "" || errors.Is(err, fs.ErrNotExist)
 	if st.Settings.Start.Store == "" {
-		return
+		return nil
 	}
 	if st.DB, err = zonestore.Open(st.Settings.Start.Store, st.Log); err != nil {
+		if errors.Is(err, zonestore.ErrInUse) {
+			return err
+		}
 		st.CountError()
-		inUse := errors.Is(err, zonestore.ErrInUse) // by a process that is creating it, if it does not exist
 		takesUpdates := slices.ContainsFunc(st.Settings.Start.ZoneList, func(z config.Zone) bool { return len(z.Updates) > 0 })
-		if _, none := os.Stat(st.Settings.Start.Store); errors.Is(none, fs.ErrNotExist) && !takesUpdates && !inUse {
+		if _, none := os.Stat(st.Settings.Start.Store); errors.Is(none, fs.ErrNotExist) && !takesUpdates {
 			st.Log.Warn("running without a store: drains, node health and zone history will be lost on restart",
 				"event", "store-create-failed", "error", err,
 				"remedy", `set "store" to a writable path, or to "" to disable it`)
-			return
+			return nil
 		}
 		st.Err = err
 		st.Log.Error("cannot open the store: "+unusableEffects+"; drains and changes will be lost on restart",
 			"event", "store-open-failed", "error", err,
-			"remedy", st.openRemedy())
-		return
+			"remedy", unusableRemedy)
+		return nil
 	}
 	if st.DB.Rebuilt() {
 		st.CountError() // the store has logged the details
@@ -121,15 +118,11 @@ func (st *Store) Open() {
 			"remedy", readOnlyRemedy)
 	}
 	st.SetLimits(st.Settings.Start)
-	st.retireInterim()
+	return nil
 }
 
-func (st *Store) openRemedy() string {
-	if st.Locked() {
-		return lockedRemedy
-	}
-	return unusableRemedy
-}
+// Locked is always false, because the server waits for a locked store.
+func (st *Store) Locked() bool { return false }
 
 // CountError records a failed store operation.
 func (st *Store) CountError() { st.errors.Add(1) }
@@ -166,7 +159,6 @@ func (st *Store) Serials() map[wire.Domain]uint32 {
 		st.Log.Error("cannot read the previous serials: using the serials from the zone files",
 			"event", "serials-read-failed", "error", err)
 	}
-	maps.Copy(serials, st.interimBeyond(serials))
 	return serials
 }
 
@@ -198,7 +190,7 @@ func (st *Store) Problems() (list []problem.Problem) {
 		list = append(list, problem.Problem{Code: code, Zone: zone, Text: text, Remedy: remedy})
 	}
 	if st.Err != nil {
-		add(problem.StoreOpenFailed, "", st.Err.Error()+"; "+unusableEffects, st.openRemedy())
+		add(problem.StoreOpenFailed, "", st.Err.Error()+"; "+unusableEffects, unusableRemedy)
 		return list
 	}
 	for apex, z := range st.zones.Where(func(z zoneState) bool { return z.lost != nil }) {
@@ -229,9 +221,6 @@ func (st *Store) Problems() (list []problem.Problem) {
 
 // Writable returns an error unless the store is open and writable.
 func (st *Store) Writable() error {
-	if st.Locked() {
-		return fmt.Errorf("%w; %s", st.Err, lockedRemedy)
-	}
 	if st.Err != nil {
 		return fmt.Errorf("at startup: %w; once that is corrected, restart the server", st.Err)
 	}

@@ -133,8 +133,8 @@ func (f *follower) start(cfg *config.Config) {
 	log := slog.New(slog.NewTextHandler(&f.log, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	parts := &service.Parts{Log: log, Settings: current, Reached: new(limit.Counts), Snapshot: snapshot.NewCurrent(), Dir: zonedir.New(f.t.TempDir())}
 	store := &persist.Store{Parts: parts}
-	if store.Open(); store.DB == nil {
-		f.t.Fatal("cannot open the store")
+	if err := store.Open(); err != nil || store.Writable() != nil {
+		f.t.Fatal("cannot open the store:", err, store.Err)
 	}
 	sec := New(parts, store)
 	sec.refresher = refresh.New(sec.refreshOptions(supplied{copies{sec}, f}))

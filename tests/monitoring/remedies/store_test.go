@@ -2,10 +2,7 @@ package remedies
 
 import (
 	"fmt"
-	"os"
 	"strings"
-
-	"golang.org/x/sys/unix"
 
 	"geodns/internal/base/problem"
 )
@@ -22,22 +19,6 @@ var storeCases = []remedy{
 		r.says("failover choices in it are not applied")
 		r.says(`set "store" to another path, then restart the server`)
 		s.restart("store: state/other.db")
-	}},
-	// TestRollingUpdate in internal/daemon stays in make test.
-	{code: problem.StoreOpenFailed, variant: "locked", play: func(l *lab) {
-		s := l.server(acceptsUpdates)
-		s.start().Stop()
-		s.startLocked()
-	}},
-	{code: problem.StoreOpenFailed, variant: "locked primary", play: func(l *lab) {
-		ns1, ns2, _ := l.members(acceptsUpdates)
-		l.begin()
-		l.await("an update is accepted", func() error { return ns1.add("before 60 A 192.0.2.1") })
-		ns1.Stop()
-		ns1.startLocked()
-		l.await("an update is accepted again", func() error { return ns1.add("after 60 A 192.0.2.2") })
-		ns2.awaitName("after")
-		ns2.awaitName("before")
 	}},
 	{code: problem.StoreReadOnly, play: func(l *lab) {
 		s := l.server()
@@ -129,13 +110,4 @@ func (s *server) damageUpdate() {
 	s.lab.Helper()
 	s.Stop()
 	s.sh("LC_ALL=C sed -i s/damaged/damageD/g state/geodns.db")
-}
-
-// startLocked starts the server while another process has its store, and follows the remedy.
-func (s *server) startLocked() {
-	other, err := os.Open(s.Path("state/geodns.db"))
-	s.lab.must(err)
-	s.lab.must(unix.Flock(int(other.Fd()), unix.LOCK_EX))
-	s.start().reports().says("stop the other process, and this server opens the store by itself")
-	s.lab.must(other.Close())
 }

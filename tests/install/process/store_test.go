@@ -1,0 +1,50 @@
+package process
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"geodns/tests/harness"
+)
+
+// launchBeside starts a second server on the store of m, and returns once it waits.
+func launchBeside(t *testing.T, m *harness.Machine) *harness.Machine {
+	t.Helper()
+	second := harness.NewMachine(t, "second", target.Binary)
+	second.Set(append(second.LocalSettings(), fmt.Sprintf("listen: [%q]", harness.FreePort(t)), `http: ""`)...)
+	second.Set("store: "+m.Path("state/geodns.db"), "zones: "+m.Path("zones"))
+	second.Launch()
+	harness.Await(t, "the second server waits or serves", func() bool {
+		return strings.Contains(second.Log(), "store-locked") || strings.Contains(second.Log(), "server-started")
+	}, second.Log)
+	expectNoStart(t, second)
+	return second
+}
+
+func expectNoStart(t *testing.T, m *harness.Machine) {
+	t.Helper()
+	if got := m.Log(); strings.Contains(got, "server-started") {
+		t.Fatalf("the log of %s is\n%s\nwant it to wait for the store", m, got)
+	}
+}
+
+func TestWaitingServerStopsOnASignal(t *testing.T) {
+	m := newLoneServer(t)
+	m.Start()
+	second := launchBeside(t, m)
+	second.Stop() // requires the exit code 0
+	second.AwaitLog("server-stopped")
+	expectNoStart(t, second)
+}
+
+// The older configuration might publish a zone that has become private.
+func TestWaitingServerReadsItsConfigurationAgain(t *testing.T) {
+	m := newLoneServer(t)
+	m.Start()
+	second := launchBeside(t, m)
+	second.Set("control: later.socket")
+	m.Stop()
+	second.AwaitStart()
+	second.MustRun("zone", "history", "example.org", "--socket", second.Path("later.socket"))
+}
