@@ -18,11 +18,3 @@ func (c *Config) KeyDirectory() string {
 func (c *Config) WithdrawnFile() string {
 	return storelayout.Withdrawn.Path(cmp.Or(c.Store, c.Control))
 }
-
-// DelegationsFile returns the file that lists the zones that were delegated to us, or "" without a store.
-func (c *Config) DelegationsFile() string {
-	if c.Store == "" {
-		return ""
-	}
-	return storelayout.Delegations.Path(c.Store)
-}

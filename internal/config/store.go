@@ -11,7 +11,7 @@ import (
 )
 
 // checkStore reports an unusable store path. The default path is exempt: if it is unusable, the
-// server warns and runs without a store.
+// server warns and uses a temporary store in memory.
 func (r *reader) checkStore(file string) {
 	if _, given := r.places["store"]; !given || file == "" || r.failed["store"] || skips(r, "store", file) {
 		return

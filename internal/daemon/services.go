@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io/fs"
 
+	"geodns/internal/base/storelayout"
 	"geodns/internal/cluster/commandrelay"
 	"geodns/internal/control"
 	"geodns/internal/daemon/process"
@@ -19,9 +20,7 @@ import (
 func (d *instance) startServices(ctx context.Context) error {
 	defer d.inherited.Close()
 	uses := delegation.Uses{Asker: outboundquery.NewAsker(d.Settings), Log: d.Log, Snapshot: d.Snapshot, Fleet: d.probes.Fleet}
-	if d.store.DB != nil { // otherwise the file may be another process's
-		uses.File = d.Settings.Start.DelegationsFile()
-	}
+	uses.File = d.store.Beside(storelayout.Delegations)
 	delegations := delegation.New(uses)
 	d.admin = admin.Start(ctx, &d.work.WaitGroup, admin.Services{
 		Parts: &d.Parts, Process: d, Version: d.o.Version, ConfigFile: d.o.Config,

@@ -42,7 +42,7 @@ func (d *instance) announceShutdown() {
 	d.Stopping.Store(true)
 	d.probes.Fleet.AnnounceStop()
 	d.storeSockets()
-	if d.store.DB != nil && !d.Paused.Load() {
+	if !d.Paused.Load() {
 		d.store.DB.BeginShutdown()
 	}
 	d.manager().Stopping()

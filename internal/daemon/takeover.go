@@ -115,7 +115,7 @@ func (d *instance) takeStore() error {
 	if err := d.store.Open(); err != nil {
 		return err
 	}
-	if old.Force || d.store.DB == nil || d.store.DB.Rebuilt() { // the store may lack what the old process confirmed
+	if old.Force || !d.store.Durable() || d.store.DB.Rebuilt() { // the store may lack what the old process confirmed
 		d.upgrade.carried.InSync = nil
 	}
 	d.probes.RestoreAgents(d.upgrade.carried.Agents)

@@ -16,6 +16,9 @@ import (
 //
 // The oldest changes are trimmed to stay within the limits, except those that Load needs. See NeedsCompaction.
 func (s *Store) Append(apex wire.Domain, changes ...*Change) error {
+	if s.temporary {
+		return ErrJournalFull
+	}
 	if len(changes) == 1 && len(changes[0].Del)+len(changes[0].Add) >= stagedChange {
 		return s.appendStaged(apex, changes[0])
 	}

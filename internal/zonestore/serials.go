@@ -100,7 +100,7 @@ func (f *serialFile) makeRoom(zones int) {
 // appendSerials appends lines to the serials file, rebuilding it from the store if necessary.
 func (s *Store) appendSerials(lines []byte) {
 	if !s.inUse || s.memory.Load() != nil {
-		return // the store is still being created
+		return // the store is temporary, or still being created
 	}
 	f := &s.serials
 	f.mu.Lock()
@@ -141,7 +141,7 @@ func (s *Store) NoteUnstored(apex wire.Domain, serial uint32) error {
 	f, n := &s.serials, serialEntry{serial: serial, sum: 1} // the zero value would mean "not stored"
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if s.ReadOnly() != nil || f.unstored[apex] == n {
+	if s.temporary || s.ReadOnly() != nil || f.unstored[apex] == n {
 		return nil
 	}
 	// Open the file again, because f.file is nil if the disk was full at startup.

@@ -53,9 +53,10 @@ type Store struct {
 	broken atomic.Bool
 	inUse  bool // the file was verified and has a known layout
 	// readOnly is the reason why the file is read-only, or nil.
-	readOnly error
-	rebuilt  bool // see Rebuilt
-	leftOpen bool // see LeftOpen
+	readOnly  error
+	temporary bool // see Durable
+	rebuilt   bool // see Rebuilt
+	leftOpen  bool // see LeftOpen
 	// memory serves reads while there is no space to rebuild a corrupt file. Until it is nil, db and
 	// opened are unset, and moving guards file.
 	memory atomic.Pointer[Store]

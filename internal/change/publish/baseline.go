@@ -206,5 +206,5 @@ func (st *Storage) baselineBeforeRollback(d *draft) (*baseline, error) {
 
 // Rewound reports whether a zone's file still contains edits that were rolled back, here or on a former primary.
 func (st *Storage) Rewound(apex wire.Domain) bool {
-	return lineage.Of(serving(st.conditions, apex)).Rewound || (st.o.Store != nil && st.last(apex).baseline.rewound != 0)
+	return lineage.Of(serving(st.conditions, apex)).Rewound || st.last(apex).baseline.rewound != 0
 }

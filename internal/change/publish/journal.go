@@ -30,7 +30,7 @@ var UnknownBranch = Branch{Updated: true, Edited: true}
 
 // Since reads the journal from a serial up to z, which may be nil. A gap counts as an update.
 func (st *Storage) Since(z *zone.Zone, serial uint32) (b Branch) {
-	if st.o.Store == nil || z == nil {
+	if z == nil {
 		return UnknownBranch
 	}
 	st.behind.wait(z.Domain())
@@ -143,7 +143,7 @@ func (st *Storage) oldestOrigin(apex wire.Domain) zonestore.Origin {
 // Dynamic returns those records in list that updates may have made, here or on a former primary. They
 // are part of z, the newest version of a local zone.
 func (st *Storage) Dynamic(z *zone.Zone, list []wire.RR) []wire.RR {
-	if st.o.Store == nil || len(list) == 0 {
+	if len(list) == 0 {
 		return nil
 	}
 	seed, _, err := st.o.Store.ContentZone(z.Domain(), zonestore.Seed)

@@ -29,7 +29,7 @@ func (au *QueryACLs) wasPrivate(z *zone.Zone) bool {
 // MustStayRemoved reports whether the stored version of a zone must not stand in for a refused file. A removed
 // private zone would then count as served, and a public file would be merged into it.
 func (p *Publisher) MustStayRemoved(apex wire.Domain) bool {
-	if p.o.Store == nil || !p.Storage.last(apex).removed {
+	if !p.Storage.last(apex).removed {
 		return false
 	}
 	return p.QueryACLs.wasPrivate(p.Storage.loadNewest(apex))

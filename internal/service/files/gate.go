@@ -54,7 +54,7 @@ func (ld *Loader) isGated() bool {
 // chooseGate returns the gate for a file that has just been read.
 func (ld *Loader) chooseGate(r *zonedir.Result) publish.Gate {
 	accepted := ld.zones.Get(r.Apex).tests
-	if accepted == "" && ld.store.DB != nil {
+	if accepted == "" {
 		accepted = tests(ld.store.DB.Tested(r.Apex))
 	}
 	now := identifyTests(r.File, r.Apex, accepted)
@@ -105,9 +105,7 @@ func identifyTests(file string, apex wire.Domain, last tests) tests {
 func (ld *Loader) noteTests(apex wire.Domain) {
 	accepted := ld.scan.tests[apex]
 	ld.zones.Edit(apex, func(z *zoneState) { z.tests = accepted })
-	if ld.store.DB != nil {
-		ld.store.DB.NoteTested(apex, string(accepted))
-	}
+	ld.store.DB.NoteTested(apex, string(accepted))
 }
 
 // hasNewTests reports whether the expectations of an accepted file have been written since.
@@ -121,9 +119,6 @@ func (ld *Loader) hasNewTests(file string, apex wire.Domain) bool {
 func (ld *Loader) staysOut(apex wire.Domain) bool {
 	if !ld.scan.gated || ld.store.Lost(apex) != nil || ld.Snapshot.Load().Zones.Named(apex) != nil {
 		return false
-	}
-	if ld.store.DB == nil {
-		return true
 	}
 	info, err := ld.store.DB.Zone(apex)
 	return errors.Is(err, zonestore.ErrNotFound) || !info.Removed.IsZero()

@@ -54,7 +54,7 @@ func (ld *Loader) Deleted(names []string) control.Reload {
 		deleted[zonefile.Apex(name)] = true
 	}
 	return ld.Serially(false, func(*control.Reload) ([]zonedir.Result, error) {
-		if len(names) == 0 || ld.store.DB == nil || !ld.Settings.Role().Phase.Writes() || ld.unread.Load() {
+		if len(names) == 0 || !ld.Settings.Role().Phase.Writes() || ld.unread.Load() {
 			return nil, nil
 		}
 		for _, name := range ld.Fileless() {

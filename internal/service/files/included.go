@@ -12,7 +12,7 @@ import (
 
 // NoteIncluded notes the sizes of the includes of a file that this server or its primary has accepted.
 func (ld *Loader) NoteIncluded(r *zonedir.Result) {
-	if len(r.Stats.Included) == 0 || ld.store.DB == nil {
+	if len(r.Stats.Included) == 0 {
 		return
 	}
 	sizes := map[string]int{}
@@ -24,7 +24,7 @@ func (ld *Loader) NoteIncluded(r *zonedir.Result) {
 
 // estimateIncluded returns the greatest sizes that a file's includes can have had in the served version.
 func (ld *Loader) estimateIncluded(r *zonedir.Result) map[string]int {
-	if len(r.Stats.Included) == 0 || ld.store.DB == nil || !ld.Settings.Config().RefusesRisky() {
+	if len(r.Stats.Included) == 0 || !ld.Settings.Config().RefusesRisky() {
 		return nil
 	}
 	const anySize = math.MaxInt32

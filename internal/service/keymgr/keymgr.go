@@ -108,7 +108,7 @@ type entry struct {
 	intact  []fileVersion // the .private files that were last found intact
 }
 
-// New reads the key directory. hasStore is false if the server runs without a store.
+// New reads the key directory. hasStore is false if the store is temporary.
 func New(u Uses, hasStore bool) *KeyKeeper {
 	k := &KeyKeeper{
 		Uses: u, hasStore: hasStore, observer: newObserver(u.Settings, u.Snapshot), rereading: make(chan struct{}, 1),

@@ -36,8 +36,8 @@ func startsWithEtcd(cfg *config.Config, stored lineage.Role) bool {
 
 // newVoter returns nil unless this server uses the built-in etcd.
 func (m *Member) newVoter(cfg *config.Config) *builtinetcd.Voter {
-	// Without the store, another server may have the directory too, and this one could not store a term.
-	if !cfg.Fleet.Etcd.BuiltIn || m.takeover == nil || m.Store.DB == nil {
+	// With a temporary store, this server could not store a term.
+	if !cfg.Fleet.Etcd.BuiltIn || m.takeover == nil || !m.Store.Durable() {
 		return nil
 	}
 	return builtinetcd.New(builtinetcd.Options{

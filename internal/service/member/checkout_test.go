@@ -13,7 +13,6 @@ import (
 	"geodns/internal/change/zonedir"
 	"geodns/internal/service"
 	"geodns/internal/service/files"
-	"geodns/internal/service/persist"
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/snapshot"
 	"geodns/tests/harness"
@@ -28,7 +27,7 @@ func TestCheckoutNoticesChanges(t *testing.T) {
 	local := &checkout{
 		Settings: zs.Settings, Publisher: zs.Publisher, zones: zs, baselines: &baselines{Settings: zs.Settings}, dir: zonedir.New(dir),
 	}
-	local.Files = files.New(&service.Parts{Dir: zonedir.New(t.TempDir())}, files.Configuration{}, nil, &persist.Store{}, nil, nil)
+	local.Files = files.New(&service.Parts{Dir: zonedir.New(t.TempDir())}, files.Configuration{}, nil, newStore(t), nil, nil)
 	write := func(name, text string) {
 		path := filepath.Join(dir, name)
 		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(text), 0o600)); err != nil {

@@ -1,7 +1,6 @@
 package member
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -51,8 +50,8 @@ func (h *host) Others() (names []string) {
 }
 
 func (h *host) Save(r lineage.Role) error {
-	if h.Store.DB == nil {
-		return cmp.Or(h.Store.Err, persist.ErrNone)
+	if err := h.Store.RequireDurable(); err != nil {
+		return err
 	}
 	return h.Store.Replace([]zonestore.Entry{{Key: roleKey, Value: strconv.FormatUint(r.Term, 10), By: r.Primary}})
 }

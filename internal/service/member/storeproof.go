@@ -31,9 +31,9 @@ type storeProbe struct {
 	nearlyFull bool
 }
 
-// run probes db, which may be nil, until ctx is done.
+// run probes db until ctx is done. A write to a temporary store would prove nothing.
 func (p *storeProof) run(ctx context.Context, db *zonestore.Store) {
-	for pause := time.Duration(0); db != nil && due.Rest(ctx, pause); {
+	for pause := time.Duration(0); db.Durable() && due.Rest(ctx, pause); {
 		err := db.Probe()
 		p.last.Store(&storeProbe{at: time.Now(), err: err, nearlyFull: err == nil && db.NearlyFull()})
 		pause = role.RehearseEvery

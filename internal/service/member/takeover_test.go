@@ -2,6 +2,7 @@ package member
 
 import (
 	"errors"
+	"log/slog"
 	"strings"
 	"testing"
 	"time"
@@ -11,7 +12,17 @@ import (
 	"geodns/internal/config"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/service/persist"
+	"geodns/internal/zonestore"
 )
+
+func newStore(t *testing.T) *persist.Store {
+	db, err := zonestore.OpenTemporary(slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = db.Close() })
+	return &persist.Store{DB: db}
+}
 
 func TestProtectionProblems(t *testing.T) {
 	why := errors.New("etcd has not answered")
@@ -76,7 +87,7 @@ func TestStartingPrimaryHoldsBackANewKey(t *testing.T) {
 }
 
 func TestLossIsKeptUntilForgotten(t *testing.T) {
-	m := &Member{Uses: Uses{Store: new(persist.Store)}}
+	m := &Member{Uses: Uses{Store: newStore(t)}}
 	want := role.Loss{Member: "ns1", At: time.Unix(1_800_000_000, 0)}
 	(&replica{Store: m.Store}).StoreLoss(want)
 	if got, ok := storedLoss(m.Store); !ok || got.Member != want.Member || !got.At.Equal(want.At) {
@@ -90,7 +101,7 @@ func TestLossIsKeptUntilForgotten(t *testing.T) {
 
 // Regression: an idle server that failed the rehearsal did not say why.
 func TestRehearsalProblems(t *testing.T) {
-	sr := &statusReader{Settings: newSettings(t), Store: new(persist.Store), takeover: &takeover{}}
+	sr := &statusReader{Settings: newSettings(t), Store: newStore(t), takeover: &takeover{}}
 	for want, probe := range map[string]*storeProbe{
 		"input/output error": {err: errors.New("input/output error")},
 		"almost full":        {nearlyFull: true},

@@ -30,7 +30,7 @@ func (st *Store) DiskProblems(zones problem.Workflow) []problem.Problem {
 }
 
 func (st *Store) isDiskNearlyFull() bool {
-	if st.DB != nil {
+	if st.Durable() {
 		return st.DB.NearlyFull() || lacksInodes(st.Settings.Start.Store)
 	}
 	if st.Settings.Start.Store == "" {

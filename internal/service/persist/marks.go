@@ -101,7 +101,7 @@ type Mark struct {
 	Until time.Time // for its service to check
 }
 
-// Marks holds the marks of one kind, by the zone's name. All of them are kept in memory, also without a store. Changes
+// Marks holds the marks of one kind, by the zone's name. All of them are kept in memory. Changes
 // are written soon and in batches, or at once by Store.SaveMarks. If there are too many, Store.surplus picks
 // the marks that are not stored.
 type Marks struct {
@@ -210,9 +210,6 @@ func (m *Marks) takeChanged() (all map[wire.Domain]numberedMark, changed bool) {
 
 // SaveMarks writes the marks that have changed. Failures are logged, and Run retries them.
 func (st *Store) SaveMarks() (err error) {
-	if st.DB == nil {
-		return nil
-	}
 	t := st.markTable()
 	t.writing.Lock()
 	defer t.writing.Unlock()

@@ -25,9 +25,6 @@ const removedRetention = 30 * 24 * time.Hour
 // PreviousZones returns the zones of the previous run that were in service, and notes the removed
 // ones. It runs before any file is read.
 func (st *Store) PreviousZones() []zonestore.ZoneInfo {
-	if st.DB == nil {
-		return nil
-	}
 	zones, err := st.DB.Zones()
 	if err != nil {
 		st.CountError()
@@ -117,7 +114,7 @@ func (st *Store) ZonesRemoved(apexes []wire.Domain, why, back string) {
 		}
 		name := apex.String()
 		remedy := "if that was a mistake, " + back
-		if st.DB != nil && workflow == problem.InPlace {
+		if workflow == problem.InPlace {
 			remedy += ", or " + workflow.RestoreZone(name)
 		}
 		attrs := []any{"zone", name, "remedy", remedy}
@@ -135,7 +132,7 @@ func (st *Store) ZonesRemoved(apexes []wire.Domain, why, back string) {
 
 // NoteRemoved records when zones were removed. The zero time marks them as served again.
 func (st *Store) NoteRemoved(at time.Time, apexes ...wire.Domain) {
-	if st.DB == nil || len(apexes) == 0 {
+	if len(apexes) == 0 {
 		return
 	}
 	for _, apex := range apexes {

@@ -21,7 +21,7 @@ func (st *Store) sentPath() string { return storelayout.Sent.Path(st.Settings.St
 
 // KeepSent makes Close save the result of encode. It returns what Close last saved, or nil unless the store is untouched since.
 func (st *Store) KeepSent(encode func() json.RawMessage) (zones json.RawMessage) {
-	if st.DB == nil {
+	if !st.Durable() {
 		return nil
 	}
 	st.encodeSent = encode

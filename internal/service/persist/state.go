@@ -39,9 +39,9 @@ type steeringState struct {
 }
 
 // State restores the stored node health to m, and returns the storage for the other runtime state, or
-// nil without a store.
+// nil if the store is temporary. Commands then warn that a restart will undo them.
 func (st *Store) State(m *monitor.Monitor) conditions.Store {
-	if st.DB == nil {
+	if !st.Durable() {
 		return nil
 	}
 	verdicts, err := st.DB.Verdicts()

@@ -23,6 +23,7 @@ import (
 
 	"geodns/internal/base/humanize"
 	"geodns/internal/base/problem"
+	"geodns/internal/base/storelayout"
 	"geodns/internal/change/publish"
 	"geodns/internal/config"
 	"geodns/internal/dns/wire"
@@ -48,10 +49,10 @@ const (
 	readOnlyRemedy = "make the store file writable and restart the server"
 )
 
-// Store is the database of a running server. Its methods also work if there is none.
+// Store is the database of a running server.
 type Store struct {
 	*service.Parts
-	// DB is nil if there is no usable store. Err is set if the configured one is unusable.
+	// DB is temporary if there is no usable store on disk. Err is set if the configured one is unusable.
 	DB  *zonestore.Store
 	Err error
 	// New is true if there was no store at startup, so earlier serials are unknown.
@@ -78,35 +79,22 @@ type zoneState struct {
 	problems string    // the steering problems that were last logged
 }
 
-// ErrNone means that a command needs the store.
-var ErrNone = errors.New(`zone history requires a store: set "store" in the configuration and restart the server`)
-
-// Open opens the database. If that fails, the server still serves the zones that don't need
-// it, and readiness reports the error. Only zonestore.ErrInUse is returned, and Open may then be called again.
-func (st *Store) Open() error {
-	var err error
-	st.found, err = os.Stat(st.Settings.Start.Store)
-	st.New = st.Settings.Start.Store == "" || errors.Is(err, fs.ErrNotExist)
-	if st.Settings.Start.Store == "" {
-		return nil
-	}
-	if st.DB, err = zonestore.Open(st.Settings.Start.Store, st.Log); err != nil {
-		if errors.Is(err, zonestore.ErrInUse) {
+// Open opens the configured database, or else a temporary one. The server then still serves the zones that need no
+// stored data, and readiness reports any fault. After zonestore.ErrInUse, Open may be called again.
+func (st *Store) Open() (err error) {
+	path := st.Settings.Start.Store
+	st.found, err = os.Stat(path)
+	st.New = path == "" || errors.Is(err, fs.ErrNotExist)
+	if path != "" {
+		if st.DB, err = zonestore.Open(path, st.Log); errors.Is(err, zonestore.ErrInUse) {
 			return err
+		} else if err != nil {
+			st.reportOpenFailure(err)
 		}
-		st.CountError()
-		takesUpdates := slices.ContainsFunc(st.Settings.Start.ZoneList, func(z config.Zone) bool { return len(z.Updates) > 0 })
-		if _, none := os.Stat(st.Settings.Start.Store); errors.Is(none, fs.ErrNotExist) && !takesUpdates {
-			st.Log.Warn("running without a store: drains, node health and zone history will be lost on restart",
-				"event", "store-create-failed", "error", err,
-				"remedy", `set "store" to a writable path, or to "" to disable it`)
-			return nil
-		}
-		st.Err = err
-		st.Log.Error("cannot open the store: "+unusableEffects+"; drains and changes will be lost on restart",
-			"event", "store-open-failed", "error", err,
-			"remedy", unusableRemedy)
-		return nil
+	}
+	if st.DB == nil {
+		st.DB, err = zonestore.OpenTemporary(st.Log)
+		return err
 	}
 	if st.DB.Rebuilt() {
 		st.CountError() // the store has logged the details
@@ -121,6 +109,42 @@ func (st *Store) Open() error {
 	return nil
 }
 
+func (st *Store) reportOpenFailure(err error) {
+	st.CountError()
+	takesUpdates := slices.ContainsFunc(st.Settings.Start.ZoneList, func(z config.Zone) bool { return len(z.Updates) > 0 })
+	if _, none := os.Stat(st.Settings.Start.Store); errors.Is(none, fs.ErrNotExist) && !takesUpdates {
+		st.Log.Warn("running without a store: drains, node health and zone history will be lost on restart",
+			"event", "store-create-failed", "error", err,
+			"remedy", `set "store" to a writable path, or to "" to disable it`)
+		return
+	}
+	st.Err = err
+	st.Log.Error("cannot open the store: "+unusableEffects+"; drains and changes will be lost on restart",
+		"event", "store-open-failed", "error", err, "remedy", unusableRemedy)
+}
+
+// Durable reports whether what is stored survives a restart. If not, the store has no history either.
+func (st *Store) Durable() bool { return st.DB.Durable() }
+
+// errTemporary refuses a command that needs the history.
+var errTemporary = errors.New(`zone history requires a store: set "store" in the configuration and restart the server`)
+
+// RequireDurable returns nil, or the reason to refuse a change that a restart would lose.
+func (st *Store) RequireDurable() error {
+	if st.Durable() {
+		return nil
+	}
+	return cmp.Or(st.Err, errTemporary)
+}
+
+// Beside returns the path of a file beside the store, or "" if the store is temporary.
+func (st *Store) Beside(file storelayout.File) string {
+	if !st.Durable() {
+		return ""
+	}
+	return file.Path(st.Settings.Start.Store)
+}
+
 // Locked is always false, because the server waits for a locked store.
 func (st *Store) Locked() bool { return false }
 
@@ -132,19 +156,14 @@ func (st *Store) Errors() uint64 { return st.errors.Load() }
 
 // Entries returns the stored entries of one kind. Read errors are reported when drains are loaded.
 func (st *Store) Entries(kind string) []zonestore.Entry {
-	if st.DB == nil {
-		return nil
-	}
 	all, _ := st.DB.Entries()
 	return slices.DeleteFunc(all, func(e zonestore.Entry) bool { return e.Kind != kind })
 }
 
 // Replace stores some entries and deletes others.
 func (st *Store) Replace(put []zonestore.Entry, forget ...zonestore.Key) (err error) {
-	if st.DB != nil {
-		if err = st.replaceEntries(put, forget); err != nil {
-			st.CountError()
-		}
+	if err = st.replaceEntries(put, forget); err != nil {
+		st.CountError()
 	}
 	return err
 }
@@ -178,10 +197,8 @@ func (st *Store) PublishFailed(apex wire.Domain, what publish.Trouble, err error
 
 // SetLimits applies the configured journal limits.
 func (st *Store) SetLimits(cfg *config.Config) {
-	if st.DB != nil {
-		j := &cfg.Journal
-		st.DB.SetLimits(zonestore.Limits{ZoneJournal: j.Zone, Total: j.Total, Changes: j.Changes, Reached: st.Reached})
-	}
+	j := &cfg.Journal
+	st.DB.SetLimits(zonestore.Limits{ZoneJournal: j.Zone, Total: j.Total, Changes: j.Changes, Reached: st.Reached})
 }
 
 // Problems lists what is wrong with the store.
@@ -197,9 +214,6 @@ func (st *Store) Problems() (list []problem.Problem) {
 		p := st.adviseOnLost(apex)
 		p.Code, p.Zone, p.Text = problem.UpdatesLost, apex.String(), z.lost.Error()
 		list = append(list, p)
-	}
-	if st.DB == nil {
-		return list
 	}
 	path := st.Settings.Start.Store
 	if err := st.DB.ReadOnly(); err != nil {
@@ -219,12 +233,12 @@ func (st *Store) Problems() (list []problem.Problem) {
 	return list
 }
 
-// Writable returns an error unless the store is open and writable.
+// Writable returns an error unless the store is durable and writable.
 func (st *Store) Writable() error {
 	if st.Err != nil {
 		return fmt.Errorf("at startup: %w; once that is corrected, restart the server", st.Err)
 	}
-	if st.DB == nil {
+	if !st.Durable() {
 		return errors.New("the server has no store")
 	}
 	return st.DB.ReadOnly()
@@ -257,9 +271,6 @@ func (st *Store) SaveAll(verify bool) error {
 
 // Run stores the marks, and node health on each change, periodically and when ctx is done.
 func (st *Store) Run(ctx context.Context) {
-	if st.DB == nil {
-		return
-	}
 	var marking sync.WaitGroup
 	marking.Go(func() { st.writeMarks(ctx) })
 	defer marking.Wait()
@@ -293,7 +304,7 @@ func (st *Store) Run(ctx context.Context) {
 
 // Close flushes pending versions and closes the store.
 func (st *Store) Close() {
-	if st.DB == nil {
+	if st.DB == nil { // the start failed before Open
 		return
 	}
 	st.closed.Do(func() {

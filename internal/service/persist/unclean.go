@@ -5,7 +5,7 @@ import "time"
 // LastRan returns when the previous process last wrote to the store if it did not stop cleanly, and otherwise zero.
 // A server that probes nodes writes every storeInterval.
 func (st *Store) LastRan() time.Time {
-	if st.DB == nil || st.found == nil || !st.DB.LeftOpen() {
+	if st.found == nil || !st.DB.LeftOpen() {
 		return time.Time{}
 	}
 	return st.found.ModTime()

@@ -13,8 +13,8 @@ func (st *Store) ChangesBackTo(z *zone.Zone, serial uint32) (*zone.Changeset, er
 	if z.Serial() == serial {
 		return &zone.Changeset{}, nil
 	}
-	if st.DB == nil {
-		return nil, ErrNone
+	if err := st.RequireDurable(); err != nil {
+		return nil, err
 	}
 	st.Publisher.Storage.WaitStored(z.Domain())
 	var net zone.Net

@@ -11,9 +11,9 @@ import (
 // refusalShown is how long a refused change is reported, if no later one shows that the store works again.
 const refusalShown = time.Hour
 
-// WriteProblems lists what an open store has failed to write.
+// WriteProblems lists what a durable store has failed to write.
 func (st *Store) WriteProblems() (list []problem.Problem) {
-	if st.DB == nil {
+	if !st.Durable() {
 		return nil
 	}
 	const remedy = "check for a full disk"
@@ -40,5 +40,5 @@ func (st *Store) WriteProblems() (list []problem.Problem) {
 
 // Failing reports whether there should be a store, and it is unusable or fails to write.
 func (st *Store) Failing() bool {
-	return st.Err != nil || (st.DB != nil && st.DB.ReadOnly() != nil) || len(st.WriteProblems()) > 0
+	return st.Err != nil || st.DB.ReadOnly() != nil || len(st.WriteProblems()) > 0
 }

@@ -136,7 +136,7 @@ func (ct *Catalog) produce(force bool, confirmed wire.Domain) {
 	ct.complete, ct.unserved = nil, nil
 	ct.endFormer()
 	old := served
-	if old == nil && ct.store.DB != nil {
+	if old == nil {
 		old, _ = ct.store.DB.LoadZone(apex) // on error, start a new catalog
 	}
 	list := ct.members(r, slices.Concat(ct.Dir.TakeZones(), ct.inherited()))
@@ -180,9 +180,6 @@ func (ct *Catalog) produce(force bool, confirmed wire.Domain) {
 // passUnstored raises the serial of the first catalog after a start, if a later one was served but never stored.
 // The changes then no longer lead to the result, so it returns none.
 func (ct *Catalog) passUnstored(z *zone.Zone, changes *zone.Changeset) (*zone.Zone, *zone.Changeset, error) {
-	if ct.store.DB == nil {
-		return z, changes, nil
-	}
 	unstored, ok := ct.store.DB.Unstored(z.Domain())
 	if !ok || wire.NewerSerial(z.Serial(), unstored) {
 		return z, changes, nil
@@ -264,7 +261,7 @@ func (ct *Catalog) end(name string) {
 	ct.held.Store(nil)
 	if !ct.Settings.Secondary(apex) && !ct.Dir.HasZone(name) {
 		ct.Publisher.Publish([]publish.Change{{Apex: apex}})
-		if ct.Settings.Config().Fleet.Leads && ct.store.DB != nil {
+		if ct.Settings.Config().Fleet.Leads {
 			_ = ct.store.DB.Forget(apex) // otherwise endFormer ends it again
 		}
 	}

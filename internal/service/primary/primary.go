@@ -9,7 +9,6 @@ package primary
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -321,8 +320,8 @@ func onceConfirmed(acknowledge func() error, done func(wire.Rcode, error)) func(
 
 // applyUpdates edits a zone, and schedules an update of its _state records if it may need one.
 func (pr *Primary) applyUpdates(apex wire.Domain, edit func(*zone.Zone) []publish.Version) error {
-	if pr.store.DB == nil {
-		return cmp.Or(pr.store.Err, persist.ErrNone) // an acknowledged update must never be lost
+	if err := pr.store.RequireDurable(); err != nil {
+		return err // an acknowledged update must never be lost
 	}
 	pr.lookBeforeUpdate(apex)
 	program := func() *steer.Program { return pr.Snapshot.Load().Zones.Named(apex).Program() }

@@ -21,6 +21,7 @@ import (
 	"geodns/internal/steer/snapshot"
 	"geodns/internal/transfer"
 	"geodns/internal/transfer/notify"
+	"geodns/internal/zonestore"
 	"geodns/tests/harness/suite"
 )
 
@@ -75,7 +76,12 @@ func newPrimary(t *testing.T, cfg *config.Config, dir string) *Primary {
 	}
 	parts := &service.Parts{Log: slog.New(slog.DiscardHandler), Settings: current, Dir: zonedir.New(dir), Snapshot: snapshot.NewCurrent()}
 	parts.Publisher = publish.New(conditions.New(parts.Snapshot, conditions.Options{}), publish.Options{Rules: current})
-	return New(parts, &persist.Store{Parts: parts}, nil)
+	db, err := zonestore.OpenTemporary(parts.Log)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = db.Close() })
+	return New(parts, &persist.Store{Parts: parts, DB: db}, nil)
 }
 
 // A catalog that was extended must list the same zones as one made from all files.

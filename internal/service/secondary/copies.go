@@ -95,7 +95,6 @@ func (sec copies) Install(apex wire.Domain, got *fetch.Result) {
 	sec.trustFirstCatalog(got.Zone)
 	gone, old := sec.displaced(apex, got)
 	sec.Publisher.Install(got.Zone, got.Changes, zonestore.FromTransfer, got.Kind, sec.store.CopyProblemLogger(apex))
-	sec.made.Edit(apex, func(made *bool) { *made = false })
 	if sec.Settings.FromMembers(apex) {
 		sec.Members.Installed(got.Zone)
 	}

@@ -47,7 +47,7 @@ func (sec *Secondary) displaced(apex wire.Domain, got *fetch.Result) (gone []wir
 func (sec *Secondary) logDisplaced(gone []wire.RR, old, now *zone.Zone) {
 	name := wire.NameString(old.Apex())
 	remedy := "to keep them, add them on the primary"
-	if sec.store.DB != nil && wire.NewerSerial(now.Serial(), old.Serial()) {
+	if wire.NewerSerial(now.Serial(), old.Serial()) {
 		if info, err := sec.store.DB.Zone(old.Domain()); err == nil && !wire.NewerSerial(info.Oldest, old.Serial()) {
 			remedy += fmt.Sprintf("; geodns zone export %s --serial %d prints the replaced version here", name, old.Serial())
 		}

@@ -280,7 +280,7 @@ func labelsOf(cfg *config.Config, list []config.Secondary, owners map[wire.Domai
 // storeLabels stores the catalog entries of zones. It first writes any pending request for a full
 // transfer if flush is set, since the new entry removes the last trace of a move.
 func (sec *Secondary) storeLabels(labels map[wire.Domain]zonestore.Member, flush bool) {
-	if sec.store.DB == nil || len(labels) == 0 {
+	if len(labels) == 0 {
 		return
 	}
 	var err error

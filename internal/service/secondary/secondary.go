@@ -45,9 +45,6 @@ type Secondary struct {
 	room      *fetch.Budget         // memory budget for incoming transfers
 	outdated  due.Signal            // catalogs must be followed again
 	joining   chan []catalog.Member // new members of consumed catalogs
-	// made holds the apexes of new secondary zones that still serve a version from a file. It is
-	// only used when there is no store.
-	made service.Notes[bool]
 	// keepsUnlisted is set while zones wait for the members' catalog; see unlisted.
 	keepsUnlisted atomic.Bool
 	// draining is held from reading a zone's drains until they are in force, so that older ones never replace newer ones.
@@ -79,14 +76,10 @@ func New(parts *service.Parts, store *persist.Store) *Secondary {
 }
 
 func (sec *Secondary) refreshOptions(c refresh.Copies) refresh.Options {
-	o := refresh.Options{
-		Copies: c, OnLinkChange: func(apexes ...wire.Domain) { sec.Conditions.ApplyLinks(apexes...) },
+	return refresh.Options{
+		Copies: c, Timers: copies{sec}, OnLinkChange: func(apexes ...wire.Domain) { sec.Conditions.ApplyLinks(apexes...) },
 		Reached: sec.Reached, MaxConcurrent: sec.Settings.Start.Transfer.Max, Log: sec.Log,
 	}
-	if sec.store.DB != nil {
-		o.Timers = copies{sec}
-	}
-	return o
 }
 
 // Refresher returns the schedule of transfers.
@@ -166,18 +159,12 @@ func (sec *Secondary) reportDecisions(ctx context.Context) {
 // storedCopy reports whether the served or stored version of a secondary zone came from a transfer.
 // It returns true if the origin is unknown.
 func (sec *Secondary) storedCopy(apex wire.Domain) bool {
-	if sec.store.DB == nil {
-		return !sec.made.Get(apex)
-	}
 	z, err := sec.store.DB.Zone(apex)
 	return err != nil || publish.WasTransferred(&z)
 }
 
 // Restore serves the stored secondary zones.
 func (sec *Secondary) Restore() {
-	if sec.store.DB == nil {
-		return
-	}
 	for _, s := range sec.Settings.Start.Secondaries() {
 		sec.restoreCopy(&s)
 	}
@@ -226,7 +213,6 @@ func namesOf(list []config.Secondary) map[wire.Domain]bool {
 
 // setSecondaries replaces the set of secondary zones.
 func (sec *Secondary) setSecondaries(list []config.Secondary) {
-	was := namesOf(sec.zones)
 	var zones []refresh.Zone
 	var back, vacant []wire.Domain
 	sec.primaries = map[config.Primary]fetch.Primary{}
@@ -241,9 +227,6 @@ func (sec *Secondary) setSecondaries(list []config.Secondary) {
 		}
 		if sec.Publisher.Serving(apex) == nil && sec.Snapshot.Load().Zones.Named(apex) == nil {
 			vacant = append(vacant, apex)
-		}
-		if !was[apex] && sec.Publisher.Serving(apex) != nil {
-			sec.made.Edit(apex, func(made *bool) { *made = true })
 		}
 	}
 	sec.Publisher.Reserve(vacant...)
@@ -281,20 +264,18 @@ func (sec *Secondary) dropSecondaries(old, now []config.Secondary, keep func(ape
 		if sec.store.Lost(apex) != nil {
 			sec.store.Recovered(apex)
 		}
-		if sec.store.DB != nil {
-			z, err := sec.store.DB.Zone(apex)
-			// A catalog must not erase the data of a former local zone with the same name.
-			wasLocal := err == nil && !z.Newest.At.IsZero() && !publish.WasTransferred(&z)
-			if err == nil && !isFormerCatalog && (unsaved || keep(apex) || wasLocal) {
-				removed = append(removed, apex)
-				continue
-			}
-			if hasUpdates { // this server may be the primary when the removal is reverted
-				sec.store.NoteRemoved(time.Now(), apex)
-				sec.store.ForgetRemoved()
-			} else if err := sec.store.DB.Forget(apex); err != nil {
-				sec.Log.Warn("cannot remove secondary zone from the store", "event", "copy-delete-failed", "zone", s.Zone, "error", err)
-			}
+		z, err := sec.store.DB.Zone(apex)
+		// A catalog must not erase the data of a former local zone with the same name.
+		wasLocal := err == nil && !z.Newest.At.IsZero() && !publish.WasTransferred(&z)
+		if err == nil && !isFormerCatalog && (unsaved || keep(apex) || wasLocal) {
+			removed = append(removed, apex)
+			continue
+		}
+		if hasUpdates { // this server may be the primary when the removal is reverted
+			sec.store.NoteRemoved(time.Now(), apex)
+			sec.store.ForgetRemoved()
+		} else if err := sec.store.DB.Forget(apex); err != nil {
+			sec.Log.Warn("cannot remove secondary zone from the store", "event", "copy-delete-failed", "zone", s.Zone, "error", err)
 		}
 		sec.Conditions.ForgetSteps(apex) // the primary can resend the failover state
 	}

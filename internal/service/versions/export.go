@@ -242,7 +242,7 @@ func (vs *Commands) writeFile(apex wire.Domain, out *control.WriteResult) error 
 		if out.Same, err = replaceFile(path, vs.Dir.StateOf(out.Zone).Source, text.Bytes()); err != nil || out.Same {
 			return nil
 		}
-		if vs.Store.DB != nil && vs.Files.Merges(apex) {
+		if vs.Files.Merges(apex) {
 			// This version is the baseline for future merges. A crash before it is stored is
 			// harmless: the file is then merged as an edit that has already been applied.
 			err = vs.Publisher.Storage.StoreBaseline(records)

@@ -48,7 +48,7 @@ func (vs *Commands) Find(name string) (apex wire.Domain, z *zone.Zone, err error
 		z, err = vs.Store.DB.LoadZone(apex)
 		return apex, z, err
 	}
-	if z = vs.Publisher.Serving(apex); z == nil && vs.Store.DB != nil && vs.Settings.Secondary(apex) {
+	if z = vs.Publisher.Serving(apex); z == nil && vs.Settings.Secondary(apex) {
 		z, _ = vs.Store.DB.LoadZone(apex) // an expired copy may be all that is left of the zone
 	}
 	return apex, z, nil
@@ -87,8 +87,8 @@ func (vs *Commands) History(name string, n int) (control.History, error) {
 
 // summaries waits for pending writes and returns a zone's stored history, which may be empty.
 func (vs *Commands) summaries(apex wire.Domain, n int) ([]zonestore.Summary, error) {
-	if vs.Store.DB == nil {
-		return nil, persist.ErrNone
+	if err := vs.Store.RequireDurable(); err != nil {
+		return nil, err
 	}
 	vs.Publisher.Storage.WaitStored(apex)
 	list, err := vs.Store.DB.History(apex, n)
@@ -113,7 +113,7 @@ const searchedVersions = 20
 // if this server cannot roll back to such a version. It does not wait for writes.
 func (vs *Commands) SerialWith(name string, record func(wire.RR) bool) (serial uint32, found bool) {
 	apex, z, err := vs.Find(name)
-	if err != nil || vs.Store.DB == nil || vs.mayRollBack(apex, z, &control.RollbackResult{Zone: apex.String()}) != nil {
+	if err != nil || vs.mayRollBack(apex, z, &control.RollbackResult{Zone: apex.String()}) != nil {
 		return 0, false
 	}
 	list, _ := vs.Store.DB.History(apex, searchedVersions) // an unreadable history has no such version

@@ -28,17 +28,9 @@ type AnswerRecorder struct {
 	cacheTracker *cacheexpiry.Tracker // set by startCacheTracker
 }
 
-// cacheTrackerFile returns the path of the cache tracker's file, which is next to the store, or "" without a store.
-func (ar *AnswerRecorder) cacheTrackerFile() string {
-	if ar.Store.DB == nil {
-		return ""
-	}
-	return storelayout.Answers.Path(ar.Settings.Start.Store)
-}
-
 // startCacheTracker records what is answered from now on.
 func (ar *AnswerRecorder) startCacheTracker(ctx context.Context, wg *sync.WaitGroup) {
-	path, store := ar.cacheTrackerFile(), ar.Settings.Start.Store
+	path, store := ar.Store.Beside(storelayout.Answers), ar.Settings.Start.Store
 	data, _ := os.ReadFile(path) // the cache tracker can do without
 	cacheTracker := cacheexpiry.New(data, ar.reachedSecondaries)
 	ar.cacheTracker = cacheTracker
@@ -54,7 +46,7 @@ func (ar *AnswerRecorder) CacheTrackerStarted() <-chan struct{} { return ar.cach
 
 // FlushCacheTracker records what was answered after the context of Start was done, for the next process.
 func (ar *AnswerRecorder) FlushCacheTracker() {
-	ar.cacheTracker.Flush(ar.cacheTrackerFile(), ar.Settings.Start.Store)
+	ar.cacheTracker.Flush(ar.Store.Beside(storelayout.Answers), ar.Settings.Start.Store)
 }
 
 // reachedSecondaries is like converge.Watcher.Reached. It includes the zones named in with=, which

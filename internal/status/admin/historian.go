@@ -30,10 +30,7 @@ type Historian struct {
 const storyGrowth = 100
 
 func newHistorian(o *Services, incidents *IncidentFinder) *Historian {
-	dir := ""
-	if o.Store.DB != nil { // otherwise the files may be another process's
-		dir = storelayout.History.Path(o.Settings.Start.Store)
-	}
+	dir := o.Store.Beside(storelayout.History)
 	h := &Historian{lastRan: o.Store.LastRan()}
 	h.recorder = &record.Recorder{Archive: record.NewArchive(dir), Listener: &o.News.Listener, Log: o.Log}
 	h.recorder.Server = o.Settings.Start.ServerName()

@@ -25,7 +25,7 @@ type localCommands struct {
 
 // CopyStore implements control.LocalCommands.
 func (lc *localCommands) CopyStore(path string, open func(size int64) io.Writer) error {
-	if lc.Store.DB == nil {
+	if !lc.Store.Durable() {
 		return lc.Store.Writable()
 	}
 	own, _ := os.Stat(lc.Settings.Start.Store)

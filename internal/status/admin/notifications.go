@@ -7,9 +7,7 @@ import (
 
 func newSender(o *Services, incidents *IncidentFinder) *notification.Sender {
 	u := notification.Uses{Log: o.Log, Name: o.Settings.Start.ServerName(), Config: o.Settings.Config, Fleet: o.Fleet}
-	if o.Store.DB != nil {
-		u.File = storelayout.Notified.Path(o.Settings.Start.Store)
-	}
+	u.File = o.Store.Beside(storelayout.Notified)
 	u.Workflows = o.Settings.Workflows
 	u.Incidents = incidents.findForSender
 	u.Aftermath = incidents.findAftermath

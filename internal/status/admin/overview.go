@@ -76,7 +76,7 @@ func (sv *Surveyor) overviewInput(s *control.Status) *overview.Input {
 
 // newestVersions returns a zone's newest stored edits. Unlike History, it doesn't wait for writes.
 func (sv *Surveyor) newestVersions(name string) []control.Version {
-	if sv.Store.DB == nil || name == "" {
+	if !sv.Store.Durable() || name == "" {
 		return nil
 	}
 	served := sv.Snapshot.Load().Zones.Named(zonefile.Apex(name))

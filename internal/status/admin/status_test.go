@@ -121,7 +121,12 @@ func TestPeersAreTruncated(t *testing.T) {
 		t.Fatal(err)
 	}
 	parts := &service.Parts{Settings: current, Snapshot: snapshot.NewCurrent()}
-	pr := &peerReader{Settings: current, Primary: primary.New(parts, &persist.Store{Parts: parts}, nil)}
+	store := &persist.Store{Parts: parts}
+	if err := store.Open(); err != nil {
+		t.Fatal(err)
+	}
+	defer store.Close()
+	pr := &peerReader{Settings: current, Primary: primary.New(parts, store, nil)}
 	parts.Publisher = publish.New(conditions.New(parts.Snapshot, conditions.Options{}), publish.Options{Served: pr.Primary.Served})
 	for i := range 30 {
 		serveText(t, parts.Publisher, fmt.Sprintf("z%d.", i), "")

@@ -46,5 +46,20 @@ func TestWaitingServerReadsItsConfigurationAgain(t *testing.T) {
 	second.Set("control: later.socket")
 	m.Stop()
 	second.AwaitStart()
-	second.MustRun("zone", "history", "example.org", "--socket", second.Path("later.socket"))
+	second.Socket = second.Path("later.socket")
+	second.MustRun("zone", "history", "example.org")
+}
+
+func TestTemporaryStoreRestoresARemovedZone(t *testing.T) {
+	m := newLoneServer(t, `store: ""`)
+	m.Write("zones/example.net.zone", harness.ZoneText(1, 3))
+	m.Start()
+	m.Append("zones/example.org.zone", "kept A 192.0.2.7")
+	m.MustRun("reload")
+	m.Remove("zones/example.org.zone")
+	m.MustRun("reload", "--force")
+	m.MustRun("zone", "restore", "example.org")
+	if got := m.Read("zones/example.org.zone"); !strings.Contains(got, "192.0.2.7") {
+		t.Errorf("the restored file is\n%s\nwant the last edit in it", got)
+	}
 }

@@ -260,6 +260,35 @@ func TestWithoutStore(t *testing.T) {
 	s.must(s.expect("udp", "www", "127.1.0.1"))
 }
 
+// The temporary store could take the update, but a restart would lose it.
+func TestUnusableStoreAcknowledgesNothing(t *testing.T) {
+	t.Parallel()
+	s := start(t, func(s *server) {
+		s.configure("{key: key.}", "{key: key., acme: true}")
+		s.MustShell("mkdir geodns.db.serials")
+	})
+	s.awaitLog("store-open-failed")
+	s.must(s.expect("udp", "www", "127.1.0.1"))
+	challenge, _ := dns.NewRR("_acme-challenge.a.example. 60 TXT token")
+	update := new(dns.Msg).SetUpdate("a.example.")
+	update.Insert([]dns.RR{challenge})
+	if r, err := s.exchange("tcp", signed(update)); r == nil || r.Rcode != dns.RcodeServerFailure {
+		t.Errorf("the update got %v, want SERVFAIL", err)
+	}
+	if out := s.MustRun("drain", "lon", "--force"); !strings.Contains(out, "lost on restart") {
+		t.Errorf("the drain printed %q, want a warning that a restart undoes it", out)
+	}
+	s.failUpgrade("could be lost")
+}
+
+func TestLockedStoreRefusesEvenAForcedUpgrade(t *testing.T) {
+	t.Parallel()
+	s, other := start(t), start(t)
+	s.configure("store: geodns.db", "store: "+other.Path("geodns.db"))
+	s.failUpgrade("the file is in use", "--force")
+	s.must(s.add("tcp", "after"))
+}
+
 // frame adds the length prefix of TCP.
 func frame(msg []byte) []byte {
 	return append(binary.BigEndian.AppendUint16(nil, uint16(len(msg))), msg...)
