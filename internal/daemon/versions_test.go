@@ -79,12 +79,12 @@ func (l *library) Ceiling(z *zone.Zone) publish.Ceiling {
 	return publish.Ceiling{Reached: l.seen != 0 && l.seen == z.Serial()+1}
 }
 
-func (l *library) NewerSerial(wire.Domain) (uint32, bool)    { return l.seen, l.seen != 0 }
-func (*library) Lends(_, _ wire.Domain) bool                 { return true }
-func (*library) HasPrimary(wire.Domain, string) bool         { return false }
-func (*library) DivergenceError(wire.Domain) (uint32, error) { return 0, nil }
-func (*library) Overtook(wire.Domain, uint32, uint32)        {}
-func (*library) Numbered(*zone.Zone)                         {}
+func (l *library) NewerSerial(wire.Domain) (uint32, bool) { return l.seen, l.seen != 0 }
+func (*library) Lends(_, _ wire.Domain) bool              { return true }
+func (*library) HasPrimary(wire.Domain, string) bool      { return false }
+func (*library) DivergenceError(wire.Domain) error        { return nil }
+func (*library) Overtook(wire.Domain, uint32, uint32)     {}
+func (*library) Numbered(*zone.Zone)                      {}
 
 // setDrains replaces the drains. They outlast a restart.
 func (l *library) setDrains(list health.Drains) {

@@ -100,7 +100,7 @@ func (p *Publisher) situationOf(d *draft) situation {
 	if d.cur != nil {
 		s.ceiling = p.o.Secondaries.Ceiling(d.cur)
 	}
-	if _, err := p.o.Secondaries.DivergenceError(d.apex); err != nil && !p.passesDivergence(d) {
+	if err := p.o.Secondaries.DivergenceError(d.apex); err != nil && !p.passesDivergence(d) {
 		s.diverged = err
 	}
 	return s

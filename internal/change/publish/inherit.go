@@ -16,7 +16,7 @@ import (
 
 // Inherited reports whether a zone is served, and no file here has contributed to it.
 func (st *Storage) Inherited(apex wire.Domain) bool {
-	if st.o.Store == nil || serving(st.conditions, apex) == nil {
+	if serving(st.conditions, apex) == nil {
 		return false
 	}
 	st.behind.wait(apex)
@@ -48,7 +48,7 @@ func SameSOA(z, other *zone.Zone) bool {
 
 // LacksBaseline reports whether a version of a dynamic zone needs a baseline from another member.
 func (st *Storage) LacksBaseline(z *zone.Zone) bool {
-	if st.o.Store == nil || z == nil {
+	if z == nil {
 		return false
 	}
 	st.behind.wait(z.Domain())
@@ -67,7 +67,7 @@ func (st *Storage) MustGuess(z *zone.Zone) bool {
 // Baseline returns a zone's stored baseline if it has the given digest, and otherwise nil.
 func (st *Storage) Baseline(apex wire.Domain, digest zone.Digest) *zone.Zone {
 	st.locks.lock(apex)() // waits for the version that names it
-	if st.behind.wait(apex); st.o.Store == nil || st.last(apex).baseline.digest != digest {
+	if st.behind.wait(apex); st.last(apex).baseline.digest != digest {
 		return nil
 	}
 	z, _, _ := st.o.Store.ContentZone(apex, zonestore.Seed) // the store logs damage

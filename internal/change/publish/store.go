@@ -279,7 +279,7 @@ func (st *Storage) last(apex wire.Domain) storedZone {
 
 // DiffersFromFile reports whether a zone has changes that did not come from its file.
 func (st *Storage) DiffersFromFile(apex wire.Domain) bool {
-	return st.o.Store != nil && st.last(apex).source.Modified
+	return st.last(apex).source.Modified
 }
 
 // unstoredSerial returns the newest serial that was served before a restart but never stored.

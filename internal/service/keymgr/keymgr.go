@@ -46,8 +46,6 @@ type Uses struct {
 	Settings *settings.Current
 	Snapshot *snapshot.Current
 	Paused   *atomic.Bool // see service.Parts
-	// StoreLocked is not read.
-	StoreLocked bool
 	// Publisher is set after New and before the first version, because it needs the KeyKeeper as its keyring.
 	Publisher *publish.Publisher
 	// Reread loads the files of zones that waited for their keys, and Notify announces a version whose

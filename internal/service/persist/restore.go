@@ -96,10 +96,10 @@ func (st *Store) noteLost(apex wire.Domain, err error) {
 	st.CountError()
 }
 
-// StoresUpdates reports whether a local zone may have dynamic updates, and has a store for them. ACME challenges do
-// not count, because their loss harms nobody.
+// StoresUpdates reports whether a local zone may have dynamic updates, and has a durable store for them. ACME challenges
+// do not count, because their loss harms nobody.
 func (st *Store) StoresUpdates(apex wire.Domain) bool {
-	if st.DB == nil {
+	if !st.Durable() {
 		return false
 	}
 	if z := st.Publisher.Serving(apex); z != nil && !st.grantsLastingUpdates(apex) && !st.Settings.Secondary(apex) {
@@ -128,7 +128,7 @@ func (st *Store) mayHaveUpdates(apex wire.Domain) bool {
 	if st.grantsLastingUpdates(apex) {
 		return true
 	}
-	if st.DB == nil || rules.Secondary(apex) {
+	if rules.Secondary(apex) {
 		return false
 	}
 	if info, err := st.DB.Zone(apex); err != nil || !publish.ShowsUpdates(&info) {
@@ -142,21 +142,10 @@ func (st *Store) mayHaveUpdates(apex wire.Domain) bool {
 	return err == nil && st.Publisher.Storage.HasLastingUpdates(z)
 }
 
-// LacksUpdates reports whether a secondary's serial may stand for updates that the stored zone does not have.
-func (st *Store) LacksUpdates(apex wire.Domain, theirs uint32) bool {
-	if !st.StoresUpdates(apex) {
-		return false
-	}
-	info, err := st.DB.Zone(apex)
-	// The version that a start makes can reach a serial that was ahead of the stored one.
-	caughtUp := theirs == info.Newest.Serial && info.Changes > 0
-	return err == nil && info.Removed.IsZero() && (caughtUp || wire.NewerSerial(theirs, info.Newest.Serial))
-}
-
 // RestoreLocal loads a local zone from the store, which may have changes that are not in the file. It
 // does nothing if the zone is already served, or waits for geodns zone restore, and reports whether it is served afterwards.
 func (st *Store) RestoreLocal(apex wire.Domain) bool {
-	isRestorable := st.DB != nil && st.Publisher.Serving(apex) == nil && st.Lost(apex) == nil
+	isRestorable := st.Publisher.Serving(apex) == nil && st.Lost(apex) == nil
 	if isRestorable && !st.Publisher.MustStayRemoved(apex) {
 		st.RestoreZone(apex, nil) // the file's problems were already logged
 	}

@@ -145,9 +145,6 @@ func (st *Store) Beside(file storelayout.File) string {
 	return file.Path(st.Settings.Start.Store)
 }
 
-// Locked is always false, because the server waits for a locked store.
-func (st *Store) Locked() bool { return false }
-
 // CountError records a failed store operation.
 func (st *Store) CountError() { st.errors.Add(1) }
 

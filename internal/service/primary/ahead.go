@@ -105,7 +105,7 @@ func (pr *Primary) Ceiling(z *zone.Zone) (c publish.Ceiling) {
 		c.MemberAhead = c.MemberAhead || pr.isMember(l.Peer)
 	}
 	// The mark also protects a copy whose secondary has been away since the start.
-	if theirs := pr.diverged.serial(z.Domain()); theirs.ok && theirs.n-z.Serial() <= 1 && pr.store.LacksUpdates(z.Domain(), theirs.n) {
+	if theirs := pr.diverged.serial(z.Domain()); theirs.ok && theirs.n-z.Serial() <= 1 && pr.store.StoresUpdates(z.Domain()) {
 		c.Reached = true
 	}
 	return c

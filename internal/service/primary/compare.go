@@ -48,7 +48,7 @@ func (pr *Primary) readCopy(z *zone.Zone, c divergence.Copy) (*zone.Zone, diverg
 			}
 		}
 	})
-	mayBeOurs := behind && c.Origin != divergence.Foreign && pr.store.DB != nil && !pr.store.DB.Rebuilt()
+	mayBeOurs := behind && c.Origin != divergence.Foreign && pr.store.Durable() && !pr.store.DB.Rebuilt()
 	if contents == divergence.Different && mayBeOurs && !pr.remembersSerial(z, c.Serial, madeHere) {
 		return nil, divergence.Unreadable // it may be a version that we have forgotten
 	}

@@ -108,14 +108,14 @@ func digCommand(peer netip.AddrPort, name string) string {
 	return fmt.Sprintf("%s @%s +ednsopt=%d", control.CLI{Program: "dig"}.Command("AXFR", name), server, dnssec.ViewOption)
 }
 
-// DivergenceError returns an error if a secondary's newer version may hold the only copy of a
+// DivergenceError returns an error if a secondary's version may hold the only copy of a
 // zone's dynamic records. Publishing a new version would destroy those records.
-func (pr *Primary) DivergenceError(apex wire.Domain) (theirs uint32, err error) {
+func (pr *Primary) DivergenceError(apex wire.Domain) error {
 	theirs, refuses := pr.findRefusal(apex)
 	if !refuses {
-		return 0, nil
+		return nil
 	}
-	return theirs, errors.New(pr.describeRefusal(apex, theirs).String())
+	return errors.New(pr.describeRefusal(apex, theirs).String())
 }
 
 func (pr *Primary) describeRefusal(apex wire.Domain, theirs uint32) problem.Problem {

@@ -64,7 +64,7 @@ func (pr *Primary) clearCopyMarks(apex wire.Domain) {
 
 func (pr *Primary) clearIfPassed(marks serialMarks, apex wire.Domain) {
 	theirs := marks.serial(apex)
-	if !theirs.ok || pr.store.DB == nil {
+	if !theirs.ok {
 		return
 	}
 	if info, err := pr.store.DB.Zone(apex); err == nil && wire.NewerSerial(info.Newest.Serial, theirs.n) {

@@ -121,7 +121,7 @@ func New(parts *service.Parts, store *persist.Store, write func(io.Writer, *zone
 	pr.passable = serialMarks{Marks: store.Marks(storelayout.Diverged), prefix: "moved "}
 	pr.recovered = serialMarks{Marks: store.Marks(storelayout.Recovered)}
 	pr.replaced = store.Marks(storelayout.Replaced)
-	for _, apex := range slices.Concat(pr.diverged.apexes(), pr.recovered.apexes()) {
+	for _, apex := range pr.recovered.apexes() {
 		pr.clearPassedMarks(apex) // release 1.1 kept them all
 	}
 	pr.atStart = pr.Settings.Zones()

@@ -52,11 +52,12 @@ func (pr *Primary) findBeginning(apex wire.Domain) divergence.Beginning {
 	removed := false
 	if z := pr.Publisher.Serving(apex); z != nil {
 		b.Base, b.HasBase = z.Serial(), true
-	} else if pr.store.DB == nil {
-		b.Base, b.HasBase = pr.notedSerials()[apex]
 	} else {
 		info, err := pr.store.DB.Zone(apex)
 		b.Base, b.HasBase = info.Newest.Serial, err == nil
+		if !b.HasBase {
+			b.Base, b.HasBase = pr.notedSerials()[apex]
+		}
 		if unstored, ok := pr.store.DB.Unstored(apex); ok && b.IsMadeHere(unstored) {
 			b.Base, b.HasBase = unstored, true
 		}
@@ -149,7 +150,7 @@ func (pr *Primary) gatherFacts(z *zone.Zone, c divergence.Copy) (f divergence.Fa
 	s := divergence.Setting{
 		Dynamic: pr.store.StoresUpdates(apex), FixedSerial: pr.hasFixedSerial(z), Catalog: pr.isCatalog(apex),
 		NewStore: pr.store.New, Fenced: pr.isFenced(z, c.Serial),
-		Granted: pr.store.DB != nil && pr.Settings.Zones().Zone(apex).Updates != nil,
+		Granted: pr.store.Durable() && pr.Settings.Zones().Zone(apex).Updates != nil,
 	}
 	pr.transferLogs.edit(apex, func(x *divergence.TransferLog) { f = x.Facts(c, z.Serial(), s) })
 	if marked := pr.passable.serial(apex); marked.ok && !wire.NewerSerial(c.Serial, marked.n) {
@@ -160,8 +161,8 @@ func (pr *Primary) gatherFacts(z *zone.Zone, c divergence.Copy) (f divergence.Fa
 	if f.Dynamic && f.Standing == divergence.Unverified && f.Origin == divergence.Plausible && pr.predatesStore(apex, c.Serial) {
 		f.Origin = divergence.Foreign
 	}
-	if pr.store.DB == nil && f.FixedSerial {
-		f.Origin = min(f.Origin, divergence.Doubtful) // without a store, every restart would report the zone
+	if !pr.store.Durable() && f.FixedSerial {
+		f.Origin = min(f.Origin, divergence.Doubtful) // otherwise every restart would report the zone
 	}
 	return f
 }

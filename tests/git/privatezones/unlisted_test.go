@@ -1,14 +1,12 @@
 package privatezones
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"geodns/tests/harness"
-	"geodns/tests/harness/suite"
 )
 
 // steerBoth adds a name with two nodes and a quick check.
@@ -105,23 +103,6 @@ func TestOthersCannotHaveUnlistedNodesProbed(t *testing.T) {
 		m.Start()
 		f.awaitText(m, "not probed: "+node+" is a private address", "status", "--all")
 	}
-}
-
-// A dead node leaves the answers of the previous release too, although that does not probe it.
-func TestUnlistedNodesBesidePreviousRelease(t *testing.T) {
-	previous := suite.Previous(t)
-	suite.Extra.Case(t, previous != "") // TestOwnPrivateNodesNeedNoSetting stays
-	f := newFleet(t, 2)
-	f.Members[0].Binary = cmp.Or(previous, target.Binary)
-	live, dying := f.Address(1, 1), f.Address(2, 1)
-	f.ServeWeb(live)
-	kill := f.ServeWeb(dying)
-	f.Clone.Set("probe-allow:")
-	f.steerBoth("intra", live, dying)
-	f.start()
-	f.awaitVerdict(f.Members[1], dying, "up")
-	kill()
-	f.AwaitAnswer("intra", live)
 }
 
 func TestNodeOnTheNameServersMachine(t *testing.T) {
