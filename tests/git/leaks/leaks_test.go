@@ -5,7 +5,7 @@
 // record. No public zone may close without a confirmation. A server that answers no client would pass that, so whenever
 // the fleet has settled, each client must also read all that the last commit allows it.
 //
-// The act "earlier-stores" starts on the stores of the previous release, or of 1.8.0 with "make conformance PREVIOUS=6aabe981".
+// The act "earlier-stores" starts on the stores of the previous release, or of the binary in GEODNS_TEST_PREVIOUS, such as 1.8.0.
 //
 // A failure prints its history for GEODNS_TEST_ACTS.
 package leaks
