@@ -128,9 +128,13 @@ risky-changes: strict
 zone: {}
 
 # The store is the file that keeps geodns's state across restarts: zones, node health,
-# failovers and "geodns drain" commands. geodns creates the file and its directory. "" turns the
-# store off. If geodns cannot create the file at the default path, it warns and runs without a
-# store.
+# failovers and "geodns drain" commands. geodns creates the file and its directory. While
+# another process has the file open, geodns waits, and answers no queries.
+#
+# With "", geodns runs without a store: it keeps its state in memory, where a restart loses it. That
+# takes memory for a second copy of each zone. Zones then have no history, and dynamic updates,
+# signing and fleet.servers are refused. If geodns cannot create the file at the default path, it
+# warns and keeps its state in memory too.
 #
 # If you move the store, also move what lies beside it: the directories "keys" and "exported", and everything
 # whose name begins with the store's name, such as geodns.db.serials and geodns.db.history.
