@@ -13,9 +13,9 @@ import (
 
 // StarvedRemedy is the remedy for Config.StarvedPeers.
 const StarvedRemedy = `on a hidden primary, copy the top-level transfer under "*", beside query-allow; ` +
-	`to send them nothing, write "transfer: {}" there`
+	`to send zones only to peers that may query them, write "transfer: {}" there`
 
-// StarvedPeers returns the peers of the top-level transfer that can get no zone, unless "*" says that this is meant.
+// StarvedPeers returns the peers of the top-level transfer that are not known to get any zone, unless "*" says that this is meant.
 func (c *Config) StarvedPeers() []Peer {
 	all := c.SettingsOf("*.")
 	isOpen := func(z Zone) bool { return z.isOpen() && z.Name != c.Catalog.Produce }
@@ -23,7 +23,7 @@ func (c *Config) StarvedPeers() []Peer {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(c.Transfer.Allow), func(p Peer) bool {
-		isListed := slices.ContainsFunc(c.ZoneList, func(z Zone) bool { return z.Trusted.lists(p) })
+		isListed := slices.ContainsFunc(c.ZoneList, func(z Zone) bool { return z.hasList && z.Trusted.lists(p) })
 		return isListed || c.Fleet.IsMemberKey(p.Key) || all.admitsAll(c.Transfer.locate(p))
 	})
 }
@@ -35,7 +35,15 @@ func (c *Config) DescribeStarved() string {
 		return ""
 	}
 	names := humanize.List(lists.Map(peers, Peer.describe), humanize.MaxListed)
+	if !c.SurelyStarves() {
+		return `"*" makes all zones private, so ` + names + " in the top-level transfer gets them only from an address that may query them"
+	}
 	return "the top-level transfer sends no zone to " + names + `, because "*" makes all zones private`
+}
+
+// SurelyStarves reports whether the address of one of the StarvedPeers is known. The others may be allowed to query.
+func (c *Config) SurelyStarves() bool {
+	return slices.ContainsFunc(c.StarvedPeers(), func(p Peer) bool { return c.Transfer.locate(p) != nil })
 }
 
 // StarvesOnPurpose reports whether "*" is private, and has an empty transfer.

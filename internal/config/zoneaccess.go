@@ -3,7 +3,6 @@ package config
 import (
 	"net/netip"
 	"slices"
-	"strings"
 
 	"github.com/goccy/go-yaml/ast"
 )
@@ -27,7 +26,7 @@ func zoneAccess(n ast.Node, z *Zone) []field {
 		z.Transfer, z.hasTransfer = ZoneTransfer{}, true
 	}
 	if hasKey(n, "query-allow") {
-		z.hasOwnList = !strings.HasPrefix(z.Name, "*.")
+		z.hasList = true
 		z.widerPeers = slices.Concat(z.widerPeers, z.Trusted.Allow)
 		z.Private = true
 		z.QueryAllow = nil
@@ -72,9 +71,13 @@ func (z *Zone) IsWithheld() bool {
 	return z.Private && slices.ContainsFunc(z.widerPeers, func(p Peer) bool { return !z.Trusted.lists(p) })
 }
 
-// IsHandedOn reports whether a private zone goes to peers under the query-allow of a wider entry, as on a hidden primary.
+// IsShared reports whether a private zone goes to peers that may not query it, and is not withheld from any.
+func (z *Zone) IsShared() bool { return z.Private && len(z.Trusted.Allow) > 0 && !z.IsWithheld() }
+
+// IsHandedOn reports whether a zone is shared under the query-allow of a wider entry, as on a hidden primary.
 func (z *Zone) IsHandedOn() bool {
-	return z.Private && !z.hasOwnList && len(z.Trusted.Allow) > 0 && len(z.widerPeers) == 0
+	_, isWildcard := z.Wildcard()
+	return z.IsShared() && (isWildcard || !z.hasList) && len(z.widerPeers) == 0
 }
 
 // AllTransfers returns the "transfer" section together with the peers of every zone.

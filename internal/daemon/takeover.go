@@ -160,15 +160,20 @@ func (d *instance) checkSameSecondaries() error {
 	if err := refuseStarved(cfg); err != nil {
 		return d.fatalDuringUpgrade(err)
 	}
-	// With these settings, release 2 sends even a zone with its own list to every secondary.
+	// With these settings, release 2.0 sends even a zone with its own list to every secondary.
 	isPublic := func(z config.Zone) bool { return !z.Private && z.Name != cfg.Catalog.Produce }
-	sentAll := strings.HasPrefix(d.predecessor.Version, "2.") && cfg.SettingsOf("*.").Private && !slices.ContainsFunc(cfg.ZoneList, isPublic)
+	sentAll := strings.HasPrefix(d.predecessor.Version, "2.0.") && cfg.SettingsOf("*.").Private && !slices.ContainsFunc(cfg.ZoneList, isPublic)
 	if !sentAll {
 		return nil
 	}
-	for _, x := range d.Settings.ListExcluded(d.Dir.Preloaded()) {
+	zones := d.Dir.Preloaded()
+	for _, x := range d.Settings.ListExcluded(zones) {
 		if x.IsMissed() {
 			return d.fatalDuringUpgrade(errors.New("after the upgrade, " + x.String()))
+		}
+		if apex, found := x.FindAbandoned(zones); found {
+			return d.fatalDuringUpgrade(fmt.Errorf("after the upgrade, the secondary %s gets no copy of %s, which has the name servers of "+
+				"the zones that it gets; copy transfer into the entry that has that zone's query-allow, or remove those NS records", x.Secondary, apex))
 		}
 	}
 	return nil

@@ -1,7 +1,6 @@
 package publish
 
 import (
-	"cmp"
 	"errors"
 	"slices"
 	"strings"
@@ -185,11 +184,16 @@ func (p *Publisher) listOfHeldParent(d *draft) *snapshot.Access {
 	}
 	for above := d.apex; wire.Labels([]byte(above)) > 1; {
 		above = above.Parent()
-		if !p.QueryACLs.Memory(above).Closed || !p.o.Rules.ZoneSettings(above).Access.IsPublic() {
+		configured := p.o.Rules.ZoneSettings(above).Access
+		if !p.QueryACLs.Memory(above).Closed || !configured.IsPublished() {
 			continue
 		}
-		if z := p.Serving(above); z != nil || (p.o.Store != nil && !p.Storage.last(above).removed) {
-			return p.QueryACLs.of(cmp.Or(z, p.Storage.loadNewest(above))).list
+		z := p.Serving(above)
+		if z == nil && p.o.Store != nil && !p.Storage.last(above).removed {
+			z = p.Storage.loadNewest(above)
+		}
+		if p.QueryACLs.Discloses(z, configured) {
+			return p.QueryACLs.of(z).list
 		}
 	}
 	return nil

@@ -80,11 +80,12 @@ type Primary struct {
 	loggedAhead   sync.Map // the secondaries that logAhead has logged
 
 	// For "ns" in transfer.notify. moves counts the changes of hosts and routes, and moved signals them.
-	hosts  *hostTable
-	routes routeTable
-	moves  atomic.Uint64
-	moved  due.Signal
-	facts  atomic.Pointer[addressFacts]
+	hosts    *hostTable
+	routes   routeTable
+	moves    atomic.Uint64
+	moved    due.Signal
+	facts    atomic.Pointer[addressFacts]
+	withheld atomic.Pointer[withheldMemo]
 
 	peering sync.Mutex // held during a pass over the peers of all zones
 	logged  []omission // the list that logUnnotified last logged

@@ -98,6 +98,49 @@ func (c *Current) ListExcluded(zones map[wire.Domain]*zone.Zone) []*Excluded {
 	return slices.SortedFunc(maps.Values(found), func(x, y *Excluded) int { return x.Secondary.Compare(y.Secondary) })
 }
 
+// FindAbandoned returns a private zone that a secondary lacks, although it has the name server of a zone that the secondary gets.
+// That is the only evidence if the name servers' addresses are in a provider's zones.
+func (x *Excluded) FindAbandoned(zones map[wire.Domain]*zone.Zone) (apex wire.Domain, found bool) {
+	listHosts := func(z *zone.Zone) []string {
+		if z == nil {
+			return nil
+		}
+		others, mname := z.NameServers()
+		return slices.DeleteFunc(slices.Concat(others, mname), func(host string) bool { return findAddresses(zones, host) != nil })
+	}
+	servesOthers := map[string]bool{}
+	for apex, z := range zones {
+		if _, isKept := slices.BinarySearch(x.kept, apex); !isKept {
+			for _, host := range listHosts(z) {
+				servesOthers[host] = true
+			}
+		}
+	}
+	for _, apex := range x.kept {
+		if slices.ContainsFunc(listHosts(zones[apex]), func(host string) bool { return servesOthers[host] }) {
+			return apex, true
+		}
+	}
+	return "", false
+}
+
+// NameServersMayQuery reports whether each name server of the zones is known to be this server, a member, or allowed to query.
+func (c *Current) NameServersMayQuery(zones map[wire.Domain]*zone.Zone) bool {
+	isOwn := c.OwnAddresses()
+	for apex, z := range zones {
+		rules := c.Zones().Zone(apex)
+		gets := func(a netip.Addr) bool {
+			return isOwn(a) || c.Config().Fleet.MemberWith(a) != nil || rules.Access.Admits(a)
+		}
+		secondaries, mname := findNameServers(zones, z)
+		lacks := func(host []netip.Addr) bool { return !slices.ContainsFunc(host, gets) }
+		if !rules.Catalog && slices.ContainsFunc(slices.Concat(secondaries, mname), lacks) {
+			return false
+		}
+	}
+	return true
+}
+
 // trustsAll reports whether a private zone goes to all its peers, as on a hidden primary.
 func (c *Current) trustsAll(z *Zone) bool {
 	return !slices.ContainsFunc(z.Allow, func(p transfer.Peer) bool { return !c.IsMemberKey(p.Key) && !slices.Contains(z.trusted.Allow, p) })
@@ -147,15 +190,18 @@ func findNameServers(zones map[wire.Domain]*zone.Zone, z *zone.Zone) (secondarie
 	if z == nil {
 		return nil, nil
 	}
-	findAddresses := func(host string) []netip.Addr {
-		for apex := []byte(host); apex != nil; apex = wire.Parent(apex) {
-			if home := zones[wire.Domain(apex)]; home != nil {
-				node, _ := home.Find([]byte(host))
-				return alias.AllAddresses(home, node)
-			}
-		}
-		return nil
-	}
+	locate := func(host string) []netip.Addr { return findAddresses(zones, host) }
 	others, primary := z.NameServers()
-	return lists.Map(others, findAddresses), lists.Map(primary, findAddresses)
+	return lists.Map(others, locate), lists.Map(primary, locate)
+}
+
+// findAddresses returns the addresses that zones have for a host.
+func findAddresses(zones map[wire.Domain]*zone.Zone, host string) []netip.Addr {
+	for apex := []byte(host); apex != nil; apex = wire.Parent(apex) {
+		if home := zones[wire.Domain(apex)]; home != nil {
+			node, _ := home.Find([]byte(host))
+			return alias.AllAddresses(home, node)
+		}
+	}
+	return nil
 }

@@ -17,8 +17,9 @@ type Access struct {
 	Disputed bool
 	// Withheld is true if the list keeps the zone from the peers of a wider private entry. A version carries it with the list.
 	Withheld bool
-	// HandedOn is true if the list is that of such a wider entry. Only the configuration has it.
-	HandedOn bool
+	// Shared is true if the zone goes to peers that may not query it, and is withheld from none. HandedOn is true if its list is
+	// also that of a wider entry. No version carries these two.
+	Shared, HandedOn bool
 }
 
 // Admits reports whether queries from an address are answered.
@@ -38,7 +39,9 @@ func (a *Access) Admits(from netip.Addr) bool {
 func (a *Access) IsPublic() bool { return a == nil || !a.Private }
 
 // Covers reports whether a zone with a reaches everyone that one with b does, so that b's zone may repeat its data.
-func (a *Access) Covers(b *Access) bool { return a.admitsAll(b) && !a.LosesCover(b) }
+func (a *Access) Covers(b *Access) bool {
+	return a.admitsAll(b) && !(a.IsWithheld() && b != nil && b.Shared)
+}
 
 // admitsAll reports whether a admits every address that b does.
 func (a *Access) admitsAll(b *Access) bool {
@@ -55,8 +58,8 @@ func (a *Access) Equal(b *Access) bool {
 	if a == nil || b == nil {
 		return a == b
 	}
-	return a.Private == b.Private && a.Catalog == b.Catalog && a.Disputed == b.Disputed && a.Withheld == b.Withheld &&
-		slices.Equal(a.Networks, b.Networks)
+	return a.Private == b.Private && a.Catalog == b.Catalog && a.Disputed == b.Disputed &&
+		a.Withheld == b.Withheld && a.Shared == b.Shared && a.HandedOn == b.HandedOn && slices.Equal(a.Networks, b.Networks)
 }
 
 // Within returns an Access for the addresses that both a and limit admit. That is a itself if limit covers it.
@@ -66,7 +69,9 @@ func (a *Access) Within(limit *Access) *Access {
 	}
 	both := &Access{Private: true, Catalog: a != nil && a.Catalog}
 	both.Withheld = a.IsWithheld() || limit.Withheld
-	both.HandedOn = !both.Withheld && a != nil && a.HandedOn
+	if a != nil && !both.Withheld {
+		both.Shared, both.HandedOn = a.Shared, a.HandedOn
+	}
 	if a.admitsAll(limit) {
 		both.Networks = limit.Networks
 		return both

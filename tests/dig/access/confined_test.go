@@ -164,12 +164,23 @@ func TestActsThatOpenNothing(t *testing.T) {
 		shows(t, "the office", s.ask(office, "payroll.corp.example.", dns.TypeA), "10.0.0.1")
 		s.requireTransfers("after the rollback", provider, "corp", "")
 	})
-	t.Run("ALIAS on a hidden primary", func(t *testing.T) {
-		files := map[string]string{"shop.example.": head, "corp.example.": head + "payroll A 10.0.0.1\n"}
-		s := start(t, hidden+", "+corp+"}\nwatch: off\n", files, "shop.example.", "corp.example.")
-		s.write("zones/shop.example.zone", head+"pay ALIAS payroll.corp.example.\n")
-		run(t, nil, "reload", "--force", "--socket", s.path("c.sock"))
-		shows(t, "the provider's copy", s.ask(provider, "shop.example.", dns.TypeAXFR), "NOERROR", "!10.0.0.1")
+	for name, entry := range map[string]string{"inherited": "", "own": ", shop.example: {" + private + `, transfer: {allow: ["key:all."]}}`} {
+		t.Run("ALIAS on a hidden primary with "+name+" list", func(t *testing.T) {
+			files := map[string]string{"shop.example.": head, "corp.example.": head + "payroll A 10.0.0.1\n"}
+			s := start(t, hidden+", "+corp+entry+"}\nwatch: off\n", files, "shop.example.", "corp.example.")
+			s.write("zones/shop.example.zone", head+"pay ALIAS payroll.corp.example.\n")
+			out, _ := run(t, nil, "check", "--config", s.path("geodns.yaml"))
+			shows(t, "the check", out, "leads into the private zone")
+			run(t, nil, "reload", "--force", "--socket", s.path("c.sock"))
+			shows(t, "the provider's copy", s.ask(provider, "shop.example.", dns.TypeAXFR), "NOERROR", "!10.0.0.1")
+		})
+	}
+	t.Run("new zone below a held one on a hidden primary", func(t *testing.T) {
+		s := start(t, hidden+", "+corp+"}\nwatch: off\n", map[string]string{"corp.example.": head}, "corp.example.")
+		s.write("zones/lab.corp.example.zone", head)
+		s.reloadHeld(hidden + "}\nwatch: off\n")
+		shows(t, "the office", s.ask(office, "lab.corp.example.", dns.TypeSOA), "hostmaster.lab.")
+		s.requireTransfers("during the hold", provider, "corp lab.corp", "")
 	})
 	t.Run("list for all is undone", func(t *testing.T) {
 		s := start(t, top+"watch: off\n", map[string]string{"shop.example.": head})
@@ -228,6 +239,18 @@ func TestActsThatOpenNothing(t *testing.T) {
 		s.reconfigure("")
 		shows(t, "after the revert", s.ask(stranger, "corp.example.", dns.TypeNS), "NOERROR")
 	})
+}
+
+// The settings do not say where a key's holders are, but the zones do.
+func TestInternalSecondaryWithKeyIsNoIncident(t *testing.T) {
+	t.Parallel()
+	const config = `transfer: {allow: ["key:all."]}` + "\n" + `zone: {"*": {` + private + "}}\n"
+	const zone = "$TTL 60\n@ SOA ns1 hostmaster 1 3600 600 604800 60\n@ NS ns1\n@ NS ns2\nns1 A 127.9.0.53\nns2 A "
+	for address, want := range map[string]string{inside: "!secondaries-starved", "192.0.2.9": "secondaries-starved"} {
+		s := start(t, config, map[string]string{"corp.example.": zone + address + "\n"}, "corp.example.")
+		status, _ := run(t, nil, "status", "-o", "json", "--socket", s.path("c.sock"))
+		shows(t, "with a name server at "+address+", the status", status, want)
+	}
 }
 
 // A rebuilt server must come up, and an entry that a zone below it uses is no leftover.

@@ -13,21 +13,23 @@ import (
 func TestUpgradeWithdrawsNoPrivateZoneSilently(t *testing.T) {
 	previous := suite.Previous(t)
 	suite.Extra.Case(t, previous != "") // TestMissedZones in package settings stays
-	const refusal = "the secondary 127.0.0.9 gets no copy of these private zones, although their NS records name it: example.org;"
+	const refusal = "the secondary 127.0.0.9 gets no copy of "
+	sendsAll := harness.OnlyRelease(t, cmp.Or(previous, target.Binary), "2.0.0") != ""
 	const peer = "transfer: {allow: [127.0.0.9], notify: [127.0.0.9]}"
 	const hidden = `zone: {"*": {query-allow: [127.0.0.1], ` + peer + "}, "
 	for name, c := range map[string]struct {
 		list, nameServer, flag string
 		isRefused              bool
 	}{
-		"own":      {"10.0.0.0/8", "ns2", "--force=false", harness.OnlyRelease(t, cmp.Or(previous, target.Binary), "2.0.0") != ""},
+		"own":      {"10.0.0.0/8", "ns2", "--force=false", sendsAll},
 		"forced":   {"10.0.0.0/8", "ns2", "--force", false},
 		"listed":   {"10.0.0.0/8, 127.0.0.9", "ns2", "--force=false", false},
-		"provider": {"10.0.0.0/8", "ns.example.com.", "--force=false", false},
+		"provider": {"10.0.0.0/8", "ns.example.com.", "--force=false", sendsAll},
+		"office":   {"10.0.0.0/8", "ns.office.example.", "--force=false", false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := newLoneServer(t, peer, hidden+"example.org: {query-allow: ["+c.list+"]}}")
-			m.Write("zones/example.net.zone", harness.ZoneText(1, 3))
+			m.Write("zones/example.net.zone", harness.ZoneText(1, 3)+"@ NS ns.example.com.\n")
 			m.Append("zones/example.org.zone", "@ NS "+c.nameServer, "ns2 A 127.0.0.9")
 			m.InstallBinary(cmp.Or(previous, target.Binary))
 			m.Start()

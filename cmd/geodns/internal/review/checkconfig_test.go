@@ -90,7 +90,7 @@ func TestCheckSecondaryWithoutZones(t *testing.T) {
 	const warning = "the secondary 192.0.2.9 gets no zone"
 	dir := privateDir(t, "10.0.0.0/8")
 	for entry, warns := range map[string]bool{
-		`"*.example": {query-allow: [10.0.0.0/8]}`: true, `"*": {query-allow: [10.0.0.0/8]}`: false,
+		`"*.example": {query-allow: [10.0.0.0/8]}`: true, `"*": {query-allow: [10.0.0.0/8], transfer: {allow: [192.0.2.9]}}`: false,
 		`"*.example": {query-allow: [192.0.2.0/24]}`: false, `"*.example": {}`: false,
 	} {
 		clitest.WriteTree(t, dir, "geodns.yaml", "zones: zones\ntransfer: {allow: [192.0.2.9], notify: [192.0.2.9]}\nzone: {"+entry+"}\n")
