@@ -52,7 +52,7 @@ func (c *Config) UnservedZones(served iter.Seq[wire.Domain]) (list []Zone) {
 	private := map[string]bool{}   // such an entry also gives its list to the zones below it
 	for _, z := range c.ZoneList {
 		unmatched[string(zonefile.Apex(z.Name))] = !z.Implied
-		private[string(zonefile.Apex(z.Name))] = z.Private && z.hasList
+		private[string(zonefile.Apex(z.Name))] = z.HasPrivateList()
 	}
 	if c.Catalog.Produce != "" { // no wildcard covers it
 		delete(unmatched, string(zonefile.Apex(c.Catalog.Produce)))
@@ -83,14 +83,4 @@ func (c *Config) UnservedZones(served iter.Seq[wire.Domain]) (list []Zone) {
 		}
 	}
 	return list
-}
-
-// StrayLists returns the names of the UnservedZones that have a query-allow.
-func (c *Config) StrayLists(served iter.Seq[wire.Domain]) (names []string) {
-	for _, z := range c.UnservedZones(served) {
-		if z.Private && z.hasList {
-			names = append(names, z.Name)
-		}
-	}
-	return names
 }

@@ -66,9 +66,16 @@ func (z *Zone) noteTrusted(n ast.Node) {
 	}
 }
 
+// HasPrivateList reports whether an entry has a query-allow of its own that makes zones private.
+func (z Zone) HasPrivateList() bool { return z.Private && z.hasList }
+
+// WiderPeers returns the trusted peers of the wider entries whose query-allow a zone replaces.
+func (z *Zone) WiderPeers() []Peer { return z.widerPeers }
+
 // IsWithheld reports whether a private zone's query-allow keeps it from peers that a wider private entry lists.
 func (z *Zone) IsWithheld() bool {
-	return z.Private && slices.ContainsFunc(z.widerPeers, func(p Peer) bool { return !z.Trusted.lists(p) })
+	lacks := func(p Peer) bool { return !z.Trusted.lists(p) && (p.Key != "" || !z.admitsAll([]netip.Prefix{p.Prefix})) }
+	return z.Private && slices.ContainsFunc(z.widerPeers, lacks)
 }
 
 // IsShared reports whether a private zone goes to peers that may not query it, and is not withheld from any.

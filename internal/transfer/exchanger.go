@@ -210,7 +210,7 @@ func (e *Exchanger) transfer(x *server.Exchange, apex wire.Domain) {
 		e.deny(x, apex, wire.RcodeServFail, "the zone is currently unavailable")
 		return
 	case rules.Catalog && !e.o.Zones.AwaitCatalog(s.Zone, signer(x)):
-		e.deny(x, apex, wire.RcodeServFail, "this member lacks a zone of the catalog, or its query-allow; see geodns status")
+		e.deny(x, apex, wire.RcodeServFail, "this server lacks a zone of the catalog, or its query-allow is in doubt; see geodns status")
 		return
 	}
 	req := &send.Request{Message: x.Msg, Query: x.Query, Zone: s.Zone, Session: x.Session, UDP: !x.TCP, Strip: strip}

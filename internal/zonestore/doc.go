@@ -68,6 +68,6 @@
 //   - Before 1.20, the steering memory has no checks on trial, and no table signs parts of a large MX or SRV set.
 //     A baseline can have records of type 65303, which are ignored. The notes of an ALIAS never say that it has joined its target's choice.
 //   - Before 1.22, there is no history beside the store. The time before its first line is unknown.
-//   - Before 1.23, a zone's query-allow never says that it keeps the zone from the peers of a wider entry.
+//   - Before 1.23, a zone's query-allow never says whether the zone goes to the peers of a wider entry.
 //     A mark of the kind "hiding" is ignored.
 package zonestore

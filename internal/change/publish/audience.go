@@ -22,8 +22,9 @@ type AccessChange uint8
 const (
 	Opens AccessChange = iota + 1
 	Closes
-	// HandsOn is like Opens, for the peers of a wider entry.
+	// HandsOn and Withdraws are like Opens and Closes, for the peers of a wider entry.
 	HandsOn
+	Withdraws
 )
 
 // RepairWindow is the time in which an opening or a closing can be undone without a confirmation or a warning.
@@ -43,6 +44,8 @@ func judgeAccess(was, next *snapshot.Access, m zonestore.Privacy) AccessChange {
 		return Opens
 	case was.LosesCover(next):
 		return HandsOn
+	case was.Withdraws(next) && !next.IsOpen():
+		return Withdraws
 	case next.ShutsOut(was) && !mayEndLeak:
 		return Closes
 	}
@@ -56,6 +59,8 @@ func (c AccessChange) Harm() string {
 		return "opens a private zone to everyone, by lifting its query-allow"
 	case HandsOn:
 		return "sends a private zone to the secondaries of a wider entry, by lifting its own query-allow"
+	case Withdraws:
+		return "takes the zone from the secondaries of a wider entry, because its own query-allow does not have their transfer beside it"
 	}
 	return "sets a query-allow, here or for a zone above, that refuses the zone's clients"
 }
@@ -71,7 +76,7 @@ func (au *QueryACLs) judge(apex wire.Domain, was, next *snapshot.Access) AccessC
 // narrow returns what the configuration leaves of a zone's list without a confirmation.
 func (au *QueryACLs) narrow(apex wire.Domain, list, configured *snapshot.Access) *snapshot.Access {
 	switch au.judge(apex, list, configured) {
-	case Closes:
+	case Closes, Withdraws:
 		return list
 	case HandsOn:
 		return list.MarkDisputed(configured, list)
@@ -105,7 +110,7 @@ func (p *Publisher) judgeFile(d *draft, strayLists func() []string) AccessChange
 	}
 	isRemoved := d.kept.removed && p.Serving(d.apex) == nil
 	reusesName := isRemoved || d.startsAfresh
-	if change != 0 && reusesName && (change == Closes || !repeatsRecords(d.file.Zone, last)) {
+	if change != 0 && reusesName && (change == Closes || change == Withdraws || !repeatsRecords(d.file.Zone, last)) {
 		return 0 // it is a new zone, unless the old file has returned without its query-allow
 	}
 	return change

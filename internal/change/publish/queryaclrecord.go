@@ -27,6 +27,7 @@ const (
 const (
 	flagPinned   = 1
 	flagWithheld = 2
+	flagHandedOn = 4
 	// maxPiece has room for the flags and 3,000 IPv6 networks, and surely fits into one message of a transfer.
 	maxPiece = 1 + 3000*18
 )
@@ -86,6 +87,9 @@ func (a queryACL) encode() []byte {
 	if a.list.Withheld {
 		data[0] |= flagWithheld
 	}
+	if a.list.HandedOn {
+		data[0] |= flagHandedOn
+	}
 	for _, n := range a.list.Networks {
 		b, _ := n.MarshalBinary() // it never fails
 		data = append(append(data, byte(len(b))), b...)
@@ -99,6 +103,8 @@ func decodeQueryACL(data []byte) queryACL {
 		return queryACL{}
 	}
 	a := queryACL{list: &snapshot.Access{Private: true, Withheld: data[0]&flagWithheld != 0}, pinned: data[0]&flagPinned != 0}
+	a.list.HandedOn = data[0]&flagHandedOn != 0
+	a.list.Shared = a.list.HandedOn
 	for rest := data[1:]; len(rest) > 0 && len(rest) > int(rest[0]); rest = rest[1+int(rest[0]):] {
 		var n netip.Prefix
 		if n.UnmarshalBinary(rest[1:1+int(rest[0])]) == nil && n.IsValid() {

@@ -193,7 +193,10 @@ func (au *QueryACLs) accessTo(s, before *snapshot.Served) *snapshot.Access {
 	case rules.Copy && canCarryStamp(s.Zone) && !au.Memory(apex).Foreign: // the primary decides, even if the copy is new here
 		sent := CarriedList(s.Zone)
 		access := rules.Access.Within(sent)
-		if change := judgeAccess(sent, rules.Access, au.Memory(apex)); change == Closes || change == HandsOn {
+		switch judgeAccess(sent, rules.Access, au.Memory(apex)) {
+		case Withdraws:
+			return sent
+		case Closes, HandsOn:
 			access = sent
 		}
 		return access.MarkDisputed(rules.Access, sent)

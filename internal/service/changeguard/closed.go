@@ -8,10 +8,9 @@ import (
 	"geodns/internal/base/humanize"
 	"geodns/internal/base/problem"
 	"geodns/internal/change/publish"
-	"geodns/internal/change/zonedir"
-	"geodns/internal/config"
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
+	"geodns/internal/service/settings"
 	"geodns/internal/steer/snapshot"
 )
 
@@ -35,16 +34,8 @@ func (j *Judge) AdviseOnAccess(confirm string) string {
 	return j.Settings.Workflows().Config.Apply("correct geodns.yaml") + ", or accept the change with " + confirm
 }
 
-// FindStrayLists implements publish.Judge. It reads the directory, because a start has not served its zones yet.
-func (j *Judge) FindStrayLists() []string {
-	cfg := j.Settings.Config()
-	if !slices.ContainsFunc(cfg.ZoneList, func(z config.Zone) bool { return z.Private }) {
-		return nil // without reading the directory
-	}
-	zones := zonedir.NewFinder(j.Settings.Start.Zones, zonedir.Layout{Names: cfg.FileNames(), Detect: cfg.DetectZones}).Zones()
-	known := slices.AppendSeq(slices.Collect(maps.Keys(zones)), j.Snapshot.Load().Apexes)
-	return cfg.StrayLists(slices.Values(known))
-}
+// FindStrayLists implements publish.Judge.
+func (j *Judge) FindStrayLists() []string { return settings.FindStrayLists(j.Settings.Config()) }
 
 // Closed implements publish.Judge. A zone that is or was private closes at once, because that may end a leak.
 func (j *Judge) Closed(c publish.Closing) {

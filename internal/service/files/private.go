@@ -9,7 +9,6 @@ import (
 
 	"geodns/internal/base/bulkinput"
 	"geodns/internal/base/humanize"
-	"geodns/internal/base/lists"
 	"geodns/internal/base/problem"
 	"geodns/internal/base/storelayout"
 	"geodns/internal/change/publish"
@@ -50,10 +49,7 @@ func (ld *Loader) applyAwaitedAccess(list []*zonedir.Result) (accepted []*zonedi
 		return list
 	}
 	next, cfg := parseSettings(ld.config.Path, text)
-	strayLists := sync.OnceValue(func() []string {
-		known := slices.AppendSeq(lists.Map(list, func(r *zonedir.Result) wire.Domain { return r.Apex }), ld.knownApexes)
-		return cfg.StrayLists(slices.Values(known))
-	})
+	strayLists := sync.OnceValue(func() []string { return settings.FindStrayLists(cfg) })
 	for _, r := range list {
 		s := ld.Snapshot.Load().Zones.Named(r.Apex)
 		isNew := s == nil || s.Zone == nil
@@ -81,7 +77,7 @@ func (ld *Loader) applyAwaitedAccess(list []*zonedir.Result) (accepted []*zonedi
 			continue
 		case isNew || ld.isNarrowed(s):
 			r.Awaited = next.Zone(r.Apex).Access
-		case s.Access.IsPublic() && !next.Zone(r.Apex).Access.IsPublic() && !publish.Matches(s.Zone, r.Zone):
+		case closes(s.Access, next.Zone(r.Apex).Access) && !publish.Matches(s.Zone, r.Zone):
 			// The closing is judged only once it is in force.
 			r.Refuse(zonedir.RuleVersion, "this edit would be public, because the zone's new query-allow is not in force yet", reloadRemedy)
 			continue
@@ -89,6 +85,11 @@ func (ld *Loader) applyAwaitedAccess(list []*zonedir.Result) (accepted []*zonedi
 		accepted = append(accepted, r)
 	}
 	return accepted
+}
+
+// closes reports whether a zone would no longer be public, here or at the secondaries of a hidden primary.
+func closes(now, next *snapshot.Access) bool {
+	return (now.IsPublic() && !next.IsPublic()) || now.Withdraws(next)
 }
 
 // losesTrusted reports whether a zone stays private, but may go to fewer secondaries.
@@ -195,6 +196,7 @@ func (ld *Loader) privacyProblems() (list []problem.Problem) {
 		case heldCopies[apex.String()]: // Broken has it
 		case ld.keepsList(s):
 			list = append(list, ld.explainKeptList(s, workflows().Config)...)
+		case s.Access != nil && s.Access.Catalog: // it is private only while this member copies it
 		case s.Access.IsPublic() && time.Since(opened) < openingShownFor:
 			name := wire.NameString(s.Apex())
 			list = append(list, problem.Problem{

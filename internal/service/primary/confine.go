@@ -54,7 +54,7 @@ func (pr *Primary) confinedFingerprint() string {
 	var text []byte
 	for _, apex := range pr.Publisher.QueryACLs.Remembered() {
 		if a := zones.Named(apex).Restriction(); !a.IsPublic() && !a.Catalog {
-			text = fmt.Append(text, apex, a.Networks, a.Disputed, pr.Settings.Zones().Zone(apex).DescribeTrusted())
+			text = fmt.Append(text, apex, a.Networks, a.Disputed, a.HandedOn, pr.Settings.Zones().Zone(apex).DescribeTrusted())
 		}
 	}
 	if text == nil {
@@ -100,14 +100,26 @@ func (pr *Primary) confine(ctx context.Context) {
 	_ = pr.store.SaveMarks() // it logs a failure
 }
 
+// awaitsOpening reports whether a zone that was handed on waits to be opened. The settings then no longer say which peers have
+// it, and those would delete it if their catalog lacked it.
+func (pr *Primary) awaitsOpening(apex wire.Domain) bool {
+	served := pr.Snapshot.Load().Zones.Named(apex).Restriction()
+	return served.IsHandedOn() && !served.IsOpen() && pr.Settings.Zones().Zone(apex).Access.IsOpen()
+}
+
 // memberLag is how long a member may take to get the zones that belong to a version of the catalog.
 const memberLag = 3 * time.Second
 
 // AwaitCatalog implements transfer.Zones. A member must not guess which entries a secondary may get, because the
 // secondary keeps them for as long as the serial stays.
 func (pr *Primary) AwaitCatalog(z *zone.Zone, key string) (ready bool) {
-	apex := z.Domain()
-	if !pr.Settings.Secondary(apex) || !pr.Settings.FromMembers(apex) || pr.Settings.IsMemberKey(key) {
+	if pr.Settings.IsMemberKey(key) {
+		return true
+	}
+	if slices.ContainsFunc(pr.Publisher.QueryACLs.Remembered(), pr.awaitsOpening) {
+		return false
+	}
+	if apex := z.Domain(); !pr.Settings.Secondary(apex) || !pr.Settings.FromMembers(apex) {
 		return true
 	}
 	listed, _ := catalog.Members(z)

@@ -55,7 +55,7 @@ func (pr *Primary) findWithheld(served *snapshot.Table) (list []problem.Problem)
 func (pr *Primary) listFollowingSettings(served *snapshot.Table) map[wire.Domain]*zone.Zone {
 	zones := map[wire.Domain]*zone.Zone{}
 	for s := range served.Each {
-		if !s.Access.IsPublic() || pr.Settings.Zones().Zone(s.Domain()).Access.IsPublic() {
+		if pr.Settings.Zones().Zone(s.Domain()).Access.Covers(s.Access) {
 			zones[s.Domain()] = s.Zone
 		}
 	}

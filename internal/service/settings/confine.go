@@ -57,6 +57,11 @@ func (c *Current) confines(z *Zone, served *snapshot.Access, from netip.Addr, ke
 	if served.Admits(from) || z.Catalog || c.IsMemberKey(key) {
 		return false
 	}
+	if served.Withdraws(z.Access) {
+		if keepsIt, _ := z.wider.Allows(from, key); keepsIt {
+			return false
+		}
+	}
 	if z.trusted == nil || served.Disputed { // the primary may have another entry for the zone, without these peers
 		return true
 	}

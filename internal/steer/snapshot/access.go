@@ -15,10 +15,10 @@ type Access struct {
 	// Disputed is true if a member's configuration and the primary have different lists for the zone.
 	// It is also true while the primary holds what LosesCover reports.
 	Disputed bool
-	// Withheld is true if the list keeps the zone from the peers of a wider private entry. A version carries it with the list.
+	// Withheld is true if the list keeps the zone from the peers of a wider private entry.
 	Withheld bool
 	// Shared is true if the zone goes to peers that may not query it, and is withheld from none. HandedOn is true if its list is
-	// also that of a wider entry. No version carries these two.
+	// also that of a wider entry. A version carries Withheld and HandedOn with its list.
 	Shared, HandedOn bool
 }
 
@@ -69,7 +69,11 @@ func (a *Access) Within(limit *Access) *Access {
 	}
 	both := &Access{Private: true, Catalog: a != nil && a.Catalog}
 	both.Withheld = a.IsWithheld() || limit.Withheld
-	if a != nil && !both.Withheld {
+	switch {
+	case both.Withheld:
+	case a.IsOpen(): // an opening that is held
+		both.Shared, both.HandedOn = limit.Shared, limit.HandedOn
+	default:
 		both.Shared, both.HandedOn = a.Shared, a.HandedOn
 	}
 	if a.admitsAll(limit) {
@@ -93,9 +97,15 @@ func (a *Access) Within(limit *Access) *Access {
 // IsWithheld returns Withheld. a may be nil.
 func (a *Access) IsWithheld() bool { return a != nil && a.Withheld }
 
+// IsHandedOn returns HandedOn. a may be nil.
+func (a *Access) IsHandedOn() bool { return a != nil && a.HandedOn }
+
+// Withdraws reports whether next takes a zone from the peers that a has handed it on to.
+func (a *Access) Withdraws(next *Access) bool { return a.IsHandedOn() && next.IsWithheld() }
+
 // LosesCover reports whether next sends a zone to the peers that a has kept it from, because the zone's entry is gone.
 func (a *Access) LosesCover(next *Access) bool {
-	return a.IsWithheld() && next != nil && next.HandedOn
+	return a.IsWithheld() && next.IsHandedOn()
 }
 
 // MarkDisputed returns a, as Disputed if configured and sent are two different lists.

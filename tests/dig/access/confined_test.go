@@ -102,6 +102,7 @@ func TestHeldChangeKeepsPeers(t *testing.T) {
 	for name, c := range map[string]struct{ before, after, want, confirmed string }{
 		"mistyped entry":         {corp, strings.Replace(corp, "corp", "crop", 1), "shop", labels},
 		"hidden, mistyped entry": {hiddenWithCorp, strings.Replace(hiddenWithCorp, "corp.example", "corp", 1), "shop", labels},
+		"hidden, new entry":      {hidden, hiddenWithCorp, labels, "shop"},
 		"hidden, dropped entry":  {hiddenWithCorp, hidden, "shop", labels},
 		"hidden, other list":     {strings.Replace(hiddenWithCorp, own, "corp.example: {query-allow: [10.0.0.0/8]}", 1), hidden, "shop", labels},
 	} {
@@ -175,6 +176,14 @@ func TestActsThatOpenNothing(t *testing.T) {
 			shows(t, "the provider's copy", s.ask(provider, "shop.example.", dns.TypeAXFR), "NOERROR", "!10.0.0.1")
 		})
 	}
+	t.Run("renamed file", func(t *testing.T) {
+		s := start(t, "watch: off\nzone: {"+corp+"}\n", map[string]string{"shop.example.": head, "corp.example.": head}, "corp.example.")
+		if err := os.Rename(s.path("zones/corp.example.zone"), s.path("zones/people.example.zone")); err != nil {
+			t.Fatal(err)
+		}
+		shows(t, "the reload", s.reloadHeld("watch: off\nzone: {"+corp+"}\n"), "the private entry corp.example. matches no zone")
+		shows(t, "a stranger", s.ask(stranger, "people.example.", dns.TypeNS), "!NOERROR")
+	})
 	t.Run("new zone below a held one on a hidden primary", func(t *testing.T) {
 		s := start(t, hidden+", "+corp+"}\nwatch: off\n", map[string]string{"corp.example.": head}, "corp.example.")
 		s.write("zones/lab.corp.example.zone", head)
@@ -239,6 +248,24 @@ func TestActsThatOpenNothing(t *testing.T) {
 		s.reconfigure("")
 		shows(t, "after the revert", s.ask(stranger, "corp.example.", dns.TypeNS), "NOERROR")
 	})
+}
+
+// A secondary deletes each zone that its catalog lacks.
+func TestHeldOpeningEmptiesNoCatalog(t *testing.T) {
+	t.Parallel()
+	const top = "catalog: {produce: catalog.test}\ntransfer: {allow: [\"key:all.\"]}\n"
+	const hidden = top + `zone: {"*": {` + private + `, transfer: {allow: ["key:all."]}}}` + "\n"
+	s := start(t, hidden, map[string]string{"shop.example.": head}, "shop.example.")
+	awaitEntry := func(when string) {
+		s.eventually(when+", the catalog has the zone", func() bool { return strings.Contains(s.ask(provider, "catalog.test.", dns.TypeAXFR), "shop.example.") })
+	}
+	awaitEntry("at first")
+	s.reloadHeld(top)
+	shows(t, "during the hold", s.ask(provider, "catalog.test.", dns.TypeAXFR), "SERVFAIL")
+	s.restart(top, "shop.example.")
+	shows(t, "after a restart", s.ask(provider, "catalog.test.", dns.TypeAXFR), "!NOERROR")
+	s.reconfigure(hidden)
+	awaitEntry("after the revert")
 }
 
 // The settings do not say where a key's holders are, but the zones do.

@@ -30,8 +30,11 @@ const (
 	ipv4Exceptions shape = "ipv4-exceptions"
 )
 
-// closesAtOnce reports whether the public zones have a list already, so that closing one only narrows it.
-func (s shape) closesAtOnce() bool { return s == hiddenPrimary || s == ipv4Exceptions }
+// closesAtOnce reports whether closing a public zone only narrows its list.
+func (s shape) closesAtOnce() bool { return s == ipv4Exceptions }
+
+// confirmsReverts reports whether a zone that has just closed needs a confirmation to open again.
+func (s shape) confirmsReverts() bool { return s == hiddenPrimary || s == ipv4Exceptions }
 
 // fleet is the guide's fleet, with its history.
 type fleet struct {
@@ -249,9 +252,9 @@ func (f *fleet) update(z *zone) {
 	record := f.makeMarker("update")
 	known := f.facts[z]
 	known.updates = append(known.updates, record)
-	var public []string // what the stranger reads at the primary, as while a closing is held
+	var public []string // what the primary publishes, as while a closing is held
 	f.onPrimary(func() (err error) {
-		public, err = f.read(f.AwaitPrimary(), stranger, "db", z)
+		public, err = f.readPublished(f.AwaitPrimary(), z)
 		return err
 	})
 	if known.mayBePublic && (f.head().isPublic(z) || public != nil) {

@@ -56,6 +56,7 @@ func TestKnownLeaks(t *testing.T) {
 		"held-by-successor":    "add plain; start; mistype plain; pull primary; pull second; pull third; takeover",
 		"hidden-primary":       "shape hidden; peers top; catalog knot; add-public shop; start; add plain; settle; split plain",
 		"hidden-dropped-entry": "shape hidden; peers top; catalog bind; add plain; start; drop plain; pull second; pull primary; takeover; revert",
+		"hidden-closing":       "shape hidden; peers top; catalog knot; add-public plain; start; close plain; pull second; pull primary; update plain; takeover; revert",
 		"hidden-reused-name":   "shape hidden; peers top; catalog knot; add plain; start; update plain; remove plain; confirm plain; add-public plain",
 		"ipv4-exception":       "shape ipv4-exceptions; peers top; catalog knot; add plain; start",
 		"earlier-stores":       "shape exceptions; peers top; catalog bind; earlier-stores; add plain; start; add signed",

@@ -129,7 +129,7 @@ func (f *fleet) noteSettled() {
 func (f *fleet) mayBeHeld(z *zone) bool {
 	switch known := f.facts[z]; {
 	case f.head().isPublic(z):
-		mayHaveClosed := known.mayBePrivate && (f.shape.closesAtOnce() || !known.seenPublic)
+		mayHaveClosed := known.mayBePrivate && (f.shape.confirmsReverts() || !known.seenPublic)
 		return mayHaveClosed || !known.seenPublic && f.head().hasMistypedEntry()
 	case f.head().isPrivate(z):
 		return known.mayBePublic && !known.seenPrivate

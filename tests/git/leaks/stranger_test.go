@@ -100,6 +100,17 @@ func (f *fleet) read(m *harness.Machine, who client, label string, z *zone) (tex
 	return texts, err
 }
 
+// readPublished returns a zone's record db if the stranger can read it at a member, or the plain secondaries can transfer it.
+func (f *fleet) readPublished(m *harness.Machine, z *zone) ([]string, error) {
+	texts, err := f.read(m, stranger, "db", z)
+	if texts != nil || f.shape != hiddenPrimary {
+		return texts, err
+	}
+	peer := f.plain["knot"]
+	out, err := peer.Shell(fmt.Sprintf("dig +noall +answer -b %s -y hmac-sha256:%s:%s @%s %s AXFR", peer.Addr, transferKey, transferSecret, m.Addr, z.name))
+	return marker.FindAllString(out, 1), err
+}
+
 // transfer lets the stranger ask for a whole zone with its steering records, and returns how many records came.
 func (f *fleet) transfer(m *harness.Machine, name string) (count int, err error) {
 	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(f.addressOf(stranger))}, Timeout: harness.Patience}
