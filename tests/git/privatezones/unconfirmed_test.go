@@ -22,7 +22,7 @@ func TestReusedNameInOnePull(t *testing.T) {
 			suite.Extra.Case(t, c.size == 1)
 			f := startWithLease(t, c.size, c.settings...)
 			f.Clone.Remove(corpFile)
-			f.Clone.Set("zone:")
+			f.Clone.Set("zone:", "zone-files: detect") // for the file in a folder
 			f.Push()
 			f.Clone.Write(c.file, formatCorp(1, "public"))
 			f.Clone.Set(f.formatCorpEntry(everyone, c.settings...))
