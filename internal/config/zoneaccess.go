@@ -22,12 +22,14 @@ func (t ZoneTransfer) lists(p Peer) bool {
 // zoneAccess returns the fields of a zone's entry that decide who may read it. A key without a value
 // is an empty list: removing the last network must not make a zone public.
 func zoneAccess(n ast.Node, z *Zone) []field {
+	if hasKey(n, "transfer") || hasKey(n, "query-allow") { // either key replaces the trusted peers
+		z.widerPeers = slices.Concat(z.widerPeers, z.Trusted.Allow)
+	}
 	if hasKey(n, "transfer") {
 		z.Transfer, z.hasTransfer = ZoneTransfer{}, true
 	}
 	if hasKey(n, "query-allow") {
 		z.hasList = true
-		z.widerPeers = slices.Concat(z.widerPeers, z.Trusted.Allow)
 		z.Private = true
 		z.QueryAllow = nil
 	}
@@ -69,12 +71,14 @@ func (z *Zone) noteTrusted(n ast.Node) {
 // HasPrivateList reports whether an entry has a query-allow of its own that makes zones private.
 func (z Zone) HasPrivateList() bool { return z.Private && z.hasList }
 
-// WiderPeers returns the trusted peers of the wider entries whose query-allow a zone replaces.
+// WiderPeers returns the trusted peers of the wider entries whose query-allow or transfer a zone replaces.
 func (z *Zone) WiderPeers() []Peer { return z.widerPeers }
 
-// IsWithheld reports whether a private zone's query-allow keeps it from peers that a wider private entry lists.
+// IsWithheld reports whether a private zone's entry keeps it from peers that a wider private entry lists.
 func (z *Zone) IsWithheld() bool {
-	lacks := func(p Peer) bool { return !z.Trusted.lists(p) && (p.Key != "" || !z.admitsAll([]netip.Prefix{p.Prefix})) }
+	lacks := func(p Peer) bool {
+		return !z.Trusted.lists(p) && (p.Key != "" || !z.admitsAll([]netip.Prefix{p.Prefix}))
+	}
 	return z.Private && slices.ContainsFunc(z.widerPeers, lacks)
 }
 

@@ -218,7 +218,7 @@ func describeHold(file *zonedir.Result) review.Hold {
 		h.Flawed = true
 	}
 	if file.Risk != nil && file.Risk.Access != "" {
-		h.Reason += " (undoing a closing within a day, and closing a zone that was private before, need no confirmation)"
+		h.Reason += " (undoing a closing within a day, and closing a zone that was private before, may need no confirmation)"
 	}
 	if file.Risk != nil && file.Risk.Active != "" {
 		h.Reason += "; this assumes that " + file.Risk.Active + " is active, so check geodns status"

@@ -58,9 +58,9 @@ func (c AccessChange) Harm() string {
 	case Opens:
 		return "opens a private zone to everyone, by lifting its query-allow"
 	case HandsOn:
-		return "sends a private zone to the secondaries of a wider entry, by lifting its own query-allow"
+		return "sends a private zone to the secondaries of a wider entry, by lifting its own query-allow or transfer"
 	case Withdraws:
-		return "takes the zone from the secondaries of a wider entry, because its own query-allow does not have their transfer beside it"
+		return "takes the zone from the secondaries of a wider entry, because its own entry does not list them under transfer"
 	}
 	return "sets a query-allow, here or for a zone above, that refuses the zone's clients"
 }

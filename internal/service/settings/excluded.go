@@ -176,8 +176,10 @@ func (c *Current) listKeys(z *Zone, a netip.Addr) (keys []string) {
 			known = append(known, p.Key)
 		}
 	}
+	isAllowed, _ := z.Allows(a, "")
 	for _, p := range z.Allow {
-		hasKey := p.Key != "" && !c.IsMemberKey(p.Key) && (known == nil || slices.Contains(known, p.Key))
+		isAnothers := isAllowed && slices.Contains(z.NotifyKeys, p.Key) // and this server needs no key
+		hasKey := p.Key != "" && !c.IsMemberKey(p.Key) && ((known == nil && !isAnothers) || slices.Contains(known, p.Key))
 		if hasKey || (p.Key == "" && p.Prefix.Contains(a)) {
 			keys = append(keys, p.Key)
 		}

@@ -41,6 +41,7 @@ func TestMissedZones(t *testing.T) {
 		{byNS, "corp.example: {query-allow: [10.0.0.0/8], transfer: " + byNS + "}", own, false},
 		{byKey, `"*": {query-allow: [10.0.0.0/8], transfer: ` + byKey + "}", own, false},
 		{byKey, `"*": {query-allow: [10.0.0.0/8], transfer: ` + byKey + "}, " + private, own, true},
+		{byAddress, `"*": {query-allow: [], transfer: ` + byAddress + "}, corp.example: {transfer: " + strings.Replace(byKey, "192.0.2.9", "198.51.100.9", 1) + "}", own, true},
 		{byKey, `"*": {query-allow: [10.0.0.0/8], transfer: {}}`, provider, false},
 		{byKey, "other.example: {query-allow: [10.0.0.0/8]}", own, false},
 	} {

@@ -97,12 +97,15 @@ func TestHeldChangeKeepsPeers(t *testing.T) {
 	t.Parallel()
 	const top, labels = "transfer: {allow: [\"key:all.\"]}\n", "shop corp"
 	const own, star = "corp.example: {" + private + "}", `"*": {` + private + `, transfer: {allow: ["key:all."]}}`
+	const partner = `corp.example: {transfer: {allow: ["key:red."]}}`
 	const corp, hidden, hiddenWithCorp = "zone: {" + own + "}\n", "zone: {" + star + "}\n", "zone: {" + star + ", " + own + "}\n"
 	zones := map[string]string{"shop.example.": head, "corp.example.": head}
 	for name, c := range map[string]struct{ before, after, want, confirmed string }{
 		"mistyped entry":         {corp, strings.Replace(corp, "corp", "crop", 1), "shop", labels},
 		"hidden, mistyped entry": {hiddenWithCorp, strings.Replace(hiddenWithCorp, "corp.example", "corp", 1), "shop", labels},
 		"hidden, new entry":      {hidden, hiddenWithCorp, labels, "shop"},
+		"hidden, own peers":      {hidden, strings.Replace(hiddenWithCorp, own, partner, 1), labels, "shop"},
+		"hidden, dropped peers":  {strings.Replace(hiddenWithCorp, own, partner, 1), hidden, "shop", labels},
 		"hidden, dropped entry":  {hiddenWithCorp, hidden, "shop", labels},
 		"hidden, other list":     {strings.Replace(hiddenWithCorp, own, "corp.example: {query-allow: [10.0.0.0/8]}", 1), hidden, "shop", labels},
 	} {
@@ -176,6 +179,12 @@ func TestActsThatOpenNothing(t *testing.T) {
 			shows(t, "the provider's copy", s.ask(provider, "shop.example.", dns.TypeAXFR), "NOERROR", "!10.0.0.1")
 		})
 	}
+	t.Run("list for a zone with its own peers", func(t *testing.T) {
+		const partner = `, corp.example: {transfer: {allow: ["key:red."]}`
+		s := start(t, hidden+partner+"}}\n", map[string]string{"corp.example.": head}, "corp.example.")
+		s.reconfigure(hidden + partner + ", query-allow: [127.9.0.0/24]}}\n")
+		s.requireTransfers("after the reload", provider, "corp", "")
+	})
 	t.Run("renamed file", func(t *testing.T) {
 		s := start(t, "watch: off\nzone: {"+corp+"}\n", map[string]string{"shop.example.": head, "corp.example.": head}, "corp.example.")
 		if err := os.Rename(s.path("zones/corp.example.zone"), s.path("zones/people.example.zone")); err != nil {

@@ -27,7 +27,9 @@ var primaryCases = []remedy{
 	}},
 	{code: problem.PrivateZoneMissed, play: func(l *lab) {
 		const peers, private = "transfer: {allow: [192.0.2.54], notify: [192.0.2.54]}", "zone: {shop.example: {query-allow: [127.0.0.0/8]}}"
-		s := l.server(peers, private).zone("@ NS ns2", "ns2 A 192.0.2.54").start()
+		s := l.server(peers, private).zone("@ NS ns2", "ns2 A 192.0.2.54")
+		s.Write("zones/public.example.zone", zoneText("1"))
+		s.start()
 		s.reports().says("remove those NS records")
 		s.zone().reload()
 	}},
