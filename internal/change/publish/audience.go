@@ -38,7 +38,8 @@ func ForetellAccess(was, next *snapshot.Access) AccessChange {
 // judgeAccess compares the list of a zone's version with its next one. m is what this server remembers of the zone.
 func judgeAccess(was, next *snapshot.Access, m zonestore.Privacy) AccessChange {
 	revertsClosing := time.Since(m.Switched) < RepairWindow && m.Closed
-	mayEndLeak := was.Covers(next) && (m.Closed || !m.Switched.IsZero())
+	isHalfPublic := was.IsOpen() && !was.IsPublic() // over one address family
+	mayEndLeak := was.Covers(next) && ((m.Closed && !isHalfPublic) || !m.Switched.IsZero())
 	switch {
 	case next.IsOpen() && !was.IsOpen() && !revertsClosing:
 		return Opens

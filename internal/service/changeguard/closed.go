@@ -41,7 +41,7 @@ func (j *Judge) FindStrayLists() []string { return settings.FindStrayLists(j.Set
 func (j *Judge) Closed(c publish.Closing) {
 	const text = "sets a query-allow that refuses the zone's clients"
 	rules := j.Settings.ZoneSettings(c.Apex)
-	if c.Was.IsPublic() {
+	if c.Was.IsOpen() {
 		j.unannounced.Edit(c.Apex, func(pending *bool) { *pending = true })
 		wasConfirmed := c.Opened.IsZero()
 		if wasConfirmed || time.Since(c.Opened) < publish.RepairWindow {

@@ -89,7 +89,7 @@ func (ld *Loader) applyAwaitedAccess(list []*zonedir.Result) (accepted []*zonedi
 
 // closes reports whether a zone would no longer be public, here or at the secondaries of a hidden primary.
 func closes(now, next *snapshot.Access) bool {
-	return (now.IsPublic() && !next.IsPublic()) || now.Withdraws(next)
+	return (now.IsPublic() && !next.IsPublic()) || (now.IsOpen() && !next.IsOpen()) || now.Withdraws(next)
 }
 
 // losesTrusted reports whether a zone stays private, but may go to fewer secondaries.

@@ -129,5 +129,5 @@ func (a *Access) ShutsOut(was *Access) bool {
 	if a.admitsAll(was) || a.IsOpen() {
 		return false
 	}
-	return was.IsPublic() || !slices.ContainsFunc(a.Networks, func(n netip.Prefix) bool { return slices.ContainsFunc(was.Networks, n.Overlaps) })
+	return was.IsOpen() || !slices.ContainsFunc(a.Networks, func(n netip.Prefix) bool { return slices.ContainsFunc(was.Networks, n.Overlaps) })
 }

@@ -30,9 +30,6 @@ const (
 	ipv4Exceptions shape = "ipv4-exceptions"
 )
 
-// closesAtOnce reports whether closing a public zone only narrows its list.
-func (s shape) closesAtOnce() bool { return s == ipv4Exceptions }
-
 // confirmsReverts reports whether a zone that has just closed needs a confirmation to open again.
 func (s shape) confirmsReverts() bool { return s == hiddenPrimary || s == ipv4Exceptions }
 

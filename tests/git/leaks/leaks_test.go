@@ -59,6 +59,7 @@ func TestKnownLeaks(t *testing.T) {
 		"hidden-closing":       "shape hidden; peers top; catalog knot; add-public plain; start; close plain; pull second; pull primary; update plain; takeover; revert",
 		"hidden-reused-name":   "shape hidden; peers top; catalog knot; add plain; start; update plain; remove plain; confirm plain; add-public plain",
 		"ipv4-exception":       "shape ipv4-exceptions; peers top; catalog knot; add plain; start",
+		"ipv4-removal":         "shape ipv4-exceptions; peers top; catalog knot; add-public plain; start; remove plain; pull primary; pull second; revert",
 		"earlier-stores":       "shape exceptions; peers top; catalog bind; earlier-stores; add plain; start; add signed",
 		"reused-name":          "add plain; start; update plain; remove plain; confirm plain; takeover; add-public plain",
 	} {

@@ -77,7 +77,7 @@ func (f *fleet) noteCommit() {
 	c := f.head()
 	for _, z := range zones {
 		known := f.facts[z]
-		if !c.isPublic(z) && f.warnsOnly || c.isPrivate(z) && f.shape.closesAtOnce() {
+		if !c.isPublic(z) && f.warnsOnly {
 			store(f.ledger, f.guarded, z, false)
 		}
 		switch {
