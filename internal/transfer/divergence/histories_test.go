@@ -23,21 +23,21 @@ import (
 func TestAllHistories(t *testing.T) {
 	t.Run("five acts", func(t *testing.T) {
 		suite.Slow(t)
-		playHistories(t, 5)
+		playHistories(t, 5, true)
 	})
 	t.Run("six acts", func(t *testing.T) {
-		suite.Extra.Only(t) // the other case stays
-		playHistories(t, 6)
+		suite.Extra.Only(t)        // the other case stays
+		playHistories(t, 6, false) // dates would nearly triple the histories
 	})
 }
 
-func playHistories(t *testing.T, depth int) {
+func playHistories(t *testing.T, depth int, hasDates bool) {
 	for _, dynamic := range []bool{true, false} {
 		for _, kind := range []secondaryKind{{}, {readable: true}, {readable: true, alters: true}} {
 			if kind.alters && !dynamic {
 				continue // such a zone refuses nothing
 			}
-			w := world{t: t, dynamic: dynamic, secondaryKind: kind, zones: map[version]*zone.Zone{}}
+			w := world{t: t, dynamic: dynamic, hasDates: hasDates, secondaryKind: kind, zones: map[version]*zone.Zone{}}
 			w.start(nil)
 			w.sync()
 			w.restart()
@@ -72,8 +72,10 @@ type world struct {
 	secondaryKind
 	t       *testing.T
 	dynamic bool
-	zones   map[version]*zone.Zone
-	acts    string
+	// hasDates is true if a file may get a serial above all earlier ones.
+	hasDates bool
+	zones    map[version]*zone.Zone
+	acts     string
 
 	edits, hosts  int
 	fileSerial    uint32
@@ -108,9 +110,11 @@ func (w *world) explore(depth int) (histories int) {
 	if w.alters {
 		acts["refetch"] = (*world).refetch
 	}
-	if w.dynamic {
+	if w.dynamic && w.hasDates {
 		acts["lose+date"] = func(w *world) { w.replaceStoreAndDateFile(store{}) }
 		acts["restore+date"] = func(w *world) { w.replaceStoreAndDateFile(w.backup) }
+	}
+	if w.dynamic {
 		acts["add"] = func(w *world) {
 			w.hosts++
 			w.change(func(v *version) { v.hosts |= 1 << w.hosts })
