@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"geodns/internal/base/lists"
 	aliases "geodns/internal/dns/alias"
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
@@ -193,9 +194,18 @@ func (r *Rule) PoolHosts() (hosts [][]byte) {
 	return hosts
 }
 
-// UnwatchedHosts returns the PoolHosts that no check looks up by name, so that none fails for lack of an address.
+// ListEmptyHosts returns the PoolHosts that have no address, and get clients all the same.
+func (p *Program) ListEmptyHosts(r *Rule, lacksAddress func(host []byte) bool) [][]byte {
+	hosts := r.PoolHosts()
+	if empty := lists.Filter(hosts, lacksAddress); len(empty) == len(hosts) {
+		return empty
+	}
+	return lists.Filter(p.listUnwatchedHosts(r), lacksAddress) // a health check takes the others out of the answers
+}
+
+// listUnwatchedHosts returns the PoolHosts that no check looks up by name, so that none fails for lack of an address.
 // The result says nothing about a host that has an address in the zone.
-func (p *Program) UnwatchedHosts(r *Rule) (hosts [][]byte) {
+func (p *Program) listUnwatchedHosts(r *Rule) (hosts [][]byte) {
 	needsAddress := func(local uint32) bool {
 		t := &p.Targets[local]
 		return t.Host != "" && !p.Checks[t.Check].Type.ReportsState()

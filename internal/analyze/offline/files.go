@@ -21,7 +21,6 @@ import (
 	"geodns/internal/change/zonedir"
 	"geodns/internal/config"
 	"geodns/internal/control"
-	"geodns/internal/dns/wire"
 	"geodns/internal/geo"
 	"geodns/internal/resolver/explain"
 	"geodns/internal/service/geography"
@@ -196,7 +195,7 @@ func (f *Files) loadAll() (err error) {
 	_, p := f.newPublisher()
 	dir := newDir(f.config)
 	f.finder = dir.Finder
-	dir.Accept = func(list []*zonedir.Result, _ []wire.Domain) { zonedir.Check(p, list) }
+	dir.Accept = func(list []*zonedir.Result, rest publish.Rest) { zonedir.Check(p, list, rest) }
 	f.Results, err = dir.Scan(zonedir.ScanOptions{All: true})
 	var changes []publish.Change
 	for i := range f.Results {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"geodns/internal/base/lists"
+	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -81,7 +82,7 @@ func (f *Files) loadChanges(old *Files) (ok bool) {
 	}
 	keeper, p := f.newPublisher()
 	u.Serve(keeper)
-	zonedir.Check(p, list)
+	zonedir.Check(p, list, publish.Rest{})
 	if slices.ContainsFunc(list, (*zonedir.Result).Broken) {
 		return false
 	}

@@ -13,7 +13,6 @@ import (
 	"geodns/internal/base/riskychange"
 	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
-	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/geo"
 	"geodns/internal/service"
@@ -82,7 +81,7 @@ func newRehearsal(before, after *offline.Version) (*rehearsal, error) {
 			}
 		}
 	}
-	zonedir.Check(p.Publisher, files)
+	zonedir.Check(p.Publisher, files, publish.Rest{})
 	p.Publisher.Publish(lists.Map(files, (*zonedir.Result).Change))
 	return r, nil
 }
@@ -188,7 +187,7 @@ func (r *rehearsal) listAffectedFiles() (names []string, ok bool) {
 	return names, r.unaffected.Len() > 0 && kept == len(r.accepted)
 }
 
-func (r *rehearsal) acceptZones(files []*zonedir.Result, held []wire.Domain) {
+func (r *rehearsal) acceptZones(files []*zonedir.Result, rest publish.Rest) {
 	changed := slices.DeleteFunc(slices.Clone(files), func(file *zonedir.Result) bool {
 		was := r.accepted[file.Name]
 		keepsAccess := r.Snapshot.Load().Zones.Named(file.Apex).Restriction().Equal(r.Settings.Zones().Zone(file.Apex).Access)
@@ -199,7 +198,7 @@ func (r *rehearsal) acceptZones(files []*zonedir.Result, held []wire.Domain) {
 			file.Gate = publish.SameTests
 		}
 	}
-	zonedir.Check(r.Publisher, changed, held...)
+	zonedir.Check(r.Publisher, changed, rest)
 	for _, file := range changed {
 		if was := r.accepted[file.Name]; was != nil && was.Ineffective == nil && r.Settings.Config().RefusesRisky() {
 			file.RiskIneffective(problem.AnyWorkflow)

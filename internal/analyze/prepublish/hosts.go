@@ -56,16 +56,9 @@ func poolFlaws(snap *snapshot.Snapshot, p *steer.Program) (list []riskychange.Fl
 	if p == nil {
 		return nil
 	}
-	mayHaveAddress := func(host []byte) bool { return !snap.LacksAddress(host) }
 	for _, r := range p.Rules() {
-		hosts := r.PoolHosts()
-		if slices.ContainsFunc(hosts, mayHaveAddress) {
-			hosts = p.UnwatchedHosts(r) // a health check takes the others out of the answers
-		}
-		for _, host := range hosts {
-			if snap.LacksAddress(host) {
-				list = append(list, hostFlaw(p.Zone(), r.Owner, "the policy's host "+wire.NameString(host)))
-			}
+		for _, host := range p.ListEmptyHosts(r, snap.LacksAddress) {
+			list = append(list, hostFlaw(p.Zone(), r.Owner, "the policy's host "+wire.NameString(host)))
 		}
 	}
 	return list

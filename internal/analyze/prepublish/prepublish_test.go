@@ -61,11 +61,11 @@ func serveWith(t *testing.T, cfg *config.Config, keys publish.Keyring) *rig {
 		Rankings: g.Rankings(), Rules: s, Judge: r.judge, Keyring: keys,
 	})
 	p.Dir.Configure(cfg)
-	p.Dir.Accept = func(list []*zonedir.Result, held []wire.Domain) {
+	p.Dir.Accept = func(list []*zonedir.Result, rest publish.Rest) {
 		for _, file := range list {
 			file.Gate = r.gate
 		}
-		zonedir.Check(p.Publisher, list, held...)
+		zonedir.Check(p.Publisher, list, rest)
 	}
 	results, err := p.Dir.Scan(zonedir.ScanOptions{})
 	must(t, err)

@@ -1,7 +1,6 @@
 package prepublish
 
 import (
-	"cmp"
 	"slices"
 
 	"geodns/internal/analyze/check"
@@ -95,25 +94,14 @@ func (v *view) withoutOrphans(z *zone.Zone) *zone.Zone {
 	if !z.Signed() {
 		return z
 	}
-	var c zone.Changeset
-	drop := func(name []byte) {
-		// Hidden names are no orphans. Without _sigs, the zone would seem to be signed elsewhere, and lose its aliases.
-		if !steer.Hidden(z.Relative(name)) && !changeguard.HasOwnRecords(z, name) {
-			c.Del = append(c.Del, check.RecordsAt(z, name)...)
-		}
-	}
 	if v.isCandidate(z.Domain()) {
-		for _, name := range v.scope.Names {
-			drop([]byte(name))
-		}
-	} else if served := v.Publisher.Serving(z.Domain()); served != nil && served != z { // its file changes too
-		zone.EachChanged(served, z, func(rel []byte) { drop(slices.Concat(rel, z.Apex())) })
+		return changeguard.DropOrphans(z, v.scope.Names)
 	}
-	if c.Empty() {
-		return z
+	var changed []string
+	if served := v.Publisher.Serving(z.Domain()); served != nil && served != z { // its file changes too
+		zone.EachChanged(served, z, func(rel []byte) { changed = append(changed, string(rel)+string(z.Apex())) })
 	}
-	next, _ := z.Apply(&c) // it has all of these records
-	return cmp.Or(next, z)
+	return changeguard.DropOrphans(z, changed)
 }
 
 func (v *view) access(apex wire.Domain) *snapshot.Access { return v.Settings.Zones().Zone(apex).Access }

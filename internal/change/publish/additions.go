@@ -40,11 +40,11 @@ func (st *Storage) noteAdditions(d *draft) {
 
 // deferAdditions compares z with its stored baseline only on demand, because most zones have no private nodes.
 func (st *Storage) deferAdditions(z *zone.Zone) {
-	st.additions.Store(z.Domain(), sync.OnceValue(func() []wire.RR { return st.readAdditions(z) }))
+	st.additions.Store(z.Domain(), sync.OnceValue(func() []wire.RR { return st.ReadAdditions(z) }))
 }
 
-// readAdditions compares z with its stored baseline. That may be outdated on a secondary, but only has records of a file.
-func (st *Storage) readAdditions(z *zone.Zone) []wire.RR {
+// ReadAdditions compares z with its stored baseline. That may be outdated on a secondary, but only has records of a file.
+func (st *Storage) ReadAdditions(z *zone.Zone) []wire.RR {
 	if st.o.Store == nil {
 		return nil
 	}

@@ -177,7 +177,7 @@ func (p *Publisher) holdAccess(d *draft, c *Checked, strayLists func() []string)
 	if other, isRisky := errors.AsType[*RiskError](c.Risk); isRisky {
 		e.Harm += "; it also " + other.Harm
 		e.Active, e.Needs = other.Active, other.Needs
-		e.Faulty, e.Awaits = other.Faulty, other.Awaits
+		e.Faulty, e.Awaits, e.Record = other.Faulty, other.Awaits, other.Record
 	}
 	c.Risk = e
 }

@@ -143,7 +143,7 @@ func TestRollbackAndPromotion(t *testing.T) {
 			t.Errorf("%s: the unchanged file adds %q, want the rollback to stay", tt.name, zonefile.Lines(c.Add, 9))
 		}
 		next := zoneOf(t, "example.", "app A 192.0.2.3\n")
-		warned := p.Check([]Change{{Apex: next.Domain(), Zone: next, FileHash: 3}})[0].Kept
+		warned := p.Check([]Change{{Apex: next.Domain(), Zone: next, FileHash: 3}}, Rest{})[0].Kept
 		if kept := Removed(loadApp(t, p, 3), next); len(kept) != len(warned) || len(kept) > 0 != (tt.bare && !tt.filesOnly) {
 			t.Errorf("%s: the next edit keeps %q and warns of %d; want a leftover only after updates without a baseline, and a warning then",
 				tt.name, zonefile.Lines(kept, 9), len(warned))

@@ -29,17 +29,35 @@ const (
 	NewTests
 )
 
-// Partial is the part of a commit that remains while some zones keep their previous versions.
-type Partial struct {
-	Before, After *snapshot.Table
-	// Changed lists the zones that get a new version, and Held those whose files are not accepted.
-	Changed, Held []wire.Domain
+// Rest lists the zones that get no new version while the files of a scan are checked.
+type Rest struct {
+	// Held lists the zones whose files are not accepted.
+	Held []wire.Domain
+	// Missing lists the zones whose files are gone, but whose removal is held. Removed lists those that the scan removes.
+	Missing, Removed []wire.Domain
 }
 
-// reviewFiles submits each valid file that changes its zone to the Judge. held is as in Check.
-func (p *Publisher) reviewFiles(drafts []*draft, contents map[wire.Domain]*zone.Zone, list []Checked, held []wire.Domain) {
+// Outcome has the zones that are served, and those that would be.
+type Outcome struct {
+	Before, After *snapshot.Table
+	// Changed lists the zones that are added or get a new version. Pulled has those that geodns pull has brought.
+	Changed []wire.Domain
+	Pulled  map[wire.Domain]bool
+	Rest
+	// Additions returns the records of a served zone that come from updates.
+	Additions func(*zone.Zone) []wire.RR
+}
+
+// Verdict has either a refusal, or a function to call once the change is served.
+type Verdict struct {
+	Risk   *RiskError
+	Served func()
+}
+
+// reviewFiles submits each valid file that changes its zone to the Judge, and then all of them together.
+func (p *Publisher) reviewFiles(drafts []*draft, contents map[wire.Domain]*zone.Zone, list []Checked, rest Rest) {
 	others := sync.OnceValue(func() *snapshot.Table {
-		var c snapshot.Change
+		c := snapshot.Change{Remove: rest.Removed}
 		for i, d := range drafts {
 			if program := cmp.Or(d.program, list[i].Steering); program != nil {
 				c.Put = append(c.Put, snapshot.Steered(program))
@@ -52,54 +70,77 @@ func (p *Publisher) reviewFiles(drafts []*draft, contents map[wire.Domain]*zone.
 	replaced := lists.Map(drafts, p.replacedBy)
 	formerZones := sync.OnceValue(func() *snapshot.Table { return p.buildFormerZones(drafts, replaced, others()) })
 	former := sync.OnceValue(func() *moves.Version { return moves.NewVersion(formerZones(), p.conditions.RuleStates) })
-	strayLists := sync.OnceValue(p.o.Judge.FindStrayLists) // it reads the directory
 	var added []wire.Domain
+	outcome := &Outcome{Pulled: map[wire.Domain]bool{}, Rest: rest, Additions: p.Storage.ReadAdditions}
 	for i, d := range drafts {
 		c := &list[i]
-		if cmp.Or(d.err, c.Err, Failure(c.Problems)) != nil {
+		isNew := p.addsZone(d)
+		if isNew {
+			added = append(added, d.apex)
+		}
+		if !d.isValid(c) {
 			continue
 		}
 		after := Candidate{d.zone, cmp.Or(d.program, c.Steering), others, p.compiler(contents)}
-		x := &Proposal{Kind: KindFile, After: after, Former: former, By: []string{d.file.By}, Gate: d.file.Gate, Held: held}
+		x := &Proposal{Kind: KindFile, After: after, Former: former, By: []string{d.file.By}, Gate: d.file.Gate, Rest: rest}
 		if z := replaced[i]; z != nil {
 			x.Before = Candidate{z, p.Candidate(z).Program, others, after.Compile}
 			c.Served, c.Risk = p.o.Judge.Review(x)
 			c.Reviewed = true
-		} else if d.addsPulledZone() {
+		} else if isNew && d.file.Gate != Unpulled {
 			c.Risk = p.o.Judge.ReviewNew(x)
-			added = append(added, d.apex)
 			c.Reviewed = true
 		}
-		p.holdAccess(d, c, strayLists)
+		if c.Reviewed || isNew {
+			outcome.Changed = append(outcome.Changed, d.apex)
+		}
+		if c.Reviewed && d.file.Gate != Unpulled {
+			outcome.Pulled[d.apex] = true
+		}
+	}
+	if outcome.Changed != nil {
+		outcome.Before, outcome.After = formerZones().With(snapshot.Change{Remove: added}), others()
+		verdicts := p.o.Judge.ReviewOutcome(outcome)
+		for i, d := range drafts {
+			list[i].addVerdict(verdicts[d.apex])
+		}
+	}
+	strayLists := sync.OnceValue(p.o.Judge.FindStrayLists) // it reads the directory
+	for i, d := range drafts {
+		if d.isValid(&list[i]) {
+			p.holdAccess(d, &list[i], strayLists)
+		}
 	}
 	holdNeededZones(drafts, list)
-	if changed := listAccepted(drafts, list); changed != nil && held != nil {
-		before := formerZones().With(snapshot.Change{Remove: added})
-		holdWaitingZones(drafts, list, p.o.Judge.ReviewPartial(&Partial{before, others(), changed, held}))
-	}
 }
 
-// addsPulledZone reports whether geodns pull has brought the file of a zone that was not in service.
-func (d *draft) addsPulledZone() bool {
-	wasServed := d.cur != nil || (d.kept.known && !d.kept.removed)
-	return d.file.Gate != Unpulled && !wasServed
+func (d *draft) isValid(c *Checked) bool { return cmp.Or(d.err, c.Err, Failure(c.Problems)) == nil }
+
+// addsZone reports whether a draft's zone was not in service, not even with SERVFAIL.
+func (p *Publisher) addsZone(d *draft) bool {
+	wasStored := d.kept.known && !d.kept.removed
+	return d.cur == nil && !wasStored && p.conditions.Snapshot().Zones.Named(d.apex) == nil
 }
 
-// listAccepted returns the zones whose changes the Judge has accepted.
-func listAccepted(drafts []*draft, list []Checked) (apexes []wire.Domain) {
-	for i, d := range drafts {
-		if list[i].Reviewed && list[i].Risk == nil {
-			apexes = append(apexes, d.apex)
+// addVerdict joins a verdict to the file's own. A refusal names all harms, because one confirmation accepts them all.
+func (c *Checked) addVerdict(v Verdict) {
+	own, isRefused := errors.AsType[*RiskError](c.Risk)
+	switch served := c.Served; {
+	case v.Risk != nil && !isRefused:
+		c.Risk = v.Risk
+	case v.Risk != nil && v.Risk.Faulty:
+		own.Harm += "; it also " + v.Risk.Harm
+		own.Record = v.Risk.Record
+		fallthrough
+	case v.Risk != nil:
+		own.Awaits = append(own.Awaits, v.Risk.Awaits...)
+	case v.Served != nil && served != nil:
+		c.Served = func() {
+			served()
+			v.Served()
 		}
-	}
-	return apexes
-}
-
-func holdWaitingZones(drafts []*draft, list []Checked, waiting map[wire.Domain]*RiskError) {
-	for i, d := range drafts {
-		if e := waiting[d.apex]; e != nil {
-			list[i].Risk = e
-		}
+	case v.Served != nil:
+		c.Served = v.Served
 	}
 }
 

@@ -2,6 +2,7 @@ package zonedir
 
 import (
 	"fmt"
+	"maps"
 	"path/filepath"
 	"slices"
 
@@ -14,10 +15,10 @@ const RuleRisky = "risky-change"
 
 // refuseRisk rejects a version that has a Risk, or that removes its file's zone against KeepZones.
 func (s *scan) refuseRisk(f *file, r *reading) {
-	if r.Zone == nil || (s.o.Force && !r.needsOwnConfirmation()) {
+	if r.Zone == nil || (s.forces(r.Name) && !r.needsOwnConfirmation()) {
 		return
 	}
-	if !s.o.Force && s.KeepZones && f.loaded && f.apex != r.Apex && f.successor() != r.Apex {
+	if !s.forces(r.Name) && s.KeepZones && f.loaded && f.apex != r.Apex && f.successor() != r.Apex {
 		r.Risk = &publish.RiskError{
 			Harm:   "replaces the zone " + f.apex.String() + " with " + r.Apex.String(),
 			Remedy: "correct the file, or accept the change with " + publish.ConfirmCommand(f.apex.String()),
@@ -35,12 +36,23 @@ func (r *Result) needsOwnConfirmation() bool {
 	return r.Gate != publish.Unpulled && !r.Reapply && r.Risk != nil && (r.Risk.Faulty || r.Risk.Partial)
 }
 
-// limit returns the missing files that count as deleted. If too many are missing, the likely cause
-// is an unmounted file system or a partial checkout, so their zones are kept until the files
-// return. Each kept zone is reported once in results.
-func (t *reconciler) limit(away []string, readings []reading) (gone []string, results []Result) {
-	if len(away) == 0 || t.o.Force {
-		return away, nil
+// departure is what becomes of a missing file's zone.
+type departure struct {
+	name string
+	// apex is "" if no zone would leave service with the file.
+	apex      wire.Domain
+	postponed bool
+	// why is as in whyKept.
+	why, remedy string
+}
+
+func (d *departure) keepsZone() bool { return d.postponed || d.why != "" }
+
+// planDepartures decides which missing files count as deleted, and changes nothing. If too many are missing, the likely
+// cause is an unmounted file system or a partial checkout, so their zones are kept until the files return.
+func (t *reconciler) planDepartures(away []string, readings []reading) (plan []departure) {
+	if len(away) == 0 {
+		return nil
 	}
 	made := t.defined(away, readings)
 	undecided := t.Undecided != nil && t.Undecided() // before NeedsNoFile, which may change meanwhile
@@ -51,20 +63,34 @@ func (t *reconciler) limit(away []string, readings []reading) (gone []string, re
 		return t.NeedsNoFile == nil || !t.NeedsNoFile(f.apex)
 	}
 	a := t.absenceOf(away, loses, undecided)
-	a.besideHeld = t.Pulled && len(t.listHeld(readings)) > 0
+	a.besideHeld = t.Pulled && slices.Contains(slices.Collect(maps.Values(t.findHeld(readings))), true)
 	for _, name := range away {
-		f := t.files[name]
-		if !loses(f) {
-			gone = append(gone, name)
+		d, f := departure{name: name}, t.files[name]
+		if loses(f) {
+			d.apex = f.apex
+		}
+		switch {
+		case d.apex == "", t.forces(name):
+		case undecided && t.scanned:
+			d.postponed = true
+		default:
+			d.why, d.remedy = t.whyKept(f, t.user(f, away, readings), a)
+		}
+		plan = append(plan, d)
+	}
+	return plan
+}
+
+// limit returns the missing files that count as deleted. Each kept zone is reported once in results.
+func (t *reconciler) limit(away []string, readings []reading) (gone []string, results []Result) {
+	for _, d := range t.planDepartures(away, readings) {
+		f := t.files[d.name]
+		if !d.keepsZone() {
+			gone = append(gone, d.name)
 			continue
 		}
-		if undecided && t.scanned {
-			t.postpone(name)
-			continue
-		}
-		why, remedy := t.whyKept(f, t.user(f, away, readings), a)
-		if why == "" {
-			gone = append(gone, name)
+		if d.postponed {
+			t.postpone(d.name)
 			continue
 		}
 		f.stamps = nil // force a read as soon as the file reappears
@@ -72,9 +98,9 @@ func (t *reconciler) limit(away []string, readings []reading) (gone []string, re
 			continue
 		}
 		f.reported = readResult{what: missing}
-		r := Result{File: filepath.Join(t.path, name), Name: name, Apex: f.apex, Kept: true, Held: true, Shrunk: true, Missing: true}
-		r.problem("shrink-limit", "the zone file for "+f.apex.String()+" is missing"+why, remedy)
-		t.states.note(name, &r)
+		r := Result{File: filepath.Join(t.path, d.name), Name: d.name, Apex: f.apex, Kept: true, Held: true, Shrunk: true, Missing: true}
+		r.problem("shrink-limit", "the zone file for "+f.apex.String()+" is missing"+d.why, d.remedy)
+		t.states.note(d.name, &r)
 		results = append(results, r)
 	}
 	return gone, results

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"geodns/internal/dns/wire"
+	"geodns/internal/change/publish"
 )
 
 func TestIncludes(t *testing.T) {
@@ -125,7 +125,7 @@ func TestConfigMap(t *testing.T) {
 // Regression: a file that was read just after it was written was parsed again by the next scan.
 func TestRecentFileIsParsedOnce(t *testing.T) {
 	f, parsed := newFolder(t), 0
-	f.dir.Accept = func(list []*Result, _ []wire.Domain) { parsed += len(list) }
+	f.dir.Accept = func(list []*Result, _ publish.Rest) { parsed += len(list) }
 	f.write("hosts", "x A 192.0.2.1\n")
 	f.write("a.test.zone", text(1, 1, "$INCLUDE hosts"))
 	f.changed("a.test.zone a.test. 1")

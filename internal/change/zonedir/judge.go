@@ -7,7 +7,6 @@ import (
 	"geodns/internal/base/problem"
 	"geodns/internal/base/riskychange"
 	"geodns/internal/change/publish"
-	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/steer"
 )
@@ -44,8 +43,8 @@ func (r *Result) Change() publish.Change {
 	}
 }
 
-// Check adds to each result what p finds in it, and refuses the zones that p would not publish. held is as in Dir.Accept.
-func Check(p *publish.Publisher, list []*Result, held ...wire.Domain) []publish.Checked {
+// Check adds to each result what p finds in it, and refuses the zones that p would not publish.
+func Check(p *publish.Publisher, list []*Result, rest publish.Rest) []publish.Checked {
 	changes := make([]publish.Change, len(list))
 	for i, r := range list {
 		changes[i] = publish.Change{
@@ -53,7 +52,7 @@ func Check(p *publish.Publisher, list []*Result, held ...wire.Domain) []publish.
 			Awaited: r.Awaited, WasMissing: r.WasMissing, Gate: r.Gate,
 		}
 	}
-	checked := p.Check(changes, held...)
+	checked := p.Check(changes, rest)
 	for i := range checked {
 		list[i].judge(&checked[i])
 	}
@@ -104,7 +103,7 @@ func lacksDeclaration(p *steer.Problem) bool {
 	return false
 }
 
-// IsFaulty reports whether the file is refused for something that geodns check or geodns test would find.
+// IsFaulty reports whether the file is refused for a mistake that its author must correct.
 func (r *Result) IsFaulty() bool {
 	if r.Held {
 		return r.Risk != nil && r.Risk.Faulty

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"geodns/internal/change/publish"
-	"geodns/internal/dns/wire"
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/snapshot"
 )
@@ -22,7 +21,7 @@ func TestNeedsOnlyWhatCanCure(t *testing.T) {
 			}
 		}
 		d, p := New(dir), publish.New(conditions.New(snapshot.NewCurrent(), conditions.Options{}), publish.Options{})
-		d.Accept = func(list []*Result, _ []wire.Domain) { Check(p, list) }
+		d.Accept = func(list []*Result, rest publish.Rest) { Check(p, list, rest) }
 		results, err := d.Scan(ScanOptions{})
 		if err != nil || len(results) != 2 || results[0].Zone != nil || len(results[0].Needs) != want {
 			t.Errorf("%s: %+v, %v; want a refusal that needs %d zones", tags, results, err, want)

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"geodns/internal/base/lists"
+	"geodns/internal/change/publish"
 	"geodns/internal/dns/wire"
 )
 
@@ -21,8 +22,8 @@ type contender struct {
 	refusedIn int
 }
 
-// judge refuses the versions that must not be served.
-func (t *reconciler) judge(readings []reading) {
+// judge refuses the versions that must not be served. away lists the files that are missing.
+func (t *reconciler) judge(readings []reading, away []string) {
 	var all []*contender
 	for i := range readings {
 		if r := &readings[i]; r.Zone != nil && !r.absent {
@@ -30,10 +31,10 @@ func (t *reconciler) judge(readings []reading) {
 			all = append(all, &contender{reading: r, asRead: r.Result})
 		}
 	}
-	round := t.judgeUntilStable(all, readings, 1)
+	round := t.judgeUntilStable(all, readings, away, 1)
 	verdicts := reopenVictims(all)
 	if len(verdicts) > 0 {
-		t.judgeUntilStable(all, readings, round+1)
+		t.judgeUntilStable(all, readings, away, round+1)
 	}
 	for c, first := range verdicts {
 		if c.Zone == nil { // the first verdict is about the files as they are, so it names what a person can correct
@@ -43,29 +44,30 @@ func (t *reconciler) judge(readings []reading) {
 }
 
 // judgeUntilStable runs rounds from the given one on, and returns the last.
-func (t *reconciler) judgeUntilStable(all []*contender, readings []reading, round int) int {
+func (t *reconciler) judgeUntilStable(all []*contender, readings []reading, away []string, round int) int {
 	for ; ; round++ {
 		open := slices.DeleteFunc(slices.Clone(all), func(c *contender) bool { return c.refusedIn > 0 })
-		if len(open) == 0 || !t.judgeOnce(open, readings, round) {
+		if len(open) == 0 || !t.judgeOnce(open, readings, away, round) {
 			return round
 		}
 	}
 }
 
 // judgeOnce reports whether it has refused a file.
-func (t *reconciler) judgeOnce(open []*contender, readings []reading, round int) (refused bool) {
+func (t *reconciler) judgeOnce(open []*contender, readings []reading, away []string, round int) (refused bool) {
 	for _, c := range open {
 		c.Result = c.asRead
 	}
-	held := t.listHeld(readings)
+	rest := t.describeRest(readings, away)
 	if t.Accept != nil {
-		t.Accept(lists.Map(open, func(c *contender) *Result { return &c.Result }), held)
+		t.Accept(lists.Map(open, func(c *contender) *Result { return &c.Result }), rest)
 	}
 	isHeld := func(apex wire.Domain) bool {
-		_, found := slices.BinarySearch(held, apex)
-		return found
+		_, found := slices.BinarySearch(rest.Held, apex)
+		return found || slices.Contains(rest.Missing, apex)
 	}
 	for _, c := range open {
+		t.addPosition(c.Risk, readings)
 		t.guard(t.file(c.Name), c.reading)
 		if c.Zone == nil {
 			c.refusedIn = round
@@ -107,14 +109,34 @@ func reopenVictims(all []*contender) map[*contender]Result {
 	return verdicts
 }
 
-// listHeld returns the zones whose files are refused, in this scan or an earlier one, sorted. A zone whose file is
-// missing does not count, because it is to be removed.
-func (t *reconciler) listHeld(readings []reading) []wire.Domain {
+// describeRest returns the zones that get no new version, as far as the rounds have decided.
+func (t *reconciler) describeRest(readings []reading, away []string) publish.Rest {
+	rest := publish.Rest{Held: slices.Sorted(maps.Keys(t.findHeld(readings)))}
+	for _, d := range t.planDepartures(away, readings) {
+		if d.keepsZone() {
+			rest.Missing = append(rest.Missing, d.apex)
+		} else if d.apex != "" {
+			rest.Removed = append(rest.Removed, d.apex)
+		}
+	}
+	if t.Counts().Broken > 0 {
+		for _, name := range t.Absent() {
+			if _, isPlanned := slices.BinarySearch(away, name); !isPlanned && !t.done[name] {
+				rest.Missing = append(rest.Missing, t.files[name].apex)
+			}
+		}
+	}
+	return rest
+}
+
+// findHeld returns the zones whose files are refused, in this scan or an earlier one. The value is false if a file
+// only waits for another zone.
+func (t *reconciler) findHeld(readings []reading) map[wire.Domain]bool {
 	held := map[wire.Domain]bool{}
 	if t.Counts().Broken > 0 {
 		for name, f := range t.files {
 			if f.reported.what.isRefusal() && f.apex != "" && !t.done[name] {
-				held[f.apex] = true
+				held[f.apex] = !f.reported.partial
 			}
 		}
 	}
@@ -123,11 +145,12 @@ func (t *reconciler) listHeld(readings []reading) []wire.Domain {
 		if r.Zone != nil || r.absent {
 			continue
 		}
+		hasOwnCause := r.Shrunk || r.Risk == nil || !r.Risk.Partial
 		if f := t.files[r.Name]; f != nil && f.loaded {
-			held[f.apex] = true
+			held[f.apex] = hasOwnCause
 		} else if owner, owned := t.owners[r.Apex]; r.Apex != "" && (!owned || owner == r.Name) {
-			held[r.Apex] = true
+			held[r.Apex] = hasOwnCause
 		}
 	}
-	return slices.Sorted(maps.Keys(held))
+	return held
 }

@@ -37,6 +37,7 @@ type scan struct {
 	quiet    time.Duration
 	serving  bool            // zones from an earlier scan are being served
 	names    map[string]bool // o.Names as a set; nil for all files
+	released map[string]bool // the files that only o.Waiting lists
 	done     map[string]bool // files that were read in this pass
 	gitBusy  bool            // git was busy while the files were listed
 	listed   gitState        // git's state when the files were listed
@@ -62,11 +63,19 @@ func (d *Dir) begin(o ScanOptions) (*scan, error) {
 				s.names[name] = true
 			}
 		}
+		s.released = map[string]bool{}
+		for _, name := range o.Waiting {
+			s.released[name] = !s.names[name]
+			s.names[name] = true
+		}
 	}
 	d.places.setRoot(d.path)
 	d.git.find(d.places.real())
 	return s, nil
 }
+
+// forces reports whether the scan accepts a file's change, or its absence, without a guard.
+func (s *scan) forces(name string) bool { return s.o.Force && !s.released[name] }
 
 // readChanged lists the files and reads those that changed. If git modifies the work tree
 // meanwhile, the affected files are read again, so that all results come from one commit.

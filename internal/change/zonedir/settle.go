@@ -139,7 +139,7 @@ func (t *reconciler) take(r *reading) bool {
 	case r.Shrunk:
 		now.what = shrunk
 	case r.Zone == nil && r.Risk != nil:
-		now.what, now.harm = risky, r.Risk.Harm
+		now.what, now.harm, now.partial = risky, r.Risk.Harm, r.Risk.Partial
 	case r.Zone == nil:
 		now.what = broken
 	}

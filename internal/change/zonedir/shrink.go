@@ -17,7 +17,7 @@ import (
 // assigned when a version is published.
 func (s *scan) compare(f *file, r *reading) {
 	f.policy = s.policy()
-	if s.o.Force {
+	if s.forces(r.Name) {
 		return
 	}
 	included := f.included

@@ -85,9 +85,9 @@ type Dir struct {
 	// Postpone, if not nil, is called when a scan has found changes. If it returns true, the scan ends with ErrPostponed.
 	Postpone func() bool
 	// Accept, if not nil, is called to validate the zone versions that a scan has read. It may set
-	// Steering, add findings, or refuse a version by setting Zone to nil. held lists the other zones whose files
-	// are refused. After a refusal, it is called again for the remaining versions.
-	Accept func(list []*Result, held []wire.Domain)
+	// Steering, add findings, or refuse a version by setting Zone to nil. After a refusal, it is called again for
+	// the remaining versions.
+	Accept func(list []*Result, rest publish.Rest)
 	// EstimateIncluded, if not nil, stands in for the sizes of a file's includes until this Dir has accepted a version of it.
 	EstimateIncluded func(*Result) map[string]int
 	// CompareWithAccepted, if not nil, is the Publisher's method. Without it, sizes alone decide.
@@ -134,6 +134,7 @@ type readResult struct {
 	what     outcome
 	conflict string // the other file that defines the same zone, if any
 	harm     string // of a Risk, which can change although the file does not
+	partial  bool   // see publish.RiskError
 }
 
 type outcome uint8
@@ -225,6 +226,8 @@ type Result struct {
 	// Replaces is the number of served records that the file would replace. Accept may set it, so
 	// that the shrink limit covers those records too.
 	Replaces int
+	// Released is true if the file is read only because of ScanOptions.Waiting.
+	Released bool
 	// Reapply is passed to Check; see publish.Change.
 	Reapply bool
 	// Risk, which Accept may set, refuses the version unless the scan is forced. Served is publish.Checked.Served.
@@ -263,6 +266,8 @@ type ScanOptions struct {
 	Again map[string]bool
 	// Force accepts changes that the shrink limit, KeepZones or a Result.Risk would refuse or has refused.
 	Force bool
+	// Waiting lists files that are judged together with Names, but to which Force does not apply.
+	Waiting []string
 
 	// index, if set, identifies a git checkout whose changed files are all listed in Names.
 	index stamp
@@ -296,13 +301,14 @@ func (d *Dir) Scan(o ScanOptions) ([]Result, error) {
 	}
 	for i := range readings {
 		readings[i].Uncommitted = s.listed.precedes(readings[i].stamps)
+		readings[i].Released = s.released[readings[i].Name]
 	}
 	d.size = d.MaxSize
 	if s.names == nil || o.extends() {
 		d.git.scanned = s.listed.index
 	}
 	t := &reconciler{s, map[wire.Domain]string{}, map[string]file{}}
-	t.judge(readings)
+	t.judge(readings, missing)
 	away, results := t.limit(missing, readings)
 	for _, name := range away {
 		t.forget(name)
@@ -310,7 +316,7 @@ func (d *Dir) Scan(o ScanOptions) ([]Result, error) {
 	results = append(results, t.settle(readings)...)
 	for more := s.freed(); len(more) > 0; more = s.freed() {
 		readings := s.read(more)
-		t.judge(readings)
+		t.judge(readings, nil)
 		results = append(results, t.settle(readings)...)
 	}
 	results = append(results, t.gone()...)

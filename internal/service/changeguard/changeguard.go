@@ -81,12 +81,10 @@ func (j *Judge) Review(p *publish.Proposal) (served func(), err error) {
 	size := t.sizeAfter(p, names)
 	scope := t.scope(p, r)
 	scope.Neighbours = j.neighbours.affected(p.After.Others(), p.After.Zone, scope, r, limitPointers(p))
+	j.spareNeighbours(p, scope.Neighbours)
 	scope.Empties = empties(p, scope)
 
 	c := j.inspect(p, scope)
-	if p.Kind == publish.KindFile {
-		c.After.Flaws = append(c.After.Flaws, j.findEmptied(p, names)...)
-	}
 	if size < int(t.size.Load()) { // a zone that stays too small has been judged already
 		c.Before.Sizes = records(t.baseline(size))
 		c.After.Sizes = records(size)
@@ -102,6 +100,12 @@ func (j *Judge) Review(p *publish.Proposal) (served func(), err error) {
 		harms = append(harms, j.lossHarm(p, t, decision.Losses[0]))
 	case len(decision.Flaws) > 0:
 		harms = append(harms, j.flawHarm(p, scope, decision.Flaws))
+	}
+	if losses := j.findRollbackLosses(p); losses != nil {
+		h := j.lostNamesHarm(losses)
+		h.good = p.Before.Zone.Serial()
+		harms = append(harms, h)
+		decision.Refused = decision.Refused || policy.Refuses(riskychange.Strict)
 	}
 	moved := j.findMoves(p, scope)
 	if len(moved) > 0 {

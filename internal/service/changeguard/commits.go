@@ -10,14 +10,19 @@ import (
 	"geodns/internal/change/publish"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
+	"geodns/internal/steer/snapshot"
 )
 
 // The primary is the only judge of the zones in a commit, so it also applies the rules that hold for commits alone.
 
 // policyFor returns the policy by which a change is judged.
 func (j *Judge) policyFor(p *publish.Proposal) riskychange.Policy {
+	return j.policyOf(p.Gate != publish.Unpulled)
+}
+
+func (j *Judge) policyOf(isPulled bool) riskychange.Policy {
 	policy := j.Settings.Config().Mistakes()
-	if p.Gate != publish.Unpulled {
+	if isPulled {
 		policy.Level = max(policy.Level, riskychange.Commits)
 	}
 	return policy
@@ -47,7 +52,7 @@ func (j *Judge) ReviewNew(p *publish.Proposal) error {
 	scope := Scope{Names: slices.Sorted(maps.Keys(names)), AllAnswers: true}
 	var c riskychange.Change
 	c.After.Sizes = records(z.Records())
-	c.After.Flaws = slices.Concat(j.inspector.Flaws(p.After, fileOf(p), scope), j.findEmptied(p, names), findHidden(p))
+	c.After.Flaws = j.inspector.Flaws(p.After, fileOf(p), scope)
 	policy := j.policyFor(p)
 	faults := findFaults(policy, riskychange.Decide(c, policy).Flaws)
 	if len(faults) == 0 {
@@ -63,10 +68,28 @@ func (j *Judge) adviseOnFile(apex wire.Domain) string {
 	return publish.FileRemedy(j.Settings.Workflows().Zones, apex)
 }
 
-// eachTarget calls f with each name that a zone's records point to. f must not keep its arguments.
-func eachTarget(z *zone.Zone, f func(owner []byte, t wire.Type, target []byte)) {
+// listUsedZones returns the other zones into which a zone's records point.
+func listUsedZones(zones *snapshot.Table, z *zone.Zone) (apexes []wire.Domain) {
 	targets := readTargets(z)
 	for owner, set := range z.Each {
-		targets.each(owner, set, func(target []byte) { f(owner, kindOf(z, owner, set.Type), target) })
+		targets.each(owner, set, func(target []byte) {
+			if s := closestZone(zones, target); s != nil && s.Domain() != z.Domain() {
+				apexes = lists.AppendNew(apexes, s.Domain())
+			}
+		})
+	}
+	return apexes
+}
+
+// spareNeighbours leaves out the records of other zones that the author of a file or a rollback cannot correct.
+func (j *Judge) spareNeighbours(p *publish.Proposal, list []Neighbour) {
+	for i := range list {
+		n := &list[i]
+		if p.Kind != publish.KindUpdate && j.Settings.Zones().Secondary(n.Apex) {
+			n.Names, n.Borrows = nil, false
+		}
+		if slices.Contains(p.Missing, n.Apex) { // the change only waits for that removal, as findLosses says
+			n.Names = nil
+		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"geodns/internal/base/riskychange"
 	"geodns/internal/change/publish"
 	"geodns/internal/dns/zone"
+	"geodns/internal/service/settings"
 	"geodns/internal/steer/snapshot"
 )
 
@@ -32,12 +33,12 @@ func (j *Judge) awaitsTarget(p *publish.Proposal, f riskychange.Flaw) bool {
 	if p.Kind != publish.KindFile {
 		return true
 	}
-	return j.grantsAddressesOf(p.After.Zone, []byte(f.MissingTarget))
+	return grantsAddressesOf(j.Settings.Zones(), p.After.Zone, []byte(f.MissingTarget))
 }
 
 // grantsAddressesOf reports whether a key may add the addresses of a name in z.
-func (j *Judge) grantsAddressesOf(z *zone.Zone, name []byte) bool {
-	for _, grants := range j.Settings.Zones().Zone(z.Domain()).Granted {
+func grantsAddressesOf(rules *settings.Zones, z *zone.Zone, name []byte) bool {
+	for _, grants := range rules.Zone(z.Domain()).Granted {
 		if grants.NameAddressesOf(z, name) {
 			return true
 		}

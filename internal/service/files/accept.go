@@ -27,18 +27,19 @@ const (
 )
 
 // acceptZones validates zones read from files. A zone that can't be published keeps its last good
-// version. held is as in zonedir.Dir.Accept.
-func (ld *Loader) acceptZones(list []*zonedir.Result, held []wire.Domain) {
+// version.
+func (ld *Loader) acceptZones(list []*zonedir.Result, rest publish.Rest) {
 	rules := ld.Settings.Zones()
 	var own []*zonedir.Result
 	defer ld.accepting.Clear()
 	if !ld.Serving.Load() {
-		ld.restoreHeld(held)
+		ld.restoreHeld(slices.Concat(rest.Held, rest.Missing))
 	}
 	for _, r := range list {
 		ld.accepting.Store(r.Apex, nil)
+		r.Reapply = ld.reapplying && !r.Released
 		was := ld.zones.Get(r.Apex).held
-		if ld.reapplying && was == heldDiffers {
+		if r.Reapply && was == heldDiffers {
 			ld.zones.Edit(r.Apex, func(z *zoneState) { z.chosen = r.Zone.Digest() })
 		}
 		if rules.Lists(r.Apex) {
@@ -46,7 +47,7 @@ func (ld *Loader) acceptZones(list []*zonedir.Result, held []wire.Domain) {
 			continue
 		}
 		change := r.Change()
-		change.Confirmed = ld.confirming
+		change.Confirmed = ld.confirming && !r.Released
 		if err := ld.Publisher.Admit(publish.KindFile, change, ld.holds(r)); err != nil {
 			if !errors.Is(err, publish.ErrFileHeld) {
 				r.Refuse(zonedir.RuleSerial, err.Error(), "")
@@ -59,14 +60,14 @@ func (ld *Loader) acceptZones(list []*zonedir.Result, held []wire.Domain) {
 		}
 		ld.store.CheckLost(r.Apex)
 		ld.findStampedDigest(r)
-		r.Reapply = ld.reapplying
 		r.WasMissing = ld.zones.Get(r.Apex).wasMissing
 		ld.findUncommitted(r)
 		r.Gate = ld.chooseGate(r)
 		own = append(own, r)
 	}
 	own = ld.applyAwaitedAccess(own)
-	for i, c := range zonedir.Check(ld.Publisher, own, ld.addHeldSincePromotion(held)...) {
+	rest.Held = ld.addHeldSincePromotion(rest.Held)
+	for i, c := range zonedir.Check(ld.Publisher, own, rest) {
 		ld.noteRecords(own[i].Apex, &c)
 		ld.noteOpening(own[i], c.Opening)
 		if c.Ungranted {
@@ -95,7 +96,7 @@ func (ld *Loader) acceptZones(list []*zonedir.Result, held []wire.Domain) {
 	}
 }
 
-// restoreHeld serves the stored versions of the zones whose files are refused at the start, so that the other files are judged
+// restoreHeld serves the stored versions of the zones whose files are refused or missing at the start, so that the other files are judged
 // beside them.
 func (ld *Loader) restoreHeld(held []wire.Domain) {
 	for _, apex := range held {

@@ -114,12 +114,27 @@ func (ld *Loader) hasNewTests(file string, apex wire.Domain) bool {
 	return accepted != "" && accepted != identifyTests(file, apex, accepted)
 }
 
-// staysOut reports whether a zone whose file is refused leaves no trace in the answers, because a commit has only just added it.
+// staysOut reports whether a zone whose file is refused leaves no trace in the answers, because it is known to be new.
 // Any other zone without data gets SERVFAIL, which would also hide the names that a parent zone has for it.
 func (ld *Loader) staysOut(apex wire.Domain) bool {
-	if !ld.scan.gated || ld.store.Lost(apex) != nil || ld.Snapshot.Load().Zones.Named(apex) != nil {
+	if ld.store.Lost(apex) != nil || ld.Snapshot.Load().Zones.Named(apex) != nil || ld.isStored(apex) {
 		return false
 	}
+	return ld.scan.gated || ld.hadParent(apex)
+}
+
+// hadParent reports whether a zone above apex is served, or was before the start.
+func (ld *Loader) hadParent(apex wire.Domain) bool {
+	for above := wire.Parent([]byte(apex)); above != nil; above = wire.Parent(above) {
+		if ld.Publisher.Serving(wire.Domain(above)) != nil || ld.isStored(wire.Domain(above)) {
+			return true
+		}
+	}
+	return false
+}
+
+// isStored reports whether the store has a zone that was not removed.
+func (ld *Loader) isStored(apex wire.Domain) bool {
 	info, err := ld.store.DB.Zone(apex)
-	return errors.Is(err, zonestore.ErrNotFound) || !info.Removed.IsZero()
+	return !errors.Is(err, zonestore.ErrNotFound) && info.Removed.IsZero()
 }

@@ -85,7 +85,7 @@ func (ld *Loader) holds(r *zonedir.Result) bool {
 	}
 	why, served := notHeld, ld.Publisher.Serving(r.Apex)
 	switch {
-	case ld.reapplying: // if a guard then refuses the file, geodns reload --force must still accept it
+	case r.Reapply: // if a guard then refuses the file, geodns reload --force must still accept it
 		ld.Vouch(r.Apex, r.Zone.Digest(), lineage.Of(served).File)
 	case served == nil && (ld.zones.Get(r.Apex).held == heldUnlisted || ld.takingOver()):
 		why = heldUnlisted

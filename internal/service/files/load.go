@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"geodns/internal/base/garbage"
+	"geodns/internal/base/lists"
 	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/control"
@@ -46,7 +47,9 @@ func (ld *Loader) Load(o Options) (results []zonedir.Result, err error) {
 		ld.History.read(err)
 		ld.unread.Store(err != nil && ld.takingOver())
 	}()
-	if !o.Force && !o.Reapply { // a command about one zone must not act on others
+	if ld.confirming {
+		o.Waiting = ld.addWaitingFiles(nil) // the rest of a commit may wait only for this confirmation
+	} else if !o.Force && !o.Reapply { // a command about one zone must not act on others
 		o.Names = ld.addHeldFiles(o.Names)
 	}
 	results, err = ld.Dir.Scan(o.ScanOptions)
@@ -91,9 +94,7 @@ func (ld *Loader) Load(o Options) (results []zonedir.Result, err error) {
 	drains, _ := ld.Conditions.Drains()
 	ld.Publisher.Publish(changes)
 	ld.reportGivenUp(results, before)
-	if !o.Force {
-		ld.reportRisks(results, before)
-	}
+	ld.reportRisks(lists.Filter(results, func(r zonedir.Result) bool { return !o.Force || r.Released }), before)
 	ld.noteDrainFates(results, before, drains)
 	ld.forgetLosses(results)
 	ld.store.ZonesRemoved(removed, "its file was deleted", ld.Settings.Workflows().Zones.Revert("restore the file"))
@@ -109,24 +110,25 @@ func (ld *Loader) Load(o Options) (results []zonedir.Result, err error) {
 }
 
 // accept is acceptZones for the files of one scan.
-func (ld *Loader) accept(list []*zonedir.Result, held []wire.Domain) {
+func (ld *Loader) accept(list []*zonedir.Result, rest publish.Rest) {
 	for _, r := range list {
 		ld.Publisher.Storage.NoteFile(r.Zone)
 	}
-	ld.acceptZones(list, held)
+	ld.acceptZones(list, rest)
 }
 
 // reportRisks lets the judge warn about the files that were published.
 func (ld *Loader) reportRisks(results []zonedir.Result, before *snapshot.Table) {
 	var added []*snapshot.Served
 	for i := range results {
-		switch r := &results[i]; {
+		r := &results[i]
+		switch {
 		case r.Gone && ld.Removed != nil:
 			ld.Removed(before.Named(r.Apex), r.Name)
-		case r.Zone == nil:
-		case r.Served != nil:
+		case r.Zone != nil && r.Served != nil:
 			r.Served()
-		case before.Named(r.Apex) == nil && r.Steering.HasManualFailover():
+		}
+		if r.Zone != nil && before.Named(r.Apex) == nil && r.Steering.HasManualFailover() {
 			added = append(added, ld.Snapshot.Load().Zones.Named(r.Apex))
 		}
 	}

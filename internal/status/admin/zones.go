@@ -2,6 +2,7 @@ package admin
 
 import (
 	"errors"
+	"slices"
 
 	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
@@ -100,7 +101,8 @@ func (zc *zoneCommands) ReloadZone(name string, force bool) (control.Reload, err
 	if force && r.Error == "" {
 		apex := zonefile.Apex(zones[0].Name)
 		zc.Judge.AcceptZone(apex)
-		if r.ChangedAll+r.GoneAll > 0 { // the records that the operator has rescued may be in a file with errors
+		isLoaded := slices.ContainsFunc(r.Changed, func(z control.Zone) bool { return z.Name == zones[0].Name })
+		if isLoaded || r.GoneAll > 0 { // the records that the operator has rescued may be in a file with errors
 			zc.Primary.AcceptZone(apex)
 		}
 		if r.GoneAll > 0 {

@@ -1,0 +1,280 @@
+package changeguard
+
+import (
+	"bytes"
+	"maps"
+	"slices"
+
+	"geodns/internal/base/riskychange"
+	"geodns/internal/dns/acme"
+	"geodns/internal/dns/alias"
+	"geodns/internal/dns/steertxt"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
+)
+
+// This file finds the records that stay, or are added, although their targets have nothing for them.
+
+// linkKind says what a record needs from its target.
+type linkKind uint8
+
+const (
+	cnameLink linkKind = iota // whatever the target had
+	aliasLink                 // an address, unless another target has one
+	poolLink                  // an address, unless a health check notices its lack
+	// The rules of geodns check judge these two. They only cannot know that a zone is held.
+	hostLink // an address, for NS, MX and SRV
+	spfLink  // any record
+)
+
+// link is the pointer of one RRset to one name. Names are absolute, in lower-case wire form.
+type link struct {
+	kind          linkKind
+	apex          wire.Domain
+	owner, target []byte
+	rrType        wire.Type
+}
+
+// eachLink calls f for each name that an RRset needs. f must not keep the names.
+func (r *targetReader) eachLink(owner []byte, s *zone.RRset, f func(p link)) {
+	r.each(owner, s, func(target []byte) {
+		p := link{apex: r.z.Domain(), owner: owner, target: target, rrType: s.Type}
+		switch t := kindOf(r.z, owner, s.Type); {
+		case t == wire.TypeDNAME, string(target) == root, bytes.HasPrefix(target, []byte(siteLabel)):
+			return // they point to no single name
+		case t == wire.TypeCNAME:
+			p.kind = cnameLink
+		case t == wire.TypeSPF:
+			p.kind = spfLink
+		case t != wire.TypeTXT:
+			p.kind = hostLink
+		case steertxt.IsAlias(s.First()):
+			p.kind = aliasLink
+		default:
+			p.kind = poolLink
+		}
+		f(p)
+	})
+}
+
+// findIn returns the record of z that has the link. z may be nil.
+func (p *link) findIn(z *zone.Zone) (rr wire.RR, found bool) {
+	if z == nil {
+		return rr, false
+	}
+	s := z.Set(p.owner, p.rrType)
+	for _, rr := range s.AppendTo(nil, p.owner) {
+		one := zone.RRset{Type: rr.Type, Records: wire.AppendRecord(nil, rr.Data)}
+		readTargets(z).each(p.owner, &one, func(target []byte) { found = found || bytes.Equal(target, p.target) })
+		if found {
+			return rr, true
+		}
+	}
+	return rr, false
+}
+
+// name returns the name that clients ask for. An ALIAS is stored below it.
+func (p *link) name() []byte {
+	if rel, ok := alias.OwnerOf(p.owner[:len(p.owner)-len(p.apex)], steertxt.AliasLabels); ok {
+		return slices.Concat(rel, []byte(p.apex))
+	}
+	return p.owner
+}
+
+// compareOwnLinks judges all links of a changed zone. old is nil for a new zone.
+func (c *comparison) compareOwnLinks(z, old *zone.Zone) {
+	if old == nil && !c.Pulled[z.Domain()] {
+		return // it has nothing to lose, and without a commit its targets may arrive later
+	}
+	targets := readTargets(z)
+	for owner, s := range z.Each {
+		targets.eachLink(owner, s, c.compareLink)
+	}
+}
+
+// compareInboundLinks judges the links of unchanged zones into a changed one. A target that keeps its answer costs one
+// look-up, however many zones share it.
+func (c *comparison) compareInboundLinks(apex wire.Domain) {
+	if closestZone(c.Before, []byte(apex)) == nil {
+		return // another server has answered so far
+	}
+	for _, target := range append(c.inbound.below(string(apex)), string(apex)) {
+		pointers := c.inbound.to[target]
+		if pointers == nil || c.keepsAnswer([]byte(target)) {
+			continue
+		}
+		for _, from := range slices.SortedFunc(maps.Keys(pointers), comparePointers) {
+			z := versionIn(c.After, from.apex)
+			if z == nil || c.changed[from.apex] || from.owner == "" {
+				continue
+			}
+			nameSet{from.owner: true}.each(z, func(owner []byte, s *zone.RRset) {
+				readTargets(z).eachLink(owner, s, func(p link) {
+					if string(p.target) == target {
+						c.compareLink(p)
+					}
+				})
+			})
+		}
+	}
+}
+
+func (c *comparison) keepsAnswer(name []byte) bool {
+	was, is := c.before.resolve(name), c.after.resolve(name)
+	return was.content == is.content && slices.Equal(was.way, is.way)
+}
+
+// compareLink judges a link of the zones that would be served.
+func (c *comparison) compareLink(p link) {
+	is := c.after.resolveTarget(&p)
+	if !is.lacksAddress() || c.isBeyondAuthor(&p, is) {
+		return
+	}
+	p.owner, p.target = bytes.Clone(p.owner), bytes.Clone(p.target)
+	l := loss{kind: lostTarget, other: wire.Domain(p.target), record: p, refusedFrom: riskychange.Strict}
+	l.involved = append([]wire.Domain{p.apex}, is.way...)
+	l.lastsIn = func(w *world) bool {
+		_, stays := p.findIn(versionIn(w.zones, p.apex))
+		return stays && w.resolveTarget(&p).content <= is.content
+	}
+	old := versionIn(c.Before, p.apex)
+	var victims []string
+	if rr, stays := p.findIn(old); stays {
+		was := c.before.resolveTarget(&p)
+		l.involved = append(l.involved, was.way...)
+		if c.losesTarget(&p, was, is, c.findHeld(l.involved) != "") && !c.isFromUpdate(old, &rr) {
+			victims = c.listVictims(&p)
+		}
+	} else {
+		l.blamed = []wire.Domain{p.apex} // one customer's mistake stays with that customer
+		victims = c.listVictimsOfNew(&p, old, is)
+	}
+	for _, l.victim = range victims {
+		c.add(l)
+	}
+}
+
+// isBeyondAuthor reports whether a link, or its missing target, is for someone else to supply than the author of the files.
+func (c *comparison) isBeyondAuthor(p *link, is answer) bool {
+	if c.after.rules.Secondary(p.apex) {
+		return true
+	}
+	if acme.IsChallengeName(p.owner[:len(p.owner)-len(p.apex)], p.owner) {
+		return true // its target exists only while a certificate is issued
+	}
+	z, _ := c.after.findAuthority(is.end)
+	return z != nil && grantsAddressesOf(c.after.rules, z, is.end)
+}
+
+// isFromUpdate reports whether a record of a served zone is a program's.
+func (c *comparison) isFromUpdate(z *zone.Zone, rr *wire.RR) bool {
+	added, known := c.additions[z.Domain()]
+	if !known {
+		added = map[string]bool{}
+		for _, rr := range c.Additions(z) {
+			added[zone.RecordKey(&rr)] = true
+		}
+		c.additions[z.Domain()] = added
+	}
+	return added[zone.RecordKey(rr)]
+}
+
+// losesTarget reports whether a target has less for a link that stays. isHalf is true if a held zone is involved.
+func (c *comparison) losesTarget(p *link, was, is answer, isHalf bool) bool {
+	if _, wasHere := c.before.findAuthority(is.end); !wasHere {
+		return false // the name moves in from another server, which may have lacked it too
+	}
+	switch {
+	case p.kind >= hostLink && !isHalf:
+		return false
+	case p.needsAddress():
+		return !was.lacksAddress()
+	case was.content == unknown: // its own CNAME led to another server, for records of any type
+		return is.content == nothing
+	}
+	return is.content < was.content
+}
+
+func (p *link) needsAddress() bool { return p.kind != cnameLink && p.kind != spfLink }
+
+// listVictims returns the names that suffer because a link's target has no address.
+func (c *comparison) listVictims(p *link) []string {
+	if p.kind == poolLink {
+		return c.listPoolVictims(p)
+	}
+	if p.kind == aliasLink && c.hasWorkingTarget(*p) {
+		return nil
+	}
+	return []string{string(p.name())}
+}
+
+// hasWorkingTarget reports whether any target of a link's ALIAS has an address.
+func (c *comparison) hasWorkingTarget(p link) bool {
+	z := versionIn(c.After, p.apex)
+	targets, _ := alias.Targets(z, z.Relative(p.name()))
+	return slices.ContainsFunc(targets, func(target wire.Domain) bool {
+		p.target = []byte(target)
+		return c.after.resolveTarget(&p).content >= addresses
+	})
+}
+
+// listVictimsOfNew is like listVictims for a link that the change adds. old is the zone's served version, or nil.
+func (c *comparison) listVictimsOfNew(p *link, old *zone.Zone, is answer) []string {
+	isLost := false
+	switch {
+	case c.findHeld(is.way) != "": // the target may be in a file that is held
+		isLost = is.content == nothing || p.needsAddress()
+	case p.kind == aliasLink: // geodns check warns of a private target, and of one that a new zone still lacks
+		isLost = c.after.resolve(p.target).content < addresses && (old != nil || !wire.Below(p.target, []byte(p.apex)))
+	case old == nil || !(HasOwnRecords(old, p.owner) || alias.DeclaredAt(old, p.owner) != nil):
+		// A new name may wait for its target.
+	case p.kind == cnameLink:
+		was := c.before.resolve(p.owner).content
+		isLost = was == addresses || (was != nothing && is.content == nothing)
+	case p.kind == poolLink:
+		isLost = true
+	}
+	if !isLost {
+		return nil
+	}
+	if p.kind == poolLink {
+		return c.listPoolVictims(p)
+	}
+	return []string{string(p.name())}
+}
+
+// poolUsers maps each host that has no address to the names whose policies would send clients there.
+type poolUsers map[string][]string
+
+// listPoolVictims returns the steered names that send clients to a link's target, also in the zones that borrow its node.
+func (c *comparison) listPoolVictims(p *link) (names []string) {
+	names = slices.Clone(c.findPoolUsers(p.apex)[string(p.target)])
+	for _, from := range slices.SortedFunc(maps.Keys(c.inbound.to[declarationsOf([]byte(p.apex))]), comparePointers) {
+		if !c.after.rules.Secondary(from.apex) {
+			names = append(names, c.findPoolUsers(from.apex)[string(p.target)]...)
+		}
+	}
+	return names
+}
+
+func (c *comparison) findPoolUsers(apex wire.Domain) poolUsers {
+	users, known := c.pools[apex]
+	program := c.After.Named(apex).Program()
+	if known || program == nil {
+		return users
+	}
+	users = poolUsers{}
+	lacksAddress := func(host []byte) bool { return c.after.resolve(wire.AppendLower(nil, host)).content < addresses }
+	for _, r := range program.Rules() {
+		hosts := program.ListEmptyHosts(r, lacksAddress)
+		if lastResort := []byte(r.Spec.EmptyHost); len(lastResort) > 0 && lacksAddress(lastResort) {
+			hosts = append(hosts, lastResort)
+		}
+		for _, host := range hosts {
+			key := string(wire.AppendLower(nil, host))
+			users[key] = append(users[key], string(r.Owner)+string(apex))
+		}
+	}
+	c.pools[apex] = users
+	return users
+}

@@ -1,0 +1,224 @@
+package changeguard
+
+import (
+	"slices"
+
+	"geodns/internal/base/lists"
+	"geodns/internal/config"
+	"geodns/internal/dns/alias"
+	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
+	"geodns/internal/service/settings"
+	"geodns/internal/steer"
+	"geodns/internal/steer/snapshot"
+)
+
+// world is one set of zones, as clients would find it. Every world has the settings in force, which cannot be held.
+type world struct {
+	zones  *snapshot.Table
+	config *config.Config
+	rules  *settings.Zones
+	// awaited has the new zones whose files are held.
+	awaited map[wire.Domain]bool
+	// aliases has the answer of each ALIAS that was followed, by owner.
+	aliases map[string]answer
+}
+
+func newWorld(zones *snapshot.Table, s *settings.Current) *world {
+	return &world{zones: zones, config: s.Config(), rules: s.Zones(), aliases: map[string]answer{}}
+}
+
+// with returns a world that differs in some zones.
+func (w *world) with(c snapshot.Change) *world {
+	other := *w
+	other.zones = w.zones.With(c)
+	other.aliases = map[string]answer{}
+	return &other
+}
+
+// content is what clients get for a name, the worst first.
+type content uint8
+
+const (
+	nothing content = iota
+	otherRecords
+	addresses
+	unknown // another server decides
+)
+
+// answer is the outcome of following a name's CNAMEs and ALIASes.
+type answer struct {
+	content
+	// end is the last name that was looked up.
+	end []byte
+	// way lists the zones that decide the answer.
+	way []wire.Domain
+}
+
+func (a *answer) lacksAddress() bool { return a.content < addresses }
+
+// resolve returns what clients get for a name in lower case.
+func (w *world) resolve(name []byte) (a answer) {
+	for range steer.ResolverAliases + 1 {
+		a.end = name
+		z, isHere := w.findAuthority(name)
+		if z != nil {
+			a.way = lists.AppendNew(a.way, z.Domain())
+		}
+		awaited := w.findAwaited(name)
+		if awaited != "" {
+			a.way = lists.AppendNew(a.way, awaited)
+		}
+		if !isHere && awaited == "" {
+			a.content = unknown
+		}
+		if !isHere {
+			return a
+		}
+		rel, exists := alias.Match(z, z.Relative(name))
+		if !exists {
+			return a
+		}
+		owner := slices.Concat(rel, z.Apex())
+		if cname := z.Set(owner, wire.TypeCNAME); cname.Records != nil {
+			name = wire.AppendLower(nil, cname.First())
+			continue
+		}
+		return w.answerAt(z, owner, a)
+	}
+	return a // resolvers give up
+}
+
+// findAuthority returns the closest local zone that contains a name, or nil. isHere is false if another server has the
+// name's records.
+func (w *world) findAuthority(name []byte) (z *zone.Zone, isHere bool) {
+	var n wire.Name
+	if !n.Set(name) {
+		return nil, false
+	}
+	s, _ := w.zones.Find(&n, false)
+	if s == nil || s.Zone == nil || w.rules.Secondary(s.Domain()) {
+		return nil, false
+	}
+	kind := s.Zone.Lookup(&n).Kind
+	return s.Zone, kind != zone.Cut && kind != zone.Redirected
+}
+
+// findAwaited returns the held new zone that would answer for a name, or "".
+func (w *world) findAwaited(name []byte) wire.Domain {
+	if len(w.awaited) == 0 {
+		return ""
+	}
+	for ; name != nil && w.zones.Get(name) == nil; name = wire.Parent(name) {
+		if w.awaited[wire.Domain(name)] {
+			return wire.Domain(name)
+		}
+	}
+	return ""
+}
+
+// answerAt completes an answer with the records of an owner that has no CNAME.
+func (w *world) answerAt(z *zone.Zone, owner []byte, a answer) answer {
+	if targets, _ := alias.Targets(z, z.Relative(owner)); targets != nil {
+		behind := w.followAlias(owner, targets)
+		a.content, a.end = behind.content, behind.end
+		for _, apex := range behind.way {
+			a.way = lists.AppendNew(a.way, apex)
+		}
+		return a
+	}
+	if z.Set(owner, wire.TypeA).Records != nil || z.Set(owner, wire.TypeAAAA).Records != nil {
+		a.content = addresses
+	} else if HasOwnRecords(z, owner) {
+		a.content = otherRecords
+	}
+	return a
+}
+
+// followAlias asks the targets, because the addresses at an ALIAS date from the served zones. One target suffices.
+func (w *world) followAlias(owner []byte, targets []wire.Domain) answer {
+	if a, known := w.aliases[string(owner)]; known {
+		return a
+	}
+	a := answer{content: otherRecords, end: owner}
+	w.aliases[string(owner)] = a // it ends a loop
+	for _, target := range targets {
+		found := w.resolve([]byte(target))
+		a.end = found.end
+		a.way = append(a.way, found.way...)
+		if !found.lacksAddress() {
+			a.content = addresses
+			break
+		}
+	}
+	slices.Sort(a.way)
+	a.way = slices.Compact(a.way)
+	w.aliases[string(owner)] = a
+	return a
+}
+
+// resolveTarget is like resolve for the target of a pointer. An ALIAS takes no address from a zone that fewer clients may query.
+func (w *world) resolveTarget(p *link) answer {
+	a := w.resolve(p.target)
+	isPrivate := func(apex wire.Domain) bool { return !w.covers(apex, p.apex) }
+	if p.kind == aliasLink && a.content == addresses && slices.ContainsFunc(a.way, isPrivate) {
+		a.content = nothing
+	}
+	return a
+}
+
+// covers reports whether all clients of one zone (other) may query a zone.
+func (w *world) covers(apex, other wire.Domain) bool {
+	return w.rules.Zone(apex).Access.Covers(w.rules.Zone(other).Access)
+}
+
+// serves reports whether clients still get what a parent's records of some type have given them.
+func (w *world) serves(owner []byte, t wire.Type) bool {
+	a := w.resolve(owner)
+	switch {
+	case a.content == unknown:
+		return true
+	case t == wire.TypeMX:
+		hosts, _ := (&snapshot.Snapshot{Zones: w.zones}).Records(owner, wire.TypeMX)
+		return hosts != nil
+	case t == wire.TypeNS:
+		return a.content != nothing
+	}
+	return a.content == addresses
+}
+
+// findSignedParent returns the signed zone that fails to delegate a served zone, or "". Validating resolvers then reject
+// all of its answers, because the parent proves that no such zone exists.
+func (w *world) findSignedParent(child wire.Domain) wire.Domain {
+	above := wire.Parent([]byte(child))
+	if above == nil || versionIn(w.zones, child) == nil {
+		return ""
+	}
+	parent, _ := w.findAuthority(above)
+	var name wire.Name
+	if parent == nil || !name.Set([]byte(child)) || parent.Lookup(&name).Kind == zone.Cut {
+		return ""
+	}
+	if !parent.Signed() && !w.config.SigningOf(parent.Domain().String()).On { // geodns diff has no keys
+		return ""
+	}
+	return parent.Domain()
+}
+
+// versionIn returns a zone's records, or nil.
+func versionIn(zones *snapshot.Table, apex wire.Domain) *zone.Zone {
+	if s := zones.Named(apex); s != nil {
+		return s.Zone
+	}
+	return nil
+}
+
+// closestZone returns the entry whose zone contains a name, or nil.
+func closestZone(zones *snapshot.Table, name []byte) *snapshot.Served {
+	var n wire.Name
+	if !n.Set(name) {
+		return nil
+	}
+	s, _ := zones.Find(&n, false)
+	return s
+}
