@@ -107,7 +107,7 @@ func TestCopyOfRemovedZone(t *testing.T) {
 }
 
 // Regression: zones dropped from the configuration while the secondary was down stayed in its store
-// forever. They now count as removed.
+// forever. They count as removed once that is confirmed.
 func TestCopiesOfFormerZones(t *testing.T) {
 	primary := startSiteWith(t, withStore, [2]string{"zones/x.example.zone", harness.ZoneText(100, 4)})
 	s := withOthers(t, fmt.Sprintf("secondary: [{zone: x.example, primaries: [%q]}]\n", primary.addr()))
@@ -121,6 +121,11 @@ func TestCopiesOfFormerZones(t *testing.T) {
 	}
 	text, _, _ := strings.Cut(string(config), "secondary:")
 	s.write("geodns.yaml", text)
+	s.restart()
+	if list := s.status().Removed; len(list) != 0 {
+		t.Errorf("removed zones before the confirmation: %v, want none", list)
+	}
+	s.must("reload", "--force")
 	s.restart()
 	if list := s.status().Removed; len(list) != 1 || list[0].Name != "x.example." {
 		t.Errorf("removed zones after a restart: %v, want x.example.", list)

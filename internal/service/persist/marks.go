@@ -70,7 +70,7 @@ func markQuotas() map[storelayout.Mark]markQuota {
 		},
 		storelayout.Dropped: {
 			max: 100, event: "held-removals-store-failed",
-			loss: "cannot store all held removals of secondary zones: restore their entries before the next restart",
+			loss: "cannot store all held removals of secondary zones: after a restart, some may be refreshed only from their last primary",
 		},
 		storelayout.DrainFates: {
 			max: 20, event: "drain-fates-store-failed",

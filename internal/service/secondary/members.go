@@ -36,6 +36,8 @@ type Members interface {
 func (sec *Secondary) mayTransfer(apex wire.Domain) error {
 	s, fleet := sec.Settings.Role(), &sec.Settings.Config().Fleet
 	switch {
+	case sec.lacksPrimary(apex):
+		return errors.New("its primary is unknown; restore the zone's entry under \"secondary\"")
 	case !sec.Settings.FromMembers(apex):
 		return nil
 	case s.Term == 0:

@@ -18,14 +18,17 @@ import (
 
 // holdRemovals marks the served zones that next would remove. sec.following is held.
 func (sec *Secondary) holdRemovals(next *config.Config) {
-	was, marks := sec.Settings.Config(), sec.store.Marks(storelayout.Dropped)
-	for _, s := range settings.FindHeldRemovals(was, next, sec.Settings.Start.Zones) {
-		if apex := zonefile.Apex(s.Zone); sec.Publisher.Serving(apex) != nil {
-			primaries, _ := json.Marshal(s.Primaries) // it cannot fail
-			marks.Set(apex, persist.Mark{Value: string(primaries)})
+	for _, s := range settings.FindHeldRemovals(sec.Settings.Config(), next, sec.Settings.Start.Zones) {
+		if sec.Publisher.Serving(zonefile.Apex(s.Zone)) != nil {
+			sec.markDropped(s)
 		}
 	}
 	_ = sec.store.SaveMarks() // it logs a failure
+}
+
+func (sec *Secondary) markDropped(s config.Secondary) {
+	primaries, _ := json.Marshal(s.Primaries) // it cannot fail
+	sec.store.Marks(storelayout.Dropped).Set(zonefile.Apex(s.Zone), persist.Mark{Value: string(primaries)})
 }
 
 // findHeld returns the zones whose removal is held. The hold of a zone ends once wanted or a file provides it.

@@ -175,6 +175,7 @@ func (sec *Secondary) Restore() {
 		}
 	}
 	sec.restoreForced()
+	sec.holdRemovedWhileStopped()
 	if err := sec.followRestored(); err != nil {
 		sec.Log.Error("cannot apply catalog zones", "event", "catalog-apply-failed", "error", err)
 	}
