@@ -81,6 +81,7 @@ func (d *instance) reload(o control.ReloadRequest) control.Reload {
 	r.Warnings = append(r.Warnings, d.judge.AnnounceClosed()...)
 	r.Warn(d.judge.RiskWarnings("")...)
 	r.Warn(d.files.PrivacyWarnings("")...)
+	r.Warn(d.probes.Reloaded(o.Force && r.Error == "")...)
 	for _, p := range d.admin.Problems.MountProblems() {
 		d.Log.Warn("cannot reload a mount that the host has replaced", "event", "mount-replaced", "problem", p.Text, "remedy", p.Remedy)
 		r.Warnings = append(r.Warnings, p.String())

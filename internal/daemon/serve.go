@@ -184,7 +184,7 @@ func (d *instance) serve(ctx context.Context) error {
 
 	// Zones can't be compiled until the geolocation data, monitor and stored state are ready.
 	d.probes = probing.New(probing.Uses{
-		Log: d.Log, Reached: d.Reached, Settings: d.Settings, Snapshot: d.Snapshot,
+		Log: d.Log, Reached: d.Reached, Settings: d.Settings, Snapshot: d.Snapshot, Entries: &d.shared.checkEntries,
 		Answering: func() bool { return d.Serving.Load() && !d.Stopping.Load() },
 		Changed: func() {
 			d.Conditions.ApplyVerdicts()

@@ -17,6 +17,7 @@ import (
 	"geodns/internal/cluster/fleet"
 	"geodns/internal/cluster/role"
 	"geodns/internal/config"
+	"geodns/internal/daemon/probing"
 	"geodns/internal/daemon/process"
 	"geodns/internal/geo"
 	"geodns/internal/server/certs"
@@ -40,6 +41,7 @@ type shared struct {
 	certificates certs.Current
 	geography    *geo.TableKeeper
 	reloads      files.History
+	checkEntries probing.Entries
 }
 
 // carriedState is the state that is not in the store, but must survive an upgrade. Different releases

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 
 	"geodns/internal/analyze/drill"
 	"geodns/internal/base/due"
@@ -38,6 +37,7 @@ type Uses struct {
 	Reached   *limit.Counts
 	Settings  *settings.Current
 	Snapshot  *snapshot.Current
+	Entries   *Entries    // it outlasts a failed upgrade
 	Answering func() bool // reports whether the server has started, and is not shutting down
 	Changed   func()      // see monitor.Options
 }
@@ -53,9 +53,8 @@ type Probes struct {
 
 	uses       Uses
 	hosts      *monitor.Hosts
-	entries    atomic.Pointer[map[string]*probe.Entry] // the "checks" section, by entry name
-	held       *probe.Holder                           // keeps connections open between probes; may be nil
-	interfaces func() ([]net.Addr, error)              // this machine's addresses, read once
+	held       *probe.Holder              // keeps connections open between probes; may be nil
+	interfaces func() ([]net.Addr, error) // this machine's addresses, read once
 	ownName    ownName
 }
 
@@ -64,7 +63,7 @@ func New(uses Uses) *Probes {
 	p := &Probes{uses: uses, Reconnected: due.NewSignal()}
 	cfg := uses.Settings.Start
 	log := uses.Log
-	p.entries.Store(checkEntries(cfg))
+	uses.Entries.configure(checkEntries(cfg))
 	p.hosts = monitor.NewHosts(uses.Snapshot, cfg.ProbeResolver)
 	p.interfaces = sync.OnceValues(net.InterfaceAddrs)
 	var err error
@@ -91,7 +90,7 @@ func (p *Probes) target(k monitor.Key, check *steertxt.Check) probe.Target {
 		guard = ownnodes.Guard
 	}
 	return probe.Target{
-		Addr: k.Addr, Check: check, Entry: (*p.entries.Load())[check.Use], Sendable: p.uses.Settings.Config().ProbeSend,
+		Addr: k.Addr, Check: check, Entry: p.uses.Entries.all()[check.Use], Sendable: p.uses.Settings.Config().ProbeSend,
 		Guard: guard, Reached: p.uses.Reached, Source: p.source(k.Addr), ServerName: p.serverName,
 		Serves: func(host string) bool { return p.hosts.Serves(host, k.Addr) },
 	}
@@ -101,9 +100,10 @@ func (p *Probes) source(to netip.Addr) netip.Addr {
 	return p.uses.Settings.Config().ProbeSource.For(to)
 }
 
-// Problems returns the warnings about status files.
-func (p *Probes) Problems() (list []problem.Problem) {
-	entries := *p.entries.Load()
+// Problems returns the warnings about kept entries and status files.
+func (p *Probes) Problems() []problem.Problem {
+	list := p.keptProblems()
+	entries := p.uses.Entries.all()
 	for _, name := range slices.Sorted(maps.Keys(entries)) {
 		list = append(list, p.Subjects.Problems(entries[name])...)
 	}
@@ -192,7 +192,8 @@ func (p *Probes) Apply(cfg *config.Config, has func(key string) bool) {
 		p.SetSite(cfg.Site)
 	}
 	if has("checks") {
-		p.entries.Store(checkEntries(cfg))
+		p.uses.Entries.configure(checkEntries(cfg))
+		p.ZonesChanged()
 	}
 	if has("probe-resolver") {
 		p.hosts.SetResolver(cfg.ProbeResolver)
@@ -207,28 +208,6 @@ func (p *Probes) Close() {
 	if p.held != nil {
 		p.held.Close()
 	}
-}
-
-func checkEntries(cfg *config.Config) *map[string]*probe.Entry {
-	modes := map[config.CheckTLS]probe.TLS{config.TLSOff: probe.TLSOff, config.TLSOn: probe.TLSOn, config.TLSVerify: probe.TLSVerified}
-	entries := map[string]*probe.Entry{}
-	for i := range cfg.Checks {
-		c := &cfg.Checks[i]
-		var env, headers []string
-		for _, h := range c.Headers {
-			headers = append(headers, string(h.Reveal()))
-		}
-		for _, v := range c.Env {
-			env = append(env, v.Name+"="+string(v.Value.Reveal()))
-		}
-		entries[c.Name] = &probe.Entry{
-			Env: env, Headers: headers, Roots: c.Roots(),
-			Name: c.Name, Command: c.Command, File: c.File, Unlisted: probe.Unlisted(c.Unlisted),
-			User: c.User, Password: string(c.Password.Reveal()), Database: c.Database,
-			TLS: modes[c.TLS], TLSName: c.TLSName, ServerKey: c.ServerKey, Networks: c.Networks,
-		}
-	}
-	return &entries
 }
 
 func (p *Probes) anchors(cfg *config.Config) (list []monitor.Anchor) {

@@ -94,6 +94,29 @@ var steeringCases = []remedy{
 		s.reports().run("geodns zone rollback")
 		s.reportsOther(problem.FileDiffers).run("geodns zone export")
 	}},
+	{code: problem.CheckEntryKept, play: func(l *lab) {
+		s := l.server(stateEntry("old")).zone(l.usingEntry("old")...).start()
+		s.reload(stateEntry("new"))
+		s.reports().says("change use= in the zone")
+		s.edit(l.usingEntry("new")...)
+	}},
+	{code: problem.CheckEntryKept, variant: "revoked in a fleet", play: func(l *lab) {
+		ns1, ns2, ns3 := l.members(stateEntry("old"))
+		for _, s := range l.servers {
+			s.zone(l.usingEntry("old")...)
+		}
+		l.begin()
+		ns2.awaitName("www")
+		ns3.awaitName("www")
+		ns2.reload(stateEntry("new"))
+		ns3.reload(stateEntry("new"))
+		ns2.reports().run("geodns reload --force --local")
+		ns3.reports().says("change use= in the zone") // until the primary's version arrives
+		ns1.Set(stateEntry("new"))
+		for _, s := range l.servers {
+			s.edit(l.usingEntry("new")...)
+		}
+	}},
 	{code: problem.StatusFileUnmatched, play: func(l *lab) {
 		s := l.server("checks: {state: {file: app.state, unlisted: up}}")
 		s.Write("app.state", "wbe1 => down\n")
