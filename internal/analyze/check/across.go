@@ -20,7 +20,9 @@ import (
 
 // zoneSet holds all zones that are checked together, indexed by name.
 type zoneSet struct {
+	o           *Options
 	zones       map[wire.Domain]*checker
+	spf         spfIndex
 	reverse     bool // at least one of the zones is a reverse zone
 	ptrs        ptrIndex
 	blank       *zone.Zone
@@ -30,7 +32,7 @@ type zoneSet struct {
 }
 
 func checkAcrossZones(checks []*checker, o *Options) {
-	zs := zoneSet{zones: map[wire.Domain]*checker{}, ptrs: newPTRIndex(), blank: blankZone(), mailChecked: map[netip.Addr]bool{}}
+	zs := zoneSet{o: o, zones: map[wire.Domain]*checker{}, ptrs: newPTRIndex(), blank: blankZone(), mailChecked: map[netip.Addr]bool{}}
 	for _, c := range matchingFilesFirst(checks, o) {
 		if c.z.soa == 0 {
 			continue
@@ -50,6 +52,7 @@ func checkAcrossZones(checks []*checker, o *Options) {
 	for _, c := range checks {
 		if zs.zones[wire.Domain(c.z.apex)] == c {
 			zs.strayTargets(c)
+			zs.brokenSPF(c)
 		}
 	}
 	if len(zs.zones) < 2 {
@@ -111,6 +114,9 @@ func (zs *zoneSet) parent(child *checker) {
 		return
 	}
 	k, at := p.z.resolve(child.z.apex)
+	if k != delegated && zs.isHiddenFrom(child, p) {
+		return // the clients of a private zone ask this server directly
+	}
 	if k != delegated {
 		child.at("not-delegated", child.z.soa, "zone "+text(child.z.apex)+" is not delegated in "+text(p.z.apex)+" ("+p.z.file+
 			"), so resolvers cannot find it", "add NS records to the parent zone, plus DS records if this zone is signed")
@@ -215,14 +221,15 @@ var breaksOtherZone = harm{refusedFrom: riskychange.Strict, acrossZones: true}
 func (zs *zoneSet) target(c *checker, r recID) {
 	typ := c.z.rec(r).typ
 	target := wire.Target(typ, c.z.data(r))
-	if here, _ := c.z.resolve(target); isRoot(target) || (here != outside && here != delegated) {
+	what := map[wire.Type]pointer{wire.TypeNS: nsPointer, wire.TypeMX: mxPointer, wire.TypeSRV: srvPointer}[typ].what
+	here, _ := c.z.resolve(target)
+	if isRoot(target) || zs.rejectPrivate(c, r, target, what) || (here != outside && here != delegated) {
 		return
 	}
 	other, k, n := zs.resolve(target)
 	if other == nil || other == c {
 		return
 	}
-	what := map[wire.Type]pointer{wire.TypeNS: nsPointer, wire.TypeMX: mxPointer, wire.TypeSRV: srvPointer}[typ].what
 	what = "the " + what + " " + text(target) + " in zone " + text(other.z.apex) + other.z.inFile() + " "
 	noHost := func(message, remedy string) {
 		if c.o.Dynamic != nil && c.o.Dynamic(wire.NameString(other.z.apex)) { // only a server knows what updates have added

@@ -16,16 +16,16 @@ import (
 // aliasSources lets the aliases of one zone read the checked zones. Other hosts get stand-ins.
 type aliasSources struct {
 	reader *checker
-	zones  map[wire.Domain]*checker
+	zones  *zoneSet
 }
 
 // Zone implements aliases.Sources.
 func (s aliasSources) Zone(apex wire.Domain) (aliases.Source, bool) {
-	c := s.zones[apex]
-	if c == nil {
+	if s.zones == nil || s.zones.zones[apex] == nil {
 		return aliases.Source{}, false
 	}
-	private := s.reader.o.Private != nil && s.reader.o.Private(apex, s.reader.z.apex)
+	c := s.zones.zones[apex]
+	private := !s.zones.accessOf(c).Covers(s.zones.accessOf(s.reader))
 	return aliases.Source{Zone: c.z.written, Private: private}, true
 }
 
@@ -59,7 +59,7 @@ func (zs *zoneSet) expandAliases(c *checker) {
 	if !aliases.Present(c.zone) {
 		return
 	}
-	outcome := aliases.Expand(c.zone, nil, aliases.Owners(c.zone), aliasSources{c, zs.zones})
+	outcome := aliases.Expand(c.zone, nil, aliases.Owners(c.zone), aliasSources{c, zs})
 	expanded, problems := steer.Expanded(c.zone, outcome)
 	for i := range problems {
 		if p := &problems[i]; p.Rule == aliases.RuleInService {

@@ -18,6 +18,7 @@ import (
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/steer"
+	"geodns/internal/steer/snapshot"
 	"geodns/internal/steer/sourcepos"
 )
 
@@ -59,8 +60,12 @@ type Options struct {
 	Registers func(z *zone.Zone, name []byte) bool
 	// Unlisted, if not nil, tells the targets that need no entry in probe-allow. Report.Probes omits them.
 	Unlisted func(*steer.Program) func(steer.Target) bool
-	// Private, if not nil, reports whether a zone refuses clients that may query another.
-	Private func(apex wire.Domain, other []byte) bool
+	// MayAdd, if not nil, reports whether records that a zone lacks may come from updates.
+	MayAdd func(z *zone.Zone, name []byte, t wire.Type) bool
+	// IsCopy, if not nil, reports whether a served zone is someone else's.
+	IsCopy func(apex wire.Domain) bool
+	// Access, if not nil, returns the query-allow of a zone.
+	Access func(apex wire.Domain) *snapshot.Access
 	// InService is nil if no configuration is checked.
 	InService *InService
 	// Fleet lists the entries of fleet.servers.
@@ -252,13 +257,24 @@ type checker struct {
 	apexNode node
 	cur      node // the name that is being checked
 
+	// access is what zoneSet.accessOf has found, if knowsAccess is true.
+	access      *snapshot.Access
+	knowsAccess bool
+
 	// missingTargets are flaws whose findings stay warnings, so that an old one does not fail geodns check.
 	missingTargets []riskychange.Flaw
-	// mailFlaws are such flaws too, for the harm that steering does to mail.
+	// mailFlaws say whose mail is harmed, whereas the findings say which record is the cause.
 	mailFlaws []riskychange.Flaw
 	// sharedTLSA has the names to which CNAMEs lead queries for TLSA records. It is nil until needed.
 	sharedTLSA map[string]bool
 	notes      []Note // see Report.Notes
+
+	// slips has the errors that only the file's text shows.
+	slips []foundSlip
+	// gluedComment is the TXT record that was read last, if it has a comment after its quoted text. Otherwise it is 0.
+	gluedComment recID
+	// doubledOwners has the records whose owner was completed to a name that has the zone's name twice. It is nil until needed.
+	doubledOwners map[recID]bool
 
 	relativeTargets []relativeTarget
 	strayTargets    []strayTarget

@@ -4,18 +4,27 @@ import (
 	"slices"
 
 	"geodns/internal/base/riskychange"
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 )
 
 // harm is how a finding counts in a change. Every error counts, and so do the few warnings that have a harm.
 type harm struct {
 	refusedFrom riskychange.Level
-	acrossZones bool
+	// These three are as in riskychange.Flaw.
+	acrossZones, needsEdit, sparesNewZone bool
+	// isWritten is true if the finding is an error because of how the record is written, whatever the severity of its rule.
+	isWritten bool
+	// causes is as in riskychange.Flaw.
+	causes []riskychange.Record
 	// owner is the name that has the flaw. It identifies the flaw when lines move.
 	owner string
 	// displaces is as in riskychange.Flaw.
 	displaces []string
 }
+
+// mistyped is the harm of a typo that breaks some records of a zone. Refusing a new zone for it would break them all.
+var mistyped = harm{refusedFrom: riskychange.Commits, needsEdit: true, sparesNewZone: true}
 
 type findingKey struct {
 	pos     zonefile.Pos
@@ -24,8 +33,12 @@ type findingKey struct {
 
 // harmAt is like at for a finding that makes a change risky.
 func (c *checker) harmAt(rule string, rec recID, h harm, message, remedy string) {
-	f := zonefile.Finding{Pos: c.z.pos(rec), Severity: ruleOf(rule).Severity, Rule: rule, Message: message, Remedy: remedy}
-	if c.o.Policy.Refuses(h.refusedFrom) {
+	c.harmAtPos(rule, rec, c.z.pos(rec), h, message, remedy)
+}
+
+func (c *checker) harmAtPos(rule string, rec recID, pos zonefile.Pos, h harm, message, remedy string) {
+	f := zonefile.Finding{Pos: pos, Severity: ruleOf(rule).Severity, Rule: rule, Message: message, Remedy: remedy}
+	if h.isWritten || c.o.Policy.Refuses(h.refusedFrom) {
 		f.Severity = zonefile.Error
 	}
 	before := len(c.found)
@@ -34,11 +47,17 @@ func (c *checker) harmAt(rule string, rec recID, h harm, message, remedy string)
 	}
 	if owner := c.z.rec(rec).owner; owner != 0 {
 		h.owner = text(c.z.owner(owner))
+		h.causes = []riskychange.Record{c.cause(c.z.owner(owner), c.z.rec(rec).typ, c.z.data(rec))}
 	}
 	if c.harms == nil {
 		c.harms = map[findingKey]harm{}
 	}
 	c.harms[findingKey{f.Pos, message}] = h
+}
+
+// cause returns a record of the zone for riskychange.Flaw.Causes.
+func (c *checker) cause(owner []byte, t wire.Type, data []byte) riskychange.Record {
+	return riskychange.Record{Zone: string(c.z.apex), Owner: string(owner), Type: uint16(t), Data: string(data)}
 }
 
 // flawOf returns a finding as a flaw whose Text is its ID. ok is false for a harmless finding.
@@ -53,6 +72,11 @@ func (c *checker) flawOf(f *zonefile.Finding) (flaw riskychange.Flaw, ok bool) {
 	id := h.owner + ": " + f.Message
 	flaw = riskychange.Flaw{Summary: riskychange.FailsCheck, ID: id, Text: id, AcrossZones: h.acrossZones, RefusedFrom: h.refusedFrom}
 	flaw.Displaces = h.displaces
+	flaw.NeedsEdit = h.needsEdit
+	flaw.SparesNewZone = h.sparesNewZone
+	if h.needsEdit {
+		flaw.Causes = h.causes
+	}
 	if f.Severity != zonefile.Error {
 		flaw.Summary = riskychange.CheckWarning
 	}

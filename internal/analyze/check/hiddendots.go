@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 )
 
@@ -32,7 +31,7 @@ func (c *checker) collectRelativeTarget(rr *wire.RR, lastWord []byte) {
 // checkHiddenDot warns only if the mistake is all but certain, because api.dev beside *.dev is valid.
 func (c *checker) checkHiddenDot(t relativeTarget) {
 	owner := c.z.rec(t.rec).owner
-	if owner == 0 || c.z.nm(owner).hidden || slices.Contains(c.o.Ignore, "final-dot") {
+	if owner == 0 || c.z.nm(owner).hidden || slices.Contains(c.o.Ignore, ruleFinalDot) {
 		return
 	}
 	typ, target := c.readTarget(t.rec)
@@ -50,7 +49,7 @@ func (c *checker) checkHiddenDot(t relativeTarget) {
 	atApex := string(match.Rel()) == "\x01*"
 	switch {
 	case atApex && slices.Contains([]string{"com", "net", "org"}, top):
-		c.at("final-dot", t.rec, message, remedy)
+		c.at(ruleFinalDot, t.rec, message, remedy)
 	case atApex, topLevel([]byte(top)):
 		c.addNote(c.z.pos(t.rec), message, remedy)
 	}
@@ -58,9 +57,9 @@ func (c *checker) checkHiddenDot(t relativeTarget) {
 
 // readTarget returns the type of a record as it was written, and its target.
 func (c *checker) readTarget(r recID) (typ string, target []byte) {
-	if t := c.z.rec(r).typ; t != wire.TypeTXT {
-		return wire.TypeString(t), wire.Target(t, c.z.data(r))
+	rr := c.z.rr(r)
+	if typ = wire.TypeString(rr.Type); rr.Type == wire.TypeTXT {
+		typ = "ALIAS"
 	}
-	name, _ := steertxt.ParseAlias(c.z.data(r), c.z.apex)
-	return "ALIAS", []byte(name)
+	return typ, targetOf(&rr, c.z.apex)
 }

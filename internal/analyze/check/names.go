@@ -91,9 +91,8 @@ func (c *checker) hostNames(n *node) {
 // ownerName checks the owner for a missing trailing dot and for wildcard mistakes.
 func (c *checker) ownerName(n *node) {
 	rel := c.z.zone.Relative(n.owner)
-	if c.repeatsApex(n.owner) {
-		c.at("final-dot", n.recs[0], "the owner name "+text(n.owner)+" contains the zone name twice",
-			"add a trailing dot, or omit the zone name")
+	if c.isDoubled(n.owner) {
+		c.doubledOwner(n)
 		return
 	}
 	if n.get(wire.TypeNSEC3) != nil {

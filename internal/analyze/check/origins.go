@@ -53,12 +53,26 @@ func (zs *zoneSet) strayTargets(c *checker) {
 			continue
 		}
 		written := target[:len(target)-len(t.origin)]
-		if meant := slices.Concat(written, c.z.apex); zs.seemsMeant(meant, append(bytes.Clone(written), 0)) {
-			c.at("target-origin", t.rec,
-				fmt.Sprintf("the %s target %s is outside the zone, %s", typ, text(target), zonefile.BecauseOfOrigin(t.origin)),
-				"write "+text(meant)+" if you meant that name, or else end the target with a dot")
+		meant := slices.Concat(written, c.z.apex)
+		message := fmt.Sprintf("the %s target %s is outside the zone, %s", typ, text(target), zonefile.BecauseOfOrigin(t.origin))
+		remedy := "write " + text(meant) + " if you meant that name, or else end the target with a dot"
+		switch {
+		case isRoot(t.origin) && zs.lacksZoneName(c, target):
+			c.slipAt(ruleOrigin, t.rec, c.z.pos(t.rec), message, remedy)
+		case zs.seemsMeant(meant, append(bytes.Clone(written), 0)):
+			c.at(ruleOrigin, t.rec, message, remedy)
 		}
 	}
+}
+
+// lacksZoneName reports whether a target below "$ORIGIN ." cannot be a full name. Below another origin, it may be a neighbour's.
+func (zs *zoneSet) lacksZoneName(c *checker, target []byte) bool {
+	if len(target) <= 1 || zs.zoneOf(target) != nil {
+		return false
+	}
+	last := labelAt(target, wire.Labels(target)-1)
+	isReserved := wire.EqualFold(last, []byte("localhost")) || wire.EqualFold(last, []byte("invalid")) // RFC 6761 6.3, 6.4
+	return !isReserved && !topLevel(last) && zs.seemsMeant(slices.Concat(target[:len(target)-1], c.z.apex), target)
 }
 
 // seemsMeant reports whether a name in the zone is a likelier target than the name as it was written.

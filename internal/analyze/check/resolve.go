@@ -1,6 +1,7 @@
 package check
 
 import (
+	"bytes"
 	"cmp"
 	"iter"
 	"net/netip"
@@ -121,6 +122,16 @@ func (z *zoneData) all(types ...wire.Type) iter.Seq[recID] {
 func (z *zoneData) set(n nameID, t wire.Type) recID {
 	for r := range z.of(n, t) {
 		return r
+	}
+	return 0
+}
+
+// findRecord returns the record of a lower-case name that has the given RDATA, or 0.
+func (z *zoneData) findRecord(owner []byte, t wire.Type, data []byte) recID {
+	for r := range z.of(z.find(owner), t) {
+		if bytes.Equal(z.data(r), data) {
+			return r
+		}
 	}
 	return 0
 }

@@ -21,8 +21,6 @@ type sender struct {
 	// host is an SPF mechanism, such as a:mail.example.
 	host    string
 	absence absence
-	// isMX is true if the address is that of an MX host.
-	isMX bool
 }
 
 // absence says when steering can leave a sender out of an answer.

@@ -95,7 +95,7 @@ func (c *checker) checkTargetSyntax(r recID, what string) {
 	}
 	k, _ := c.z.resolve(target)
 	if meant, ok := c.intendedName(target, k); ok {
-		c.at("final-dot", r, "the "+what+" "+text(target)+" may be missing its trailing dot", "use "+text(meant)+" if you meant that name")
+		c.at(ruleFinalDot, r, "the "+what+" "+text(target)+" may be missing its trailing dot", "use "+text(meant)+" if you meant that name")
 		return
 	}
 	c.hostTarget(r, target, what)

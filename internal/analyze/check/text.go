@@ -15,7 +15,7 @@ import (
 	"geodns/internal/steer"
 )
 
-// texts checks SPF, DMARC and DKIM records.
+// texts checks DMARC and DKIM records, and the SPF records that receivers ignore.
 func (c *checker) texts(n *node) {
 	if recs := n.get(wire.TypeSPF); recs != nil {
 		c.at("spf-type", recs[0], "mail servers no longer query the SPF record type", "use a TXT record instead (RFC 7208 3.1)")
@@ -24,19 +24,13 @@ func (c *checker) texts(n *node) {
 	if recs == nil {
 		return
 	}
-	spfs, dmarc := 0, 0
+	dmarc := 0
 	isDMARC := wire.EqualFold(labelAt(n.owner, 0), []byte("_dmarc"))
 	isDKIM := wire.EqualFold(labelAt(n.owner, 1), []byte("_domainkey"))
 	for _, r := range recs {
 		t, _ := wire.JoinText(c.z.data(r))
 		if !steer.HiddenRecord(c.z.zone.Relative(n.owner), wire.TypeTXT, c.z.data(r)) {
 			c.textSlips(r, t)
-		}
-		if spf.Is(t) {
-			if spfs++; spfs == 2 {
-				c.at("spf-twice", r, text(n.owner)+" has a second SPF record, so every SPF check fails",
-					"merge the SPF records into one that begins with v=spf1 (RFC 7208 4.5)")
-			}
 		}
 		if isDMARC && bytes.HasPrefix(t, []byte("v=DMARC1")) {
 			if dmarc++; dmarc == 2 {
@@ -59,8 +53,9 @@ func (c *checker) textSlips(r recID, t []byte) {
 	notProse := bytes.Contains(first, []byte("=")) || oneToken
 	if ok && (odd.At == 0 || notProse) {
 		c.at("text-typography", r, "the text contains "+odd.Found+", which is served as part of it", odd.Remedy)
-	} else if len(t) > 6 && wire.EqualFold(t[:6], []byte("v=spf1")) && !spf.Is(t) && !isNumber(t[6:7]) {
-		c.at("spf-spaces", r, "receivers ignore this SPF record, because no space follows v=spf1",
+	}
+	if len(t) > 6 && wire.EqualFold(t[:6], []byte("v=spf1")) && !spf.Is(t) && !isNumber(t[6:7]) {
+		c.harmAt("spf-spaces", r, mistyped, "receivers ignore this SPF record, because no ordinary space follows v=spf1",
 			"put the whole text in one pair of quotes: strings are joined without spaces (RFC 7208 3.3)")
 	}
 }

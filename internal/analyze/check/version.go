@@ -19,10 +19,10 @@ import (
 type ZoneFinder func(name []byte) *zone.Zone
 
 // Names returns the flaws in the records of some names in a compiled zone, which is served among others. The names
-// are in lower-case wire form. Only Signing, Fleet, Listen and Policy of the options are used.
+// are in lower-case wire form. Only Signing, Fleet, Listen, Policy and Access of the options are used.
 func Names(z *zone.Zone, names []string, others ZoneFinder, o *Options) []riskychange.Flaw {
 	c := servedChecker(z, o)
-	zs := &zoneSet{zones: map[wire.Domain]*checker{z.Domain(): c}, served: others}
+	zs := &zoneSet{o: o, zones: map[wire.Domain]*checker{z.Domain(): c}, served: others}
 	for _, name := range names {
 		c.z.copyName([]byte(name))
 	}
@@ -51,10 +51,10 @@ func Names(z *zone.Zone, names []string, others ZoneFinder, o *Options) []riskyc
 // SteeringFinder returns a served zone with the addresses of its aliases, and its steering or nil.
 type SteeringFinder func(apex wire.Domain) (*zone.Zone, *steer.Program)
 
-// Mail returns the harm that steering does to the mail of some names in served zones. It asks for a zone's steering
-// only if an MX or SPF record leads there.
-func Mail(names []string, zones ZoneFinder, steering SteeringFinder) (list []riskychange.Flaw) {
-	zs := &zoneSet{zones: map[wire.Domain]*checker{}}
+// Mail returns the harm that steering and broken SPF records do to the mail of some names in served zones. It asks for a zone's
+// steering only if an MX or SPF record leads there. Only MayAdd, IsCopy and Access of the options are used.
+func Mail(names []string, zones ZoneFinder, steering SteeringFinder, o *Options) (list []riskychange.Flaw) {
+	zs := &zoneSet{o: o, zones: map[wire.Domain]*checker{}}
 	zs.served = func(name []byte) *zone.Zone {
 		z := zones(name)
 		if z != nil && zs.zones[z.Domain()] == nil {
@@ -74,10 +74,13 @@ func Mail(names []string, zones ZoneFinder, steering SteeringFinder) (list []ris
 		for data := range wire.Records(z.Set(domain, wire.TypeMX).Records) {
 			list = append(list, zs.bounceFlaws(domain, lowered(wire.Target(wire.TypeMX, data)))...)
 		}
-		for data := range wire.Records(z.Set(domain, wire.TypeTXT).Records) {
-			if spf.Parse(data) != nil {
-				list = append(list, zs.spfFlaws(domain)...)
-			}
+		if spf.Select(z.Set(domain, wire.TypeTXT).Records) == nil {
+			continue
+		}
+		if rec := zs.findSPF(domain); rec != nil {
+			faults, read := zs.findFaults(rec)
+			list = append(list, brokenFlaws(domain, faults, read)...)
+			list = append(list, zs.senderFlaws(domain, rec)...)
 		}
 	}
 	return list

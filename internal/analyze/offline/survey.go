@@ -64,10 +64,10 @@ func withZonesOf(cfg, other *config.Config) *config.Config {
 	return cfg
 }
 
-// findFaults returns the flaws of the zones that no operator can intend. The expectations are tested only if tests is true.
+// findFaults returns the flaws of the zones that no settings may bring. The expectations are tested only if tests is true.
 func (c *configCheck) findFaults(cfg *config.Config, tests bool) ([]riskychange.Flaw, error) {
 	report, err := c.run(cfg, check.Options{})
-	faults := slices.DeleteFunc(report.Flaws, func(f riskychange.Flaw) bool { return f.Confirmable || !f.Exists() })
+	faults := slices.DeleteFunc(report.Flaws, func(f riskychange.Flaw) bool { return f.Confirmable || f.NeedsEdit || !f.Exists() })
 	if err != nil || !tests || c.table == nil {
 		return faults, err
 	}

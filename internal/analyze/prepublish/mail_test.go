@@ -56,6 +56,7 @@ nyc._site TXT "v=site1; net=198.51.100.0/24; at=40.71,-74.01"
 `
 	oneMailServer  = "@ MX 10 mail\nmail A 192.0.2.25\n"
 	twoMailServers = oneMailServer + "mail A 198.51.100.25\n"
+	relay          = "relay MX 10 mail\n"
 	twoMailHosts   = "@ MX 10 mx1\n@ MX 10 mx2\nmx1 A 192.0.2.25\nmx2 A 198.51.100.25\n"
 )
 
@@ -94,9 +95,9 @@ func TestEditThatFailsSPF(t *testing.T) {
 			name: "a steered CNAME", kept: twoMailHosts + "out CNAME mx1\n" + spfAt("@", "a:out.example -all"), held: true,
 			to: steerAt("out._steer", "policy=nearest; cname=lon:mx1; cname=nyc:mx2"),
 		},
-		{name: "a subdomain", kept: twoMailServers + spfAt("news", "mx:example -all"), to: nearest, held: true},
-		{name: "an include", kept: with("include:_spf.example -all") + spfAt("_spf", "mx:example ?all"), to: nearest, held: true},
-		{name: "a redirect", kept: with("redirect=_spf.example") + spfAt("_spf", "mx:example -all"), to: nearest, held: true},
+		{name: "a subdomain", kept: twoMailServers + relay + spfAt("news", "mx:relay.example -all"), to: nearest, held: true},
+		{name: "an include", kept: with("include:_spf.example -all") + relay + spfAt("_spf", "mx:relay.example ?all"), to: nearest, held: true},
+		{name: "a redirect", kept: with("redirect=_spf.example") + relay + spfAt("_spf", "mx:relay.example -all"), to: nearest, held: true},
 		{name: "an outside backup", kept: with("mx -all") + "@ MX 20 backup.invalid.\n", to: nearest, held: true},
 		{name: "another zone's mx", kept: twoMailServers, brand: "@ MX 10 mail.example.\n" + mx, to: nearest, held: true},
 		{name: "another zone's host", kept: twoMailServers, brand: spfAt("news", "a:mail.example -all"), to: nearest, held: true},
@@ -110,7 +111,7 @@ func TestEditThatFailsSPF(t *testing.T) {
 		{name: "a second site", kept: oneMailServer + nearest + mx, to: "mail A 198.51.100.25", held: true},
 		{name: "an unlisted third server", kept: twoMailServers + nearest + listed, to: "mail A 198.51.100.26", held: true},
 		{
-			name: "a second site two names away", kept: oneMailServer + nearest + spfAt("_spf", "mx:example") + spfAt("news", "include:_spf.example -all"),
+			name: "a second site two names away", kept: oneMailServer + nearest + relay + spfAt("_spf", "mx:relay.example") + spfAt("news", "include:_spf.example -all"),
 			to: "mail A 198.51.100.25", held: true,
 		},
 		{
@@ -128,12 +129,12 @@ func TestEditThatFailsSPF(t *testing.T) {
 		{name: "listed networks", kept: with("mx ip4:192.0.2.0/24 ip4:198.51.0.0/16 -all"), to: nearest},
 		{name: "a prefix length", kept: oneMailServer + "mail A 192.0.2.26\n" + spfAt("@", "mx/24 -all"), to: steerAt("mail._steer", "answers=1")},
 		{name: "unsteered names", kept: twoMailServers + twoMailHosts + mx, to: nearest},
-		{name: "an include that lists them", kept: with("mx include:brand -all"), brand: spfAt("@", "ip4:192.0.0.0/2 -all"), to: nearest},
+		{name: "an include that lists them", kept: with("mx include:_spf.brand -all"), brand: spfAt("_spf", "ip4:192.0.0.0/2 -all"), to: nearest},
 		{
 			name: "a part of a record that lists them", to: nearest,
-			kept: with("include:_spf.example ip4:192.0.0.0/2 -all") + spfAt("_spf", "mx:example -all"),
+			kept: with("include:_spf.example ip4:192.0.0.0/2 -all") + relay + spfAt("_spf", "mx:relay.example -all"),
 		},
-		{name: "an outside include", kept: with("mx include:_spf.provider.invalid -all"), to: nearest, held: true},
+		{name: "an outside include", kept: with("mx include:_spf.provider.invalid -all"), to: nearest},
 		{name: "an outside include beside a", kept: with("a:mail.example include:_spf.provider.invalid -all"), to: nearest},
 		{name: "an outside host", kept: with("mx a:host.provider.invalid -all"), to: nearest},
 		{name: "a macro", kept: with("mx exists:%{i}.example -all"), to: nearest},
@@ -141,7 +142,8 @@ func TestEditThatFailsSPF(t *testing.T) {
 		{name: "no default", kept: with("mx"), to: nearest},
 		{name: "a domain without mail", kept: with("-all"), to: nearest},
 		{name: "servers that never passed", kept: with("-mx -all"), to: nearest},
-		{name: "a loop", kept: with("mx include:example -all"), to: nearest},
+		{name: "a loop", kept: with("mx include:_spf.example -all") + spfAt("_spf", "include:_spf.example"), to: nearest},
+		{name: "an outside mx", kept: with("mx mx:provider.invalid -all"), to: nearest},
 		{name: "policy and record together", kept: twoMailServers, from: mx, to: listed + nearest},
 		{name: "old fault and new host", kept: twoMailServers + nearest + mx, to: "new A 192.0.2.7"},
 		{name: "old fault and other sender", kept: twoMailServers + nearest, from: mx, to: spfAt("@", "ip4:203.0.113.9 mx ~all")},
@@ -160,7 +162,7 @@ func TestEditThatFailsSPF(t *testing.T) {
 func TestOnlyFileIsHeldForSPF(t *testing.T) {
 	suite.Slow(t)
 	const old, renumbered = "mail A 198.51.100.25\n", "mail A 198.51.100.26\n"
-	listed := spfAt("@", "ip4:192.0.2.25 ip4:198.51.100.25 include:_spf.provider.invalid -all")
+	listed := spfAt("@", "ip4:192.0.2.25 ip4:198.51.100.25 -all")
 	steered := oneMailServer + steerAt("mail._steer", "policy=nearest") + spfAt("@", "mx -all")
 	for _, tt := range []struct {
 		name, kept, from, to string
@@ -174,6 +176,7 @@ func TestOnlyFileIsHeldForSPF(t *testing.T) {
 		{"a host that only receives", twoMailServers + listed, "", "@ MX 20 backup\nbackup A 203.0.113.25", false},
 		{"a host that has never passed", oneMailServer + spfAt("@", "ip4:203.0.113.9 -all"), old, renumbered, false},
 		{"a first record", twoMailServers, "", spfAt("@", "include:_spf.provider.invalid -all"), false},
+		{"an outside include", oneMailServer + strings.Replace(listed, "-all", "include:_spf.provider.invalid -all", 1), old, renumbered, false},
 		{"a neutral record", oneMailServer + strings.Replace(listed, "-all", "?all", 1), old, renumbered, false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -19,6 +19,7 @@ import (
 type view struct {
 	*Inspector
 	candidate publish.Candidate
+	file      string // the name of the candidate's file, if that is being read
 	scope     changeguard.Scope
 	others    *snapshot.Table
 

@@ -9,6 +9,9 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
+
+	"geodns/internal/base/humanize"
 )
 
 // Level says how much is refused. Each level refuses all that the lower ones refuse.
@@ -61,6 +64,15 @@ type Flaw struct {
 	Summary string
 	// ID is the same in each version that has the flaw. Text says where and how it shows.
 	ID, Text string
+	// Causes lists the records that may have to change, with the likeliest first. It may be nil.
+	Causes []Record
+	// Victims lists the names that suffer, if Text does not say so. Decide merges such flaws if they have the same Text.
+	Victims []string
+	// NeedsEdit is true if the flaw counts only when a file or a rollback adds it. Programs pass through it when they split
+	// their updates, and no zone may keep a setting from being narrowed.
+	NeedsEdit bool
+	// SparesNewZone is true if the flaw does not count in a zone's first version.
+	SparesNewZone bool
 	// Broken is the ALIAS or pool whose host has no address, if that is the flaw.
 	Broken string
 	// MissingTarget is the target in wire form, if the flaw is that an ALIAS finds no address in its own zone.
@@ -81,8 +93,29 @@ type Flaw struct {
 	RefusedFrom Level
 }
 
+// Record is a record of a zone, in wire form.
+type Record struct {
+	Zone, Owner string
+	Type        uint16
+	Data        string
+}
+
 // Exists reports whether f is more than a record that all is well.
 func (f Flaw) Exists() bool { return !f.OnlyGrowth || f.Extent > 0 }
+
+// Describe returns what follows "this change". limit is the most bytes of each part that quotes a zone.
+func (f Flaw) Describe(limit int) string {
+	text := f.Summary
+	switch n := len(f.Victims); {
+	case n > namedVictims:
+		text += fmt.Sprintf(" for %d names, such as %s", n, humanize.Clip(strings.Join(f.Victims[:namedVictims], ", "), limit, "..."))
+	case n > 0:
+		text += " for " + humanize.Clip(strings.Join(f.Victims, ", "), limit, "...")
+	}
+	return text + ": " + humanize.Clip(f.Text, limit, "...")
+}
+
+const namedVictims = 3
 
 // Size is how much a zone or a file holds.
 type Size struct {
@@ -129,7 +162,7 @@ type Decision struct {
 
 // Decide judges a change.
 func Decide(c Change, p Policy) Decision {
-	v := Decision{Losses: losses(c, p.ShrinkLimit), Flaws: newFlaws(c)}
+	v := Decision{Losses: losses(c, p.ShrinkLimit), Flaws: mergeVictims(newFlaws(c))}
 	refusesLoss := len(v.Losses) > 0 && p.Refuses(v.Losses[0].RefusedFrom)
 	refusesFlaw := len(v.Flaws) > 0 && p.Refuses(v.Flaws[0].RefusedFrom)
 	v.Refused = refusesLoss || refusesFlaw
@@ -163,7 +196,7 @@ func losses(c Change, limit int) (list []Loss) {
 
 func newFlaws(c Change) (list []Flaw) {
 	key := func(f Flaw) string {
-		if c.NewExpectations && !f.Confirmable { // the text of such a flaw lists what it affects
+		if c.NewExpectations && f.Summary == FailsTest {
 			return f.Text
 		}
 		return f.ID
@@ -174,7 +207,7 @@ func newFlaws(c Change) (list []Flaw) {
 	}
 	firstVersion := len(c.Before.Sizes) == 0 && len(c.After.Sizes) > 0
 	for _, f := range c.After.Flaws {
-		if firstVersion && f.MissingTarget != "" {
+		if firstVersion && (f.SparesNewZone || f.MissingTarget != "") {
 			continue
 		}
 		if slices.ContainsFunc(f.Displaces, func(ns string) bool { return slices.Contains(c.Before.NameServers, ns) }) {
@@ -187,5 +220,20 @@ func newFlaws(c Change) (list []Flaw) {
 		}
 	}
 	slices.SortStableFunc(list, func(a, b Flaw) int { return cmp.Compare(a.RefusedFrom, b.RefusedFrom) })
+	return list
+}
+
+// mergeVictims keeps the first of the flaws that share a cause, and gives it the victims of the others.
+func mergeVictims(flaws []Flaw) (list []Flaw) {
+	first := map[string]int{} // the index in list, by Text
+	for _, f := range flaws {
+		if at, isShared := first[f.Text]; isShared && f.Victims != nil {
+			list[at].Victims = append(list[at].Victims, f.Victims...)
+			continue
+		}
+		first[f.Text] = len(list)
+		f.Victims = slices.Clone(f.Victims)
+		list = append(list, f)
+	}
 	return list
 }

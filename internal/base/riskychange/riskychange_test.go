@@ -12,8 +12,8 @@ func TestDecide(t *testing.T) {
 	flaws := func(list ...Flaw) Version { return Version{Flaws: list} }
 	var (
 		broken    = Flaw{ID: "syntax", Text: "syntax", RefusedFrom: Always}
-		line      = Flaw{ID: "line", Text: "got fra", RefusedFrom: Commits}
-		sameLine  = Flaw{ID: "line", Text: "got nyc", RefusedFrom: Commits}
+		line      = Flaw{Summary: FailsTest, ID: "line", Text: "got fra", RefusedFrom: Commits}
+		sameLine  = Flaw{Summary: FailsTest, ID: "line", Text: "got nyc", RefusedFrom: Commits}
 		elsewhere = Flaw{ID: "elsewhere", Text: "elsewhere", RefusedFrom: Strict}
 		doubt     = Flaw{ID: "doubt", Text: "doubt", RefusedFrom: Never}
 	)

@@ -181,9 +181,17 @@ func (g Grants) cover(z *zone.Zone, name []byte, t wire.Type) bool {
 // NameAddressesOf reports whether a grant that lists names covers the A or AAAA records of a name. Such a
 // key is usually a machine's, whereas a key for the whole zone is a tool's.
 func (g Grants) NameAddressesOf(z *zone.Zone, name []byte) bool {
-	listed := slices.DeleteFunc(slices.Clone(g), func(x Grant) bool { return len(x.Names) == 0 })
-	return listed.cover(z, name, wire.TypeA) || listed.cover(z, name, wire.TypeAAAA)
+	return g.NameRecordsOf(z, name, wire.TypeA) || g.NameRecordsOf(z, name, wire.TypeAAAA)
 }
+
+// NameRecordsOf is like NameAddressesOf for one type.
+func (g Grants) NameRecordsOf(z *zone.Zone, name []byte, t wire.Type) bool {
+	listed := slices.DeleteFunc(slices.Clone(g), func(x Grant) bool { return len(x.Names) == 0 })
+	return listed.cover(z, name, t)
+}
+
+// MayChange reports whether any grant covers a type at a name.
+func (g Grants) MayChange(z *zone.Zone, name []byte, t wire.Type) bool { return g.cover(z, name, t) }
 
 // MayRedirect reports whether a grant covers a type that decides which machines a name leads to.
 func (g Grants) MayRedirect(z *zone.Zone, name []byte) bool {

@@ -1,14 +1,15 @@
-// Package spf parses SPF records (RFC 7208), as far as is needed to tell which addresses and names they refer to.
+// Package spf parses SPF records (RFC 7208).
+//
+// Invariant: a record has a Mistake only if the RFC makes every receiver reject it.
 package spf
 
 import (
+	"bytes"
 	"net/netip"
 	"slices"
-	"strconv"
 	"strings"
 
 	"geodns/internal/dns/wire"
-	"geodns/internal/dns/zonefile"
 )
 
 // Kind is the mechanism of a term, or the modifier redirect.
@@ -16,17 +17,18 @@ type Kind uint8
 
 // Values of Kind.
 const (
-	// Opaque is a term that only a receiver can evaluate: exists, ptr, a macro, or a mistake.
+	// Opaque is a look-up that only a receiver can make: ptr, or a term with a macro.
 	Opaque Kind = iota
 	All
 	Network // ip4 or ip6
 	A
 	MX
+	Exists
 	Include
 	Redirect
 )
 
-// Result is the outcome for a sender that matches a term.
+// Result is the outcome for a sender.
 type Result uint8
 
 // Values of Result.
@@ -36,13 +38,24 @@ const (
 	Neutral
 )
 
+// Record is an SPF record.
+type Record struct {
+	// Terms has the valid terms that receivers can reach, in the order in which they evaluate them.
+	Terms []Term
+	// Mistakes lists the invalid terms. Each gives permerror for all senders, wherever it is (RFC 7208 4.6).
+	Mistakes []Mistake
+}
+
+// Mistake is an invalid term.
+type Mistake struct{ Term, Remedy string }
+
 // Term is one term of a record.
 type Term struct {
 	// Text is in lower case.
 	Text   string
 	Kind   Kind
 	Result Result
-	// Target is the name of an A, MX, Include or Redirect in wire form. It is nil if that is the record's own name.
+	// Target is the name that is looked up, in wire form. It is nil if that is the record's own name, or the term is Opaque.
 	Target []byte
 	// Net belongs to a Network.
 	Net netip.Prefix
@@ -58,96 +71,64 @@ func Is(text []byte) bool {
 	return len(text) >= n && wire.EqualFold(text[:n], []byte(version)) && (len(text) == n || text[n] == ' ')
 }
 
-// Parse returns the terms in the RDATA of a TXT record, in the order in which receivers evaluate them. It returns nil
-// if the record is not an SPF record.
-func Parse(data []byte) (terms []Term) {
+// textOf returns the text in the RDATA of a TXT record, or nil if that is not an SPF record.
+func textOf(data []byte) []byte {
 	// Most TXT records of a large zone are something else, and should cost no copy.
 	if len(data) > len(version) && int(data[0]) >= len(version) && !Is(data[1:1+len(version)]) {
 		return nil
 	}
-	text, _ := wire.JoinText(data)
-	if !Is(text) {
-		return nil
+	if text, _ := wire.JoinText(data); Is(text) {
+		return text
 	}
-	var redirects []Term
-	for _, word := range strings.Fields(strings.ToLower(string(text)))[1:] {
-		if name, ok := strings.CutPrefix(word, "redirect="); ok {
-			redirects = append(redirects, Term{Text: word}.withTarget(Redirect, name))
-		} else if !isModifier(word) {
-			terms = append(terms, parseMechanism(word))
+	return nil
+}
+
+// IsRecord reports whether the RDATA of a TXT record is an SPF record.
+func IsRecord(data []byte) bool { return textOf(data) != nil }
+
+// Select returns the RDATA of the SPF records among packed TXT records.
+func Select(records []byte) (list [][]byte) {
+	for data := range wire.Records(records) {
+		if IsRecord(data) {
+			list = append(list, data)
 		}
 	}
-	return append(terms, redirects...) // a redirect applies only if no mechanism matches (RFC 7208 6.1)
+	return list
+}
+
+// Parse parses the RDATA of a TXT record. ok is false if that is not an SPF record.
+func Parse(data []byte) (r Record, ok bool) {
+	text := textOf(data)
+	if text == nil {
+		return r, false
+	}
+	var p parser
+	// Only a space separates terms, and only ASCII has a case.
+	for word := range bytes.SplitSeq(text[len(version):], []byte(" ")) {
+		if len(word) > 0 {
+			p.add(strings.Map(lowerASCII, string(word)))
+		}
+	}
+	return p.finish(), true
+}
+
+func lowerASCII(r rune) rune {
+	if 'A' <= r && r <= 'Z' {
+		return r - 'A' + 'a'
+	}
+	return r
 }
 
 // NeedsLookups reports whether RDATA is an SPF record whose result depends on other records.
 func NeedsLookups(data []byte) bool {
-	return slices.ContainsFunc(Parse(data), func(t Term) bool { return t.Kind == A || t.Kind == MX || t.Target != nil })
-}
-
-func isModifier(word string) bool {
-	name, _, ok := strings.Cut(word, "=")
-	return ok && !strings.ContainsAny(name, ":/")
-}
-
-func parseMechanism(word string) Term {
-	t := Term{Text: word}
-	switch word[0] {
-	case '-', '~':
-		t.Result = Fail
-	case '?':
-		t.Result = Neutral
-	}
-	spec, lengths, hasLengths := strings.Cut(strings.TrimLeft(word, "+-~?"), "/")
-	if hasLengths {
-		lengths = "/" + lengths
-	}
-	mechanism, arg, named := strings.Cut(spec, ":")
-	switch mechanism {
-	case "all":
-		t.Kind = All
-	case "ip4", "ip6":
-		if a, err := netip.ParseAddr(arg); err == nil {
-			t.Kind = Network
-			t.Net = netip.PrefixFrom(a, parseLength(lengths, a.BitLen()))
-		}
-	case "include":
-		return t.withTarget(Include, arg)
-	case "a", "mx":
-		four, six, _ := strings.Cut(lengths, "//")
-		t.bits4, t.bits6 = parseLength(four, 32), parseLength(six, 128)
-		if t.Kind = A; mechanism == "mx" {
-			t.Kind = MX
-		}
-		if named {
-			return t.withTarget(t.Kind, arg)
-		}
-	}
-	return t
-}
-
-func parseLength(text string, whole int) int {
-	if n, err := strconv.Atoi(strings.TrimPrefix(text, "/")); err == nil {
-		return n
-	}
-	return whole
-}
-
-func (t Term) withTarget(k Kind, name string) Term {
-	t.Kind = Opaque
-	if name == "" || strings.Contains(name, "%") {
-		return t
-	}
-	if t.Target, _ = zonefile.ParseName(name, []byte{0}); t.Target != nil {
-		t.Kind = k
-	}
-	return t
+	r, _ := Parse(data)
+	return slices.ContainsFunc(r.Terms, func(t Term) bool { return t.Kind == A || t.Kind == MX || t.Target != nil })
 }
 
 // Around returns the senders that an A or MX matches if its name has the address a.
 func (t *Term) Around(a netip.Addr) netip.Prefix {
 	if a.Is4() {
-		return netip.PrefixFrom(a, t.bits4)
+		return netip.PrefixFrom(a, t.bits4).Masked()
 	}
-	return netip.PrefixFrom(a, t.bits6)
+	return netip.PrefixFrom(a, t.bits6).Masked()
 }

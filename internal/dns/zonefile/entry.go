@@ -22,6 +22,14 @@ func (e *Entry) OwnerOrigin() []byte {
 	return e.p.ownerOrigin
 }
 
+// HasRelativeOwner reports whether the record's owner is written without a trailing dot.
+func (e *Entry) HasRelativeOwner() bool {
+	if e.p.released != nil {
+		return e.p.released.isRelative
+	}
+	return e.p.isRelative
+}
+
 // TargetOrigin is like OwnerOrigin for a record whose last field is a name.
 func (e *Entry) TargetOrigin() []byte {
 	if e.p.released != nil {
@@ -32,6 +40,12 @@ func (e *Entry) TargetOrigin() []byte {
 		return nil
 	}
 	return e.p.completingOrigin(&toks[len(toks)-1])
+}
+
+// HasGluedComment reports whether quoted text is followed by a comment in another language's style, which becomes part of it.
+func (e *Entry) HasGluedComment() bool {
+	comment := e.p.hashComment()
+	return comment != nil && slices.ContainsFunc(e.p.lx.toks, func(t token) bool { return t.quoted && t.start < comment.start })
 }
 
 // IsProxied reports whether the record has a comment with which an export marks that Cloudflare proxies it.

@@ -62,6 +62,8 @@ type harm struct {
 	needs int
 	// earlier is the part of a loss that is already served, or nil.
 	earlier *harm
+	// record is as in publish.RiskError.
+	record *publish.Record
 	// moves is set if the harm is that failovers are emptied or moved.
 	moves []moves.Move
 }
@@ -80,7 +82,7 @@ func (j *Judge) Review(p *publish.Proposal) (served func(), err error) {
 	t := j.tallyFor(p, r)
 	size := t.sizeAfter(p, names)
 	scope := t.scope(p, r)
-	scope.Neighbours = j.neighbours.affected(p.After.Others(), p.After.Zone, scope, r, limitPointers(p))
+	scope.Neighbours = j.neighbours.affected(p.After.Others(), p.After.Zone, scope, r, limitPointers(p, names))
 	j.spareNeighbours(p, scope.Neighbours)
 	scope.Empties = empties(p, scope)
 
@@ -164,6 +166,7 @@ func (j *Judge) inspect(p *publish.Proposal, scope Scope) (c riskychange.Change)
 	c.After.Flaws = j.inspector.Flaws(p.After, file, scope)
 	c.After.Flaws = slices.DeleteFunc(c.After.Flaws, func(f riskychange.Flaw) bool { return j.awaitsTarget(p, f) })
 	if p.Kind == publish.KindUpdate { // it cannot be forced, and a mail server must be able to register its address
+		c.After.Flaws = slices.DeleteFunc(c.After.Flaws, func(f riskychange.Flaw) bool { return f.NeedsEdit })
 		for i := range c.After.Flaws {
 			c.After.Flaws[i].Extent = 0
 		}
@@ -190,6 +193,7 @@ func fileOf(p *publish.Proposal) string {
 func (j *Judge) flawHarm(p *publish.Proposal, scope Scope, flaws []riskychange.Flaw) *harm {
 	first := flaws[0]
 	h := &harm{id: first.ID, text: describeFlaws(flaws), summary: first.Summary, good: p.Before.Zone.Serial()}
+	h.record = findCause(first, scope)
 	added := map[string]int{} // the extents
 	for _, f := range flaws {
 		added[f.ID] = f.Extent
@@ -209,9 +213,19 @@ func (j *Judge) flawHarm(p *publish.Proposal, scope Scope, flaws []riskychange.F
 	return h
 }
 
+// findCause returns the record that the author must look at, or nil. It prefers one that the change has touched.
+func findCause(f riskychange.Flaw, scope Scope) *publish.Record {
+	if f.Causes == nil {
+		return nil
+	}
+	isTouched := func(r riskychange.Record) bool { return slices.Contains(scope.Names, r.Owner) }
+	r := f.Causes[max(slices.IndexFunc(f.Causes, isTouched), 0)]
+	return &publish.Record{Zone: wire.Domain(r.Zone), Owner: []byte(r.Owner), Type: wire.Type(r.Type), Data: []byte(r.Data)}
+}
+
 // describeFlaws returns what follows "this change".
 func describeFlaws(flaws []riskychange.Flaw) string {
-	text := flaws[0].Summary + ": " + humanize.Clip(flaws[0].Text, maxQuoted, "...")
+	text := flaws[0].Describe(maxQuoted)
 	if len(flaws) > 1 {
 		text += fmt.Sprintf(" (and %d more)", len(flaws)-1)
 	}
@@ -224,7 +238,7 @@ const maxQuoted = 240
 // refuse names all harms, because one confirmation accepts them all. faulty is as in publish.RiskError.
 func (j *Judge) refuse(p *publish.Proposal, harms []*harm, faulty bool) error {
 	h := harms[0]
-	e := &publish.RiskError{Harm: h.text, Summary: h.summary, Faulty: faulty}
+	e := &publish.RiskError{Harm: h.text, Summary: h.summary, Faulty: faulty, Record: h.record}
 	for _, other := range harms[1:] {
 		e.Harm += "; it also " + other.text
 	}

@@ -29,9 +29,11 @@ func (j *Judge) policyOf(isPulled bool) riskychange.Policy {
 }
 
 // limitPointers returns how many pointers to one name are examined. No sample suffices for a commit, which must pass each zone's
-// expectations, or beside a held zone, which may be the only one that has not followed the change.
-func limitPointers(p *publish.Proposal) int {
-	if p.Gate != publish.Unpulled || len(p.Held) > 0 {
+// expectations, or beside a held zone, which may be the only one that has not followed the change. Nor does one for
+// an edited SPF record, which may take only one of the domains that include it over the limit of look-ups.
+func limitPointers(p *publish.Proposal, names nameSet) int {
+	editsSPF := p.Kind != publish.KindUpdate && changesSPF(p.Before.Zone, p.After.Zone, names)
+	if p.Gate != publish.Unpulled || len(p.Held) > 0 || editsSPF {
 		return math.MaxInt
 	}
 	return maxPointers

@@ -1,6 +1,9 @@
 package changeguard
 
 import (
+	"bytes"
+	"slices"
+
 	"geodns/internal/dns/spf"
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
@@ -128,12 +131,24 @@ func (r *targetReader) each(owner []byte, s *zone.RRset, f func(target []byte)) 
 
 func eachSPFTarget(s *zone.RRset, f func(target []byte)) {
 	for data := range wire.Records(s.Records) {
-		for _, t := range spf.Parse(data) {
+		record, _ := spf.Parse(data)
+		for _, t := range record.Terms {
 			if t.Target != nil {
 				f(t.Target)
 			}
 		}
 	}
+}
+
+// changesSPF reports whether the SPF records of some names differ between two versions of a zone.
+func changesSPF(before, after *zone.Zone, names nameSet) bool {
+	for name := range names {
+		was := spf.Select(before.Set([]byte(name), wire.TypeTXT).Records)
+		if !slices.EqualFunc(was, spf.Select(after.Set([]byte(name), wire.TypeTXT).Records), bytes.Equal) {
+			return true
+		}
+	}
+	return false
 }
 
 // steeringTargets returns the names that a steering record refers to. Some may be empty. Errors are ignored,

@@ -201,6 +201,8 @@ func (n *neighbours) readZone(was, z *zone.Zone) {
 			switch {
 			case s.Type == wire.TypeDNAME: // even within this zone, it also points to the children below its target
 				n.pointers.add(target, pointer{apex, string(owner)})
+			case kindOf(z, owner, s.Type) == wire.TypeSPF: // within this zone too, because the included record may include another zone's
+				n.pointers.add(target, pointer{apex, string(owner)})
 			case z.Contains(target) && len(n.zoneOf(target)) == len(apex): // it is in this zone, and not in a child
 			case s.Type == wire.TypeTXT && bytes.HasPrefix(target, []byte(siteLabel)): // a with=
 				n.pointers.add(target, pointer{apex: apex})

@@ -153,7 +153,8 @@ func (s *Setup) shareMail(first *zone.Zone, served []*zone.Zone) {
 
 // findAllTerm returns how an SPF record treats the senders that it does not list.
 func findAllTerm(data []byte) string {
-	for _, term := range spf.Parse(data) {
+	record, _ := spf.Parse(data)
+	for _, term := range record.Terms {
 		if term.Kind == spf.All {
 			return term.Text
 		}
