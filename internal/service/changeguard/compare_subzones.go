@@ -132,7 +132,7 @@ func (c *comparison) compareChain(child wire.Domain) {
 		return // a private zone needs no delegation, but half of a commit must not take one away
 	}
 	c.add(loss{
-		kind: undelegated, victim: string(child), other: parent, involved: involved, refusedFrom: riskychange.Commits,
+		kind: undelegated, victim: string(child), other: parent, involved: involved, refusedFrom: riskychange.Strict,
 		lastsIn: func(w *world) bool { return w.findSignedParent(child) != "" },
 	})
 }

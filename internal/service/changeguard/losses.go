@@ -151,11 +151,11 @@ func (l *loss) summary() string {
 func (l *loss) advise(w problem.Workflow) string {
 	switch l.kind {
 	case hiddenName:
-		return w.Apply("copy those records into the new zone, or delete them from " + l.other.String() + ",")
+		return w.Apply("move those records into the new zone")
 	case undelegated:
 		return w.Apply("add NS records for " + wire.NameString([]byte(l.victim)) + " to " + l.other.String())
 	}
-	return w.Apply("give the target its records, or correct or delete what points to it,")
+	return w.Apply("add the target or change each record that points to it")
 }
 
 // findRecord returns the record that the author must look at, or nil.

@@ -299,11 +299,11 @@ func newPullTerminalWithCustomer(t *testing.T, settings string) pullTerminal {
 func TestPullHoldsPointersToNowhere(t *testing.T) {
 	term := newPullTerminalWithCustomer(t, "")
 	for _, typo := range []string{"s/CNAME www/CNAME wwww/", "/CNAME/s/[.]$//", "s/CNAME www./CNAME /", "s/ALIAS web/ALIAS wwb/"} {
-		term.holds(`push 'sed -i "`+typo+`" $shop'`, "empties a name")
+		term.holds(`push 'sed -i "`+typo+`" $shop'`, "shop.example. without the target")
 		term.Expect("shop; shop www", "192.0.2.5\nwww.example.org.")
 		term.accepts(`push 'git revert -n HEAD'`)
 	}
-	term.holds(`push 'printf "$head@ ALIAS wwb.example.org.\n" > zones/new.example.zone'`, "new.example. would lead to wwb.example.org.")
+	term.holds(`push 'printf "$head@ ALIAS wwb.example.org.\n" > zones/new.example.zone'`, "new.example. without the target wwb.example.org.")
 	term.accepts(`push 'echo "wwb A 192.0.2.6" >> $zone; echo "soon CNAME later.example.org." >> $shop'`)
 	term.holds(`push 'printf "$head" > zones/eu.example.org.zone'`, "hides web.eu.example.org.")
 	term.Expect("shop", "192.0.2.5")
