@@ -207,8 +207,7 @@ func (r *rehearsal) acceptZones(files []*zonedir.Result, rest publish.Rest) {
 }
 
 func describeHold(file *zonedir.Result) review.Hold {
-	h := review.Hold{Zone: file.Apex.String(), Reason: "the zone would be removed, because its file is gone"}
-	h.Command = publish.ConfirmCommand(h.Zone)
+	h := review.Hold{Zone: file.Apex.String(), Reason: "the zone would be removed, because its file is gone", Command: file.Confirm()}
 	if i := slices.IndexFunc(file.Findings, func(f zonefile.Finding) bool { return f.Severity == zonefile.Error }); !file.Missing {
 		h.Reason = file.Findings[i].Message
 	}

@@ -54,7 +54,7 @@ type Hold struct {
 	Command string `json:"command"`
 	// EachServer is true if every server needs the command, and not only the primary.
 	EachServer bool `json:"each-server"`
-	// Flawed is true if the change breaks a check or a test. geodns pull rejects most such commits.
+	// Flawed is true if the change has a mistake, so that geodns pull will fail.
 	Flawed bool `json:"flawed"`
 }
 

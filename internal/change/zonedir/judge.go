@@ -112,6 +112,14 @@ func (r *Result) IsFaulty() bool {
 	return r.Broken() && rule != RuleSerial && rule != RuleSecondary
 }
 
+// Confirm returns the command that applies a held change. A change that waits for a removal would do harm without it.
+func (r *Result) Confirm() string {
+	if r.Risk != nil && r.Risk.Removal != "" && !r.Shrunk {
+		return publish.ConfirmCommand(r.Risk.Removal.String())
+	}
+	return publish.ConfirmCommand(r.Apex.String())
+}
+
 // Refuse rejects the zone in r and records the reason.
 func (r *Result) Refuse(rule, message, remedy string) {
 	r.problem(rule, message, remedy)

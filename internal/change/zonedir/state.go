@@ -22,6 +22,7 @@ type State struct {
 	// Broken is when the file was first refused, or zero if it is accepted.
 	Broken   time.Time
 	Held     bool             // see Result
+	Confirm  string           // Result.Confirm, if Held is true
 	Faulty   bool             // see Result.IsFaulty
 	KnockOn  bool             // the refusal may only be the result of another zone's
 	Waits    bool             // another version of another zone may end the refusal
@@ -118,7 +119,9 @@ func (s *states) note(name string, r *Result) {
 		s.counts.Loads++
 	} else {
 		st.Broken = now
-		st.Held = r.Held
+		if st.Held = r.Held; r.Held {
+			st.Confirm = r.Confirm()
+		}
 		st.Faulty = r.IsFaulty()
 		st.KnockOn = r.knockOn
 		st.Waits = r.Needs != nil || r.Risk != nil

@@ -92,6 +92,7 @@ func (j *Judge) holdForLosses(o *publish.Outcome, apex wire.Domain, losses []los
 	awaited := losses[0].awaited
 	e.Harm, e.Summary, e.Partial = describeLosses(losses, "would leave"), "needs a zone that is held", true
 	if slices.Contains(o.Missing, awaited) {
+		e.Removal = awaited
 		e.Harm += ", while the removal of " + awaited.String() + " is held"
 		e.Remedy = "restore the file of " + awaited.String() + ", or apply both changes with " + publish.ConfirmCommand(awaited.String())
 		return e

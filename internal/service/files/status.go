@@ -9,7 +9,6 @@ import (
 
 	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
-	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
@@ -31,7 +30,7 @@ func (ld *Loader) ZoneOf(s *zonedir.State) control.Zone {
 	}
 	served := ld.FillFromServed(&z)
 	if s.Held && z.Name != "" {
-		z.Confirm = publish.ConfirmCommand(z.Name)
+		z.Confirm = s.Confirm
 	}
 	for _, p := range ld.rollbackWarning(zonefile.Apex(z.Name)) {
 		z.Differs = p.String()

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"path"
 	"regexp"
 	"slices"
@@ -37,6 +38,10 @@ func (c *company) commit(mayHold ...string) {
 		}
 	}
 	for _, h := range diff.Holds {
+		confirmsRemoval := func(zone string) bool { return strings.Contains(h.Command, " "+zone+". ") && zone+"." != h.Zone }
+		if c.signed && h.Zone == mainZone+"." && slices.ContainsFunc(mayHold, confirmsRemoval) {
+			continue // a signed parent waits for the removal of its child, and needs no command of its own
+		}
 		if !slices.Contains(mayHold, strings.TrimSuffix(h.Zone, ".")) {
 			c.t.Fatalf("geodns diff foretells %+v, want holds only of %v", h, mayHold)
 		}
@@ -185,6 +190,32 @@ func (c *company) addDomain() {
 func (c *company) addChild() {
 	zone := fmt.Sprintf("lab%d.%s", c.nextNumber(), mainZone)
 	c.writeZone(zone, c.makeHosts(3)...)
+	c.Clone.Append(c.ZoneFile, c.makeNS(zone)...)
+	c.commit()
+}
+
+// renameShared gives a new name to a host that all zones point to.
+func (c *company) renameShared() {
+	host := fmt.Sprintf("shared%d.%s.", c.nextNumber(), mainZone)
+	c.cutLines(c.ZoneFile, `shared\d+\..*`)
+	c.Clone.Append(c.ZoneFile, host+" A 203.0.113.99")
+	for _, file := range append(c.listFiles("shop*.zone"), c.ZoneFile) {
+		c.cutLines(file, `files CNAME .*`)
+		c.Clone.Append(file, "files CNAME "+host)
+	}
+	c.commit()
+}
+
+// splitChild moves some hosts of the main zone into a zone of their own.
+func (c *company) splitChild() {
+	zone := fmt.Sprintf("lab%d.%s", c.nextNumber(), mainZone)
+	hosts := []string{"db." + zone + ". A 203.0.113.97", "ci." + zone + ". A 203.0.113.98"}
+	c.Clone.Append(c.ZoneFile, hosts...)
+	c.commit()
+	c.judge()
+	c.cutLines(c.ZoneFile, `\w+\.`+zone+`\. A .*`)
+	c.writeZone(zone, hosts...)
+	maps.DeleteFunc(c.asked, func(q question, _ bool) bool { return strings.HasSuffix(q.name, "."+zone+".") }) // the child answers them now
 	c.Clone.Append(c.ZoneFile, c.makeNS(zone)...)
 	c.commit()
 }

@@ -191,6 +191,9 @@ func TestMergeIsAppliedWhole(t *testing.T) {
 		s.expectStatus("while the removal of lab.example.org. is held")
 		s.server.Restart()
 		s.expectStatus("while the removal of lab.example.org. is held")
+		if status, _ := s.server.Run("status"); strings.Contains(status, "reload example.org.") {
+			s.Errorf("the status advises a command that would make the subzone bogus:\n%s", status)
+		}
 		s.expect("db."+lab, address, "new."+hub, "NXDOMAIN")
 
 		s.server.MustRun("zone", "reload", lab, "--force")
