@@ -70,9 +70,7 @@ func (zs *zoneSet) expandAliases(c *checker) {
 	}
 	dynamic := c.o.Dynamic != nil && c.o.Dynamic(text(c.z.apex)) // only a server knows what updates have added
 	if len(problems) > 0 && !dynamic {
-		for _, owner := range outcome.Owners {
-			zs.findMissingTargets(c, c.zone, owner)
-		}
+		zs.findMissingTargets(c, c.zone, outcome.Owners)
 	}
 	c.aliasUse = aliasUse{names: aliases.Namer(slices.Collect(maps.Keys(outcome.Outside))), failed: expanded == nil}
 	if expanded != nil {
@@ -83,10 +81,10 @@ func (zs *zoneSet) expandAliases(c *checker) {
 	}
 }
 
-// findMissingTargets notes the targets of an ALIAS that end without an address in z, the zone of c. The name
-// then has no addresses from them, or keeps old ones that nothing steers.
-func (zs *zoneSet) findMissingTargets(c *checker, z *zone.Zone, owner string) {
-	outcome := aliases.Expand(z, nil, []string{owner}, aliasSources{}) // all other zones count as having addresses
+// findMissingTargets notes the targets of some aliases that end without an address in z, the zone of c. Such a name
+// has no addresses from them, or keeps old ones that nothing steers. owners is sorted.
+func (zs *zoneSet) findMissingTargets(c *checker, z *zone.Zone, owners []string) {
+	outcome := aliases.Expand(z, nil, owners, aliasSources{}) // all other zones count as having addresses
 	for i := range outcome.Problems {
 		p := &outcome.Problems[i]
 		if p.Rule != aliases.RuleEmpty {

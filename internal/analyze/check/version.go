@@ -42,8 +42,8 @@ func Names(z *zone.Zone, names []string, others ZoneFinder, o *Options) []riskyc
 		zs.servedName(c, n)
 		clear(c.counts) // a flaw must not depend on which other names are asked for
 	}
-	for _, owner := range aliasOwners(z, names) {
-		zs.findMissingTargets(c, z, owner)
+	if owners := aliasOwners(z, names); owners != nil {
+		zs.findMissingTargets(c, z, owners)
 	}
 	return c.flaws()
 }
