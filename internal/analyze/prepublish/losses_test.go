@@ -199,6 +199,14 @@ func TestRecordLosesItsTarget(t *testing.T) {
 			before: tree{"example": "*.apps A 192.0.2.2", "a": "www CNAME a.apps.example."}, after: tree{"example": ""}, held: "example", faulty: "example",
 		},
 		{
+			name:   "a wildcard in the zone is deleted",
+			before: tree{"example": "*.apps ALIAS ns1|www CNAME a.b.apps"}, after: tree{"example": "www CNAME a.b.apps"}, held: "example", faulty: "example",
+		},
+		{
+			name:   "an ALIAS to another server is deleted",
+			before: tree{"example": "@ ALIAS cdn.test.|www CNAME @"}, after: tree{"example": "www CNAME @"}, held: "example", faulty: "example",
+		},
+		{
 			name:   "a new name blocks a wildcard",
 			before: tree{"example": "*.apps A 192.0.2.2", "a": "www CNAME a.apps.example."},
 			after:  tree{"example": "*.apps A 192.0.2.2|x.a.apps TXT y"}, held: "example", faulty: "example",

@@ -78,7 +78,7 @@ func (j *Judge) Review(p *publish.Proposal) (served func(), err error) {
 	}
 	// Only the names that the change can affect are inspected, so that an update need not read the whole zone.
 	names := changedNames(p)
-	r := reachOf(p, names)
+	r := reachOf(p.Before.Zone, p.After.Zone, names)
 	t := j.tallyFor(p, r)
 	size := t.sizeAfter(p, names)
 	scope := t.scope(p, r)

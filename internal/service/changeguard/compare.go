@@ -28,7 +28,8 @@ type comparison struct {
 	inbound *links[pointer]
 
 	changed, held, removed map[wire.Domain]bool
-	undone                 map[wire.Domain]*world // see undo
+	undone                 map[wire.Domain]*world  // see undo
+	edited                 map[wire.Domain]nameSet // see listEdited
 	pools                  map[wire.Domain]poolUsers
 	additions              map[wire.Domain]map[string]bool // see isFromUpdate
 	losses                 []loss
@@ -68,16 +69,18 @@ func findLosses(o *publish.Outcome, before *world, inbound *links[pointer]) []lo
 	c := &comparison{
 		Outcome: o, before: before, inbound: inbound,
 		changed: setOf(o.Changed), held: setOf(slices.Concat(o.Held, o.Missing)), removed: setOf(o.Removed),
+		edited: map[wire.Domain]nameSet{},
 		undone: map[wire.Domain]*world{}, pools: map[wire.Domain]poolUsers{}, additions: map[wire.Domain]map[string]bool{},
 	}
 	c.after = c.buildAfter()
 	for _, apex := range o.Changed {
 		z, old := versionIn(c.after.zones, apex), versionIn(o.Before, apex)
-		c.compareOwnLinks(z, old)
 		c.compareInboundLinks(apex)
 		if old == nil {
+			c.compareNewLinks(z)
 			c.compareTakenNames(z)
 		} else {
+			c.compareOwnLinks(z, old)
 			c.compareDelegations(z, old)
 		}
 	}
@@ -104,13 +107,21 @@ func (c *comparison) buildAfter() *world {
 	for _, apex := range c.Changed {
 		z, old := versionIn(c.After, apex), versionIn(c.Before, apex)
 		if old != nil && z.Signed() {
-			signed.Put = append(signed.Put, snapshot.Serve(DropOrphans(z, slices.Collect(maps.Keys(changedBetween(old, z))))))
+			signed.Put = append(signed.Put, snapshot.Serve(DropOrphans(z, slices.Collect(maps.Keys(c.listEdited(apex))))))
 		}
 	}
 	w := *c.before
 	w.zones = c.After
 	w.awaited = setOf(lists.Filter(c.Held, func(apex wire.Domain) bool { return c.After.Named(apex) == nil }))
 	return w.with(signed)
+}
+
+// listEdited returns the names whose records differ between the two versions of a zone.
+func (c *comparison) listEdited(apex wire.Domain) nameSet {
+	if c.edited[apex] == nil {
+		c.edited[apex] = changedBetween(versionIn(c.Before, apex), versionIn(c.After, apex))
+	}
+	return c.edited[apex]
 }
 
 // add notes a loss, and decides which changes it holds.

@@ -100,10 +100,10 @@ func (c *comparison) compareHandedNames(child wire.Domain) {
 	if was == nil {
 		return
 	}
-	for _, name := range slices.Sorted(maps.Keys(changedBetween(was, parent))) {
+	for _, name := range slices.Sorted(maps.Keys(c.listEdited(parent.Domain()))) {
 		owner := []byte(name)
 		isDeleted := HasOwnRecords(was, owner) && !HasOwnRecords(parent, owner)
-		asked := (&link{apex: was.Domain(), owner: owner}).name()
+		asked := nameOfOwner(was.Domain(), owner)
 		if wire.Below(asked, []byte(child)) && (isDeleted || redirects(parent, owner)) {
 			involved := []wire.Domain{parent.Domain(), child}
 			c.add(loss{kind: handedOver, victim: string(asked), other: child, involved: involved, blamed: involved[:1]})
@@ -113,7 +113,7 @@ func (c *comparison) compareHandedNames(child wire.Domain) {
 
 // compareDelegations judges the served zones whose delegations a change removes.
 func (c *comparison) compareDelegations(z, old *zone.Zone) {
-	for _, name := range slices.Sorted(maps.Keys(changedBetween(old, z))) {
+	for _, name := range slices.Sorted(maps.Keys(c.listEdited(z.Domain()))) {
 		child := wire.Domain(name)
 		if child != z.Domain() && c.Before.Named(child) != nil && redirects(old, []byte(name)) {
 			c.compareChain(child)

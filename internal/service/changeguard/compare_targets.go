@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"maps"
 	"slices"
+	"strings"
 
 	"geodns/internal/base/riskychange"
 	"geodns/internal/dns/acme"
@@ -73,17 +74,19 @@ func (p *link) findIn(z *zone.Zone) (rr wire.RR, found bool) {
 	return rr, false
 }
 
-// name returns the name that clients ask for. An ALIAS is stored below it.
-func (p *link) name() []byte {
-	if rel, ok := alias.OwnerOf(p.owner[:len(p.owner)-len(p.apex)], steertxt.AliasLabels); ok {
-		return slices.Concat(rel, []byte(p.apex))
+func (p *link) name() []byte { return nameOfOwner(p.apex, p.owner) }
+
+// nameOfOwner returns the name that clients ask for to get the records of an owner. An ALIAS is stored below that name.
+func nameOfOwner(apex wire.Domain, owner []byte) []byte {
+	if rel, ok := alias.OwnerOf(owner[:len(owner)-len(apex)], steertxt.AliasLabels); ok {
+		return slices.Concat(rel, []byte(apex))
 	}
-	return p.owner
+	return owner
 }
 
-// compareOwnLinks judges all links of a changed zone. old is nil for a new zone.
-func (c *comparison) compareOwnLinks(z, old *zone.Zone) {
-	if old == nil && !c.Pulled[z.Domain()] {
+// compareNewLinks judges the links of a new zone.
+func (c *comparison) compareNewLinks(z *zone.Zone) {
+	if !c.Pulled[z.Domain()] {
 		return // it has nothing to lose, and without a commit its targets may arrive later
 	}
 	targets := readTargets(z)
@@ -92,7 +95,48 @@ func (c *comparison) compareOwnLinks(z, old *zone.Zone) {
 	}
 }
 
-// compareInboundLinks judges the links of unchanged zones into a changed one. A target that keeps its answer costs one
+// compareOwnLinks judges the links at a zone's edited names, and those to names in the zone whose answers change.
+func (c *comparison) compareOwnLinks(z, old *zone.Zone) {
+	targets, edited := readTargets(z), c.listEdited(z.Domain())
+	edited.each(z, func(owner []byte, s *zone.RRset) { targets.eachLink(owner, s, c.compareLink) })
+	r := reachOf(old, z, edited)
+	altered := nameSet{}
+	for name := range r.names {
+		if asked := nameOfOwner(z.Domain(), []byte(name)); !c.keepsAnswer(asked) {
+			altered[string(asked)] = true
+		}
+	}
+	subtrees := nameSet{}
+	for name := range altered {
+		if parent, isWildcard := strings.CutPrefix(name, wildcardLabel); isWildcard { // it may be an ALIAS, which r omits
+			subtrees[parent] = true
+		}
+	}
+	for _, name := range r.subtrees {
+		subtrees[name] = true
+	}
+	if len(altered)+len(subtrees) == 0 {
+		return
+	}
+	for owner, s := range z.Each {
+		targets.eachLink(owner, s, func(p link) {
+			if altered[string(p.target)] || subtrees.hasAncestorOf(p.target) {
+				c.compareLink(p)
+			}
+		})
+	}
+}
+
+func (names nameSet) hasAncestorOf(name []byte) bool {
+	for ; name != nil && len(names) > 0; name = wire.Parent(name) {
+		if names[string(name)] {
+			return true
+		}
+	}
+	return false
+}
+
+// compareInboundLinks judges the links of other zones into a changed one. A target that keeps its answer costs one
 // look-up, however many zones share it.
 func (c *comparison) compareInboundLinks(apex wire.Domain) {
 	if closestZone(c.Before, []byte(apex)) == nil {
@@ -105,7 +149,8 @@ func (c *comparison) compareInboundLinks(apex wire.Domain) {
 		}
 		for _, from := range slices.SortedFunc(maps.Keys(pointers), comparePointers) {
 			z := versionIn(c.After, from.apex)
-			if z == nil || c.changed[from.apex] || from.owner == "" {
+			isNew := c.Before.Named(from.apex) == nil // see compareNewLinks
+			if z == nil || isNew || from.owner == "" {
 				continue
 			}
 			nameSet{from.owner: true}.each(z, func(owner []byte, s *zone.RRset) {

@@ -53,7 +53,7 @@ func TestOnlySomePoliciesConcernAllMail(t *testing.T) {
 		p := &publish.Proposal{Kind: publish.KindUpdate}
 		p.Before.Zone = parse(t, records)
 		p.After.Zone = parse(t, records+`mx._steer TXT "v=steer2; policy=all; check=none; `+tags+`"`+"\n")
-		if got := newTally(p.Before.Zone, nil).scope(p, reachOf(p, changedNames(p))).Mail; len(got) != want {
+		if got := newTally(p.Before.Zone, nil).scope(p, reachOf(p.Before.Zone, p.After.Zone, changedNames(p))).Mail; len(got) != want {
 			t.Errorf("a policy with %q concerns the mail of %q, want that of %d names", tags, got, want)
 		}
 	}

@@ -47,8 +47,7 @@ type reach struct {
 	reroutesMail bool
 }
 
-func reachOf(p *publish.Proposal, changed nameSet) reach {
-	before, after := p.Before.Zone, p.After.Zone
+func reachOf(before, after *zone.Zone, changed nameSet) reach {
 	r := reach{names: maps.Clone(changed)}
 	for name := range changed {
 		owner := []byte(name)
