@@ -2,6 +2,9 @@
 // that zone and those that it would break, and no other. No faulty version may be served, and no name may be emptied.
 //
 // GEODNS_TEST_ACTS='typo:hub rename restart mend' replaces the drawn acts.
+//
+// The tests in outside_test.go have no model of the holds. They ask a validating unbound and pyspf what clients get, and have
+// acts of their own, so choose one test with -run.
 package faultyzones
 
 import (
