@@ -102,7 +102,9 @@ func brokenFlaws(domain []byte, faults []*spfFault, read []*spfRecord) []riskych
 		AcrossZones: true, NeedsEdit: true, SparesNewZone: true, RefusedFrom: riskychange.Commits,
 	}
 	for _, f := range faults {
-		flaw.Extent += f.weight()
+		if f.weight() == worst.weight() { // a lesser fault harms no further sender
+			flaw.Extent += f.weight()
+		}
 	}
 	flaw.Causes = []riskychange.Record{worst.in.home.cause(worst.in.owner, wire.TypeTXT, worst.data)}
 	for _, rec := range read {

@@ -79,6 +79,7 @@ func TestEditThatBreaksSPF(t *testing.T) {
 		{name: "an old typo and a new host", kept: typo, to: "new A 192.0.2.7"},
 		{name: "an old typo and a new sender", from: typo, to: strings.Replace(typo, "-all", "ip4:192.0.2.26 -all", 1)},
 		{name: "another zone's old typo", brand: spfAt("@", "include:_spf.example -al"), from: shared, to: spfAt("_spf", "ip4:192.0.2.26")},
+		{name: "an eleventh look-up beside an old typo", brand: spfAt("@", lookups(9)+"include:_spf.example -al"), from: shared, to: spfAt("_spf", lookups(1))},
 		{name: "half a repair", from: spfAt("@", "inlcude:_spf.example -al"), to: includer},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
