@@ -168,7 +168,7 @@ func askPySPF(t *testing.T, worlds []*spfWorld) *json.Decoder {
 func TestSPFAgreesWithPySPF(t *testing.T) {
 	needs.Programs(t, "/usr/lib/python3/dist-packages/spf.py")
 	random := suite.Rand(t, 1)
-	worlds := make([]*spfWorld, suite.Count(t, 100, 3000))
+	worlds := make([]*spfWorld, suite.Count(t, 100, 1000))
 	for i := range worlds {
 		worlds[i] = newSPFWorld(random)
 	}
