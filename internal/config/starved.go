@@ -6,6 +6,7 @@ import (
 
 	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
+	"geodns/internal/base/netlist"
 )
 
 // If "*" is private, the peers of the top-level transfer get no zone. A hidden primary needs the opposite, so the
@@ -18,13 +19,17 @@ const StarvedRemedy = `on a hidden primary, copy the top-level transfer under "*
 // StarvedPeers returns the peers of the top-level transfer that are not known to get any zone, unless "*" says that this is meant.
 func (c *Config) StarvedPeers() []Peer {
 	all := c.SettingsOf("*.")
-	isOpen := func(z Zone) bool { return z.isOpen() && z.Name != c.Catalog.Produce }
+	isOpen := func(z Zone) bool {
+		return z.Name != c.Catalog.Produce && (!z.Private || netlist.HasWholeFamily(z.QueryAllow))
+	}
 	if !all.Private || all.hasTransfer || slices.ContainsFunc(c.ZoneList, isOpen) {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(c.Transfer.Allow), func(p Peer) bool {
 		isListed := slices.ContainsFunc(c.ZoneList, func(z Zone) bool { return z.hasList && z.Trusted.lists(p) })
-		return isListed || c.Fleet.IsMemberKey(p.Key) || all.admitsAll(c.Transfer.locate(p))
+		networks := c.Transfer.locate(p)
+		mayQuery := networks != nil && netlist.Includes(all.QueryAllow, networks...)
+		return isListed || mayQuery || c.Fleet.IsMemberKey(p.Key)
 	})
 }
 
@@ -34,7 +39,7 @@ func (c *Config) DescribeStarved() string {
 	if len(peers) == 0 {
 		return ""
 	}
-	names := humanize.List(lists.Map(peers, Peer.describe), humanize.MaxListed)
+	names := humanize.List(lists.Map(peers, Peer.Name), humanize.MaxListed)
 	if !c.SurelyStarves() {
 		return `"*" makes all zones private, so ` + names + " in the top-level transfer gets them only from an address that may query them"
 	}
@@ -60,10 +65,14 @@ func (r *reader) checkStarved(c *Config) {
 	}
 }
 
-func (p Peer) describe() string {
+// maxPeerName leaves room for the mark that a version stores with a peer's name.
+const maxPeerName = 250
+
+// Name returns a peer's key or address, as the settings have it.
+func (p Peer) Name() string {
 	switch {
 	case p.Key != "":
-		return keyPrefix + p.Key
+		return humanize.Clip(keyPrefix+p.Key, maxPeerName, "...")
 	case p.Prefix.IsSingleIP():
 		return p.Prefix.Addr().String()
 	}
@@ -86,17 +95,4 @@ func (t *Transfer) locate(p Peer) (networks []netip.Prefix) {
 		}
 	}
 	return networks
-}
-
-// admitsAll reports whether there are networks, and all their addresses may query a private zone.
-func (z *Zone) admitsAll(networks []netip.Prefix) bool {
-	isRefused := func(n netip.Prefix) bool {
-		return !slices.ContainsFunc(z.QueryAllow, func(allowed netip.Prefix) bool { return allowed.Bits() <= n.Bits() && allowed.Contains(n.Addr()) })
-	}
-	return len(networks) > 0 && !slices.ContainsFunc(networks, isRefused)
-}
-
-// isOpen reports whether a zone answers everyone in at least one address family.
-func (z *Zone) isOpen() bool {
-	return !z.Private || slices.ContainsFunc(z.QueryAllow, func(n netip.Prefix) bool { return n.Bits() == 0 })
 }

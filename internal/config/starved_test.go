@@ -40,7 +40,7 @@ func TestStarvedPeers(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
-		if got := strings.Join(lists.Map(cfg.StarvedPeers(), Peer.describe), " "); got != c.want {
+		if got := strings.Join(lists.Map(cfg.StarvedPeers(), Peer.Name), " "); got != c.want {
 			t.Errorf("%s: the starved peers are %q, want %q", name, got, c.want)
 		}
 		hasError := len(cfg.Warnings) > 0 && cfg.Warnings[0].Unusable && cfg.Warnings[0].Line == 3

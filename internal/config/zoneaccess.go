@@ -5,6 +5,9 @@ import (
 	"slices"
 
 	"github.com/goccy/go-yaml/ast"
+
+	"geodns/internal/base/lists"
+	"geodns/internal/base/netlist"
 )
 
 // ZoneTransfer holds the peers that a zone has in addition to those of the "transfer" section. Its
@@ -74,21 +77,24 @@ func (z Zone) HasPrivateList() bool { return z.Private && z.hasList }
 // WiderPeers returns the trusted peers of the wider entries whose query-allow or transfer a zone replaces.
 func (z *Zone) WiderPeers() []Peer { return z.widerPeers }
 
-// IsWithheld reports whether a private zone's entry keeps it from peers that a wider private entry lists.
-func (z *Zone) IsWithheld() bool {
-	lacks := func(p Peer) bool {
-		return !z.Trusted.lists(p) && (p.Key != "" || !z.admitsAll([]netip.Prefix{p.Prefix}))
-	}
-	return z.Private && slices.ContainsFunc(z.widerPeers, lacks)
+// OmittedPeers returns the WiderPeers that a private zone is kept from.
+func (z *Zone) OmittedPeers() []Peer {
+	return lists.Filter(z.widerPeers, func(p Peer) bool {
+		mayQuery := p.Key == "" && netlist.Includes(z.QueryAllow, p.Prefix)
+		return !mayQuery && !z.Trusted.lists(p)
+	})
 }
 
-// IsShared reports whether a private zone goes to peers that may not query it, and is not withheld from any.
-func (z *Zone) IsShared() bool { return z.Private && len(z.Trusted.Allow) > 0 && !z.IsWithheld() }
+// RepeatedPeers returns the WiderPeers that a private zone's entry lists again.
+func (z *Zone) RepeatedPeers() []Peer { return lists.Filter(z.widerPeers, z.Trusted.lists) }
 
-// IsHandedOn reports whether a zone is shared under the query-allow of a wider entry, as on a hidden primary.
-func (z *Zone) IsHandedOn() bool {
+// InheritedPeers returns the peers that get a private zone under the query-allow of a wider entry, as on a hidden primary.
+func (z *Zone) InheritedPeers() []Peer {
 	_, isWildcard := z.Wildcard()
-	return z.IsShared() && (isWildcard || !z.hasList) && len(z.widerPeers) == 0
+	if len(z.widerPeers) > 0 || (z.hasList && !isWildcard) {
+		return nil
+	}
+	return z.Trusted.Allow
 }
 
 // AllTransfers returns the "transfer" section together with the peers of every zone.

@@ -175,7 +175,7 @@ func (d *instance) checkSameSecondaries() error {
 		}
 		if apex, found := x.FindAbandoned(zones); found {
 			return d.fatalDuringUpgrade(fmt.Errorf("after the upgrade, the secondary %s gets no copy of %s, which has the name servers of "+
-				"the zones that it gets; copy transfer into the entry that has that zone's query-allow, or remove those NS records", x.Secondary, apex))
+				"the zones that it gets; list it under transfer in that zone's entry, or remove those NS records", x.Secondary, apex))
 		}
 	}
 	return nil

@@ -34,7 +34,7 @@ func (e *Exchanger) reaches(x *server.Exchange, apex wire.Domain, s *snapshot.Se
 }
 
 const confinedReason = "the zone is private, and the peer may not query it; " +
-	"only if the peer restricts the zone too, list it under transfer in the entry that has the zone's query-allow"
+	"only if the peer restricts the zone too, list it under transfer in the zone's entry"
 
 // whyNotServed returns the reason to log when servedTo finds nothing.
 func (e *Exchanger) whyNotServed(x *server.Exchange, apex wire.Domain) string {

@@ -192,6 +192,7 @@ func encodeHead(h *head) []byte {
 	b = appendText(appendText(appendTime(b, h.removed), string(h.member.Catalog)), h.member.Label)
 	b = appendText(appendPrivacy(b, h.privacy), h.included)
 	b = appendText(b, h.tested)
+	b = appendText(b, h.privacy.Before)
 	return append(b, h.newer...)
 }
 
@@ -231,6 +232,9 @@ func decodeHead(payload []byte) (*head, error) {
 	}
 	if d.err == nil && len(d.rest) > 0 { // field added in layout 1.21
 		h.tested = d.text()
+	}
+	if d.err == nil && len(d.rest) > 0 { // field added in layout 1.24
+		h.privacy.Before = d.text()
 	}
 	if d.err != nil {
 		return nil, d.err

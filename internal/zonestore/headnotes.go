@@ -17,6 +17,8 @@ type Privacy struct {
 	// Before layout 1.19, a closing did not set it.
 	Closed   bool
 	Switched time.Time
+	// Before is the list that ended at that time, encoded like List. It is "" if the zone was or became public.
+	Before string
 	// Inherited is true if the zone's list may be newer than this server's configuration.
 	Inherited bool
 	// Foreign is true if the list in the zone's records is that of a server outside fleet.servers.

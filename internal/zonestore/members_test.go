@@ -35,7 +35,7 @@ func TestMembers(t *testing.T) {
 		must(t, err)
 		h.member = Member{}
 		old := encodeHead(h)
-		old = old[:len(old)-len(appendText(appendText(appendPrivacy(nil, Privacy{}), ""), ""))]
+		old = old[:len(old)-len(appendText(appendText(appendText(appendPrivacy(nil, Privacy{}), ""), ""), ""))]
 		must(t, put(tx, bucketZones, string(sampleApex), old[:len(old)-2])) // without the two empty texts
 		return put(tx, bucketMeta, keyLayout, []byte("1.3"))
 	})

@@ -35,7 +35,7 @@ const (
 	keyAll    = "all"
 
 	layoutMajor = 1
-	layoutMinor = 23
+	layoutMinor = 24
 )
 
 // Store is an open store file. It is safe for concurrent use. A method that fails leaves the file

@@ -122,7 +122,7 @@ func (r *rehearsal) reloadConfig() (holds []review.Hold, err error) {
 		apex := zonefile.Apex(s.Zone)
 		list := was.Zone(apex).Access
 		if change := publish.ForetellAccess(list, next.Zone(apex).Access); change != 0 && was.Secondary(apex) {
-			hold(s.Zone, change.Harm())
+			hold(s.Zone, change.Harm(list, next.Zone(apex).Access))
 		}
 	}
 	r.Settings.Set(cfg, next)

@@ -73,7 +73,7 @@ type NameDiff struct {
 	Type string `json:"type"`
 	// New is set if the name had no records of the type, and nobody gets SERVFAIL now, so that nobody moves.
 	New bool `json:"new"`
-	// ACLChange is set if the name is a zone whose query-allow changes.
+	// ACLChange is set if the name is a zone whose query-allow or secondaries change.
 	ACLChange ACLChange `json:"audience,omitempty"`
 	// Percent is the share of the name's clients that move. Queries counts its logged queries.
 	Percent float64 `json:"moved-percent"`

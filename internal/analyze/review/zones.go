@@ -13,7 +13,7 @@ import (
 	"geodns/internal/steer/snapshot"
 )
 
-// ACLChange describes how a zone's query-allow changes.
+// ACLChange describes how a zone's query-allow or secondaries change.
 type ACLChange string
 
 // Values of ACLChange.
@@ -21,6 +21,9 @@ const (
 	Public   ACLChange = "public"   // a private zone is opened to everyone
 	Wider    ACLChange = "wider"    // more clients are admitted
 	Narrower ACLChange = "narrower" // some clients are cut off
+	// With the next two, the zone admits the same clients as before.
+	Sent      ACLChange = "sent"      // a secondary of a wider entry gets the zone
+	Withdrawn ACLChange = "withdrawn" // such a secondary loses the zone
 )
 
 // ZonesWith returns the zones whose query ACL changes in the given way, sorted.
@@ -32,11 +35,6 @@ func (d *Diff) ZonesWith(change ACLChange) (zones []string) {
 	}
 	slices.Sort(zones)
 	return zones
-}
-
-// isPublic reports whether a admits all clients of an address family.
-func isPublic(a *snapshot.Access) bool {
-	return a.IsPublic() || slices.ContainsFunc(a.Networks, func(p netip.Prefix) bool { return p.Bits() == 0 })
 }
 
 // compareQueryACLs returns an entry for each zone that is removed, or whose query-allow changes. Nobody
@@ -53,19 +51,13 @@ func compareQueryACLs(before, after Version) (list []NameDiff) {
 		m.Countries, m.Networks = []CountryShare{}, []netip.Prefix{}
 		n := NameDiff{Name: name, Type: wire.TypeString(wire.TypeSOA), Percent: 100, Sites: []SiteDiff{}, Fallbacks: []Move{}}
 		if now != nil && (after.Zones[name] != nil || absorbs(after.Model, z)) {
-			keeps := now.Access.Covers(old.Access)
-			if keeps && old.Access.Covers(now.Access) {
+			if n.ACLChange = classifyChange(old.Access, now.Access); n.ACLChange == "" {
 				continue
 			}
-			m.To = aclChange(now.Access)
-			n.ACLChange = Narrower
-			if keeps {
+			m.To = aclChange(now.Access) + describePeers(old.Access, now.Access)
+			if now.Access.Covers(old.Access) || n.ACLChange == Sent {
 				n.New = true
 				n.Percent = 0
-				n.ACLChange = Wider
-			}
-			if isPublic(now.Access) && !isPublic(old.Access) {
-				n.ACLChange = Public
 			}
 		}
 		m.gains = m.To
@@ -73,6 +65,34 @@ func compareQueryACLs(before, after Version) (list []NameDiff) {
 		list = append(list, n)
 	}
 	return list
+}
+
+// classifyChange returns "" if a zone reaches the same clients and secondaries.
+func classifyChange(was, next *snapshot.Access) ACLChange {
+	switch {
+	case next.IsOpen() && !was.IsOpen():
+		return Public
+	case !was.AdmitsSame(next) && next.Covers(was):
+		return Wider
+	case !was.AdmitsSame(next):
+		return Narrower
+	case was.Withdraws(next):
+		return Withdrawn
+	case !was.Covers(next):
+		return Sent
+	}
+	return ""
+}
+
+// describePeers names the secondaries that lose or get a zone. The text follows that of aclChange.
+func describePeers(was, next *snapshot.Access) (text string) {
+	if peers := was.ListWithdrawn(next); len(peers) > 0 {
+		text += "; not sent to " + humanize.List(peers, humanize.MaxListed)
+	}
+	if peers := was.ListGained(next); len(peers) > 0 {
+		text += "; sent to " + humanize.List(peers, humanize.MaxListed)
+	}
+	return text
 }
 
 func aclChange(a *snapshot.Access) string {

@@ -15,16 +15,13 @@ import (
 
 // Opening or closing a zone is a change of that zone, and waits for a confirmation. On the primary, the zone's file waits with it.
 
-// AccessChange is what a new query-allow does that needs a confirmation. It is zero if it needs none.
+// AccessChange is what a new query-allow or transfer does that needs a confirmation. It is zero if it needs none.
 type AccessChange uint8
 
 // Values of AccessChange.
 const (
 	Opens AccessChange = iota + 1
 	Closes
-	// HandsOn and Withdraws are like Opens and Closes, for the peers of a wider entry.
-	HandsOn
-	Withdraws
 )
 
 // RepairWindow is the time in which an opening or a closing can be undone without a confirmation or a warning.
@@ -37,33 +34,55 @@ func ForetellAccess(was, next *snapshot.Access) AccessChange {
 
 // judgeAccess compares the list of a zone's version with its next one. m is what this server remembers of the zone.
 func judgeAccess(was, next *snapshot.Access, m zonestore.Privacy) AccessChange {
-	revertsClosing := time.Since(m.Switched) < RepairWindow && m.Closed
-	isHalfPublic := was.IsOpen() && !was.IsPublic() // over one address family
-	mayEndLeak := was.Covers(next) && ((m.Closed && !isHalfPublic) || !m.Switched.IsZero())
 	switch {
-	case next.IsOpen() && !was.IsOpen() && !revertsClosing:
+	case was.Opens(next) && !revertsClosing(m, next):
 		return Opens
-	case was.LosesCover(next):
-		return HandsOn
 	case was.Withdraws(next) && !next.IsOpen():
-		return Withdraws
-	case next.ShutsOut(was) && !mayEndLeak:
+		return Closes
+	case next.ShutsOut(was) && !mayEndLeak(m, was, next):
 		return Closes
 	}
 	return 0
 }
 
-// Harm returns a text that follows "this change".
-func (c AccessChange) Harm() string {
-	switch c {
-	case Opens:
+// revertsClosing reports whether a list gives a zone only to those who have just lost it.
+func revertsClosing(m zonestore.Privacy, next *snapshot.Access) bool {
+	if !m.Closed || time.Since(m.Switched) >= RepairWindow {
+		return false
+	}
+	before := decodeList(m.Before)
+	return before.IsPublished() && before.Covers(next)
+}
+
+// mayEndLeak reports whether next narrows a zone that is or was private.
+func mayEndLeak(m zonestore.Privacy, was, next *snapshot.Access) bool {
+	isHalfPublic := was.IsOpen() && !was.IsPublic() // over one address family
+	isPrivate := m.Closed && !isHalfPublic
+	return was.Covers(next) && (isPrivate || !m.Switched.IsZero())
+}
+
+// Harm returns a text that follows "this change". was and next are the lists that were judged.
+func (c AccessChange) Harm(was, next *snapshot.Access) string {
+	switch {
+	case c == Opens && next.IsOpen():
 		return "opens a private zone to everyone, by lifting its query-allow"
-	case HandsOn:
-		return "sends a private zone to the secondaries of a wider entry, by lifting its own query-allow or transfer"
-	case Withdraws:
-		return "takes the zone from the secondaries of a wider entry, because its own entry does not list them under transfer"
+	case c == Opens:
+		return "sends a private zone to " + nameSecondaries(was.ListGained(next)) + ", because no entry withholds it any more"
+	case was.Withdraws(next):
+		return "takes the zone from " + nameSecondaries(was.ListWithdrawn(next)) + ", which its entry does not list under transfer"
 	}
 	return "sets a query-allow, here or for a zone above, that refuses the zone's clients"
+}
+
+// nameSecondaries names the peers of a wider entry. A list that a rollback has restored does not know them.
+func nameSecondaries(peers []string) string {
+	switch len(peers) {
+	case 0:
+		return "the secondaries of a wider entry"
+	case 1:
+		return "the secondary " + peers[0]
+	}
+	return "the secondaries " + humanize.List(peers, humanize.MaxListed)
 }
 
 // judge is judgeAccess for a list of this server. A zone that is not known to have been public has no clients to lose.
@@ -76,11 +95,11 @@ func (au *QueryACLs) judge(apex wire.Domain, was, next *snapshot.Access) AccessC
 
 // narrow returns what the configuration leaves of a zone's list without a confirmation.
 func (au *QueryACLs) narrow(apex wire.Domain, list, configured *snapshot.Access) *snapshot.Access {
-	switch au.judge(apex, list, configured) {
-	case Closes, Withdraws:
-		return list
-	case HandsOn:
+	switch {
+	case list.LosesCover(configured): // even after a revert, only a new version may go to those peers
 		return list.MarkDisputed(configured, list)
+	case au.judge(apex, list, configured) == Closes:
+		return list
 	}
 	return configured.Within(list)
 }
@@ -98,23 +117,26 @@ func (au *QueryACLs) findClosing(s, was *snapshot.Served) (c Closing, closes boo
 	return c, was != nil && was.Zone != nil && s.Access.ShutsOut(c.Was)
 }
 
-// judgeFile compares the list of a file's draft with that of the zone's last version.
-func (p *Publisher) judgeFile(d *draft, strayLists func() []string) AccessChange {
+// judgeFile compares the list of a file's draft with that of the zone's last version, which it returns.
+func (p *Publisher) judgeFile(d *draft, strayLists func() []string) (change AccessChange, was *snapshot.Access) {
 	au, last := p.QueryACLs, d.cur
 	if last == nil && au.Memory(d.apex).Closed {
 		last = p.Storage.loadNewest(d.apex)
 	}
 	was, next := au.of(last).list, d.queryACL.list
-	change := au.judge(d.apex, was, next)
-	if change == 0 && next.IsOpen() && !was.IsOpen() && len(strayLists()) > 0 {
+	change = au.judge(d.apex, was, next)
+	if change == 0 && was.Opens(next) && len(strayLists()) > 0 {
 		change = Opens // a revert leaves no entry behind, unlike a mistyped name
 	}
 	isRemoved := d.kept.removed && p.Serving(d.apex) == nil
 	reusesName := isRemoved || d.startsAfresh
-	if change != 0 && reusesName && (change == Closes || change == Withdraws || !repeatsRecords(d.file.Zone, last)) {
-		return 0 // it is a new zone, unless the old file has returned without its query-allow
+	switch {
+	case !reusesName:
+		return change, was
+	case change == Opens && repeatsRecords(d.file.Zone, last): // the old file has returned without its entry
+		return Opens, was
 	}
-	return change
+	return 0, was // it is a new zone
 }
 
 // repeatsRecords reports whether a file has a record of another version, apart from its SOA and NS records. old may be nil.
@@ -162,14 +184,14 @@ func (p *Publisher) hasZones() bool {
 // holdAccess adds a change of access to the risks of a file.
 func (p *Publisher) holdAccess(d *draft, c *Checked, strayLists func() []string) {
 	var harm string
-	if change := p.judgeFile(d, strayLists); change != 0 {
-		harm = change.Harm()
+	if change, was := p.judgeFile(d, strayLists); change != 0 {
+		harm = change.Harm(was, d.queryACL.list)
 	} else if entry := p.findStrayEntry(d, strayLists); entry != "" {
 		harm = "publishes a new zone, although the private entry " + entry + " matches no zone, and may be meant for this one"
 	} else {
 		return
 	}
-	e := &RiskError{Harm: harm, Summary: "changes query-allow", Remedy: p.o.Judge.AdviseOnAccess(ConfirmCommand(d.apex.String()))}
+	e := &RiskError{Harm: harm, Summary: "changes who gets the zone", Remedy: p.o.Judge.AdviseOnAccess(ConfirmCommand(d.apex.String()))}
 	if c.Opening != nil && c.Opening.Published > 0 {
 		e.Harm += ", and publishes " + humanize.Count(c.Opening.Published, "dynamic record")
 	}

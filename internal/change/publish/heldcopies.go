@@ -11,8 +11,9 @@ import (
 
 // HeldCopy is a copy whose opening or closing waits for a confirmation on this server.
 type HeldCopy struct {
-	Apex   wire.Domain
-	Change AccessChange
+	Apex wire.Domain
+	// Harm follows "this change".
+	Harm string
 }
 
 // HeldCopies returns those copies, sorted.
@@ -25,8 +26,9 @@ func (au *QueryACLs) HeldCopies() (list []HeldCopy) {
 		if rules.FromMembers && !au.isMatched(apex) {
 			continue // the primary decides
 		}
-		if change := au.judge(apex, au.of(z).list, rules.Access); change != 0 {
-			list = append(list, HeldCopy{apex, change})
+		was := au.of(z).list
+		if change := au.judge(apex, was, rules.Access); change != 0 {
+			list = append(list, HeldCopy{apex, change.Harm(was, rules.Access)})
 		}
 	}
 	return list
@@ -36,9 +38,12 @@ func (au *QueryACLs) HeldCopies() (list []HeldCopy) {
 func (p *Publisher) ConfirmCopies() {
 	held := p.QueryACLs.HeldCopies()
 	for _, c := range held {
-		list := queryACL{list: p.o.Rules.ZoneSettings(c.Apex).Access}
+		list := p.o.Rules.ZoneSettings(c.Apex).Access
 		hasRecord := CarriedList(p.Serving(c.Apex)) != nil
-		p.QueryACLs.editMemory(c.Apex, func(m *zonestore.Privacy) { m.List, m.Foreign = string(list.encode()), hasRecord })
+		p.QueryACLs.editMemory(c.Apex, func(m *zonestore.Privacy) {
+			keepList(m, list)
+			m.Foreign = hasRecord
+		})
 	}
 	if held != nil {
 		p.Programs.ApplyAccess()
@@ -59,14 +64,13 @@ func (p *Publisher) FollowCheckout(copies []MatchedCopy) {
 	matched := map[wire.Domain]bool{}
 	for _, c := range copies {
 		apex := c.Zone.Domain()
-		list := string(queryACL{list: c.Access}.encode())
-		if canCarryStamp(c.Zone) || au.Memory(apex).List == list {
+		if canCarryStamp(c.Zone) || au.Memory(apex).List == encodeList(c.Access) {
 			continue
 		}
 		matched[apex] = true
 		unlock := p.locks.lock(apex)
 		if p.Serving(apex) == c.Zone && au.judge(apex, au.of(c.Zone).list, c.Access) == 0 {
-			au.editMemory(apex, func(m *zonestore.Privacy) { m.List = list })
+			au.editMemory(apex, func(m *zonestore.Privacy) { keepList(m, c.Access) })
 			changed = true
 		}
 		unlock()

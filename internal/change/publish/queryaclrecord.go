@@ -15,6 +15,7 @@ import (
 
 // typeQueryACL is for private use (RFC 6895 3.1). The record shares the stamp's name, so that all releases hide it, and keep
 // it out of exports and updates. Its RDATA is an octet of flags, and then each network as by netip, after its length.
+// The names of the repeated peers follow in the same form, each with peerMark at its end.
 const typeQueryACL wire.Type = 65304
 
 // RDATA that fills its record goes on in a record of the next of these types, because an RRset is limited to 64 KiB too.
@@ -28,6 +29,8 @@ const (
 	flagPinned   = 1
 	flagWithheld = 2
 	flagHandedOn = 4
+	// peerMark stands where a network has its prefix length, so a reader that knows only networks skips the name.
+	peerMark = 0xff
 	// maxPiece has room for the flags and 3,000 IPv6 networks, and surely fits into one message of a transfer.
 	maxPiece = 1 + 3000*18
 )
@@ -94,6 +97,10 @@ func (a queryACL) encode() []byte {
 		b, _ := n.MarshalBinary() // it never fails
 		data = append(append(data, byte(len(b))), b...)
 	}
+	for _, name := range a.list.Repeated {
+		data = append(append(data, byte(len(name)+1)), name...)
+		data = append(data, peerMark)
+	}
 	return data
 }
 
@@ -104,15 +111,22 @@ func decodeQueryACL(data []byte) queryACL {
 	}
 	a := queryACL{list: &snapshot.Access{Private: true, Withheld: data[0]&flagWithheld != 0}, pinned: data[0]&flagPinned != 0}
 	a.list.HandedOn = data[0]&flagHandedOn != 0
-	a.list.Shared = a.list.HandedOn
 	for rest := data[1:]; len(rest) > 0 && len(rest) > int(rest[0]); rest = rest[1+int(rest[0]):] {
 		var n netip.Prefix
-		if n.UnmarshalBinary(rest[1:1+int(rest[0])]) == nil && n.IsValid() {
+		item := rest[1 : 1+int(rest[0])]
+		if name, isPeer := bytes.CutSuffix(item, []byte{peerMark}); isPeer {
+			a.list.Repeated = append(a.list.Repeated, string(name))
+		} else if n.UnmarshalBinary(item) == nil && n.IsValid() {
 			a.list.Networks = append(a.list.Networks, n)
 		}
 	}
 	return a
 }
+
+// decodeList is like decodeQueryACL for a list in a zonestore.Privacy.
+func decodeList(text string) *snapshot.Access { return decodeQueryACL([]byte(text)).list }
+
+func encodeList(list *snapshot.Access) string { return string(queryACL{list: list}.encode()) }
 
 // queryACLOf returns what z carries. z may be nil.
 func queryACLOf(z *zone.Zone) queryACL { return decodeQueryACL(readQueryACL(z)) }

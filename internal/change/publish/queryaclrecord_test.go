@@ -2,6 +2,7 @@ package publish
 
 import (
 	"net/netip"
+	"strings"
 	"testing"
 
 	"geodns/internal/dns/zone"
@@ -65,6 +66,20 @@ func expectCarried(t *testing.T, z *zone.Zone, count int) {
 	t.Helper()
 	if got := CarriedList(z); !got.Equal(numberedNetworks(count)) {
 		t.Fatalf("the zone carries another list, of %d octets, want the first %d networks", len(readQueryACL(z)), count)
+	}
+}
+
+func TestRepeatedPeersAreCarried(t *testing.T) {
+	for size := 1; size < 255; size++ {
+		list := numberedNetworks(2)
+		list.Repeated = []string{strings.Repeat("k", size)}
+		if got := decodeList(encodeList(list)); !got.Equal(list) {
+			t.Fatalf("a name of %d octets is decoded as %+v, want %+v", size, got, list)
+		}
+		var n netip.Prefix
+		if n.UnmarshalBinary(append([]byte(list.Repeated[0]), peerMark)) == nil && n.IsValid() {
+			t.Fatalf("a name of %d octets also reads as the network %v, want none", size, n)
+		}
 	}
 }
 

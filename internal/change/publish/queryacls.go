@@ -146,15 +146,19 @@ func (au *QueryACLs) noteVersion(d *draft) {
 	rules := au.o.Rules.ZoneSettings(d.apex)
 	hasRecord := queryACLOf(d.zone).list != nil
 	transferred := d.version.Origin == zonestore.FromTransfer
-	narrowed := au.narrow(d.apex, decodeQueryACL([]byte(au.Memory(d.apex).List)).list, rules.Access)
+	narrowed := au.narrow(d.apex, decodeList(au.Memory(d.apex).List), rules.Access)
 	last := serving(au.st.conditions, d.apex)
 	wasPublic := last != nil && au.of(last).list.IsPublic()
+	if last == nil && !d.kept.removed {
+		last = d.cur // at a start, it is only stored
+	}
+	was := au.of(last).list
 	au.editMemory(d.apex, func(m *zonestore.Privacy) {
 		if outside := rules.Copy && !rules.FromMembers; outside || d.fresh || d.origin == fromFile {
 			m.Foreign = hasRecord && outside
 		}
 		carried := hasRecord && !m.Foreign
-		own := decodeQueryACL([]byte(m.List)).list
+		own := decodeList(m.List)
 		switch {
 		case d.origin == fromFile:
 			own = d.queryACL.list
@@ -168,13 +172,35 @@ func (au *QueryACLs) noteVersion(d *draft) {
 			own = narrowed
 		}
 		if wasPublic && carried { // the fleet has had it open until now, even if an outdated configuration kept it closed here
-			m.Switched = time.Now()
+			noteSwitch(m, nil)
 		}
 		if carried {
+			noteChange(m, was, CarriedList(d.zone))
 			own = nil
 		}
-		m.List = string(queryACL{list: own}.encode())
+		keepList(m, own)
 	})
+}
+
+// keepList remembers the list of a zone whose version cannot carry one.
+func keepList(m *zonestore.Privacy, list *snapshot.Access) {
+	noteChange(m, decodeList(m.List), list)
+	m.List = encodeList(list)
+}
+
+// noteChange remembers an opening or a closing that leaves a zone with a list. noteServed sees the others.
+func noteChange(m *zonestore.Privacy, was, next *snapshot.Access) {
+	if was.IsPublic() || next.IsPublic() {
+		return
+	}
+	if was.Opens(next) || was.Closes(next) {
+		noteSwitch(m, was)
+	}
+}
+
+// noteSwitch remembers that a zone with the list was has just been opened or closed.
+func noteSwitch(m *zonestore.Privacy, was *snapshot.Access) {
+	m.Switched, m.Before = time.Now(), encodeList(was)
 }
 
 // accessTo returns who may query a zone. before is the entry that s replaces, or nil.
@@ -192,14 +218,14 @@ func (au *QueryACLs) accessTo(s, before *snapshot.Served) *snapshot.Access {
 		}
 	case rules.Copy && canCarryStamp(s.Zone) && !au.Memory(apex).Foreign: // the primary decides, even if the copy is new here
 		sent := CarriedList(s.Zone)
-		access := rules.Access.Within(sent)
-		switch judgeAccess(sent, rules.Access, au.Memory(apex)) {
-		case Withdraws:
+		closes := judgeAccess(sent, rules.Access, au.Memory(apex)) == Closes
+		switch {
+		case closes && sent.Withdraws(rules.Access):
 			return sent
-		case Closes, HandsOn:
-			access = sent
+		case closes, sent.LosesCover(rules.Access):
+			return sent.MarkDisputed(rules.Access, sent)
 		}
-		return access.MarkDisputed(rules.Access, sent)
+		return rules.Access.Within(sent).MarkDisputed(rules.Access, sent)
 	}
 	return au.narrow(apex, au.of(s.Zone).list, rules.Access)
 }
@@ -214,7 +240,7 @@ func (au *QueryACLs) noteServed(s *snapshot.Served) {
 	au.noteKeptPublic(s.Domain(), s.Access.IsPublic() && !rules.Access.IsPublic())
 	au.editMemory(s.Domain(), func(m *zonestore.Privacy) {
 		if closes || (m.Closed && s.Access.IsPublic()) {
-			m.Switched = time.Now()
+			noteSwitch(m, nil)
 		}
 		m.Closed = !s.Access.IsPublic()
 		switch {
@@ -224,7 +250,7 @@ func (au *QueryACLs) noteServed(s *snapshot.Served) {
 			}
 			m.Inherited = m.Closed
 		case rules.Copy: // a file may replace the copy, and be refused
-			m.List = string(queryACL{list: s.Access}.encode())
+			keepList(m, s.Access)
 		}
 	})
 }

@@ -17,8 +17,7 @@ func (p *Publisher) returnsPublic(d *draft) bool {
 
 // Discloses reports whether a list publishes a zone whose newest version, which may be nil, was private.
 func (au *QueryACLs) Discloses(z *zone.Zone, next *snapshot.Access) bool {
-	was := au.of(z).list
-	return au.wasPrivate(z) && (next.IsPublic() || (next.IsOpen() && !was.IsOpen()) || was.LosesCover(next))
+	return au.wasPrivate(z) && (next.IsPublic() || au.of(z).list.Opens(next))
 }
 
 // wasPrivate reports whether the newest version of a zone, which may be nil, was last served as private.

@@ -47,7 +47,7 @@ func (ld *Loader) heldCopies() (list []control.Zone) {
 		add(apex, settings.RemovalHarm)
 	}
 	for _, c := range ld.Publisher.QueryACLs.HeldCopies() {
-		add(c.Apex, c.Change.Harm())
+		add(c.Apex, c.Harm)
 	}
 	maps.DeleteFunc(ld.copies.zones, func(apex wire.Domain, _ time.Time) bool { return !held[apex] })
 	return list

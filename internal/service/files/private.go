@@ -79,7 +79,7 @@ func (ld *Loader) applyAwaitedAccess(list []*zonedir.Result) (accepted []*zonedi
 			r.Awaited = next.Zone(r.Apex).Access
 		case closes(s.Access, next.Zone(r.Apex).Access) && !publish.Matches(s.Zone, r.Zone):
 			// The closing is judged only once it is in force.
-			r.Refuse(zonedir.RuleVersion, "this edit would be public, because the zone's new query-allow is not in force yet", reloadRemedy)
+			r.Refuse(zonedir.RuleVersion, "this edit would be public, because the zone's new entry is not in force yet", reloadRemedy)
 			continue
 		}
 		accepted = append(accepted, r)
@@ -89,7 +89,10 @@ func (ld *Loader) applyAwaitedAccess(list []*zonedir.Result) (accepted []*zonedi
 
 // closes reports whether a zone would no longer be public, here or at the secondaries of a hidden primary.
 func closes(now, next *snapshot.Access) bool {
-	return (now.IsPublic() && !next.IsPublic()) || (now.IsOpen() && !next.IsOpen()) || now.Withdraws(next)
+	if now.IsPublic() {
+		return !next.IsPublic()
+	}
+	return now.Closes(next)
 }
 
 // losesTrusted reports whether a zone stays private, but may go to fewer secondaries.
@@ -210,15 +213,24 @@ func (ld *Loader) privacyProblems() (list []problem.Problem) {
 	return list
 }
 
+// describeKept says how a zone's service differs from its configuration. The text follows the zone's name.
+func describeKept(served, configured *snapshot.Access) string {
+	switch {
+	case served.IsPublic():
+		return "is still open to everyone despite its query-allow"
+	case served.AdmitsSame(configured):
+		return "keeps its secondaries despite the configuration"
+	case configured.Covers(served):
+		return "keeps a narrower query-allow than the configuration has"
+	}
+	return "keeps another query-allow than the configuration has"
+}
+
 // explainKeptList says what the configured query-allow waits for.
 func (ld *Loader) explainKeptList(s *snapshot.Served, w problem.Workflow) []problem.Problem {
 	name := wire.NameString(s.Apex())
-	p := problem.Problem{Code: problem.QueryAllowKept, Zone: name, Text: name + " keeps a narrower query-allow than the configuration has, "}
-	if !s.Access.IsPublic() && !ld.Settings.Zones().Zone(s.Domain()).Access.Covers(s.Access) {
-		p.Text = name + " keeps another query-allow than the configuration has, "
-	} else if s.Access.IsPublic() {
-		p.Text = name + " is still open to everyone despite its query-allow, "
-	}
+	configured := ld.Settings.Zones().Zone(s.Domain()).Access
+	p := problem.Problem{Code: problem.QueryAllowKept, Zone: name, Text: name + " " + describeKept(s.Access, configured) + ", "}
 	state := ld.Dir.StateOf(name)
 	switch {
 	case ld.Settings.Secondary(s.Domain()) && dnssec.Presigned(s.Zone):
@@ -251,7 +263,7 @@ func (ld *Loader) explainKeptList(s *snapshot.Served, w problem.Workflow) []prob
 		p.Text += "because a rollback has restored private records"
 		p.Text += ", and saving them in the file would disclose them"
 		who := "the configured clients"
-		if ld.Settings.Zones().Zone(s.Domain()).Access.IsOpen() {
+		if configured.IsOpen() {
 			who = "everyone"
 		}
 		p = p.Advise("only if "+who+" may see the file and all dynamic records, run", control.OnPrimary().CommandOn("zone reload", name, "--force"))

@@ -54,7 +54,7 @@ func (pr *Primary) confinedFingerprint() string {
 	var text []byte
 	for _, apex := range pr.Publisher.QueryACLs.Remembered() {
 		if a := zones.Named(apex).Restriction(); !a.IsPublic() && !a.Catalog {
-			text = fmt.Append(text, apex, a.Networks, a.Disputed, a.HandedOn, pr.Settings.Zones().Zone(apex).DescribeTrusted())
+			text = fmt.Append(text, apex, a.Networks, a.Disputed, a.HandedOn, a.Repeated, pr.Settings.Zones().Zone(apex).DescribeTrusted())
 		}
 	}
 	if text == nil {
@@ -100,11 +100,11 @@ func (pr *Primary) confine(ctx context.Context) {
 	_ = pr.store.SaveMarks() // it logs a failure
 }
 
-// awaitsOpening reports whether a zone that was handed on waits to be opened. The settings then no longer say which peers have
+// awaitsOpening reports whether a zone that a wider entry's peers get waits to be opened. The settings then no longer say which peers have
 // it, and those would delete it if their catalog lacked it.
 func (pr *Primary) awaitsOpening(apex wire.Domain) bool {
 	served := pr.Snapshot.Load().Zones.Named(apex).Restriction()
-	return served.IsHandedOn() && !served.IsOpen() && pr.Settings.Zones().Zone(apex).Access.IsOpen()
+	return served.ReachesWiderPeers() && !served.IsOpen() && pr.Settings.Zones().Zone(apex).Access.IsOpen()
 }
 
 // memberLag is how long a member may take to get the zones that belong to a version of the catalog.

@@ -57,16 +57,36 @@ func (c *Current) confines(z *Zone, served *snapshot.Access, from netip.Addr, ke
 	if served.Admits(from) || z.Catalog || c.IsMemberKey(key) {
 		return false
 	}
-	if served.Withdraws(z.Access) {
-		if keepsIt, _ := z.wider.Allows(from, key); keepsIt {
-			return false
-		}
+	if z.isKeptBy(served, from, key) {
+		return false
 	}
 	if z.trusted == nil || served.Disputed { // the primary may have another entry for the zone, without these peers
 		return true
 	}
 	isTrusted, _ := z.trusted.Allows(from, key)
 	return !isTrusted
+}
+
+// namedPeer is a peer with its name in a snapshot.Access.
+type namedPeer struct {
+	name  string
+	rules transfer.Zone
+}
+
+func newNamedPeer(p config.Peer) namedPeer {
+	return namedPeer{p.Name(), transfer.Zone{Allow: []transfer.Peer{{Prefix: p.Prefix, Key: p.Key}}}}
+}
+
+// isKeptBy reports whether the served version goes to a peer, whatever the zone's entry says by now. It does not allocate.
+func (z *Zone) isKeptBy(served *snapshot.Access, from netip.Addr, key string) bool {
+	for i := range z.keepers {
+		p := &z.keepers[i]
+		isPeer, _ := p.rules.Allows(from, key)
+		if isPeer && (served.Repeats(p.name) || (served.HandedOn && z.Access.Withheld)) {
+			return true
+		}
+	}
+	return false
 }
 
 // Notified returns the configured servers that hear of a zone's changes. served may be nil.

@@ -35,7 +35,7 @@ func (x *Excluded) IsNamed() bool { return x.naming != nil }
 
 // Describe says which zones the secondary lacks, and how it gets them.
 func (x *Excluded) Describe() (text, remedy string) {
-	const listIt = "list it under transfer in the entries that have query-allow"
+	const listIt = "list it under transfer in the entries that have their own query-allow or transfer"
 	secondary := "the secondary " + x.Secondary.String()
 	switch {
 	case x.getsNone:
@@ -177,10 +177,19 @@ func (c *Current) listKeys(z *Zone, a netip.Addr) (keys []string) {
 		}
 	}
 	isAllowed, _ := z.Allows(a, "")
+	mayBe := func(p transfer.Peer) bool {
+		switch {
+		case p.Key == "":
+			return p.Prefix.Contains(a)
+		case c.IsMemberKey(p.Key):
+			return false
+		case known != nil:
+			return slices.Contains(known, p.Key)
+		}
+		return !isAllowed || !slices.Contains(z.NotifyKeys, p.Key) // a server that needs no key does not have another's
+	}
 	for _, p := range z.Allow {
-		isAnothers := isAllowed && slices.Contains(z.NotifyKeys, p.Key) // and this server needs no key
-		hasKey := p.Key != "" && !c.IsMemberKey(p.Key) && ((known == nil && !isAnothers) || slices.Contains(known, p.Key))
-		if hasKey || (p.Key == "" && p.Prefix.Contains(a)) {
+		if mayBe(p) {
 			keys = append(keys, p.Key)
 		}
 	}

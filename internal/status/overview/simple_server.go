@@ -131,7 +131,7 @@ func adviseOnFile(s *survey, z *control.Zone) draftAdvice {
 	}
 	affected := "No."
 	if !z.Missing && slices.Contains(zonesOfProblems(s.problems.listed(problem.QueryAllowKept)), z.Name) {
-		affected, effect = "Possibly.", "The new query-allow is not in force, so the zone has the same clients as before."
+		affected, effect = "Possibly.", "The new settings are not in force, so the zone has the same clients and secondaries as before."
 	}
 	return draftAdvice{
 		Users: users(affected, effect),

@@ -150,7 +150,7 @@ func TestActsThatOpenNothing(t *testing.T) {
 		copies := fmt.Sprintf("}\nsecondary: [{zone: corp.example, primaries: [%q], key: all.}]\n", source.Addr())
 		s := start(t, hidden+", "+corp+copies, map[string]string{"shop.example.": head}, "shop.example.")
 		awaitCorp(s)
-		shows(t, "the reload", s.reloadHeld(hidden+copies), "sends a private zone to the secondaries")
+		shows(t, "the reload", s.reloadHeld(hidden+copies), "sends a private zone to the secondary key:all.")
 		s.requireTransfers("during the hold", provider, "shop corp", "shop")
 		s.restart(hidden+copies, "shop.example.")
 		awaitCorp(s)

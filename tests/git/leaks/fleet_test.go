@@ -30,9 +30,6 @@ const (
 	ipv4Exceptions shape = "ipv4-exceptions"
 )
 
-// confirmsReverts reports whether a zone that has just closed needs a confirmation to open again.
-func (s shape) confirmsReverts() bool { return s == hiddenPrimary || s == ipv4Exceptions }
-
 // fleet is the guide's fleet, with its history.
 type fleet struct {
 	*harness.Fleet

@@ -129,8 +129,9 @@ func (f *fleet) noteSettled() {
 func (f *fleet) mayBeHeld(z *zone) bool {
 	switch known := f.facts[z]; {
 	case f.head().isPublic(z):
-		mayHaveClosed := known.mayBePrivate && (f.shape.confirmsReverts() || !known.seenPublic)
-		return mayHaveClosed || !known.seenPublic && f.head().hasMistypedEntry()
+		mayBeWider := f.shape == hiddenPrimary && f.head().listOf(z) == allAddresses // only the secondaries may have had it
+		mayOpen := known.mayBePrivate && (mayBeWider || !known.seenPublic)
+		return mayOpen || !known.seenPublic && f.head().hasMistypedEntry()
 	case f.head().isPrivate(z):
 		return known.mayBePublic && !known.seenPrivate
 	default:

@@ -61,3 +61,38 @@ func TestLateMemberKeepsNewZoneFromPeers(t *testing.T) {
 	f.Pull()
 	awaitTransfer("shop.example", "SOA")
 }
+
+// Each member must know from the version which peers have the zone, because the settings no longer say it.
+func TestMembersKeepRepeatedPeer(t *testing.T) {
+	needs.Programs(t, "dig")
+	f := harness.NewFleetOf(t, target, "example.org", 3, "")
+	const peers = `, transfer: {allow: ["key:xfer."]}`
+	list := fmt.Sprintf("query-allow: [%s, %s, %s]", f.Members[0].Addr, f.Members[1].Addr, f.Members[2].Addr)
+	entries := `zone: {example.org: {query-allow: [0.0.0.0/0, "::/0"]}, "*": {` + list + peers + "}, shop.example: {" + list
+	f.Clone.Set(entries+peers+"}}", "keys: [{name: xfer., algorithm: hmac-sha256, secret-file: ../transfer.secret}]")
+	f.Clone.Write("zones/shop.example.zone", "@ 60 SOA ns1.example.org. hostmaster 1 3600 600 1209600 60\n@ 60 NS ns1.example.org.\n")
+	for _, m := range f.Members {
+		m.Write("../transfer.secret", transferSecret)
+	}
+	primary := f.Start()
+	sends := func(m *harness.Machine) bool {
+		out, _ := f.Clone.Shell(fmt.Sprintf("dig +noall +answer -y hmac-sha256:xfer.:%s @%s shop.example AXFR", transferSecret, m.Addr))
+		return strings.Contains(out, "SOA")
+	}
+	for _, m := range f.Members {
+		harness.Await(t, m.Name+" sends the zone", func() bool { return sends(m) })
+	}
+
+	f.Clone.Set(entries + "}}")
+	f.Push()
+	for _, m := range f.Members {
+		out, _ := m.RunWithConfig("pull") // on the primary, the hold fails it
+		if !sends(m) {
+			t.Errorf("%v refuses the zone, want it sent until the confirmation; its pull has printed:\n%s", m, out)
+		}
+	}
+	primary.MustRun("zone", "reload", "shop.example", "--force")
+	for _, m := range f.Members {
+		harness.Await(t, m.Name+" refuses the zone", func() bool { return !sends(m) })
+	}
+}

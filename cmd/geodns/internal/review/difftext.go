@@ -169,19 +169,22 @@ func changeSummary(d *review.Diff) string {
 // maxNamed limits the zones or hosts in a sentence of the summary.
 const maxNamed = 3
 
-// summarizeACLChanges describes the changes of query-allow. Each sentence is followed by a space.
+// summarizeACLChanges describes the changes of query-allow and transfer. Each sentence is followed by a space.
 func summarizeACLChanges(d *review.Diff) (text string) {
 	if zones := d.ZonesWith(review.Public); len(zones) == 1 {
 		text = fmt.Sprintf("1 private zone becomes public (%s). ", zones[0])
 	} else if len(zones) > 1 {
 		text = fmt.Sprintf("%d private zones become public (%s). ", len(zones), humanize.List(zones, maxNamed))
 	}
-	if zones := d.ZonesWith(review.Narrower); len(zones) > 0 {
-		text += fmt.Sprintf("query-allow cuts clients off from %s (%s). ", humanize.Count(len(zones), "zone"), humanize.List(zones, maxNamed))
+	add := func(change review.ACLChange, start string) {
+		if zones := d.ZonesWith(change); len(zones) > 0 {
+			text += fmt.Sprintf("%s %s (%s). ", start, humanize.Count(len(zones), "zone"), humanize.List(zones, maxNamed))
+		}
 	}
-	if zones := d.ZonesWith(review.Wider); len(zones) > 0 {
-		text += fmt.Sprintf("query-allow admits more clients to %s (%s). ", humanize.Count(len(zones), "zone"), humanize.List(zones, maxNamed))
-	}
+	add(review.Narrower, "query-allow cuts clients off from")
+	add(review.Wider, "query-allow admits more clients to")
+	add(review.Withdrawn, "Secondaries lose")
+	add(review.Sent, "More secondaries get")
 	return text
 }
 
@@ -284,6 +287,10 @@ func (w *diffPrinter) name(g fold.Group[review.NameDiff], weighedBy string) {
 		what = "becomes public"
 	case n.ACLChange == review.Wider:
 		what = "admits more clients"
+	case n.ACLChange == review.Sent:
+		what = "goes to more secondaries"
+	case n.ACLChange == review.Withdrawn:
+		what = "goes to fewer secondaries"
 	case n.New:
 		what = "new"
 	case len(n.Moves) == 0:

@@ -53,6 +53,21 @@ func TestDiffSummaryNamesChangedQueryACLs(t *testing.T) {
 	geodns.Expect(t, diff+privateDir(t, "10.1.0.0/16")+" "+private, cli.ExitOK, "query-allow admits more clients to 1 zone")
 }
 
+func TestDiffNamesSecondariesThatLoseOrGetZone(t *testing.T) {
+	const peers = "transfer: {allow: [203.0.113.80]}"
+	with := func(entry string) string {
+		return clitest.ReviewDir(t, "geodns.yaml",
+			"zones: zones\ngeo: {database: geo.mmdb}\nzone: {'*': {query-allow: [10.0.0.0/8], "+peers+"}, a.example: {"+entry+"}}\n")
+	}
+	inherits, repeats, omits := with(""), with(peers), with("transfer: {}")
+	for _, was := range []string{inherits, repeats} {
+		geodns.Expect(t, "diff --max-move 99% "+was+" "+omits, cli.ExitFailure,
+			`Secondaries lose 1 zone \(a\.example\.\)`, "; not sent to 203.0.113.80", `takes the zone from the secondary 203\.0\.113\.80`)
+	}
+	geodns.Expect(t, "diff --max-move 99% "+omits+" "+repeats, cli.ExitOK, "More secondaries get 1 zone", "; sent to 203.0.113.80")
+	geodns.Expect(t, "diff "+inherits+" "+repeats, cli.ExitOK, "No differences|No clients move")
+}
+
 func TestDiffSaysThatTargetsWereNotLookedUp(t *testing.T) {
 	with := func(line string) string {
 		return clitest.ReviewDir(t, "zones/a.example.zone", clitest.ReviewZone+line+"\n")
