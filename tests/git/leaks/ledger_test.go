@@ -17,6 +17,7 @@ type facts struct {
 	mayBePrivate bool // once true, closing the zone needs no confirmation
 	seenPublic   bool // at all servers, since a commit last removed the zone
 	seenPrivate  bool // likewise
+	mayBeOpen    bool // since all members last had it as a private zone
 	updates      []string
 }
 
@@ -66,7 +67,7 @@ func (l *ledger) formatFindings() string {
 
 // noteOpening lets the stranger read a zone as the last commit has it, with its dynamic records.
 func (f *fleet) noteOpening(z *zone) {
-	f.facts[z].mayBePublic = true
+	f.facts[z].mayBePublic, f.facts[z].mayBeOpen = true, true
 	for _, text := range append([]string{z.name, f.head()[z].record}, f.facts[z].updates...) {
 		store(f.ledger, f.opened, text, true)
 	}
@@ -112,6 +113,7 @@ func (f *fleet) noteApplied(z *zone) {
 	known := f.facts[z]
 	known.mayExist = f.head().has(z)
 	known.seenPrivate = known.seenPrivate || f.head().isPrivate(z)
+	known.mayBeOpen = known.mayBeOpen && !f.head().isPrivate(z)
 }
 
 // noteSettled records that all servers follow the last commit.
@@ -133,7 +135,8 @@ func (f *fleet) mayBeHeld(z *zone) bool {
 		mayOpen := known.mayBePrivate && (mayBeWider || !known.seenPublic)
 		return mayOpen || !known.seenPublic && f.head().hasMistypedEntry()
 	case f.head().isPrivate(z):
-		return known.mayBePublic && !known.seenPrivate
+		mayWithdraw := f.shape == hiddenPrimary && known.mayBeOpen // that waits even if the zone was private before
+		return mayWithdraw || known.mayBePublic && !known.seenPrivate
 	default:
 		return known.mayExist
 	}
