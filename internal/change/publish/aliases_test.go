@@ -27,7 +27,7 @@ func (s *server) load(files ...string) {
 		z := zoneOf(s.t, files[i], files[i+1])
 		changes = append(changes, Change{Apex: z.Domain(), Zone: z})
 	}
-	for i, c := range s.Check(changes) {
+	for i, c := range s.Check(changes, Rest{}) {
 		if err := Failure(c.Problems); err != nil {
 			s.t.Fatalf("Check refused the file: %v", err)
 		}

@@ -41,7 +41,7 @@ func TestMergeAfterPromotion(t *testing.T) {
 		err = cmp.Or(err, p.Storage.OfferBaseline(parse(tt.after)), p.Storage.OfferFile(parse(tt.file)))
 
 		changes := []Change{{Apex: z.Domain(), Zone: parse(edited), FileHash: 1, Reapply: true}}
-		if kept := p.Check(changes)[0].Kept; len(kept) != tt.kept {
+		if kept := p.Check(changes, Rest{})[0].Kept; len(kept) != tt.kept {
 			t.Errorf("baseline %s: Check warns of %q, want %d records", tt.name, zonefile.Lines(kept, 9), tt.kept)
 		}
 		p.Publish(changes)

@@ -101,7 +101,7 @@ func (h *hoster) load(files ...string) []Checked {
 			h.Restore(h.Storage.loadNewest(c.Apex), nil)
 		}
 	}
-	checked := h.Check(changes)
+	checked := h.Check(changes, Rest{})
 	for i, c := range checked {
 		if changes[i].Steering = c.Steering; c.Err == nil && Failure(c.Problems) == nil {
 			accepted = append(accepted, changes[i])

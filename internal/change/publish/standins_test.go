@@ -71,7 +71,7 @@ func TestFileReplacesStandIn(t *testing.T) {
 				updateHost(t, p, list)
 			}
 			edit := []Change{{Apex: file.Domain(), Zone: hostZone(t, c.edit), FileHash: 2}}
-			if checked := p.Check(edit)[0]; checked.Err != nil || len(checked.Dropped) > 0 {
+			if checked := p.Check(edit, Rest{})[0]; checked.Err != nil || len(checked.Dropped) > 0 {
 				t.Errorf("Check gives the error %v and %d lost updates, want neither", checked.Err, len(checked.Dropped))
 			}
 			for _, when := range []string{"the edit", "another read"} {
