@@ -5,11 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"geodns/internal/base/riskychange"
 	aliases "geodns/internal/dns/alias"
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
-	"geodns/internal/dns/zone"
 	"geodns/internal/steer"
 )
 
@@ -68,36 +66,12 @@ func (zs *zoneSet) expandAliases(c *checker) {
 			c.addSteeringProblem(p)
 		}
 	}
-	dynamic := c.o.Dynamic != nil && c.o.Dynamic(text(c.z.apex)) // only a server knows what updates have added
-	if len(problems) > 0 && !dynamic {
-		zs.findMissingTargets(c, c.zone, outcome.Owners)
-	}
 	c.aliasUse = aliasUse{names: aliases.Namer(slices.Collect(maps.Keys(outcome.Outside))), failed: expanded == nil}
 	if expanded != nil {
 		c.zone = expanded
 		for _, owner := range outcome.Owners {
 			zs.aliasTTL(c, []byte(owner))
 		}
-	}
-}
-
-// findMissingTargets notes the targets of some aliases that end without an address in z, the zone of c. Such a name
-// has no addresses from them, or keeps old ones that nothing steers. owners is sorted.
-func (zs *zoneSet) findMissingTargets(c *checker, z *zone.Zone, owners []string) {
-	outcome := aliases.Expand(z, nil, owners, aliasSources{}) // all other zones count as having addresses
-	for i := range outcome.Problems {
-		p := &outcome.Problems[i]
-		if p.Rule != aliases.RuleEmpty {
-			continue
-		}
-		target, _ := steertxt.ParseAlias(p.Data, z.Apex())
-		if zs.zoneOf([]byte(target)) != c { // a child zone is served even without a delegation
-			continue
-		}
-		id := steer.ShownName(p.Owner) + ": the ALIAS target " + target.String() + " has no address"
-		c.missingTargets = append(c.missingTargets, riskychange.Flaw{
-			Summary: riskychange.CheckWarning, ID: id, Text: id, MissingTarget: string(target), RefusedFrom: riskychange.Strict,
-		})
 	}
 }
 

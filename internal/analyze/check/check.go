@@ -261,8 +261,6 @@ type checker struct {
 	access      *snapshot.Access
 	knowsAccess bool
 
-	// missingTargets are flaws whose findings stay warnings, so that an old one does not fail geodns check.
-	missingTargets []riskychange.Flaw
 	// mailFlaws say whose mail is harmed, whereas the findings say which record is the cause.
 	mailFlaws []riskychange.Flaw
 	// sharedTLSA has the names to which CNAMEs lead queries for TLSA records. It is nil until needed.

@@ -90,7 +90,7 @@ func (c *checker) flaws() (list []riskychange.Flaw) {
 			list = append(list, flaw)
 		}
 	}
-	return append(list, c.missingTargets...)
+	return list
 }
 
 // fileFlaws is like flaws for a zone that was read from a file.
@@ -110,10 +110,6 @@ func (c *checker) fileFlaws() (list []riskychange.Flaw) {
 				flaw.RefusedFrom = riskychange.Always
 			}
 		}
-		list = append(list, flaw)
-	}
-	for _, flaw := range c.missingTargets {
-		flaw.Text = c.z.file + ": " + flaw.Text + "; correct the ALIAS, or give its target an A or AAAA record"
 		list = append(list, flaw)
 	}
 	for _, flaw := range c.mailFlaws {

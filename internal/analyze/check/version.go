@@ -1,13 +1,9 @@
 package check
 
 import (
-	"slices"
-
 	"geodns/internal/base/riskychange"
-	aliases "geodns/internal/dns/alias"
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/spf"
-	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
@@ -41,9 +37,6 @@ func Names(z *zone.Zone, names []string, others ZoneFinder, o *Options) []riskyc
 		c.checkName(n)
 		zs.servedName(c, n)
 		clear(c.counts) // a flaw must not depend on which other names are asked for
-	}
-	if owners := aliasOwners(z, names); owners != nil {
-		zs.findMissingTargets(c, z, owners)
 	}
 	return c.flaws()
 }
@@ -84,23 +77,6 @@ func Mail(names []string, zones ZoneFinder, steering SteeringFinder, o *Options)
 		}
 	}
 	return list
-}
-
-// aliasOwners returns the owners whose ALIAS records or notes are at one of the names. The notes also change
-// with a host at the end of a chain of CNAMEs.
-func aliasOwners(z *zone.Zone, names []string) (owners []string) {
-	for _, name := range names {
-		if !z.Contains([]byte(name)) {
-			continue
-		}
-		for _, suffix := range [...]string{steertxt.AliasLabels, steertxt.NoteLabels} {
-			if owner, ok := aliases.OwnerOf(z.Relative([]byte(name)), suffix); ok {
-				owners = append(owners, string(owner))
-			}
-		}
-	}
-	slices.Sort(owners)
-	return slices.Compact(owners)
 }
 
 func servedChecker(z *zone.Zone, o *Options) *checker {

@@ -30,6 +30,7 @@ const (
 	updateKey    = "keys: [{name: k, algorithm: hmac-sha256, secret: c2VjcmV0c2VjcmV0c2VjcmV0c2VjcmV0c2VjcmV0MTI=}]\n"
 	delegation   = "lab NS ns1|lab NS ns2"
 	twoNodes     = `n1._node TXT "v=node2; target=web1"|n2._node TXT "v=node2; target=ns1"|www CNAME ns1|`
+	borrower     = `www CNAME ns1.example.|www._steer TXT "v=steer2; pool=n1; with=example.; check=none"`
 	probe        = `c._check TXT "v=check2; type=tcp; port=80"|`
 )
 
@@ -146,7 +147,7 @@ func TestRecordLosesItsTarget(t *testing.T) {
 		rename("a target that keeps a text", "web1 TXT rack7|", "www CNAME web1.example.", "example"),
 		rename("an unchecked pool", pool("pool=n1,n2; check=none"), "", "example"),
 		rename("a checked pool's last host", pool("pool=n1; check=c"), "", "example"),
-		rename("a borrowed node", twoNodes, `www CNAME ns1.example.|www._steer TXT "v=steer2; pool=n1; with=example.; check=none"`, "example"),
+		rename("a borrowed node", twoNodes, borrower, "example"),
 		rename("a last resort", `app A 192.0.2.9|app._steer TXT "v=steer2; empty=web1; check=none"|`, "", "example"),
 		rename("one host of a checked pool", pool("pool=n1,n2; check=c"), "", ""),
 		rename("a node that no pool uses", twoNodes, "", ""),
@@ -157,6 +158,29 @@ func TestRecordLosesItsTarget(t *testing.T) {
 		{
 			name: "a target that a grant names", settings: updateKey + "zone: {example: {updates: [{key: k, names: [web1]}]}}\n",
 			before: tree{"example": "www CNAME web1|" + web1}, after: tree{"example": "www CNAME web1"},
+		},
+		{
+			name:   "a pool gains a mistyped host",
+			before: tree{"example": pool("pool=n2; check=none")}, after: tree{"example": pool("pool=n1,n2; check=none")},
+			held: "example", faulty: "example", says: "would leave www.example. without the target web1.example. (see example.zone:11)",
+		},
+		{
+			name:   "a checked pool gains a host that is still to come",
+			before: tree{"example": pool("pool=n2; check=c")}, after: tree{"example": pool("pool=n1,n2; check=c")},
+		},
+		{
+			name:   "a borrowed node is mistyped",
+			before: tree{"example": twoNodes + web1, "a": borrower},
+			after:  tree{"example": strings.Replace(twoNodes, "web1", "wbe1", 1) + web1}, held: "example", faulty: "example",
+		},
+		{
+			name:   "a borrowed node follows a rename",
+			before: tree{"example": twoNodes + web1, "a": borrower}, after: tree{"example": strings.Replace(twoNodes, "web1", "web2", 1) + web2},
+		},
+		{
+			name:   "a borrowed node and its borrower change together",
+			before: tree{"example": twoNodes + web1, "a": borrower},
+			after:  tree{"example": strings.Replace(twoNodes, "web1", "web2", 1) + web2, "a": borrower + "|x TXT y"},
 		},
 		{
 			name:   "many customers",
@@ -257,6 +281,7 @@ func TestNamesBetweenParentAndChild(t *testing.T) {
 	for _, c := range []commit{
 		hide("a hidden address", inParent, "x TXT y", "lab.example"),
 		hide("hidden mail", "lab MX 10 ns1", "@ A 192.0.2.1", "lab.example"),
+		hide("a hidden SPF record", `lab TXT "v=spf1 -all"`, "@ TXT token", "lab.example"),
 		hide("a hidden ALIAS", "lab ALIAS ns1", "x TXT y", "lab.example"),
 		hide("a hidden CNAME", "www.lab CNAME cdn.test.", "x TXT y", "lab.example"),
 		hide("a hidden wildcard", "*.lab A 192.0.2.9", inChild, "lab.example"),
@@ -275,6 +300,14 @@ func TestNamesBetweenParentAndChild(t *testing.T) {
 		split("a typo in the signed parent", signedParent, delegation+typo, inChild, "example lab.example", "example"),
 		split("a typo in the child", "", delegation, inChild+typo, "example lab.example", "lab.example"),
 		split("a record is left behind", "", delegation+"|"+inParent, "x TXT y", "example lab.example", "lab.example"),
+		{
+			name: "a split that breaks SPF", before: tree{"example": `lab TXT "v=spf1 -all"`},
+			after: tree{"example": delegation, "lab.example": `@ TXT "v=spf1 -al"`}, held: "example lab.example", faulty: "lab.example",
+		},
+		{
+			name: "a split that moves an old fault", before: tree{"example": `lab TXT "v=spf1 -al"|lab MX 10 gone.example.`},
+			after: tree{"example": delegation, "lab.example": `@ TXT "v=spf1 -al"`},
+		},
 		{name: "a zone of new names", settings: signedParent, before: tree{"example": ""}, after: tree{"lab.example": inChild}},
 		{name: "a merge", before: both, after: tree{"example": inParent, "lab.example": "gone"}, held: "lab.example"},
 		{

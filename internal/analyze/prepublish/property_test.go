@@ -1,14 +1,12 @@
 package prepublish
 
 import (
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"strings"
 	"testing"
 
 	"geodns/internal/analyze/review"
-	"geodns/internal/change/publish"
 	"geodns/tests/harness/suite"
 )
 
@@ -133,16 +131,12 @@ func TestOneVerdict(t *testing.T) {
 			if got := e.byUpdate(true); got != updated {
 				t.Errorf("the signed update is %s, want %s like the unsigned one", got, updated)
 			}
-			like := want
-			if e.addsAliasBeforeTarget() {
-				like = e.awaitTarget().byFile(false)
+			losesName := e.losesName()
+			spared := (updated == warned && want == refused && e.sparesUpdate()) || (losesName && updated != refused)
+			if updated != want && !spared {
+				t.Errorf("the update is %s, want %s like the file", updated, want)
 			}
-			spared := updated == warned && like == refused && e.sparesUpdate()
-			stricter := like == accepted && e.breaksOtherName()
-			if updated != like && !spared && !stricter {
-				t.Errorf("the update is %s, want %s like the file", updated, like)
-			}
-			if pulled, fault := e.byPull(), e.addsFault(); (pulled == refused) != fault {
+			if pulled, fault := e.byPull(), e.addsFault() || (losesName && e.level == "strict"); (pulled == refused) != fault {
 				t.Errorf("the commit is %s, but a full comparison finds a new fault: %t", pulled, fault)
 			}
 			if t.Failed() {
@@ -156,29 +150,13 @@ func TestOneVerdict(t *testing.T) {
 // loses reports whether the change exceeds the shrink limit.
 func (e *edit) loses() bool { return strings.Contains(e.before.only(e.after), "$GENERATE") }
 
-// breaksOtherName reports whether the change takes the last address from a host, which a file may do to a pool or to
-// another zone.
-func (e *edit) breaksOtherName() bool {
+// losesName reports whether a record loses its target. Updates have narrower rules for that, and geodns check has none.
+func (e *edit) losesName() bool {
 	strict := *e
 	strict.level = "strict"
-	err := strict.start(false).send(e.before.only(e.after), e.after.only(e.before))
-	risk, ok := errors.AsType[*publish.RiskError](err)
-	return ok && risk.Summary == breaksOtherName
-}
-
-// addsAliasBeforeTarget reports whether the change adds an ALIAS whose target is missing, which is risky only in a file.
-func (e *edit) addsAliasBeforeTarget() bool {
-	lacks := func(owner string) bool { return !strings.Contains(e.after["example.zone"], "\n"+owner+" ") }
-	missing := lacks("lb") || (strings.Contains(e.after["example.zone"], "lb CNAME www") && lacks("www"))
-	return missing && strings.Contains(e.after.only(e.before), "bare ALIAS lb")
-}
-
-// awaitTarget returns the same change in a zone where lb registers itself, so that only its other flaws count.
-func (e *edit) awaitTarget() *edit {
-	awaiting := *e
-	awaiting.settings = "keys: [{name: k, algorithm: hmac-sha256, secret: c2VjcmV0c2VjcmV0c2VjcmV0c2VjcmV0c2VjcmV0MTI=}]\n" +
-		"zone: {example: {updates: [{key: k, names: [lb]}]}}\n"
-	return &awaiting
+	r := strict.start(false)
+	r.loadFiles(e.after)
+	return r.lastFile.Risk != nil && r.lastFile.Risk.Faulty && strings.Contains(r.lastFile.Risk.Harm, "without the target")
 }
 
 // sparesUpdate reports whether an update may only get a warning although the file is refused.

@@ -75,9 +75,6 @@ type Flaw struct {
 	SparesNewZone bool
 	// Broken is the ALIAS or pool whose host has no address, if that is the flaw.
 	Broken string
-	// MissingTarget is the target in wire form, if the flaw is that an ALIAS finds no address in its own zone.
-	// Such a flaw counts only if an edit of a file is known to add it.
-	MissingTarget string
 	// AcrossZones is true if the flaw takes two zones, so that a change to either can end it.
 	AcrossZones bool
 	// Extent is how much the flaw affects. An old flaw counts again if it grows.
@@ -207,7 +204,7 @@ func newFlaws(c Change) (list []Flaw) {
 	}
 	firstVersion := len(c.Before.Sizes) == 0 && len(c.After.Sizes) > 0
 	for _, f := range c.After.Flaws {
-		if firstVersion && (f.SparesNewZone || f.MissingTarget != "") {
+		if firstVersion && f.SparesNewZone {
 			continue
 		}
 		if slices.ContainsFunc(f.Displaces, func(ns string) bool { return slices.Contains(c.Before.NameServers, ns) }) {

@@ -71,13 +71,16 @@ func (p *Publisher) reviewFiles(drafts []*draft, contents map[wire.Domain]*zone.
 	formerZones := sync.OnceValue(func() *snapshot.Table { return p.buildFormerZones(drafts, replaced, others()) })
 	former := sync.OnceValue(func() *moves.Version { return moves.NewVersion(formerZones(), p.conditions.RuleStates) })
 	var added []wire.Domain
+	isNew := lists.Map(drafts, p.addsZone)
+	for i, d := range drafts {
+		if isNew[i] {
+			added = append(added, d.apex)
+		}
+	}
+	before := sync.OnceValue(func() *snapshot.Table { return formerZones().With(snapshot.Change{Remove: added}) })
 	outcome := &Outcome{Pulled: map[wire.Domain]bool{}, Rest: rest, Additions: p.Storage.ReadAdditions}
 	for i, d := range drafts {
 		c := &list[i]
-		isNew := p.addsZone(d)
-		if isNew {
-			added = append(added, d.apex)
-		}
 		if !d.isValid(c) {
 			continue
 		}
@@ -87,11 +90,15 @@ func (p *Publisher) reviewFiles(drafts []*draft, contents map[wire.Domain]*zone.
 			x.Before = Candidate{z, p.Candidate(z).Program, others, after.Compile}
 			c.Served, c.Risk = p.o.Judge.Review(x)
 			c.Reviewed = true
-		} else if isNew && d.file.Gate != Unpulled {
-			c.Risk = p.o.Judge.ReviewNew(x)
-			c.Reviewed = true
+		} else if isNew[i] {
+			if parent := findYieldingParent(before(), d.apex); parent != nil {
+				x.Before = Candidate{parent.Zone, parent.Program(), before, after.Compile}
+			}
+			if c.Reviewed = x.Before.Zone != nil || d.file.Gate != Unpulled; c.Reviewed {
+				c.Risk = p.o.Judge.ReviewNew(x)
+			}
 		}
-		if c.Reviewed || isNew {
+		if c.Reviewed || isNew[i] {
 			outcome.Changed = append(outcome.Changed, d.apex)
 		}
 		if c.Reviewed && d.file.Gate != Unpulled {
@@ -99,7 +106,7 @@ func (p *Publisher) reviewFiles(drafts []*draft, contents map[wire.Domain]*zone.
 		}
 	}
 	if outcome.Changed != nil {
-		outcome.Before, outcome.After = formerZones().With(snapshot.Change{Remove: added}), others()
+		outcome.Before, outcome.After = before(), others()
 		verdicts := p.o.Judge.ReviewOutcome(outcome)
 		for i, d := range drafts {
 			list[i].addVerdict(verdicts[d.apex])
@@ -120,6 +127,17 @@ func (d *draft) isValid(c *Checked) bool { return cmp.Or(d.err, c.Err, Failure(c
 func (p *Publisher) addsZone(d *draft) bool {
 	wasStored := d.kept.known && !d.kept.removed
 	return d.cur == nil && !wasStored && p.conditions.Snapshot().Zones.Named(d.apex) == nil
+}
+
+// findYieldingParent returns the served zone that has answered for the names of a new one, or nil.
+func findYieldingParent(zones *snapshot.Table, apex wire.Domain) *snapshot.Served {
+	var name wire.Name
+	name.Set([]byte(apex))
+	s, _ := zones.Find(&name, false)
+	if s == nil || s.Zone == nil || s.Zone.Lookup(&name).Kind != zone.Exact {
+		return nil
+	}
+	return s
 }
 
 // addVerdict joins a verdict to the file's own. A refusal names all harms, because one confirmation accepts them all.

@@ -164,7 +164,6 @@ func (j *Judge) inspect(p *publish.Proposal, scope Scope) (c riskychange.Change)
 	file := fileOf(p)
 	c.NewExpectations = p.Kind == publish.KindFile // they often come with a file, and the old ones are not stored
 	c.After.Flaws = j.inspector.Flaws(p.After, file, scope)
-	c.After.Flaws = slices.DeleteFunc(c.After.Flaws, func(f riskychange.Flaw) bool { return j.awaitsTarget(p, f) })
 	if p.Kind == publish.KindUpdate { // it cannot be forced, and a mail server must be able to register its address
 		c.After.Flaws = slices.DeleteFunc(c.After.Flaws, func(f riskychange.Flaw) bool { return f.NeedsEdit })
 		for i := range c.After.Flaws {

@@ -55,6 +55,10 @@ func (j *Judge) ReviewNew(p *publish.Proposal) error {
 	var c riskychange.Change
 	c.After.Sizes = records(z.Records())
 	c.After.Flaws = j.inspector.Flaws(p.After, fileOf(p), scope)
+	if p.Before.Zone != nil { // its names were served, so it is judged like an edit of its parent
+		c.Before.Sizes = c.After.Sizes
+		c.Before.Flaws = j.inspector.Flaws(p.Before, "", Scope{Names: scope.Names})
+	}
 	policy := j.policyFor(p)
 	faults := findFaults(policy, riskychange.Decide(c, policy).Flaws)
 	if len(faults) == 0 {
@@ -62,7 +66,7 @@ func (j *Judge) ReviewNew(p *publish.Proposal) error {
 	}
 	return &publish.RiskError{
 		Harm: describeFlaws(faults), Summary: faults[0].Summary, Remedy: j.adviseOnFile(z.Domain()),
-		Faulty: true, Awaits: listUsedZones(p.After.Others(), z),
+		Record: findCause(faults[0], scope), Faulty: true, Awaits: listUsedZones(p.After.Others(), z),
 	}
 }
 

@@ -17,7 +17,7 @@ import (
 // compareTakenNames judges the names that a new zone takes from its parent.
 func (c *comparison) compareTakenNames(z *zone.Zone) {
 	child := z.Domain()
-	was, _ := c.before.findAuthority(z.Apex())
+	was, wasHere := c.before.findAuthority(z.Apex())
 	if was == nil {
 		return
 	}
@@ -28,7 +28,7 @@ func (c *comparison) compareTakenNames(z *zone.Zone) {
 	if c.hadAnswers(z) || c.held[was.Domain()] {
 		c.compareChain(child)
 	}
-	if !hasNamesAt(was, z.Apex()) {
+	if !wasHere || !hasNamesAt(was, z.Apex()) { // below a delegation, the parent has only glue
 		return
 	}
 	for owner, s := range was.Each {
@@ -59,24 +59,27 @@ func (c *comparison) hadAnswers(z *zone.Zone) bool {
 
 // compareHidden judges an RRset that stays in the parent of a new zone.
 func (c *comparison) compareHidden(child wire.Domain, parent *zone.Zone, owner []byte, s *zone.RRset) {
-	record, t := link{apex: parent.Domain(), owner: owner, rrType: s.Type}, s.Type
+	record := link{apex: parent.Domain(), owner: owner, rrType: s.Type}
 	name := record.name()
+	if !wire.Below(name, []byte(child)) || alias.Generated(parent, owner, s.Type) {
+		return
+	}
+	var need offer
 	switch {
-	case !wire.Below(name, []byte(child)), alias.Generated(parent, owner, t):
+	case s.Type == wire.TypeA, s.Type == wire.TypeAAAA, len(name) != len(owner): // the last is an ALIAS
+		need = anAddress
+	case s.Type == wire.TypeCNAME && c.before.resolve(name).content == addresses:
+		need = anAddress
+	case s.Type == wire.TypeCNAME, s.Type == wire.TypeNS && len(owner) > len(child):
+		need = anyRecord
+	case s.Type == wire.TypeMX:
+		need = mailHosts
+	case s.Type == wire.TypeTXT:
+		need = spfRecord
+	default:
 		return
-	case t == wire.TypeTXT && alias.DeclaredAt(parent, name) != nil && !bytes.Equal(name, owner):
-		t = wire.TypeA
-	case t == wire.TypeNS && len(owner) > len(child): // a delegation to another server
-	case t != wire.TypeA && t != wire.TypeAAAA && t != wire.TypeCNAME && t != wire.TypeMX:
-		return
 	}
-	if _, wasHere := c.before.findAuthority([]byte(child)); !wasHere {
-		return // the parent has delegated the zone already, so its records are only glue
-	}
-	if t == wire.TypeCNAME && c.before.resolve(name).content != addresses {
-		t = wire.TypeNS // any record will do
-	}
-	if !c.before.serves(name, t) || c.after.serves(name, t) || c.isFromUpdate(parent, &s.AppendTo(nil, owner)[0]) {
+	if !c.before.serves(name, need) || c.after.serves(name, need) || c.isFromUpdate(parent, &s.AppendTo(nil, owner)[0]) {
 		return
 	}
 	name, record.owner = bytes.Clone(name), bytes.Clone(owner)
@@ -85,7 +88,7 @@ func (c *comparison) compareHidden(child wire.Domain, parent *zone.Zone, owner [
 		involved: []wire.Domain{child, parent.Domain()}, blamed: []wire.Domain{child}, refusedFrom: riskychange.Commits,
 		lastsIn: func(w *world) bool {
 			z := versionIn(w.zones, record.apex)
-			return z != nil && z.Set(record.owner, record.rrType).Records != nil && !w.serves(name, t)
+			return z != nil && z.Set(record.owner, record.rrType).Records != nil && !w.serves(name, need)
 		},
 	})
 }

@@ -93,6 +93,7 @@ func (c *comparison) compareNewLinks(z *zone.Zone) {
 	for owner, s := range z.Each {
 		targets.eachLink(owner, s, c.compareLink)
 	}
+	c.compareNewPoolHosts(z.Domain())
 }
 
 // compareOwnLinks judges the links at a zone's edited names, and those to names in the zone whose answers change.
@@ -100,6 +101,9 @@ func (c *comparison) compareOwnLinks(z, old *zone.Zone) {
 	targets, edited := readTargets(z), c.listEdited(z.Domain())
 	edited.each(z, func(owner []byte, s *zone.RRset) { targets.eachLink(owner, s, c.compareLink) })
 	r := reachOf(old, z, edited)
+	if r.declarations {
+		c.compareNewPoolHosts(z.Domain())
+	}
 	altered := nameSet{}
 	for name := range r.names {
 		if asked := nameOfOwner(z.Domain(), []byte(name)); !c.keepsAnswer(asked) {
@@ -208,7 +212,15 @@ func (c *comparison) isBeyondAuthor(p *link, is answer) bool {
 		return true // its target exists only while a certificate is issued
 	}
 	z, _ := c.after.findAuthority(is.end)
-	return z != nil && grantsAddressesOf(c.after.rules, z, is.end)
+	if z == nil {
+		return false
+	}
+	for _, grants := range c.after.rules.Zone(z.Domain()).Granted {
+		if grants.NameAddressesOf(z, is.end) {
+			return true // machines register after the file is written
+		}
+	}
+	return false
 }
 
 // isFromUpdate reports whether a record of a served zone is a program's.
@@ -267,59 +279,18 @@ func (c *comparison) hasWorkingTarget(p link) bool {
 func (c *comparison) listVictimsOfNew(p *link, old *zone.Zone, is answer) []string {
 	isLost := false
 	switch {
+	case p.kind == poolLink:
+		return c.listBorrowersOfNode(p, old) // compareNewPoolHosts judges the zone's own policies
 	case c.findHeld(is.way) != "": // the target may be in a file that is held
 		isLost = is.content == nothing || p.needsAddress()
 	case p.kind == aliasLink: // geodns check warns of a private target, and of one that a new zone still lacks
 		isLost = c.after.resolve(p.target).content < addresses && (old != nil || !wire.Below(p.target, []byte(p.apex)))
-	case old == nil || !(HasOwnRecords(old, p.owner) || alias.DeclaredAt(old, p.owner) != nil):
-		// A new name may wait for its target.
-	case p.kind == cnameLink:
-		was := c.before.resolve(p.owner).content
+	case p.kind == cnameLink && old != nil && (HasOwnRecords(old, p.owner) || alias.DeclaredAt(old, p.owner) != nil):
+		was := c.before.resolve(p.owner).content // a new name may wait for its target
 		isLost = was == addresses || (was != nothing && is.content == nothing)
-	case p.kind == poolLink:
-		isLost = true
 	}
 	if !isLost {
 		return nil
 	}
-	if p.kind == poolLink {
-		return c.listPoolVictims(p)
-	}
 	return []string{string(p.name())}
-}
-
-// poolUsers maps each host that has no address to the names whose policies would send clients there.
-type poolUsers map[string][]string
-
-// listPoolVictims returns the steered names that send clients to a link's target, also in the zones that borrow its node.
-func (c *comparison) listPoolVictims(p *link) (names []string) {
-	names = slices.Clone(c.findPoolUsers(p.apex)[string(p.target)])
-	for _, from := range slices.SortedFunc(maps.Keys(c.inbound.to[declarationsOf([]byte(p.apex))]), comparePointers) {
-		if !c.after.rules.Secondary(from.apex) {
-			names = append(names, c.findPoolUsers(from.apex)[string(p.target)]...)
-		}
-	}
-	return names
-}
-
-func (c *comparison) findPoolUsers(apex wire.Domain) poolUsers {
-	users, known := c.pools[apex]
-	program := c.After.Named(apex).Program()
-	if known || program == nil {
-		return users
-	}
-	users = poolUsers{}
-	lacksAddress := func(host []byte) bool { return c.after.resolve(wire.AppendLower(nil, host)).content < addresses }
-	for _, r := range program.Rules() {
-		hosts := program.ListEmptyHosts(r, lacksAddress)
-		if lastResort := []byte(r.Spec.EmptyHost); len(lastResort) > 0 && lacksAddress(lastResort) {
-			hosts = append(hosts, lastResort)
-		}
-		for _, host := range hosts {
-			key := string(wire.AppendLower(nil, host))
-			users[key] = append(users[key], string(r.Owner)+string(apex))
-		}
-	}
-	c.pools[apex] = users
-	return users
 }

@@ -6,6 +6,7 @@ import (
 	"geodns/internal/base/lists"
 	"geodns/internal/config"
 	"geodns/internal/dns/alias"
+	"geodns/internal/dns/spf"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/service/settings"
@@ -172,16 +173,30 @@ func (w *world) covers(apex, other wire.Domain) bool {
 	return w.rules.Zone(apex).Access.Covers(w.rules.Zone(other).Access)
 }
 
-// serves reports whether clients still get what a parent's records of some type have given them.
-func (w *world) serves(owner []byte, t wire.Type) bool {
-	a := w.resolve(owner)
+// offer is something that a name gives to clients.
+type offer uint8
+
+const (
+	anAddress offer = iota
+	mailHosts
+	spfRecord
+	anyRecord
+)
+
+// serves reports whether clients get something from a name, or ask another server for it.
+func (w *world) serves(name []byte, need offer) bool {
+	a := w.resolve(name)
+	snap := snapshot.Snapshot{Zones: w.zones}
 	switch {
 	case a.content == unknown:
 		return true
-	case t == wire.TypeMX:
-		hosts, _ := (&snapshot.Snapshot{Zones: w.zones}).Records(owner, wire.TypeMX)
+	case need == mailHosts:
+		hosts, _ := snap.Records(name, wire.TypeMX)
 		return hosts != nil
-	case t == wire.TypeNS:
+	case need == spfRecord:
+		texts, _ := snap.Records(name, wire.TypeTXT)
+		return slices.ContainsFunc(texts, spf.IsRecord)
+	case need == anyRecord:
 		return a.content != nothing
 	}
 	return a.content == addresses
