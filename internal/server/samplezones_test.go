@@ -64,7 +64,7 @@ func serveSamplesWithPlaces(t testing.TB, limits config.RRL, places geo.Options,
 		r := zonedir.ReadFile(file)
 		s.zones, changes = append(s.zones, must(records, parser.Err())), append(changes, publish.Change{Apex: r.Apex, Zone: r.Zone})
 	}
-	for i, c := range p.Check(changes) {
+	for i, c := range p.Check(changes, publish.Rest{}) {
 		if changes[i].Steering = c.Steering; c.Err != nil || publish.Failure(c.Problems) != nil {
 			t.Fatalf("a sample zone does not load: %v, %v", c.Err, c.Problems)
 		}

@@ -30,11 +30,17 @@ type spfFault struct {
 
 // failsAllSenders is the weight of a fault in a record's text. It outweighs all the faults that look-ups can find, which spare the
 // senders that match before.
-const failsAllSenders = 100
+const failsAllSenders = 1000
+
+// failsLaterSenders is the weight of a missing target. It outweighs an excess of look-ups, which spares the senders of the first ten.
+const failsLaterSenders = 30
 
 func (f *spfFault) weight() int {
 	if f.rule == ruleSPFSyntax || f.rule == ruleSPFTwice {
 		return failsAllSenders
+	}
+	if f.rule == ruleSPFTarget {
+		return failsLaterSenders
 	}
 	return 1
 }

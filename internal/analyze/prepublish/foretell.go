@@ -215,7 +215,7 @@ func describeHold(file *zonedir.Result) review.Hold {
 		h.Reason = "this change " + file.Risk.Harm
 		h.Flawed = true
 	}
-	if file.Risk != nil && file.Risk.Access != "" {
+	if file.Risk != nil && file.Risk.Access {
 		h.Reason += " (undoing a closing within a day, and closing a zone that was private before, may need no confirmation)"
 	}
 	if file.Risk != nil && file.Risk.Active != "" {

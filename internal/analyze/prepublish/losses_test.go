@@ -149,6 +149,7 @@ func TestRecordLosesItsTarget(t *testing.T) {
 		rename("a checked pool's last host", pool("pool=n1; check=c"), "", "example"),
 		rename("a borrowed node", twoNodes, borrower, "example"),
 		rename("a last resort", `app A 192.0.2.9|app._steer TXT "v=steer2; empty=web1; check=none"|`, "", "example"),
+		rename("a sender in SPF", "", `@ TXT "v=spf1 a:web1.example -all"`, "example"),
 		rename("one host of a checked pool", pool("pool=n1,n2; check=c"), "", ""),
 		rename("a node that no pool uses", twoNodes, "", ""),
 		rename("one target of an ALIAS", "", "@ ALIAS web1.example.|@ ALIAS ns1.example.", ""),
@@ -181,6 +182,31 @@ func TestRecordLosesItsTarget(t *testing.T) {
 			name:   "a borrowed node and its borrower change together",
 			before: tree{"example": twoNodes + web1, "a": borrower},
 			after:  tree{"example": strings.Replace(twoNodes, "web1", "web2", 1) + web2, "a": borrower + "|x TXT y"},
+		},
+		{
+			name:   "a sender in SPF is mistyped",
+			before: tree{"example": web1 + `|_spf TXT "v=spf1 a:web1.example"`}, after: tree{"example": web1 + `|_spf TXT "v=spf1 a:wbe1.example"`},
+			held: "example", faulty: "example",
+		},
+		{
+			name:   "a domain that names itself in SPF ends its site",
+			before: tree{"example": `@ A 192.0.2.1|@ TXT "v=spf1 a:example ip4:192.0.2.25 -all"`},
+			after:  tree{"example": `@ TXT "v=spf1 a:example ip4:192.0.2.25 -all"`},
+		},
+		{
+			name:   "a customer mistypes a renamed include",
+			before: tree{"example": `_spf TXT "v=spf1 -all"`, "a": `@ TXT "v=spf1 include:_spf.example"`},
+			after:  tree{"example": `_spf2 TXT "v=spf1 -all"`, "a": `@ TXT "v=spf1 include:spf2.example"`}, held: "a example", faulty: "a example",
+		},
+		{
+			name:   "an include goes beside an old excess of look-ups",
+			before: tree{"example": `_spf TXT "v=spf1 ip4:192.0.2.25"`, "a": `@ TXT "v=spf1 include:_spf.example ` + lookups(10) + `"`},
+			after:  tree{"example": ""}, held: "example", faulty: "example",
+		},
+		{
+			name:   "a clean-up also renames a host",
+			before: tree{"example": web1 + "|" + hosts(1, 30), "a": "@ ALIAS web1.example."}, after: tree{"example": web2},
+			held: "example", faulty: "example", says: "; it also would leave a. without the target web1.example. (see a.zone:5)",
 		},
 		{
 			name:   "many customers",
@@ -308,7 +334,52 @@ func TestNamesBetweenParentAndChild(t *testing.T) {
 			name: "a split that moves an old fault", before: tree{"example": `lab TXT "v=spf1 -al"|lab MX 10 gone.example.`},
 			after: tree{"example": delegation, "lab.example": `@ TXT "v=spf1 -al"`},
 		},
-		{name: "a zone of new names", settings: signedParent, before: tree{"example": ""}, after: tree{"lab.example": inChild}},
+		{
+			name: "a split copies a relative CNAME", before: tree{"example": "www.lab CNAME ns1"},
+			after: tree{"example": delegation, "lab.example": "www CNAME ns1"}, held: "example lab.example", faulty: "lab.example",
+		},
+		{
+			name: "a split copies a relative ALIAS", before: tree{"example": "lab ALIAS ns1"},
+			after: tree{"example": delegation, "lab.example": "@ ALIAS ns1"}, held: "example lab.example", faulty: "lab.example",
+		},
+		{
+			name: "a split copies dead pointers", before: tree{"example": "lab ALIAS gone|www.lab CNAME gone"},
+			after: tree{"example": delegation, "lab.example": "@ ALIAS gone.example.|www CNAME gone.example."},
+		},
+		{
+			name: "a large split has a typo", before: tree{"example": "$GENERATE 1-30 h$.lab A 192.0.2.$"},
+			after: tree{"example": delegation, "lab.example": inChild + typo}, held: "example lab.example", faulty: "lab.example",
+			says: "; it also hands names to lab.example., while lab.example. is held",
+		},
+		{
+			name: "a split forgets the new file", before: tree{"example": inParent}, after: tree{"example": delegation + "|" + inParent},
+			held: "example", faulty: "example", says: "lab.example. is delegated to this server, but has no file",
+		},
+		{
+			name: "a CNAME leads to the forgotten file", before: tree{"example": inParent + "|www CNAME db.lab"},
+			after: tree{"example": delegation + "|www CNAME db.lab"}, held: "example", faulty: "example",
+		},
+		{name: "a delegation precedes its file", before: tree{"example": ""}, after: tree{"example": delegation}},
+		{
+			name: "a CNAME's target becomes private", settings: private, before: tree{"example": inParent + "|www CNAME db.lab"},
+			after: tree{"example": "www CNAME db.lab", "lab.example": inChild}, held: "example lab.example", faulty: "example",
+		},
+		{
+			name: "the public keeps its own view", settings: private, before: tree{"example": inParent + "|www CNAME db.lab"},
+			after: tree{"lab.example": inChild},
+		},
+		{
+			name: "the public view is deleted", settings: private, before: tree{"example": inParent + "|www CNAME db.lab", "lab.example": inChild},
+			after: tree{"example": "www CNAME db.lab"}, held: "example", faulty: "example",
+		},
+		{
+			name: "a CNAME gets a private target", settings: private, before: tree{"example": "www CNAME ns1", "lab.example": inChild},
+			after: tree{"example": "www CNAME db.lab"},
+		},
+		{
+			name: "a zone of new names lacks its delegation", settings: signedParent, before: tree{"example": ""},
+			after: tree{"lab.example": inChild}, held: "lab.example", faulty: "lab.example",
+		},
 		{name: "a merge", before: both, after: tree{"example": inParent, "lab.example": "gone"}, held: "lab.example"},
 		{
 			name: "a signed merge", settings: signedParent, before: both, after: tree{"example": inParent, "lab.example": "gone"},

@@ -195,9 +195,10 @@ func (p *Publisher) holdAccess(d *draft, c *Checked, strayLists func() []string)
 	if c.Opening != nil && c.Opening.Published > 0 {
 		e.Harm += ", and publishes " + humanize.Count(c.Opening.Published, "dynamic record")
 	}
-	e.Access = e.Harm
+	e.Access, e.Effects = true, []string{e.Harm}
 	if other, isRisky := errors.AsType[*RiskError](c.Risk); isRisky {
 		e.Harm += "; it also " + other.Harm
+		e.Effects = append(e.Effects, other.Effects...)
 		e.Active, e.Needs = other.Active, other.Needs
 		e.Faulty, e.Awaits, e.Record = other.Faulty, other.Awaits, other.Record
 	}

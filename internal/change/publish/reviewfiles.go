@@ -85,7 +85,7 @@ func (p *Publisher) reviewFiles(drafts []*draft, contents map[wire.Domain]*zone.
 			continue
 		}
 		after := Candidate{d.zone, cmp.Or(d.program, c.Steering), others, p.compiler(contents)}
-		x := &Proposal{Kind: KindFile, After: after, Former: former, By: []string{d.file.By}, Gate: d.file.Gate, Rest: rest}
+		x := &Proposal{Kind: KindFile, After: after, Former: former, Served: before, By: []string{d.file.By}, Gate: d.file.Gate, Rest: rest}
 		if z := replaced[i]; z != nil {
 			x.Before = Candidate{z, p.Candidate(z).Program, others, after.Compile}
 			c.Served, c.Risk = p.o.Judge.Review(x)
@@ -146,11 +146,10 @@ func (c *Checked) addVerdict(v Verdict) {
 	switch served := c.Served; {
 	case v.Risk != nil && !isRefused:
 		c.Risk = v.Risk
-	case v.Risk != nil && v.Risk.Faulty:
-		own.Harm += "; it also " + v.Risk.Harm
-		own.Record = v.Risk.Record
-		fallthrough
 	case v.Risk != nil:
+		own.AddEffect(v.Risk.Effects...)
+		own.Faulty = own.Faulty || v.Risk.Faulty
+		own.Record = cmp.Or(v.Risk.Record, own.Record)
 		own.Awaits = append(own.Awaits, v.Risk.Awaits...)
 	case v.Served != nil && served != nil:
 		c.Served = func() {
@@ -174,7 +173,9 @@ func holdNeededZones(drafts []*draft, list []Checked) {
 	}
 	for i, d := range drafts {
 		if e := neededBy[d.apex]; e != nil && list[i].Served != nil && list[i].Risk == nil {
-			list[i].Risk = &RiskError{Harm: "belongs to a held change that " + e.Harm, Summary: e.Summary, Remedy: e.Remedy, Active: e.Active}
+			needed := &RiskError{Summary: e.Summary, Remedy: e.Remedy, Active: e.Active}
+			needed.AddEffect("belongs to a held change that " + e.Harm)
+			list[i].Risk = needed
 		}
 	}
 }

@@ -132,13 +132,14 @@ func (r *Result) Warn(rule, message, remedy string) {
 		zonefile.Finding{Pos: r.start(), Severity: zonefile.Warning, Rule: rule, Message: message, Remedy: remedy})
 }
 
-// RiskIneffective makes the first of r.Ineffective the Risk of a file that the Judge has reviewed.
+// RiskIneffective adds the first of r.Ineffective to the Risk of a file that the Judge has reviewed.
 func (r *Result) RiskIneffective(w problem.Workflow) {
-	changesAccess := r.Risk != nil && r.Risk.Access != ""
-	if r.reviewed && len(r.Ineffective) > 0 && !changesAccess {
-		r.Risk = &publish.RiskError{
-			Harm: riskychange.FailsCheck + ": " + r.Ineffective[0].Message, Summary: riskychange.FailsCheck, Remedy: publish.FileRemedy(w, r.Apex),
-			Faulty: true,
-		}
+	if !r.reviewed || len(r.Ineffective) == 0 {
+		return
 	}
+	if r.Risk == nil || r.Risk.Partial {
+		r.Risk = &publish.RiskError{Summary: riskychange.FailsCheck, Remedy: publish.FileRemedy(w, r.Apex)}
+	}
+	r.Risk.Faulty = true
+	r.Risk.AddEffect(riskychange.FailsCheck + ": " + r.Ineffective[0].Message)
 }

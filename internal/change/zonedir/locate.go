@@ -2,6 +2,7 @@ package zonedir
 
 import (
 	"fmt"
+	"maps"
 	"path/filepath"
 
 	"geodns/internal/change/publish"
@@ -10,41 +11,53 @@ import (
 	"geodns/internal/dns/zonefile"
 )
 
-// addPosition names the line of a Risk's record, which may be in another zone's file. e may be nil.
-func (t *reconciler) addPosition(e *publish.RiskError, readings []reading) {
-	if e == nil || e.Record == nil {
+// addPositions names the line of each Risk's record, which may be in another zone's file.
+func (t *reconciler) addPositions(open []*contender, readings []reading) {
+	wanted := map[wire.Domain]map[string][]*publish.RiskError{} // by zone and zone.RecordKey
+	for _, c := range open {
+		if c.Risk == nil || c.Risk.Record == nil {
+			continue
+		}
+		apex, key := c.Risk.Record.Zone, zone.RecordKey(&c.Risk.Record.RR)
+		if wanted[apex] == nil {
+			wanted[apex] = map[string][]*publish.RiskError{}
+		}
+		wanted[apex][key] = append(wanted[apex][key], c.Risk)
+	}
+	if len(wanted) == 0 {
 		return
 	}
-	if at, found := t.locate(e.Record, readings); found {
-		e.Harm += fmt.Sprintf(" (see %s:%d)", at.File, at.Line)
+	files := maps.Clone(t.owners)
+	for i := range readings {
+		if !readings[i].absent {
+			files[readings[i].Apex] = readings[i].Name
+		}
+	}
+	for apex, risks := range wanted {
+		t.parseAgain(files[apex], func(rr *wire.RR, at zonefile.Pos) error {
+			key := zone.RecordKey(rr)
+			for _, e := range risks[key] {
+				e.AddPlace(fmt.Sprintf("%s:%d", at.File, at.Line))
+			}
+			if delete(risks, key); len(risks) == 0 {
+				return zonefile.ErrStop
+			}
+			return nil
+		})
 	}
 }
 
-// locate returns where the files have a record. It parses the zone's file again, because a version keeps no positions.
-func (t *reconciler) locate(wanted *publish.Record, readings []reading) (at zonefile.Pos, found bool) {
-	name := t.owners[wanted.Zone]
-	for i := range readings {
-		if readings[i].Apex == wanted.Zone && !readings[i].absent {
-			name = readings[i].Name
-		}
-	}
-	file := filepath.Join(t.path, name)
-	open := Reopener(t.root, file)
-	f, err := open(file)
+// parseAgain calls f with the records of a file, because a version keeps no positions. The file's errors are reported elsewhere.
+func (t *reconciler) parseAgain(name string, f func(*wire.RR, zonefile.Pos) error) {
+	path := filepath.Join(t.path, name)
+	open := Reopener(t.root, path)
+	file, err := open(path)
 	if err != nil {
-		return at, false
+		return
 	}
-	defer f.Close()
-	origin, _ := t.places.named().Origin(name) // the file has been read with the same result
+	defer file.Close()
+	origin, _ := t.places.named().Origin(name)
 	detect := t.places.named().Detect
-	options := zonefile.Options{File: file, Origin: origin, FollowSOA: detect, SearchAbove: detect, Open: open, MaxSize: t.MaxSize}
-	key := zone.RecordKey(&wanted.RR)
-	_, _ = zonefile.Parse(f, options, func(rr *wire.RR, pos zonefile.Pos) error {
-		if rr.Type != wanted.Type || !wire.EqualFold(rr.Owner, wanted.Owner) || zone.RecordKey(rr) != key {
-			return nil
-		}
-		at, found = pos, true
-		return zonefile.ErrStop
-	}, func(zonefile.Finding) {})
-	return at, found
+	options := zonefile.Options{File: path, Origin: origin, FollowSOA: detect, SearchAbove: detect, Open: open, MaxSize: t.MaxSize}
+	_, _ = zonefile.Parse(file, options, f, func(zonefile.Finding) {})
 }

@@ -66,8 +66,8 @@ func (t *reconciler) judgeOnce(open []*contender, readings []reading, away []str
 		_, found := slices.BinarySearch(rest.Held, apex)
 		return found || slices.Contains(rest.Missing, apex)
 	}
+	t.addPositions(open, readings)
 	for _, c := range open {
-		t.addPosition(c.Risk, readings)
 		t.guard(t.file(c.Name), c.reading)
 		if c.Zone == nil {
 			c.refusedIn = round

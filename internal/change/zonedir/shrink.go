@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"geodns/internal/base/humanize"
 	"geodns/internal/base/riskychange"
@@ -44,8 +45,8 @@ func (s *scan) compare(f *file, r *reading) {
 		r.Warn("shrink-limit", "the new version removes "+text, "if that is not intended, undo the edit or revert the commit")
 		return
 	}
-	if r.Risk != nil && r.Risk.Access != "" {
-		text += "; it also " + r.Risk.Access
+	if r.Risk != nil {
+		text = strings.Join(append([]string{text}, r.Risk.Effects...), "; it also ")
 	}
 	r.problem("shrink-limit", "the new version would remove "+text,
 		"undo the edit or revert the commit; if it is intended, run "+publish.ConfirmCommand(r.Apex.String()))

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"geodns/internal/base/humanize"
+	"geodns/internal/base/lists"
 	"geodns/internal/base/problem"
 	"geodns/internal/base/riskychange"
 	"geodns/internal/change/publish"
@@ -100,7 +101,8 @@ func (j *Judge) Review(p *publish.Proposal) (served func(), err error) {
 		decision.Refused = decision.Refused || policy.Refuses(riskychange.Strict)
 	case len(decision.Losses) > 0:
 		harms = append(harms, j.lossHarm(p, t, decision.Losses[0]))
-	case len(decision.Flaws) > 0:
+	}
+	if len(decision.Flaws) > 0 && (harms == nil || p.Kind != publish.KindUpdate) { // a confirmation would accept both
 		harms = append(harms, j.flawHarm(p, scope, decision.Flaws))
 	}
 	if losses := j.findRollbackLosses(p); losses != nil {
@@ -173,11 +175,34 @@ func (j *Judge) inspect(p *publish.Proposal, scope Scope) (c riskychange.Change)
 	if slices.ContainsFunc(c.After.Flaws, riskychange.Flaw.Exists) { // otherwise the old flaws decide nothing
 		c.Before.Flaws = j.inspector.Flaws(p.Before, file, scope)
 		c.Before.NameServers = j.inspector.NameServers(p.Before)
+		c.Before.Flaws = j.dropUnservedFlaws(p, scope, c.Before.Flaws)
 	}
 	if p.Gate >= publish.UnknownTests { // the previous version may never have had to pass these lines
 		c.Before.Flaws = slices.DeleteFunc(c.Before.Flaws, func(f riskychange.Flaw) bool { return f.Summary == riskychange.FailsTest && !f.AcrossZones })
 	}
 	return c
+}
+
+// dropUnservedFlaws removes the broken SPF records that a zone's old version has only beside the new versions of other zones.
+// Otherwise a renamed target and a mistyped include in one commit would excuse each other.
+func (j *Judge) dropUnservedFlaws(p *publish.Proposal, scope Scope, old []riskychange.Flaw) []riskychange.Flaw {
+	hasVictims := func(f riskychange.Flaw) bool { return f.Victims != nil }
+	if p.Served == nil || !slices.ContainsFunc(old, hasVictims) || !changesSPF(p.Before.Zone, p.After.Zone, changedNames(p)) {
+		return old
+	}
+	// Another zone's record is judged with its own change.
+	isInZone := func(name string) bool {
+		return closestZone(p.After.Others(), []byte(name)).Domain() == p.After.Zone.Domain()
+	}
+	scope = Scope{Names: lists.Filter(slices.Concat(scope.Names, scope.Mail), isInZone)}
+	served := p.Before
+	served.Others = p.Served
+	own := map[string]bool{}
+	for _, f := range j.inspector.Flaws(p.Before, "", scope) {
+		own[f.ID] = hasVictims(f)
+	}
+	isOwn := func(f riskychange.Flaw) bool { return own[f.ID] }
+	return append(slices.DeleteFunc(old, isOwn), lists.Filter(j.inspector.Flaws(served, "", scope), hasVictims)...)
 }
 
 // fileOf returns the name of the file that a change comes from, or "".
@@ -237,9 +262,14 @@ const maxQuoted = 240
 // refuse names all harms, because one confirmation accepts them all. faulty is as in publish.RiskError.
 func (j *Judge) refuse(p *publish.Proposal, harms []*harm, faulty bool) error {
 	h := harms[0]
-	e := &publish.RiskError{Harm: h.text, Summary: h.summary, Faulty: faulty, Record: h.record}
-	for _, other := range harms[1:] {
-		e.Harm += "; it also " + other.text
+	e := &publish.RiskError{Summary: h.summary, Faulty: faulty}
+	for _, other := range harms {
+		if other.needs > 0 {
+			e.Harm = other.text // it comes first
+		} else {
+			e.AddEffect(other.text)
+		}
+		e.Record = cmp.Or(e.Record, other.record)
 	}
 	e.Needs = listNeededZones(harms[len(harms)-1].moves)
 	if h.moves != nil {

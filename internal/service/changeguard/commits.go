@@ -64,10 +64,12 @@ func (j *Judge) ReviewNew(p *publish.Proposal) error {
 	if len(faults) == 0 {
 		return nil
 	}
-	return &publish.RiskError{
-		Harm: describeFlaws(faults), Summary: faults[0].Summary, Remedy: j.adviseOnFile(z.Domain()),
+	e := &publish.RiskError{
+		Summary: faults[0].Summary, Remedy: j.adviseOnFile(z.Domain()),
 		Record: findCause(faults[0], scope), Faulty: true, Awaits: listUsedZones(p.After.Others(), z),
 	}
+	e.AddEffect(describeFlaws(faults))
+	return e
 }
 
 func (j *Judge) adviseOnFile(apex wire.Domain) string {

@@ -19,6 +19,7 @@ import (
 // Deleting a name's own records is no loss, and what another server answers is unknown.
 //
 // Invariant: findLosses is pure, so an edit, a pull, a rollback, a start and geodns diff all get the same verdict.
+// Only a pull is judged for the links of a new domain.
 
 // comparison has all that decides whether a change loses something.
 type comparison struct {
@@ -30,19 +31,21 @@ type comparison struct {
 	changed, held, removed map[wire.Domain]bool
 	undone                 map[wire.Domain]*world  // see undo
 	edited                 map[wire.Domain]nameSet // see listEdited
+	taken                  map[wire.Domain]nameSet // see noteTaken
 	pools                  map[wire.Domain]poolUsers
 	additions              map[wire.Domain]map[string]bool // see isFromUpdate
 	losses                 []loss
 }
 
-// lossKind says how clients lose a name.
+// lossKind says how clients lose a name. A kind comes before those that it can cause.
 type lossKind uint8
 
 const (
-	lostTarget  lossKind = iota // a record stays, but its target has nothing for it
-	hiddenName                  // a new zone lacks a record that its parent's file has
-	handedOver                  // a parent gives names to a new zone that is held
-	undelegated                 // a signed parent does not delegate a served zone
+	hiddenName     lossKind = iota // a new zone lacks a record that its parent's file has
+	lameDelegation                 // a parent delegates its records to this server, which has no such zone
+	handedOver                     // a parent gives names to a new zone that is held
+	undelegated                    // a signed parent does not delegate a served zone
+	lostTarget                     // a record stays, but its target has nothing for it
 )
 
 // loss is one name that clients would lose.
@@ -69,7 +72,7 @@ func findLosses(o *publish.Outcome, before *world, inbound *links[pointer]) []lo
 	c := &comparison{
 		Outcome: o, before: before, inbound: inbound,
 		changed: setOf(o.Changed), held: setOf(slices.Concat(o.Held, o.Missing)), removed: setOf(o.Removed),
-		edited: map[wire.Domain]nameSet{},
+		edited: map[wire.Domain]nameSet{}, taken: map[wire.Domain]nameSet{},
 		undone: map[wire.Domain]*world{}, pools: map[wire.Domain]poolUsers{}, additions: map[wire.Domain]map[string]bool{},
 	}
 	c.after = c.buildAfter()
@@ -78,11 +81,14 @@ func findLosses(o *publish.Outcome, before *world, inbound *links[pointer]) []lo
 		c.compareInboundLinks(apex)
 		if old == nil {
 			c.compareNewLinks(z)
-			c.compareTakenNames(z)
+			c.compareNewZone(apex)
 		} else {
 			c.compareOwnLinks(z, old)
 			c.compareDelegations(z, old)
 		}
+	}
+	for apex, children := range c.taken {
+		c.compareTakenNames(apex, children)
 	}
 	for _, apex := range o.Held {
 		if c.after.awaited[apex] {

@@ -42,8 +42,6 @@ func lastResortOf(r *steer.Rule) [][]byte {
 	return [][]byte{[]byte(r.Spec.EmptyHost)}
 }
 
-func (w *world) lacksAddress(host []byte) bool { return w.resolve(host).content < addresses }
-
 func (c *comparison) findPoolUsers(apex wire.Domain) poolUsers {
 	if c.pools[apex] == nil {
 		c.pools[apex] = listPoolUsers(c.After.Named(apex).Program(), c.after.lacksAddress)
@@ -96,7 +94,7 @@ func (c *comparison) compareNewPoolHosts(apex wire.Domain) {
 		for _, name := range users[host] {
 			owner := slices.Concat([]byte(name[:len(name)-len(apex)]+steerLabel), []byte(apex))
 			p := link{kind: poolLink, apex: apex, owner: owner, target: []byte(host), rrType: wire.TypeTXT}
-			isNewName := c.Before.Named(apex) == nil || c.before.lacksAddress([]byte(name))
+			isNewName := c.before.lacksAddress([]byte(name)) || !c.wasHere([]byte(name))
 			mayWait := isNewName && c.findHeld(is.way) == "" // as the CNAME of a new name may
 			if mayWait || hasHost(c.Before.Named(apex).Program(), name, host) || c.isBeyondAuthor(&p, is) {
 				continue

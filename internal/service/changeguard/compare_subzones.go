@@ -9,30 +9,45 @@ import (
 	"geodns/internal/dns/alias"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
-	"geodns/internal/steer"
 )
 
 // This file finds the names that are lost between a parent and a child that are both served here.
 
-// compareTakenNames judges the names that a new zone takes from its parent.
-func (c *comparison) compareTakenNames(z *zone.Zone) {
-	child := z.Domain()
-	was, wasHere := c.before.findAuthority(z.Apex())
-	if was == nil {
-		return
-	}
-	parent := versionIn(c.after.zones, was.Domain())
+// compareNewZone judges what a new zone takes from its parent.
+func (c *comparison) compareNewZone(child wire.Domain) {
+	parent, wasHere := c.before.findAuthority([]byte(child))
 	if parent == nil {
 		return
 	}
-	if c.hadAnswers(z) || c.held[was.Domain()] {
-		c.compareChain(child)
+	c.compareChain(child)
+	if wasHere { // below a delegation, the parent has only glue
+		c.noteTaken(parent, child)
 	}
-	if !wasHere || !hasNamesAt(was, z.Apex()) { // below a delegation, the parent has only glue
+}
+
+// noteTaken notes that a served zone no longer answers for the names at and below one.
+func (c *comparison) noteTaken(parent *zone.Zone, child wire.Domain) {
+	if !hasNamesAt(parent, []byte(child)) {
+		return
+	}
+	if c.taken[parent.Domain()] == nil {
+		c.taken[parent.Domain()] = nameSet{}
+	}
+	c.taken[parent.Domain()][string(child)] = true
+}
+
+// compareTakenNames judges the names that noteTaken has noted for a parent. It reads that zone once for all of them.
+func (c *comparison) compareTakenNames(apex wire.Domain, children nameSet) {
+	was, parent := versionIn(c.Before, apex), versionIn(c.after.zones, apex)
+	if parent == nil {
 		return
 	}
 	for owner, s := range was.Each {
-		if s.Type == wire.TypeNS && wire.Below(owner, z.Apex()) && c.Before.Get(owner) != nil {
+		child := wire.Domain(children.findAncestor(nameOfOwner(apex, owner)))
+		if child == "" {
+			continue
+		}
+		if s.Type == wire.TypeNS && c.Before.Get(owner) != nil {
 			c.compareChain(wire.Domain(owner)) // the new zone becomes its parent
 		}
 		if parent.Set(owner, s.Type).Records != nil { // deleting a record says what is meant
@@ -47,21 +62,11 @@ func hasNamesAt(z *zone.Zone, name []byte) bool {
 	return bytes.Equal(rel, z.Relative(name))
 }
 
-// hadAnswers reports whether clients got an answer for any name of a new zone.
-func (c *comparison) hadAnswers(z *zone.Zone) bool {
-	for owner := range z.Each {
-		if !steer.Hidden(z.Relative(owner)) && c.before.resolve(owner).content != nothing {
-			return true
-		}
-	}
-	return false
-}
-
 // compareHidden judges an RRset that stays in the parent of a new zone.
 func (c *comparison) compareHidden(child wire.Domain, parent *zone.Zone, owner []byte, s *zone.RRset) {
 	record := link{apex: parent.Domain(), owner: owner, rrType: s.Type}
 	name := record.name()
-	if !wire.Below(name, []byte(child)) || alias.Generated(parent, owner, s.Type) {
+	if alias.Generated(parent, owner, s.Type) {
 		return
 	}
 	var need offer
@@ -83,14 +88,19 @@ func (c *comparison) compareHidden(child wire.Domain, parent *zone.Zone, owner [
 		return
 	}
 	name, record.owner = bytes.Clone(name), bytes.Clone(owner)
-	c.add(loss{
+	l := loss{
 		kind: hiddenName, victim: string(name), other: parent.Domain(), record: record,
 		involved: []wire.Domain{child, parent.Domain()}, blamed: []wire.Domain{child}, refusedFrom: riskychange.Commits,
 		lastsIn: func(w *world) bool {
 			z := versionIn(w.zones, record.apex)
 			return z != nil && z.Set(record.owner, record.rrType).Records != nil && !w.serves(name, need)
 		},
-	})
+	}
+	if !c.changed[child] {
+		l.kind, l.other = lameDelegation, child
+		l.blamed, l.refusedFrom = []wire.Domain{parent.Domain()}, riskychange.Strict
+	}
+	c.add(l)
 }
 
 // compareHandedNames judges the names that a parent gives to a new zone that is held.
@@ -109,17 +119,21 @@ func (c *comparison) compareHandedNames(child wire.Domain) {
 		asked := nameOfOwner(was.Domain(), owner)
 		if wire.Below(asked, []byte(child)) && (isDeleted || redirects(parent, owner)) {
 			involved := []wire.Domain{parent.Domain(), child}
-			c.add(loss{kind: handedOver, victim: string(asked), other: child, involved: involved, blamed: involved[:1]})
+			c.add(loss{kind: handedOver, victim: string(asked), other: child, involved: involved, blamed: involved[:1], refusedFrom: riskychange.Always})
 		}
 	}
 }
 
-// compareDelegations judges the served zones whose delegations a change removes.
+// compareDelegations judges the delegations that a change removes or adds.
 func (c *comparison) compareDelegations(z, old *zone.Zone) {
 	for _, name := range slices.Sorted(maps.Keys(c.listEdited(z.Domain()))) {
 		child := wire.Domain(name)
 		if child != z.Domain() && c.Before.Named(child) != nil && redirects(old, []byte(name)) {
 			c.compareChain(child)
+		}
+		lacksFile := c.After.Named(child) == nil && !c.after.awaited[child]
+		if lacksFile && redirects(z, []byte(name)) && c.after.findLameCut(z, []byte(name)) == child && c.wasHere([]byte(name)) {
+			c.noteTaken(old, child)
 		}
 	}
 }

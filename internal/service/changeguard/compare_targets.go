@@ -9,6 +9,7 @@ import (
 	"geodns/internal/base/riskychange"
 	"geodns/internal/dns/acme"
 	"geodns/internal/dns/alias"
+	"geodns/internal/dns/spf"
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -20,13 +21,19 @@ import (
 type linkKind uint8
 
 const (
-	cnameLink linkKind = iota // whatever the target had
-	aliasLink                 // an address, unless another target has one
-	poolLink                  // an address, unless a health check notices its lack
-	// The rules of geodns check judge these two. They only cannot know that a zone is held.
-	hostLink // an address, for NS, MX and SRV
-	spfLink  // any record
+	cnameLink   linkKind = iota // whatever the target had
+	aliasLink                   // an address, unless another target has one
+	poolLink                    // an address, unless a health check notices its lack
+	senderLink                  // an address, for a: in an SPF record
+	relayLink                   // any record, for mx: in an SPF record
+	hostLink                    // an address, for NS, MX and SRV
+	includeLink                 // any record, for the other terms of SPF
 )
+
+func (k linkKind) needsAddress() bool { return k != cnameLink && k != relayLink && k != includeLink }
+
+// hasRule reports whether geodns check judges such links. It only cannot know that a zone is held.
+func (k linkKind) hasRule() bool { return k == hostLink || k == includeLink }
 
 // link is the pointer of one RRset to one name. Names are absolute, in lower-case wire form.
 type link struct {
@@ -34,6 +41,8 @@ type link struct {
 	apex          wire.Domain
 	owner, target []byte
 	rrType        wire.Type
+	// asOutsider is true if the link is followed for those of its clients that may not query a private target.
+	asOutsider bool
 }
 
 // eachLink calls f for each name that an RRset needs. f must not keep the names.
@@ -45,8 +54,10 @@ func (r *targetReader) eachLink(owner []byte, s *zone.RRset, f func(p link)) {
 			return // they point to no single name
 		case t == wire.TypeCNAME:
 			p.kind = cnameLink
+		case t == wire.TypeSPF && bytes.Equal(owner, target):
+			return // deleting a name's own records is no loss
 		case t == wire.TypeSPF:
-			p.kind = spfLink
+			p.kind = kindOfTerm(s, target)
 		case t != wire.TypeTXT:
 			p.kind = hostLink
 		case steertxt.IsAlias(s.First()):
@@ -56,6 +67,20 @@ func (r *targetReader) eachLink(owner []byte, s *zone.RRset, f func(p link)) {
 		}
 		f(p)
 	})
+}
+
+func kindOfTerm(s *zone.RRset, target []byte) linkKind {
+	for data := range wire.Records(s.Records) {
+		record, _ := spf.Parse(data)
+		for _, t := range record.Terms {
+			if t.Kind == spf.A && bytes.Equal(t.Target, target) {
+				return senderLink
+			} else if t.Kind == spf.MX && bytes.Equal(t.Target, target) {
+				return relayLink
+			}
+		}
+	}
+	return includeLink
 }
 
 // findIn returns the record of z that has the link. z may be nil.
@@ -86,8 +111,8 @@ func nameOfOwner(apex wire.Domain, owner []byte) []byte {
 
 // compareNewLinks judges the links of a new zone.
 func (c *comparison) compareNewLinks(z *zone.Zone) {
-	if !c.Pulled[z.Domain()] {
-		return // it has nothing to lose, and without a commit its targets may arrive later
+	if !c.Pulled[z.Domain()] && !c.wasHere(z.Apex()) {
+		return // a new domain has nothing to lose, and without a commit its targets may arrive later
 	}
 	targets := readTargets(z)
 	for owner, s := range z.Each {
@@ -124,20 +149,21 @@ func (c *comparison) compareOwnLinks(z, old *zone.Zone) {
 	}
 	for owner, s := range z.Each {
 		targets.eachLink(owner, s, func(p link) {
-			if altered[string(p.target)] || subtrees.hasAncestorOf(p.target) {
+			if altered[string(p.target)] || subtrees.findAncestor(p.target) != "" {
 				c.compareLink(p)
 			}
 		})
 	}
 }
 
-func (names nameSet) hasAncestorOf(name []byte) bool {
+// findAncestor returns the closest of the names that is at or above a name, or "".
+func (names nameSet) findAncestor(name []byte) string {
 	for ; name != nil && len(names) > 0; name = wire.Parent(name) {
 		if names[string(name)] {
-			return true
+			return string(name)
 		}
 	}
-	return false
+	return ""
 }
 
 // compareInboundLinks judges the links of other zones into a changed one. A target that keeps its answer costs one
@@ -168,37 +194,83 @@ func (c *comparison) compareInboundLinks(apex wire.Domain) {
 	}
 }
 
+// keepsAnswer reports whether all clients surely get the same kind of answer for a name.
 func (c *comparison) keepsAnswer(name []byte) bool {
 	was, is := c.before.resolve(name), c.after.resolve(name)
-	return was.content == is.content && slices.Equal(was.way, is.way)
+	return was.content == is.content && slices.Equal(was.way, is.way) && !slices.ContainsFunc(is.way, c.isShadowOfChange)
+}
+
+// isShadowOfChange reports whether a zone is private, and a changed zone answers for its names to outsiders.
+func (c *comparison) isShadowOfChange(apex wire.Domain) bool {
+	if c.after.rules.Zone(apex).Access.IsPublic() {
+		return false
+	}
+	parent := closestZone(c.After, wire.Parent([]byte(apex)))
+	return parent != nil && c.changed[parent.Domain()]
+}
+
+func (c *comparison) wasHere(name []byte) bool {
+	_, isHere := c.before.findAuthority(name)
+	return isHere
 }
 
 // compareLink judges a link of the zones that would be served.
 func (c *comparison) compareLink(p link) {
+	p.owner, p.target = bytes.Clone(p.owner), bytes.Clone(p.target)
+	if rr, stays := p.findIn(versionIn(c.Before, p.apex)); !stays {
+		c.compareNewLink(p)
+	} else if !c.compareKeptLink(p, &rr) {
+		p.asOutsider = true // a new CNAME may point into a private zone, but an old one must not lose its clients to it
+		c.compareKeptLink(p, &rr)
+	}
+}
+
+// compareKeptLink reports whether a link that stays would lose its target. rr is its served record.
+func (c *comparison) compareKeptLink(p link, rr *wire.RR) (isLost bool) {
 	is := c.after.resolveTarget(&p)
-	if !is.lacksAddress() || c.isBeyondAuthor(&p, is) {
+	if !is.isAddressless() || c.isBeyondAuthor(&p, is) {
+		return false
+	}
+	was := c.before.resolveTarget(&p)
+	l := p.describeLoss(is)
+	l.involved = append(l.involved, was.way...)
+	if !c.losesTarget(&p, was, is, c.findHeld(l.involved) != "") || c.isFromUpdate(versionIn(c.Before, p.apex), rr) {
+		return false
+	}
+	c.addForEach(l, c.listVictims(&p))
+	return true
+}
+
+// compareNewLink judges a link that the change adds.
+func (c *comparison) compareNewLink(p link) {
+	is := c.after.resolveTarget(&p)
+	if !is.isAddressless() || c.isBeyondAuthor(&p, is) {
 		return
 	}
-	p.owner, p.target = bytes.Clone(p.owner), bytes.Clone(p.target)
-	l := loss{kind: lostTarget, other: wire.Domain(p.target), record: p, refusedFrom: riskychange.Strict}
-	l.involved = append([]wire.Domain{p.apex}, is.way...)
-	l.lastsIn = func(w *world) bool {
-		_, stays := p.findIn(versionIn(w.zones, p.apex))
-		return stays && w.resolveTarget(&p).content <= is.content
+	l := p.describeLoss(is)
+	l.blamed = []wire.Domain{p.apex} // one customer's mistake stays with that customer
+	if p.kind == poolLink {          // compareNewPoolHosts judges the zone's own policies
+		c.addForEach(l, c.listBorrowersOfNode(&p, versionIn(c.Before, p.apex)))
+	} else if c.isMistyped(&p, is) {
+		c.addForEach(l, []string{string(p.name())})
 	}
-	old := versionIn(c.Before, p.apex)
-	var victims []string
-	if rr, stays := p.findIn(old); stays {
-		was := c.before.resolveTarget(&p)
-		l.involved = append(l.involved, was.way...)
-		if c.losesTarget(&p, was, is, c.findHeld(l.involved) != "") && !c.isFromUpdate(old, &rr) {
-			victims = c.listVictims(&p)
-		}
-	} else {
-		l.blamed = []wire.Domain{p.apex} // one customer's mistake stays with that customer
-		victims = c.listVictimsOfNew(&p, old, is)
+}
+
+// describeLoss returns the loss of a link's target, for which clients get an answer. It lacks the victim.
+func (p link) describeLoss(is answer) loss {
+	return loss{
+		kind: lostTarget, other: wire.Domain(p.target), record: p, refusedFrom: riskychange.Strict,
+		involved: append([]wire.Domain{p.apex}, is.way...),
+		lastsIn: func(w *world) bool {
+			_, stays := p.findIn(versionIn(w.zones, p.apex))
+			return stays && w.resolveTarget(&p).content <= is.content
+		},
 	}
-	for _, l.victim = range victims {
+}
+
+func (c *comparison) addForEach(l loss, victims []string) {
+	for _, name := range victims {
+		l.victim = name
 		c.add(l)
 	}
 }
@@ -238,21 +310,19 @@ func (c *comparison) isFromUpdate(z *zone.Zone, rr *wire.RR) bool {
 
 // losesTarget reports whether a target has less for a link that stays. isHalf is true if a held zone is involved.
 func (c *comparison) losesTarget(p *link, was, is answer, isHalf bool) bool {
-	if _, wasHere := c.before.findAuthority(is.end); !wasHere {
+	if !c.wasHere(is.end) {
 		return false // the name moves in from another server, which may have lacked it too
 	}
 	switch {
-	case p.kind >= hostLink && !isHalf:
+	case p.kind.hasRule() && !isHalf:
 		return false
-	case p.needsAddress():
-		return !was.lacksAddress()
-	case was.content == unknown: // its own CNAME led to another server, for records of any type
-		return is.content == nothing
+	case p.kind.needsAddress():
+		return !was.isAddressless()
+	case p.kind != cnameLink, was.content == unknown: // a CNAME to another server stands for records of any type
+		return was.content != nothing && is.content == nothing
 	}
 	return is.content < was.content
 }
-
-func (p *link) needsAddress() bool { return p.kind != cnameLink && p.kind != spfLink }
 
 // listVictims returns the names that suffer because a link's target has no address.
 func (c *comparison) listVictims(p *link) []string {
@@ -271,26 +341,31 @@ func (c *comparison) hasWorkingTarget(p link) bool {
 	targets, _ := alias.Targets(z, z.Relative(p.name()))
 	return slices.ContainsFunc(targets, func(target wire.Domain) bool {
 		p.target = []byte(target)
-		return c.after.resolveTarget(&p).content >= addresses
+		return !c.after.resolveTarget(&p).isAddressless()
 	})
 }
 
-// listVictimsOfNew is like listVictims for a link that the change adds. old is the zone's served version, or nil.
-func (c *comparison) listVictimsOfNew(p *link, old *zone.Zone, is answer) []string {
-	isLost := false
-	switch {
-	case p.kind == poolLink:
-		return c.listBorrowersOfNode(p, old) // compareNewPoolHosts judges the zone's own policies
-	case c.findHeld(is.way) != "": // the target may be in a file that is held
-		isLost = is.content == nothing || p.needsAddress()
-	case p.kind == aliasLink: // geodns check warns of a private target, and of one that a new zone still lacks
-		isLost = c.after.resolve(p.target).content < addresses && (old != nil || !wire.Below(p.target, []byte(p.apex)))
-	case p.kind == cnameLink && old != nil && (HasOwnRecords(old, p.owner) || alias.DeclaredAt(old, p.owner) != nil):
-		was := c.before.resolve(p.owner).content // a new name may wait for its target
-		isLost = was == addresses || (was != nothing && is.content == nothing)
+// isMistyped reports whether clients lose by a new link, whose target has no address.
+func (c *comparison) isMistyped(p *link, is answer) bool {
+	lacksTarget := is.content == nothing || p.kind.needsAddress()
+	if c.findHeld(is.way) != "" { // the target may be in a file that is held
+		return lacksTarget
 	}
-	if !isLost {
-		return nil
+	name, isNewZone := p.name(), c.Before.Named(p.apex) == nil
+	home, wasHere := c.before.findAuthority(name)
+	existed := wasHere && (HasOwnRecords(home, name) || alias.DeclaredAt(home, name) != nil)
+	was := c.before.resolve(name).content
+	switch p.kind {
+	case cnameLink: // a new name may wait for its target
+		return existed && (was == addresses || (was != nothing && is.content == nothing))
+	case aliasLink:
+		if !c.after.lacksAddress(p.target) {
+			return false // geodns check warns of a private target
+		}
+		isToOtherZone := !wire.Below(p.target, []byte(p.apex))
+		return !isNewZone || (existed && was == addresses) || (!existed && c.Pulled[p.apex] && isToOtherZone)
+	case senderLink, relayLink:
+		return lacksTarget && !isNewZone
 	}
-	return []string{string(p.name())}
+	return false
 }

@@ -84,20 +84,21 @@ func (j *Judge) holdForLosses(o *publish.Outcome, apex wire.Domain, losses []los
 	e := &publish.RiskError{Awaits: listInvolved(losses, apex)}
 	if own := lists.Filter(losses, func(l loss) bool { return l.awaited == "" }); own != nil {
 		first := &own[0]
-		e.Harm, e.Summary, e.Faulty = describeLosses(own, "would leave"), first.summary(), true
+		e.Summary, e.Faulty = first.summary(), true
+		e.AddEffect(describeLosses(own, "would leave"))
 		e.Remedy = first.advise(j.Settings.Workflows().Zones) + ", or accept the change with " + publish.ConfirmCommand(apex.String())
 		e.Record = first.findRecord(o.After)
 		return e
 	}
 	awaited := losses[0].awaited
-	e.Harm, e.Summary, e.Partial = describeLosses(losses, "would leave"), "needs a zone that is held", true
+	e.Summary, e.Partial = "needs a zone that is held", true
 	if slices.Contains(o.Missing, awaited) {
 		e.Removal = awaited
-		e.Harm += ", while the removal of " + awaited.String() + " is held"
+		e.AddEffect(describeLosses(losses, "would leave") + ", while the removal of " + awaited.String() + " is held")
 		e.Remedy = "restore the file of " + awaited.String() + ", or apply both changes with " + publish.ConfirmCommand(awaited.String())
 		return e
 	}
-	e.Harm += ", while " + awaited.String() + " is held"
+	e.AddEffect(describeLosses(losses, "would leave") + ", while " + awaited.String() + " is held")
 	e.Remedy = "correct " + awaited.String() + " first, or accept this change alone with " + publish.ConfirmCommand(apex.String())
 	return e
 }
@@ -127,9 +128,10 @@ func describeLosses(losses []loss, leaves string) string {
 		return "hands names to " + first.other.String()
 	}
 	state := map[lossKind]string{
-		lostTarget:  "without the target " + first.other.String(),
-		hiddenName:  "without the records that " + first.other.String() + " has and the new zone lacks",
-		undelegated: "undelegated below the signed zone " + first.other.String() + ", and so bogus",
+		lostTarget:     "without the target " + first.other.String(),
+		hiddenName:     "without the records that " + first.other.String() + " has and the new zone lacks",
+		lameDelegation: "without an answer, because " + first.other.String() + " is delegated to this server, but has no file",
+		undelegated:    "undelegated below the signed zone " + first.other.String() + ", and so bogus",
 	}[first.kind]
 	if len(names) == 1 {
 		return leaves + " " + names[0] + " " + state
@@ -152,7 +154,9 @@ func (l *loss) summary() string {
 func (l *loss) advise(w problem.Workflow) string {
 	switch l.kind {
 	case hiddenName:
-		return w.Apply("move those records into the new zone")
+		return w.Apply("copy those records into the new zone")
+	case lameDelegation:
+		return w.Apply("add the file of " + l.other.String() + " with those records")
 	case undelegated:
 		return w.Apply("add NS records for " + wire.NameString([]byte(l.victim)) + " to " + l.other.String())
 	}

@@ -23,10 +23,12 @@ type world struct {
 	awaited map[wire.Domain]bool
 	// aliases has the answer of each ALIAS that was followed, by owner.
 	aliases map[string]answer
+	// without has the worlds of the clients that may not query one zone.
+	without map[wire.Domain]*world
 }
 
 func newWorld(zones *snapshot.Table, s *settings.Current) *world {
-	return &world{zones: zones, config: s.Config(), rules: s.Zones(), aliases: map[string]answer{}}
+	return &world{zones: zones, config: s.Config(), rules: s.Zones(), aliases: map[string]answer{}, without: map[wire.Domain]*world{}}
 }
 
 // with returns a world that differs in some zones.
@@ -34,6 +36,7 @@ func (w *world) with(c snapshot.Change) *world {
 	other := *w
 	other.zones = w.zones.With(c)
 	other.aliases = map[string]answer{}
+	other.without = map[wire.Domain]*world{}
 	return &other
 }
 
@@ -47,6 +50,8 @@ const (
 	unknown // another server decides
 )
 
+func (c content) isAddressless() bool { return c < addresses }
+
 // answer is the outcome of following a name's CNAMEs and ALIASes.
 type answer struct {
 	content
@@ -55,8 +60,6 @@ type answer struct {
 	// way lists the zones that decide the answer.
 	way []wire.Domain
 }
-
-func (a *answer) lacksAddress() bool { return a.content < addresses }
 
 // resolve returns what clients get for a name in lower case.
 func (w *world) resolve(name []byte) (a answer) {
@@ -70,7 +73,7 @@ func (w *world) resolve(name []byte) (a answer) {
 		if awaited != "" {
 			a.way = lists.AppendNew(a.way, awaited)
 		}
-		if !isHere && awaited == "" {
+		if !isHere && awaited == "" && w.findLameCut(z, name) == "" {
 			a.content = unknown
 		}
 		if !isHere {
@@ -105,6 +108,42 @@ func (w *world) findAuthority(name []byte) (z *zone.Zone, isHere bool) {
 	return s.Zone, kind != zone.Cut && kind != zone.Redirected
 }
 
+// findLameCut returns the zone that z delegates a name to, if that has z's own name servers, and is not served here.
+// z may be nil.
+func (w *world) findLameCut(z *zone.Zone, name []byte) wire.Domain {
+	var n wire.Name
+	if z == nil || !n.Set(name) {
+		return ""
+	}
+	m := z.Lookup(&n)
+	if m.Kind != zone.Cut {
+		return ""
+	}
+	cut := wire.Domain(slices.Concat(m.Node.Rel(), z.Apex()))
+	servers, own := listNameServers(z, []byte(cut)), listNameServers(z, z.Apex())
+	isOther := func(host string) bool { return !slices.Contains(own, host) }
+	// A provider's name servers may have both zones, but their addresses are not ours to give.
+	hasAddressHere := func(host string) bool {
+		home, _ := w.findAuthority([]byte(host))
+		return home != nil && hasAddress(home, []byte(host))
+	}
+	if w.rules.Secondary(cut) || slices.ContainsFunc(servers, isOther) || !slices.ContainsFunc(servers, hasAddressHere) {
+		return ""
+	}
+	return cut
+}
+
+func listNameServers(z *zone.Zone, owner []byte) (hosts []string) {
+	for data := range wire.Records(z.Set(owner, wire.TypeNS).Records) {
+		hosts = append(hosts, string(wire.AppendLower(nil, data)))
+	}
+	return hosts
+}
+
+func hasAddress(z *zone.Zone, owner []byte) bool {
+	return z.Set(owner, wire.TypeA).Records != nil || z.Set(owner, wire.TypeAAAA).Records != nil
+}
+
 // findAwaited returns the held new zone that would answer for a name, or "".
 func (w *world) findAwaited(name []byte) wire.Domain {
 	if len(w.awaited) == 0 {
@@ -128,7 +167,7 @@ func (w *world) answerAt(z *zone.Zone, owner []byte, a answer) answer {
 		}
 		return a
 	}
-	if z.Set(owner, wire.TypeA).Records != nil || z.Set(owner, wire.TypeAAAA).Records != nil {
+	if hasAddress(z, owner) {
 		a.content = addresses
 	} else if HasOwnRecords(z, owner) {
 		a.content = otherRecords
@@ -147,7 +186,7 @@ func (w *world) followAlias(owner []byte, targets []wire.Domain) answer {
 		found := w.resolve([]byte(target))
 		a.end = found.end
 		a.way = append(a.way, found.way...)
-		if !found.lacksAddress() {
+		if !found.isAddressless() {
 			a.content = addresses
 			break
 		}
@@ -158,12 +197,25 @@ func (w *world) followAlias(owner []byte, targets []wire.Domain) answer {
 	return a
 }
 
-// resolveTarget is like resolve for the target of a pointer. An ALIAS takes no address from a zone that fewer clients may query.
+// lacksAddress reports whether a name surely leads to no address.
+func (w *world) lacksAddress(name []byte) bool { return w.resolve(name).isAddressless() }
+
+// resolveTarget is like resolve for the target of a link.
 func (w *world) resolveTarget(p *link) answer {
 	a := w.resolve(p.target)
-	isPrivate := func(apex wire.Domain) bool { return !w.covers(apex, p.apex) }
-	if p.kind == aliasLink && a.content == addresses && slices.ContainsFunc(a.way, isPrivate) {
+	i := slices.IndexFunc(a.way, func(apex wire.Domain) bool { return !w.covers(apex, p.apex) })
+	switch {
+	case i < 0:
+	case p.kind == aliasLink && a.content == addresses: // it takes no address from a zone that fewer clients may query
 		a.content = nothing
+	case p.asOutsider: // a private zone leaves its names to its parent
+		private := a.way[i]
+		if w.without[private] == nil {
+			w.without[private] = w.with(snapshot.Change{Remove: []wire.Domain{private}})
+		}
+		outside := w.without[private].resolveTarget(p)
+		outside.way = slices.Concat(a.way, outside.way)
+		return outside
 	}
 	return a
 }

@@ -423,7 +423,7 @@ func (m *machine) load(names ...string) {
 			changes = append(changes, publish.Change{Apex: zonefile.Apex(name), Zone: parseZone(name, text), FileHash: xxhash.Sum64String(text)})
 		}
 	}
-	m.Publisher.Check(changes)
+	m.Publisher.Check(changes, publish.Rest{})
 	m.Publisher.Publish(changes)
 }
 

@@ -305,7 +305,7 @@ func TestPullHoldsPointersToNowhere(t *testing.T) {
 	}
 	term.holds(`push 'printf "$head@ ALIAS wwb.example.org.\n" > zones/new.example.zone'`, "new.example. without the target wwb.example.org.")
 	term.accepts(`push 'echo "wwb A 192.0.2.6" >> $zone; echo "soon CNAME later.example.org." >> $shop'`)
-	term.holds(`push 'printf "$head" > zones/eu.example.org.zone'`, "hides web.eu.example.org.")
+	term.holds(`push 'printf "$head" > zones/eu.example.org.zone'`, "without the records that example.org. has")
 	term.Expect("shop", "192.0.2.5")
 	term.accepts(`push 'echo "web A 192.0.2.5" >> zones/eu.example.org.zone'`)
 	term.holds(`push 'printf "$head" > zones/wwb.example.org.zone'`, "hides wwb.example.org.")
