@@ -349,7 +349,7 @@ func TestNamesBetweenParentAndChild(t *testing.T) {
 		{
 			name: "a large split has a typo", before: tree{"example": "$GENERATE 1-30 h$.lab A 192.0.2.$"},
 			after: tree{"example": delegation, "lab.example": inChild + typo}, held: "example lab.example", faulty: "lab.example",
-			says: "; it also hands names to lab.example., while lab.example. is held",
+			says: "; it also hands names to lab.example., while lab.example. is held; first correct lab.example.; then",
 		},
 		{
 			name: "a split forgets the new file", before: tree{"example": inParent}, after: tree{"example": delegation + "|" + inParent},

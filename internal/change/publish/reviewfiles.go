@@ -151,6 +151,8 @@ func (c *Checked) addVerdict(v Verdict) {
 		own.Faulty = own.Faulty || v.Risk.Faulty
 		own.Record = cmp.Or(v.Risk.Record, own.Record)
 		own.Awaits = append(own.Awaits, v.Risk.Awaits...)
+		own.Awaited, own.AwaitsRemoval = v.Risk.Awaited, v.Risk.AwaitsRemoval
+		own.Remedy = own.AdviseOnAwaited() + own.Remedy
 	case v.Served != nil && served != nil:
 		c.Served = func() {
 			served()

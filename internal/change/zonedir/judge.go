@@ -114,8 +114,8 @@ func (r *Result) IsFaulty() bool {
 
 // Confirm returns the command that applies a held change. A change that waits for a removal would do harm without it.
 func (r *Result) Confirm() string {
-	if r.Risk != nil && r.Risk.Removal != "" && !r.Shrunk {
-		return publish.ConfirmCommand(r.Risk.Removal.String())
+	if r.Risk != nil && r.Risk.Partial && r.Risk.AwaitsRemoval && !r.Shrunk {
+		return publish.ConfirmCommand(r.Risk.Awaited.String())
 	}
 	return publish.ConfirmCommand(r.Apex.String())
 }

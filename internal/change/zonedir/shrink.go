@@ -49,7 +49,7 @@ func (s *scan) compare(f *file, r *reading) {
 		text = strings.Join(append([]string{text}, r.Risk.Effects...), "; it also ")
 	}
 	r.problem("shrink-limit", "the new version would remove "+text,
-		"undo the edit or revert the commit; if it is intended, run "+publish.ConfirmCommand(r.Apex.String()))
+		r.Risk.AdviseOnAwaited()+"undo the edit or revert the commit; if it is intended, run "+publish.ConfirmCommand(r.Apex.String()))
 	r.Zone = nil
 	r.Shrunk = true
 	r.Held = true

@@ -91,9 +91,10 @@ func (j *Judge) holdForLosses(o *publish.Outcome, apex wire.Domain, losses []los
 		return e
 	}
 	awaited := losses[0].awaited
-	e.Summary, e.Partial = "needs a zone that is held", true
+	e.Summary = "needs a zone that is held"
+	e.Awaited, e.Partial = awaited, true
 	if slices.Contains(o.Missing, awaited) {
-		e.Removal = awaited
+		e.AwaitsRemoval = true
 		e.AddEffect(describeLosses(losses, "would leave") + ", while the removal of " + awaited.String() + " is held")
 		e.Remedy = "restore the file of " + awaited.String() + ", or apply both changes with " + publish.ConfirmCommand(awaited.String())
 		return e

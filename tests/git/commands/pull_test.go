@@ -308,7 +308,7 @@ func TestPullHoldsPointersToNowhere(t *testing.T) {
 	term.holds(`push 'printf "$head" > zones/eu.example.org.zone'`, "without the records that example.org. has")
 	term.Expect("shop", "192.0.2.5")
 	term.accepts(`push 'echo "web A 192.0.2.5" >> zones/eu.example.org.zone'`)
-	term.holds(`push 'printf "$head" > zones/wwb.example.org.zone'`, "hides wwb.example.org.")
+	term.holds(`push 'printf "$head" > zones/wwb.example.org.zone'`, "without the records that example.org. has")
 }
 
 func TestChallengeMayLeadToMissingName(t *testing.T) {
