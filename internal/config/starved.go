@@ -14,7 +14,7 @@ import (
 
 // StarvedRemedy is the remedy for Config.StarvedPeers.
 const StarvedRemedy = `on a hidden primary, copy the top-level transfer under "*", beside query-allow; ` +
-	`to send zones only to peers that may query them, write "transfer: {}" there`
+	`to take all zones from the peers that may not query them, write "transfer: {}" there`
 
 // StarvedPeers returns the peers of the top-level transfer that are not known to get any zone, unless "*" says that this is meant.
 func (c *Config) StarvedPeers() []Peer {

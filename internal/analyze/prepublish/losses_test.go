@@ -149,6 +149,8 @@ func TestRecordLosesItsTarget(t *testing.T) {
 		rename("a checked pool's last host", pool("pool=n1; check=c"), "", "example"),
 		rename("a borrowed node", twoNodes, borrower, "example"),
 		rename("a last resort", `app A 192.0.2.9|app._steer TXT "v=steer2; empty=web1; check=none"|`, "", "example"),
+		rename("a target that keeps only IPv6", "web1 AAAA 2001:db8::1|", "@ ALIAS web1.example.", "example"),
+		rename("another target has IPv4", "web1 AAAA 2001:db8::1|", "@ ALIAS web1.example.|@ ALIAS ns1.example.", ""),
 		rename("a sender in SPF", "", `@ TXT "v=spf1 a:web1.example -all"`, "example"),
 		rename("one host of a checked pool", pool("pool=n1,n2; check=c"), "", ""),
 		rename("a node that no pool uses", twoNodes, "", ""),
@@ -207,6 +209,10 @@ func TestRecordLosesItsTarget(t *testing.T) {
 			name:   "a clean-up also renames a host",
 			before: tree{"example": web1 + "|" + hosts(1, 30), "a": "@ ALIAS web1.example."}, after: tree{"example": web2},
 			held: "example", faulty: "example", says: "; it also would leave a. without the target web1.example. (see a.zone:5)",
+		},
+		{
+			name:   "a target ends IPv6",
+			before: tree{"example": web1 + "|web1 AAAA 2001:db8::1", "a": "@ ALIAS web1.example."}, after: tree{"example": web1},
 		},
 		{
 			name:   "many customers",
@@ -358,6 +364,10 @@ func TestNamesBetweenParentAndChild(t *testing.T) {
 		{
 			name: "a CNAME leads to the forgotten file", before: tree{"example": inParent + "|www CNAME db.lab"},
 			after: tree{"example": delegation + "|www CNAME db.lab"}, held: "example", faulty: "example",
+		},
+		{
+			name: "an MX record leads to the forgotten file", before: tree{"example": inParent, "a": "@ MX 10 db.lab.example."},
+			after: tree{"example": delegation}, held: "example", faulty: "example",
 		},
 		{name: "a delegation precedes its file", before: tree{"example": ""}, after: tree{"example": delegation}},
 		{

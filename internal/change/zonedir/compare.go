@@ -157,7 +157,7 @@ func (t *reconciler) whyKept(f *file, user string, a absence) (why, remedy strin
 	switch {
 	case t.HasDS != nil && t.HasDS(f.apex):
 		return ", but the parent zone still has a DS record for it",
-			"restore the file; if the zone has moved away with its keys, " + confirm + "; otherwise run geodns dnssec off first"
+			"restore the file; if the zone has moved away with its keys, or into its parent, " + confirm + "; otherwise run geodns dnssec off first"
 	case a.tooMany && a.lost > 1:
 		return a.count(), checkMount + "to remove the zones, run geodns reload --force; to remove only this one, " + confirm
 	case a.tooMany:

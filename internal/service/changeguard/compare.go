@@ -46,6 +46,7 @@ const (
 	handedOver                     // a parent gives names to a new zone that is held
 	undelegated                    // a signed parent does not delegate a served zone
 	lostTarget                     // a record stays, but its target has nothing for it
+	lostIPv4                       // a CNAME or an ALIAS stays, but its target keeps only IPv6 addresses
 )
 
 // loss is one name that clients would lose.

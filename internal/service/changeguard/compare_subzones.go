@@ -73,7 +73,7 @@ func (c *comparison) compareHidden(child wire.Domain, parent *zone.Zone, owner [
 	switch {
 	case s.Type == wire.TypeA, s.Type == wire.TypeAAAA, len(name) != len(owner): // the last is an ALIAS
 		need = anAddress
-	case s.Type == wire.TypeCNAME && c.before.resolve(name).content == addresses:
+	case s.Type == wire.TypeCNAME && c.before.resolve(name).hasAddress():
 		need = anAddress
 	case s.Type == wire.TypeCNAME, s.Type == wire.TypeNS && len(owner) > len(child):
 		need = anyRecord
@@ -84,8 +84,11 @@ func (c *comparison) compareHidden(child wire.Domain, parent *zone.Zone, owner [
 	default:
 		return
 	}
-	if !c.before.serves(name, need) || c.after.serves(name, need) || c.isFromUpdate(parent, &s.AppendTo(nil, owner)[0]) {
+	if !c.before.serves(name, need) || c.after.serves(name, need) {
 		return
+	}
+	if c.after.rules.Settings(child).MayGainHosts && c.isFromUpdate(parent, &s.AppendTo(nil, owner)[0]) {
+		return // its program can add it to the new zone
 	}
 	name, record.owner = bytes.Clone(name), bytes.Clone(owner)
 	l := loss{

@@ -32,7 +32,7 @@ const (
 
 func (k linkKind) needsAddress() bool { return k != cnameLink && k != relayLink && k != includeLink }
 
-// hasRule reports whether geodns check judges such links. It only cannot know that a zone is held.
+// hasRule reports whether geodns check judges such links. It only cannot know that a zone is held, or has no file.
 func (k linkKind) hasRule() bool { return k == hostLink || k == includeLink }
 
 // link is the pointer of one RRset to one name. Names are absolute, in lower-case wire form.
@@ -228,7 +228,7 @@ func (c *comparison) compareLink(p link) {
 // compareKeptLink reports whether a link that stays would lose its target. rr is its served record.
 func (c *comparison) compareKeptLink(p link, rr *wire.RR) (isLost bool) {
 	is := c.after.resolveTarget(&p)
-	if !is.isAddressless() || c.isBeyondAuthor(&p, is) {
+	if is.content >= addresses || c.isBeyondAuthor(&p, is) {
 		return false
 	}
 	was := c.before.resolveTarget(&p)
@@ -237,7 +237,10 @@ func (c *comparison) compareKeptLink(p link, rr *wire.RR) (isLost bool) {
 	if !c.losesTarget(&p, was, is, c.findHeld(l.involved) != "") || c.isFromUpdate(versionIn(c.Before, p.apex), rr) {
 		return false
 	}
-	c.addForEach(l, c.listVictims(&p))
+	if is.content == onlyIPv6 {
+		l.kind = lostIPv4
+	}
+	c.addForEach(l, c.listVictims(&p, is))
 	return true
 }
 
@@ -314,7 +317,9 @@ func (c *comparison) losesTarget(p *link, was, is answer, isHalf bool) bool {
 		return false // the name moves in from another server, which may have lacked it too
 	}
 	switch {
-	case p.kind.hasRule() && !isHalf:
+	case is.content == onlyIPv6:
+		return was.content == addresses && (p.kind == cnameLink || p.kind == aliasLink)
+	case p.kind.hasRule() && !isHalf && !is.isLame:
 		return false
 	case p.kind.needsAddress():
 		return !was.isAddressless()
@@ -324,24 +329,24 @@ func (c *comparison) losesTarget(p *link, was, is answer, isHalf bool) bool {
 	return is.content < was.content
 }
 
-// listVictims returns the names that suffer because a link's target has no address.
-func (c *comparison) listVictims(p *link) []string {
+// listVictims returns the names that suffer because a link's target has only some answer.
+func (c *comparison) listVictims(p *link, is answer) []string {
 	if p.kind == poolLink {
 		return c.listPoolVictims(p)
 	}
-	if p.kind == aliasLink && c.hasWorkingTarget(*p) {
+	if p.kind == aliasLink && c.hasBetterTarget(*p, is) {
 		return nil
 	}
 	return []string{string(p.name())}
 }
 
-// hasWorkingTarget reports whether any target of a link's ALIAS has an address.
-func (c *comparison) hasWorkingTarget(p link) bool {
+// hasBetterTarget reports whether another target of a link's ALIAS has the addresses that an answer lacks.
+func (c *comparison) hasBetterTarget(p link, is answer) bool {
 	z := versionIn(c.After, p.apex)
 	targets, _ := alias.Targets(z, z.Relative(p.name()))
 	return slices.ContainsFunc(targets, func(target wire.Domain) bool {
 		p.target = []byte(target)
-		return !c.after.resolveTarget(&p).isAddressless()
+		return c.after.resolveTarget(&p).content > max(is.content, otherRecords)
 	})
 }
 
@@ -357,13 +362,13 @@ func (c *comparison) isMistyped(p *link, is answer) bool {
 	was := c.before.resolve(name).content
 	switch p.kind {
 	case cnameLink: // a new name may wait for its target
-		return existed && (was == addresses || (was != nothing && is.content == nothing))
+		return existed && (was.hasAddress() || (was != nothing && is.content == nothing))
 	case aliasLink:
 		if !c.after.lacksAddress(p.target) {
 			return false // geodns check warns of a private target
 		}
 		isToOtherZone := !wire.Below(p.target, []byte(p.apex))
-		return !isNewZone || (existed && was == addresses) || (!existed && c.Pulled[p.apex] && isToOtherZone)
+		return !isNewZone || (existed && was.hasAddress()) || (!existed && c.Pulled[p.apex] && isToOtherZone)
 	case senderLink, relayLink:
 		return lacksTarget && !isNewZone
 	}

@@ -69,7 +69,7 @@ func (j *Judge) findRollbackLosses(p *publish.Proposal) []loss {
 func (j *Judge) lostNamesHarm(losses []loss) *harm {
 	first := losses[0]
 	h := &harm{id: first.victim, text: describeLosses(losses, "leaves"), summary: first.summary(), acrossZones: true}
-	if first.kind == lostTarget {
+	if first.kind == lostTarget { // only then has a name no address at all
 		h.broken = wire.NameString([]byte(first.victim))
 	}
 	h.lasts = func(s *snapshot.Served) bool {
@@ -130,6 +130,7 @@ func describeLosses(losses []loss, leaves string) string {
 	}
 	state := map[lossKind]string{
 		lostTarget:     "without the target " + first.other.String(),
+		lostIPv4:       "without an IPv4 address from " + first.other.String(),
 		hiddenName:     "without the records that " + first.other.String() + " has and the new zone lacks",
 		lameDelegation: "without an answer, because " + first.other.String() + " is delegated to this server, but has no file",
 		undelegated:    "undelegated below the signed zone " + first.other.String() + ", and so bogus",

@@ -46,11 +46,14 @@ type content uint8
 const (
 	nothing content = iota
 	otherRecords
-	addresses
-	unknown // another server decides
+	onlyIPv6
+	addresses // one of them is IPv4, which most clients need
+	unknown   // another server decides
 )
 
-func (c content) isAddressless() bool { return c < addresses }
+func (c content) isAddressless() bool { return c < onlyIPv6 }
+
+func (c content) hasAddress() bool { return c == onlyIPv6 || c == addresses }
 
 // answer is the outcome of following a name's CNAMEs and ALIASes.
 type answer struct {
@@ -59,6 +62,8 @@ type answer struct {
 	end []byte
 	// way lists the zones that decide the answer.
 	way []wire.Domain
+	// isLame is true if end is delegated to this server, which lacks its zone.
+	isLame bool
 }
 
 // resolve returns what clients get for a name in lower case.
@@ -73,7 +78,8 @@ func (w *world) resolve(name []byte) (a answer) {
 		if awaited != "" {
 			a.way = lists.AppendNew(a.way, awaited)
 		}
-		if !isHere && awaited == "" && w.findLameCut(z, name) == "" {
+		a.isLame = !isHere && w.findLameCut(z, name) != ""
+		if !isHere && awaited == "" && !a.isLame {
 			a.content = unknown
 		}
 		if !isHere {
@@ -125,7 +131,11 @@ func (w *world) findLameCut(z *zone.Zone, name []byte) wire.Domain {
 	// A provider's name servers may have both zones, but their addresses are not ours to give.
 	hasAddressHere := func(host string) bool {
 		home, _ := w.findAuthority([]byte(host))
-		return home != nil && hasAddress(home, []byte(host))
+		if home == nil {
+			return false
+		}
+		node, _ := home.Find([]byte(host))
+		return node.Addresses() != nil
 	}
 	if w.rules.Secondary(cut) || slices.ContainsFunc(servers, isOther) || !slices.ContainsFunc(servers, hasAddressHere) {
 		return ""
@@ -138,10 +148,6 @@ func listNameServers(z *zone.Zone, owner []byte) (hosts []string) {
 		hosts = append(hosts, string(wire.AppendLower(nil, data)))
 	}
 	return hosts
-}
-
-func hasAddress(z *zone.Zone, owner []byte) bool {
-	return z.Set(owner, wire.TypeA).Records != nil || z.Set(owner, wire.TypeAAAA).Records != nil
 }
 
 // findAwaited returns the held new zone that would answer for a name, or "".
@@ -167,9 +173,12 @@ func (w *world) answerAt(z *zone.Zone, owner []byte, a answer) answer {
 		}
 		return a
 	}
-	if hasAddress(z, owner) {
+	switch {
+	case z.Set(owner, wire.TypeA).Records != nil:
 		a.content = addresses
-	} else if HasOwnRecords(z, owner) {
+	case z.Set(owner, wire.TypeAAAA).Records != nil:
+		a.content = onlyIPv6
+	case HasOwnRecords(z, owner):
 		a.content = otherRecords
 	}
 	return a
@@ -186,8 +195,7 @@ func (w *world) followAlias(owner []byte, targets []wire.Domain) answer {
 		found := w.resolve([]byte(target))
 		a.end = found.end
 		a.way = append(a.way, found.way...)
-		if !found.isAddressless() {
-			a.content = addresses
+		if a.content = max(a.content, min(found.content, addresses)); a.content == addresses {
 			break
 		}
 	}
@@ -206,7 +214,7 @@ func (w *world) resolveTarget(p *link) answer {
 	i := slices.IndexFunc(a.way, func(apex wire.Domain) bool { return !w.covers(apex, p.apex) })
 	switch {
 	case i < 0:
-	case p.kind == aliasLink && a.content == addresses: // it takes no address from a zone that fewer clients may query
+	case p.kind == aliasLink && a.hasAddress(): // it takes no address from a zone that fewer clients may query
 		a.content = nothing
 	case p.asOutsider: // a private zone leaves its names to its parent
 		private := a.way[i]
@@ -251,7 +259,7 @@ func (w *world) serves(name []byte, need offer) bool {
 	case need == anyRecord:
 		return a.content != nothing
 	}
-	return a.content == addresses
+	return a.hasAddress()
 }
 
 // findSignedParent returns the signed zone that fails to delegate a served zone, or "". Validating resolvers then reject

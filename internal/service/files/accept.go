@@ -167,7 +167,7 @@ func (ld *Loader) report(r *zonedir.Result) {
 	case r.Apex == "": // the findings were logged above
 	case r.Zone == nil && ld.Publisher.Serving(r.Apex) != nil:
 		ld.Log.Error("zone file rejected: still serving the current version", "event", "zone-file-refused", "zone", name, "file", r.File)
-	case r.Zone == nil && ld.staysOut(r.Apex):
+	case r.Zone == nil && ld.isLeftOut(r):
 		ld.Log.Error("new zone not loaded because its file has errors", "event", "zone-load-failed", "zone", name, "file", r.File)
 	case r.Zone == nil:
 		ld.Log.Error("zone not loaded because its file has errors: queries return SERVFAIL",

@@ -117,10 +117,17 @@ func (ld *Loader) hasNewTests(file string, apex wire.Domain) bool {
 // staysOut reports whether a zone whose file is refused leaves no trace in the answers, because it is known to be new.
 // Any other zone without data gets SERVFAIL, which would also hide the names that a parent zone has for it.
 func (ld *Loader) staysOut(apex wire.Domain) bool {
-	if ld.store.Lost(apex) != nil || ld.Snapshot.Load().Zones.Named(apex) != nil || ld.isStored(apex) {
-		return false
-	}
-	return ld.scan.gated || ld.hadParent(apex)
+	return ld.wasNeverServed(apex) && (ld.scan.gated || ld.hadParent(apex))
+}
+
+// isLeftOut is like staysOut for a file that has just been read. The very name of a zone may be private.
+func (ld *Loader) isLeftOut(r *zonedir.Result) bool {
+	mayBePrivate := r.Risk != nil && r.Risk.Access
+	return ld.staysOut(r.Apex) || (mayBePrivate && ld.wasNeverServed(r.Apex))
+}
+
+func (ld *Loader) wasNeverServed(apex wire.Domain) bool {
+	return ld.store.Lost(apex) == nil && ld.Snapshot.Load().Zones.Named(apex) == nil && !ld.isStored(apex)
 }
 
 // hadParent reports whether a zone above apex is served, or was before the start.

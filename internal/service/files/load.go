@@ -160,7 +160,7 @@ func (ld *Loader) changeOf(r *zonedir.Result) (ch publish.Change, ok bool) {
 	switch {
 	case r.Apex == "", ld.Settings.Zones().Lists(r.Apex), ld.replaced(r):
 		return ch, false // the zone is not served from a file
-	case r.Gone && ld.zones.Get(r.Apex).held == notHeld && ld.staysOut(r.Apex):
+	case r.Gone && ld.zones.Get(r.Apex).held == notHeld && ld.wasNeverServed(r.Apex):
 		return ch, false
 	case r.Gone && ld.zones.Get(r.Apex).held != notHeld:
 		ld.noteHold(r.Apex, notHeld)
@@ -170,7 +170,7 @@ func (ld *Loader) changeOf(r *zonedir.Result) (ch publish.Change, ok bool) {
 	case r.Zone != nil && ld.Publisher.Serving(r.Apex) == nil && ld.store.Unavailable(r.Apex) != nil:
 		// Don't fall back to the file, which has none of the dynamic updates.
 		return publish.Change{Apex: r.Apex, Vacant: true}, true
-	case ch.Vacant && ld.staysOut(r.Apex):
+	case ch.Vacant && ld.isLeftOut(r):
 		return ch, false
 	}
 	return ch, !ch.Vacant || !ld.store.RestoreLocal(r.Apex)

@@ -219,7 +219,7 @@ func describeKept(served, configured *snapshot.Access) string {
 	case served.IsPublic():
 		return "is still open to everyone despite its query-allow"
 	case served.AdmitsSame(configured):
-		return "keeps its secondaries despite the configuration"
+		return "still goes to the same secondaries, despite the configuration"
 	case configured.Covers(served):
 		return "keeps a narrower query-allow than the configuration has"
 	}

@@ -74,7 +74,7 @@ func TestRepeatedPeerKeepsZone(t *testing.T) {
 			s.requireAudience("after a restart", held)
 			shows(t, "the catalog", s.ask(provider, "catalog.test.", dns.TypeAXFR), "shop.example.")
 			status, _ := run(t, nil, "status", "--socket", s.path("c.sock"))
-			shows(t, "the status", status, "keeps its secondaries", "!query-allow")
+			shows(t, "the status", status, "still goes to the same secondaries", "!query-allow")
 			s.geodns("reload", "--force")
 			s.requireAudience("after the confirmation", c.confirmed)
 		})

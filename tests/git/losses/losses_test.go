@@ -27,6 +27,7 @@ const (
 	hub     = "example.org"
 	lab     = "lab.example.org"
 	address = "192.0.2.80"
+	key     = `keys: [{name: k., algorithm: hmac-sha256, secret: "` + secret + `"}]`
 	secret  = "c2VjcmV0c2VjcmV0c2VjcmV0c2VjcmV0c2VjcmV0MTI="
 )
 
@@ -122,6 +123,19 @@ func (s *site) expect(pairs ...string) {
 		}
 		return err
 	})
+}
+
+// add sends a dynamic update, which must succeed.
+func (s *site) add(zone, record string) {
+	s.Helper()
+	rr, _ := dns.NewRR(record)
+	update := new(dns.Msg).SetUpdate(zone)
+	update.Insert([]dns.RR{rr})
+	update.SetTsig("k.", dns.HmacSHA256, 300, time.Now().Unix())
+	client := dns.Client{Net: "tcp", Timeout: time.Minute, TsigSecret: map[string]string{"k.": secret}}
+	if reply, _, err := client.Exchange(update, s.server.Addr+":53"); err != nil || reply.Rcode != dns.RcodeSuccess {
+		s.Fatalf("the update got %v (error: %v), want NOERROR", reply, err)
+	}
 }
 
 // expectStatus waits until the status has each text.
@@ -243,22 +257,46 @@ func TestRollbackIsJudged(t *testing.T) {
 // Only the program can delete its CNAME.
 func TestPointerFromUpdateHoldsNothing(t *testing.T) {
 	eachRoute(t, func(s *site) {
-		s.Clone.Set(`keys: [{name: k., algorithm: hmac-sha256, secret: "`+secret+`"}]`, "zone: {a.example: {updates: [{key: k.}]}}")
+		s.Clone.Set(key, "zone: {a.example: {updates: [{key: k.}]}}")
 		s.write(hub, "old A "+address)
 		s.write("a.example")
 	}, func(s *site) {
-		rr, _ := dns.NewRR("app.a.example. 60 CNAME old.example.org.")
-		update := new(dns.Msg).SetUpdate("a.example.")
-		update.Insert([]dns.RR{rr})
-		update.SetTsig("k.", dns.HmacSHA256, 300, time.Now().Unix())
-		client := dns.Client{Net: "tcp", Timeout: time.Minute, TsigSecret: map[string]string{"k.": secret}}
-		if reply, _, err := client.Exchange(update, s.server.Addr+":53"); err != nil || reply.Rcode != dns.RcodeSuccess {
-			s.Fatalf("the update got %v (error: %v), want NOERROR", reply, err)
-		}
+		s.add("a.example.", "app.a.example. 60 CNAME old.example.org.")
 		s.write(hub, "new A "+address)
 		if err := s.apply(); err != nil {
 			s.Fatal(err)
 		}
 		s.expect("new."+hub, address)
+	})
+}
+
+// No program could add the record again, until the new zone takes updates too.
+func TestSubzoneHidesDynamicRecord(t *testing.T) {
+	t.Parallel()
+	s := startSite(t, "pull", func(s *site) {
+		s.Clone.Set(key, "zone: {example.org: {updates: [{key: k.}]}}")
+		s.write(hub)
+	})
+	s.add(hub+".", "db."+lab+". 60 A "+address)
+	s.write(lab, "www A "+address)
+	_ = s.apply()
+	s.expectStatus("would leave db.lab.example.org. without the records")
+	s.expect("db."+lab, address)
+	s.Clone.Set(`zone: {"*": {updates: [{key: k.}]}}`)
+	if err := s.apply(); err != nil {
+		t.Fatal(err)
+	}
+	s.expect("www."+lab, address)
+}
+
+// SERVFAIL, and an entry in the catalog, would give away the name of a zone that is meant to be private.
+func TestZoneBesideUnusedEntryLeavesNoTrace(t *testing.T) {
+	eachRoute(t, func(s *site) { s.write(hub) }, func(s *site) {
+		s.Clone.Set("zone: {copr.example: {query-allow: [192.168.0.0/16]}}")
+		_ = s.apply()
+		s.write("corp.example", "db A "+address)
+		_ = s.apply()
+		s.expectStatus("publishes a new zone")
+		s.expect("db.corp.example", "REFUSED")
 	})
 }

@@ -117,8 +117,12 @@ func (e *exports) readFile(path string, o *Options, d *Diff) error {
 }
 
 func (d *Diff) addWarnings(findings []zonefile.Finding) {
+	warns := map[string]bool{} // some of these rules give an error for a typo, which changes what the export says
+	for _, r := range check.Rules() {
+		warns[r.ID] = r.Severity == zonefile.Warning
+	}
 	for _, f := range findings {
-		if f.Severity == zonefile.Warning {
+		if f.Severity == zonefile.Warning || warns[f.Rule] {
 			d.Server.Warnings = append(d.Server.Warnings, f.String())
 		}
 	}
