@@ -215,6 +215,16 @@ func TestRecordLosesItsTarget(t *testing.T) {
 			before: tree{"example": web1 + "|web1 AAAA 2001:db8::1", "a": "@ ALIAS web1.example."}, after: tree{"example": web1},
 		},
 		{
+			name:   "a dead sender moves to another SPF record",
+			before: tree{"example": `@ TXT "v=spf1 a:old.example -all"`},
+			after:  tree{"example": `@ TXT "v=spf1 include:_spf.example -all"|_spf TXT "v=spf1 a:old.example"`},
+		},
+		{
+			name:   "a classless zone loses a PTR record",
+			before: tree{"2.0.192.in-addr.arpa": "$GENERATE 1-3 $ CNAME $.low", "low.2.0.192.in-addr.arpa": "1 PTR ns1.example.", "example": ""},
+			after:  tree{"low.2.0.192.in-addr.arpa": "2 PTR ns1.example."},
+		},
+		{
 			name:   "many customers",
 			before: tree{"example": web1, "a": "@ ALIAS web1.example.", "b": "@ ALIAS web1.example.|www CNAME web1.example.", "c": "@ ALIAS web1.example."},
 			after:  tree{"example": web2}, held: "example", faulty: "example",
@@ -375,12 +385,28 @@ func TestNamesBetweenParentAndChild(t *testing.T) {
 			after: tree{"example": "www CNAME db.lab", "lab.example": inChild}, held: "example lab.example", faulty: "example",
 		},
 		{
+			name: "a private zone is held beside a CNAME to its names", settings: private, before: tree{"example": inParent, "a": "www CNAME db.lab.example.|@ ALIAS db.lab.example."},
+			after: tree{"example": inParent + "|www CNAME db.lab", "lab.example": "x TXT y"}, held: "lab.example", faulty: "lab.example",
+		},
+		{
+			name: "a private zone of new names beside a held parent", settings: private, before: tree{"example": ""},
+			after: tree{"example": typo, "lab.example": inChild}, held: "example", faulty: "example",
+		},
+		{
+			name: "a delegation to one of the name servers", before: tree{"example": inParent + "|www CNAME db.lab"},
+			after: tree{"example": "lab NS ns2|www CNAME db.lab"},
+		},
+		{
+			name: "a delegation to a catalog's zone", settings: "catalog: {consume: [{zone: catalog.test, primaries: [192.0.2.1]}]}\n",
+			before: tree{"example": inParent + "|www CNAME db.lab"}, after: tree{"example": delegation + "|www CNAME db.lab"},
+		},
+		{
 			name: "the public keeps its own view", settings: private, before: tree{"example": inParent + "|www CNAME db.lab"},
 			after: tree{"lab.example": inChild},
 		},
 		{
 			name: "the public view is deleted", settings: private, before: tree{"example": inParent + "|www CNAME db.lab", "lab.example": inChild},
-			after: tree{"example": "www CNAME db.lab"}, held: "example", faulty: "example",
+			after: tree{"example": "www CNAME db.lab"}, held: "example", faulty: "example", says: "because db.lab.example. is only in a private zone",
 		},
 		{
 			name: "a CNAME gets a private target", settings: private, before: tree{"example": "www CNAME ns1", "lab.example": inChild},

@@ -41,12 +41,13 @@ type comparison struct {
 type lossKind uint8
 
 const (
-	hiddenName     lossKind = iota // a new zone lacks a record that its parent's file has
-	lameDelegation                 // a parent delegates its records to this server, which has no such zone
-	handedOver                     // a parent gives names to a new zone that is held
-	undelegated                    // a signed parent does not delegate a served zone
-	lostTarget                     // a record stays, but its target has nothing for it
-	lostIPv4                       // a CNAME or an ALIAS stays, but its target keeps only IPv6 addresses
+	hiddenName      lossKind = iota // a new zone lacks a record that its parent's file has
+	lameDelegation                  // a parent delegates its records to this server, which has no such zone
+	handedOver                      // a parent gives names to a new zone that is held
+	undelegated                     // a signed parent does not delegate a served zone
+	lostTarget                      // a record stays, but its target has nothing for it
+	lostToOutsiders                 // a record stays, but only a private zone has its target
+	lostIPv4                        // a CNAME or an ALIAS stays, but its target keeps only IPv6 addresses
 )
 
 // loss is one name that clients would lose.

@@ -19,10 +19,10 @@ func (c *comparison) compareNewZone(child wire.Domain) {
 	if parent == nil {
 		return
 	}
-	c.compareChain(child)
 	if wasHere { // below a delegation, the parent has only glue
 		c.noteTaken(parent, child)
 	}
+	c.compareChain(child)
 }
 
 // noteTaken notes that a served zone no longer answers for the names at and below one.
@@ -148,8 +148,10 @@ func (c *comparison) compareChain(child wire.Domain) {
 		return
 	}
 	involved := []wire.Domain{child, parent}
-	if !c.after.covers(child, parent) && c.findHeld(involved) == "" {
-		return // a private zone needs no delegation, but half of a commit must not take one away
+	// A private zone needs no delegation, but its names may rely on one in the half of a commit that is held.
+	hadNames := c.Before.Named(child) != nil || c.taken[parent][string(child)]
+	if !c.after.covers(child, parent) && (!hadNames || c.findHeld(involved) == "") {
+		return
 	}
 	c.add(loss{
 		kind: undelegated, victim: string(child), other: parent, involved: involved, refusedFrom: riskychange.Strict,

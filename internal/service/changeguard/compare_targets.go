@@ -17,6 +17,8 @@ import (
 
 // This file finds the records that stay, or are added, although their targets have nothing for them.
 
+const reverseRoot = "\x07in-addr\x04arpa\x00"
+
 // linkKind says what a record needs from its target.
 type linkKind uint8
 
@@ -239,6 +241,8 @@ func (c *comparison) compareKeptLink(p link, rr *wire.RR) (isLost bool) {
 	}
 	if is.content == onlyIPv6 {
 		l.kind = lostIPv4
+	} else if p.asOutsider {
+		l.kind = lostToOutsiders
 	}
 	c.addForEach(l, c.listVictims(&p, is))
 	return true
@@ -286,6 +290,9 @@ func (c *comparison) isBeyondAuthor(p *link, is answer) bool {
 	if acme.IsChallengeName(p.owner[:len(p.owner)-len(p.apex)], p.owner) {
 		return true // its target exists only while a certificate is issued
 	}
+	if wire.Below(p.owner, []byte(reverseRoot)) {
+		return true // each address of a classless zone has a CNAME, whether or not it is in use (RFC 2317)
+	}
 	z, _ := c.after.findAuthority(is.end)
 	if z == nil {
 		return false
@@ -320,6 +327,8 @@ func (c *comparison) losesTarget(p *link, was, is answer, isHalf bool) bool {
 	case is.content == onlyIPv6:
 		return was.content == addresses && (p.kind == cnameLink || p.kind == aliasLink)
 	case p.kind.hasRule() && !isHalf && !is.isLame:
+		return false
+	case p.kind == relayLink && !c.before.serves(p.target, mailHosts):
 		return false
 	case p.kind.needsAddress():
 		return !was.isAddressless()
@@ -370,7 +379,18 @@ func (c *comparison) isMistyped(p *link, is answer) bool {
 		isToOtherZone := !wire.Below(p.target, []byte(p.apex))
 		return !isNewZone || (existed && was.hasAddress()) || (!existed && c.Pulled[p.apex] && isToOtherZone)
 	case senderLink, relayLink:
-		return lacksTarget && !isNewZone
+		return lacksTarget && !isNewZone && !c.hasMoved(*p)
+	}
+	return false
+}
+
+// hasMoved reports whether another edited name of the zone had a link.
+func (c *comparison) hasMoved(p link) bool {
+	for name := range c.listEdited(p.apex) {
+		p.owner = []byte(name)
+		if _, found := p.findIn(versionIn(c.Before, p.apex)); found {
+			return true
+		}
 	}
 	return false
 }

@@ -129,11 +129,12 @@ func describeLosses(losses []loss, leaves string) string {
 		return "hands names to " + first.other.String()
 	}
 	state := map[lossKind]string{
-		lostTarget:     "without the target " + first.other.String(),
-		lostIPv4:       "without an IPv4 address from " + first.other.String(),
-		hiddenName:     "without the records that " + first.other.String() + " has and the new zone lacks",
-		lameDelegation: "without an answer, because " + first.other.String() + " is delegated to this server, but has no file",
-		undelegated:    "undelegated below the signed zone " + first.other.String() + ", and so bogus",
+		lostTarget:      "without the target " + first.other.String(),
+		lostToOutsiders: "without an answer for outsiders, because " + first.other.String() + " is only in a private zone",
+		lostIPv4:        "without an IPv4 address from " + first.other.String(),
+		hiddenName:      "without the records that " + first.other.String() + " has and the new zone lacks",
+		lameDelegation:  "without an answer, because " + first.other.String() + " is delegated to this server, but has no file",
+		undelegated:     "undelegated below the signed zone " + first.other.String() + ", and so bogus",
 	}[first.kind]
 	if len(names) == 1 {
 		return leaves + " " + names[0] + " " + state
@@ -159,6 +160,8 @@ func (l *loss) advise(w problem.Workflow) string {
 		return w.Apply("copy those records into the new zone")
 	case lameDelegation:
 		return w.Apply("add the file of " + l.other.String() + " with those records")
+	case lostToOutsiders:
+		return w.Apply("delete each public record that points to it")
 	case undelegated:
 		return w.Apply("add NS records for " + wire.NameString([]byte(l.victim)) + " to " + l.other.String())
 	}

@@ -126,8 +126,10 @@ func (w *world) findLameCut(z *zone.Zone, name []byte) wire.Domain {
 		return ""
 	}
 	cut := wire.Domain(slices.Concat(m.Node.Rel(), z.Apex()))
-	servers, own := listNameServers(z, []byte(cut)), listNameServers(z, z.Apex())
-	isOther := func(host string) bool { return !slices.Contains(own, host) }
+	if w.rules.Secondary(cut) || len(w.config.Catalog.Consume) > 0 { // a catalog's zone is accepted only after its delegation
+		return ""
+	}
+	servers := listNameServers(z, []byte(cut))
 	// A provider's name servers may have both zones, but their addresses are not ours to give.
 	hasAddressHere := func(host string) bool {
 		home, _ := w.findAuthority([]byte(host))
@@ -137,7 +139,7 @@ func (w *world) findLameCut(z *zone.Zone, name []byte) wire.Domain {
 		node, _ := home.Find([]byte(host))
 		return node.Addresses() != nil
 	}
-	if w.rules.Secondary(cut) || slices.ContainsFunc(servers, isOther) || !slices.ContainsFunc(servers, hasAddressHere) {
+	if !slices.Equal(servers, listNameServers(z, z.Apex())) || !slices.ContainsFunc(servers, hasAddressHere) {
 		return ""
 	}
 	return cut
@@ -147,6 +149,7 @@ func listNameServers(z *zone.Zone, owner []byte) (hosts []string) {
 	for data := range wire.Records(z.Set(owner, wire.TypeNS).Records) {
 		hosts = append(hosts, string(wire.AppendLower(nil, data)))
 	}
+	slices.Sort(hosts)
 	return hosts
 }
 
@@ -211,7 +214,8 @@ func (w *world) lacksAddress(name []byte) bool { return w.resolve(name).isAddres
 // resolveTarget is like resolve for the target of a link.
 func (w *world) resolveTarget(p *link) answer {
 	a := w.resolve(p.target)
-	i := slices.IndexFunc(a.way, func(apex wire.Domain) bool { return !w.covers(apex, p.apex) })
+	isPrivate := func(apex wire.Domain) bool { return w.zones.Named(apex) != nil && !w.covers(apex, p.apex) } // an awaited zone answers nobody
+	i := slices.IndexFunc(a.way, isPrivate)
 	switch {
 	case i < 0:
 	case p.kind == aliasLink && a.hasAddress(): // it takes no address from a zone that fewer clients may query
