@@ -36,22 +36,20 @@ func (c *comparison) noteTaken(parent *zone.Zone, child wire.Domain) {
 	c.taken[parent.Domain()][string(child)] = true
 }
 
-// compareTakenNames judges the names that noteTaken has noted for a parent. It reads that zone once for all of them.
+// compareTakenNames judges the names that noteTaken has noted for a parent. One pass serves all children.
 func (c *comparison) compareTakenNames(apex wire.Domain, children nameSet) {
 	was, parent := versionIn(c.Before, apex), versionIn(c.after.zones, apex)
 	if parent == nil {
 		return
 	}
 	for owner, s := range was.Each {
-		child := wire.Domain(children.findAncestor(nameOfOwner(apex, owner)))
-		if child == "" {
-			continue
-		}
-		if s.Type == wire.TypeNS && c.Before.Get(owner) != nil {
+		if s.Type == wire.TypeNS && children.findAncestor(owner) != "" && c.Before.Get(owner) != nil {
 			c.compareChain(wire.Domain(owner)) // the new zone becomes its parent
 		}
-		if parent.Set(owner, s.Type).Records != nil { // deleting a record says what is meant
-			c.compareHidden(child, was, owner, s)
+	}
+	for owner, s := range parent.Each { // deleting a record says what is meant
+		if child := children.findAncestor(nameOfOwner(apex, owner)); child != "" {
+			c.compareHidden(wire.Domain(child), parent, owner, s)
 		}
 	}
 }
@@ -87,7 +85,7 @@ func (c *comparison) compareHidden(child wire.Domain, parent *zone.Zone, owner [
 	if !c.before.serves(name, need) || c.after.serves(name, need) {
 		return
 	}
-	if c.after.rules.Settings(child).MayGainHosts && c.isFromUpdate(parent, &s.AppendTo(nil, owner)[0]) {
+	if c.after.rules.Settings(child).MayGainHosts && c.isFromUpdate(versionIn(c.Before, parent.Domain()), &s.AppendTo(nil, owner)[0]) {
 		return // its program can add it to the new zone
 	}
 	name, record.owner = bytes.Clone(name), bytes.Clone(owner)
