@@ -14,6 +14,9 @@ import (
 	"geodns/internal/steer/snapshot"
 )
 
+// maxAliasDepth bounds the stack. Only a file that is refused anyway has a longer chain.
+const maxAliasDepth = 100
+
 // world is one set of zones, as clients would find it. Every world has the settings in force, which cannot be held.
 type world struct {
 	zones  *snapshot.Table
@@ -23,6 +26,8 @@ type world struct {
 	awaited map[wire.Domain]bool
 	// aliases has the answer of each ALIAS that was followed, by owner.
 	aliases map[string]answer
+	// depth counts the ALIASes that are being followed.
+	depth int
 	// without has the worlds of the clients that may not query one zone.
 	without map[wire.Domain]*world
 }
@@ -192,6 +197,11 @@ func (w *world) followAlias(owner []byte, targets []wire.Domain) answer {
 	if a, known := w.aliases[string(owner)]; known {
 		return a
 	}
+	if w.depth == maxAliasDepth {
+		return answer{content: unknown, end: owner}
+	}
+	w.depth++
+	defer func() { w.depth-- }()
 	a := answer{content: otherRecords, end: owner}
 	w.aliases[string(owner)] = a // it ends a loop
 	for _, target := range targets {
@@ -214,7 +224,8 @@ func (w *world) lacksAddress(name []byte) bool { return w.resolve(name).isAddres
 // resolveTarget is like resolve for the target of a link.
 func (w *world) resolveTarget(p *link) answer {
 	a := w.resolve(p.target)
-	isPrivate := func(apex wire.Domain) bool { return w.zones.Named(apex) != nil && !w.covers(apex, p.apex) } // an awaited zone answers nobody
+	// An awaited zone answers no client, and could not be removed below.
+	isPrivate := func(apex wire.Domain) bool { return w.zones.Named(apex) != nil && !w.covers(apex, p.apex) }
 	i := slices.IndexFunc(a.way, isPrivate)
 	switch {
 	case i < 0:
