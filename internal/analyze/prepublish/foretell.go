@@ -211,7 +211,7 @@ func describeHold(file *zonedir.Result) review.Hold {
 	if i := slices.IndexFunc(file.Findings, func(f zonefile.Finding) bool { return f.Severity == zonefile.Error }); !file.Missing {
 		h.Reason = file.Findings[i].Message
 	}
-	if file.Risk != nil && file.Risk.Faulty {
+	if file.Risk != nil && file.IsFaulty() {
 		h.Reason = "this change " + file.Risk.Harm
 		h.Flawed = true
 	}

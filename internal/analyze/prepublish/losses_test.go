@@ -198,7 +198,7 @@ func TestRecordLosesItsTarget(t *testing.T) {
 		{
 			name:   "a customer mistypes a renamed include",
 			before: tree{"example": `_spf TXT "v=spf1 -all"`, "a": `@ TXT "v=spf1 include:_spf.example"`},
-			after:  tree{"example": `_spf2 TXT "v=spf1 -all"`, "a": `@ TXT "v=spf1 include:spf2.example"`}, held: "a example", faulty: "a example",
+			after:  tree{"example": `_spf2 TXT "v=spf1 -all"`, "a": `@ TXT "v=spf1 include:spf2.example"`}, held: "a example", faulty: "a",
 		},
 		{
 			name:   "an include goes beside an old excess of look-ups",
@@ -420,6 +420,19 @@ func TestNamesBetweenParentAndChild(t *testing.T) {
 		{
 			name: "a signed merge", settings: signedParent, before: both, after: tree{"example": inParent, "lab.example": "gone"},
 			held: "example lab.example", says: "or apply both changes with geodns zone reload lab.example. --force",
+		},
+		{
+			name: "a record moves up from a zone that stays", before: both,
+			after: tree{"example": delegation + "|" + inParent, "lab.example": "x TXT y"}, held: "lab.example", faulty: "lab.example",
+		},
+		{
+			name: "a host is retired with its old copy", before: both.with("example", delegation+"|"+inParent),
+			after: tree{"example": delegation, "lab.example": "x TXT y"},
+		},
+		{
+			name: "a customer waits for a merge", settings: signedParent, before: both.with("example", delegation+"|mx1 A 192.0.2.25").with("a", "@ MX 10 mx1.example."),
+			after: tree{"example": inParent + "|mx2 A 192.0.2.25", "lab.example": "gone", "a": "@ MX 10 mx2.example."},
+			held:  "a example lab.example", says: "a.zone:1:1: this change would leave a. without the target mx2.example., while example. is held",
 		},
 		{name: "a lost delegation", settings: signedParent, before: both, after: tree{"example": ""}, held: "example", faulty: "example"},
 		{name: "a private zone's delegation ends", settings: private, before: both, after: tree{"example": ""}},

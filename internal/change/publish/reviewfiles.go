@@ -123,10 +123,10 @@ func (p *Publisher) reviewFiles(drafts []*draft, contents map[wire.Domain]*zone.
 
 func (d *draft) isValid(c *Checked) bool { return cmp.Or(d.err, c.Err, Failure(c.Problems)) == nil }
 
-// addsZone reports whether a draft's zone was not in service, not even with SERVFAIL.
+// addsZone reports whether a draft's zone was not in service, not even with SERVFAIL. A removed zone may still have a d.cur.
 func (p *Publisher) addsZone(d *draft) bool {
 	wasStored := d.kept.known && !d.kept.removed
-	return d.cur == nil && !wasStored && p.conditions.Snapshot().Zones.Named(d.apex) == nil
+	return !wasStored && p.conditions.Snapshot().Zones.Named(d.apex) == nil
 }
 
 // findYieldingParent returns the served zone that has answered for the names of a new one, or nil.
@@ -153,6 +153,9 @@ func (c *Checked) addVerdict(v Verdict) {
 		own.Awaits = append(own.Awaits, v.Risk.Awaits...)
 		own.Awaited, own.AwaitsRemoval = v.Risk.Awaited, v.Risk.AwaitsRemoval
 		own.Remedy = own.AdviseOnAwaited() + own.Remedy
+		if v.Risk.Partial {
+			own.Waiting = v.Risk
+		}
 	case v.Served != nil && served != nil:
 		c.Served = func() {
 			served()

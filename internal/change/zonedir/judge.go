@@ -105,11 +105,19 @@ func lacksDeclaration(p *steer.Problem) bool {
 
 // IsFaulty reports whether the file is refused for a mistake that its author must correct.
 func (r *Result) IsFaulty() bool {
+	if r.isWaiting() {
+		return false
+	}
 	if r.Held {
 		return r.Risk != nil && r.Risk.Faulty
 	}
 	rule := first(r.Findings).Rule
 	return r.Broken() && rule != RuleSerial && rule != RuleSecondary
+}
+
+// isWaiting reports whether a refused file needs nothing but the held change of another zone.
+func (r *Result) isWaiting() bool {
+	return r.onlyWaits || (r.Risk != nil && r.Risk.Partial && !r.Shrunk)
 }
 
 // Confirm returns the command that applies a held change. A change that waits for a removal would do harm without it.

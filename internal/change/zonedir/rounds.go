@@ -68,10 +68,14 @@ func (t *reconciler) judgeOnce(open []*contender, readings []reading, away []str
 	}
 	t.addPositions(open, readings)
 	for _, c := range open {
+		c.onlyWaits = round > 1 // it has passed beside the other files as they are
+		if c.onlyWaits && c.Risk != nil && c.Risk.Waiting != nil {
+			c.Risk = c.Risk.Waiting
+		}
 		t.guard(t.file(c.Name), c.reading)
 		if c.Zone == nil {
 			c.refusedIn = round
-			c.knockOn = round > 1 || slices.ContainsFunc(c.Needs, isHeld)
+			c.knockOn = c.onlyWaits || slices.ContainsFunc(c.Needs, isHeld)
 			refused = true
 		}
 	}
@@ -145,7 +149,7 @@ func (t *reconciler) findHeld(readings []reading) map[wire.Domain]bool {
 		if r.Zone != nil || r.absent {
 			continue
 		}
-		hasOwnCause := r.Shrunk || r.Risk == nil || !r.Risk.Partial
+		hasOwnCause := !r.isWaiting()
 		if f := t.files[r.Name]; f != nil && f.loaded {
 			held[f.apex] = hasOwnCause
 		} else if owner, owned := t.owners[r.Apex]; r.Apex != "" && (!owned || owner == r.Name) {

@@ -139,10 +139,11 @@ func (t *reconciler) take(r *reading) bool {
 	case r.Shrunk:
 		now.what = shrunk
 	case r.Zone == nil && r.Risk != nil:
-		now.what, now.harm, now.partial = risky, r.Risk.Harm, r.Risk.Partial
+		now.what, now.harm = risky, r.Risk.Harm
 	case r.Zone == nil:
 		now.what = broken
 	}
+	now.partial = now.what.isRefusal() && r.isWaiting()
 	if r.Apex != "" {
 		t.owners[r.Apex] = name
 		f.apex = r.Apex

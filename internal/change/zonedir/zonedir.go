@@ -134,7 +134,7 @@ type readResult struct {
 	what     outcome
 	conflict string // the other file that defines the same zone, if any
 	harm     string // of a Risk, which can change although the file does not
-	partial  bool   // see publish.RiskError
+	partial  bool   // see Result.isWaiting
 }
 
 type outcome uint8
@@ -247,8 +247,9 @@ type Result struct {
 	Stats    zonefile.Stats
 	Took     time.Duration
 
-	reviewed bool // see publish.Checked
-	knockOn  bool // see State
+	reviewed  bool // see publish.Checked
+	knockOn   bool // see State
+	onlyWaits bool // it was not refused until another file was
 }
 
 // Broken reports whether the file failed to load. A deleted file (Gone) is not broken.

@@ -41,7 +41,7 @@ type comparison struct {
 type lossKind uint8
 
 const (
-	hiddenName      lossKind = iota // a new zone lacks a record that its parent's file has
+	hiddenName      lossKind = iota // a child would lack a record that its parent's file has
 	lameDelegation                  // a parent delegates its records to this server, which has no such zone
 	handedOver                      // a parent gives names to a new zone that is held
 	undelegated                     // a signed parent does not delegate a served zone
@@ -87,6 +87,7 @@ func findLosses(o *publish.Outcome, before *world, inbound *links[pointer]) []lo
 		} else {
 			c.compareOwnLinks(z, old)
 			c.compareDelegations(z, old)
+			c.compareUncovered(apex)
 		}
 	}
 	for apex, children := range c.taken {

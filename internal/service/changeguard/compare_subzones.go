@@ -54,13 +54,34 @@ func (c *comparison) compareTakenNames(apex wire.Domain, children nameSet) {
 	}
 }
 
+// compareUncovered judges the records that a parent has at the names which its child edits. They may have moved up in vain.
+func (c *comparison) compareUncovered(child wire.Domain) {
+	above := wire.Parent([]byte(child))
+	if above == nil {
+		return
+	}
+	parent, _ := c.after.findAuthority(above)
+	if parent == nil || versionIn(c.Before, parent.Domain()) == nil {
+		return
+	}
+	owners := nameSet{}
+	for name := range c.listEdited(child) {
+		asked := nameOfOwner(child, []byte(name))
+		owners[string(asked)] = true
+		if declaration := alias.DeclaredAt(parent, asked); declaration != nil {
+			owners[string(declaration)] = true
+		}
+	}
+	owners.each(parent, func(owner []byte, s *zone.RRset) { c.compareHidden(child, parent, owner, s) })
+}
+
 // hasNamesAt reports whether z has records at or below a name. An ALIAS may have none yet.
 func hasNamesAt(z *zone.Zone, name []byte) bool {
 	rel, _ := alias.Match(z, z.Relative(name))
 	return bytes.Equal(rel, z.Relative(name))
 }
 
-// compareHidden judges an RRset that stays in the parent of a new zone.
+// compareHidden judges an RRset that stays in a parent, where its child hides it.
 func (c *comparison) compareHidden(child wire.Domain, parent *zone.Zone, owner []byte, s *zone.RRset) {
 	record := link{apex: parent.Domain(), owner: owner, rrType: s.Type}
 	name := record.name()
@@ -86,7 +107,7 @@ func (c *comparison) compareHidden(child wire.Domain, parent *zone.Zone, owner [
 		return
 	}
 	if c.after.rules.Settings(child).MayGainHosts && c.isFromUpdate(versionIn(c.Before, parent.Domain()), &s.AppendTo(nil, owner)[0]) {
-		return // its program can add it to the new zone
+		return // its program can add it to the child
 	}
 	name, record.owner = bytes.Clone(name), bytes.Clone(owner)
 	l := loss{

@@ -132,7 +132,7 @@ func describeLosses(losses []loss, leaves string) string {
 		lostTarget:      "without the target " + first.other.String(),
 		lostToOutsiders: "without an answer for outsiders, because " + first.other.String() + " is only in a private zone",
 		lostIPv4:        "without an IPv4 address from " + first.other.String(),
-		hiddenName:      "without the records that " + first.other.String() + " has and the new zone lacks",
+		hiddenName:      "without the records that " + first.other.String() + " has and the subzone lacks",
 		lameDelegation:  "without an answer, because " + first.other.String() + " is delegated to this server, but has no file",
 		undelegated:     "undelegated below the signed zone " + first.other.String() + ", and so bogus",
 	}[first.kind]
@@ -157,7 +157,7 @@ func (l *loss) summary() string {
 func (l *loss) advise(w problem.Workflow) string {
 	switch l.kind {
 	case hiddenName:
-		return w.Apply("copy those records into the new zone")
+		return w.Apply("put those records into the subzone, or delete them from " + l.other.String())
 	case lameDelegation:
 		return w.Apply("add the file of " + l.other.String() + " with those records")
 	case lostToOutsiders:

@@ -300,3 +300,36 @@ func TestZoneBesideUnusedEntryLeavesNoTrace(t *testing.T) {
 		s.expect("db.corp.example", "REFUSED")
 	})
 }
+
+func TestUndoneMergeLeavesNoRecordBehind(t *testing.T) {
+	t.Parallel()
+	s := startSite(t, "pull", func(s *site) {
+		s.write(hub, "lab NS ns1")
+		s.write(lab, "db A "+address)
+	})
+	s.write(hub, "db.lab A "+address)
+	_ = s.apply(lab)
+	s.write(lab, "www A "+address)
+	_ = s.apply()
+	s.expectStatus("would leave db.lab.example.org. without the records")
+	s.expect("db."+lab, address)
+}
+
+// The store still has the last version of a removed zone.
+func TestReturningSubzoneIsNew(t *testing.T) {
+	t.Parallel()
+	s := startSite(t, "pull", func(s *site) {
+		s.Clone.Set(`zone: {"*": {dnssec: on}}`)
+		s.write(hub, "lab NS ns1")
+		s.write(lab, "db A "+address)
+	})
+	s.expect("db."+lab, address)
+	s.write(hub, "db.lab A "+address)
+	_ = s.apply(lab)
+	s.server.MustRun("zone", "reload", lab, "--force")
+	s.write(hub, "lab NS ns1", "db.lab A "+address)
+	s.write(lab, "www A "+address)
+	_ = s.apply()
+	s.expectStatus("would leave db.lab.example.org. without the records")
+	s.expect("db."+lab, address)
+}
