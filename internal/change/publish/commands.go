@@ -14,7 +14,6 @@ import (
 	"geodns/internal/dns/lineage"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
-	"geodns/internal/health"
 	"geodns/internal/steer"
 	"geodns/internal/steer/snapshot"
 )
@@ -163,9 +162,7 @@ func (y *StateSync) canCarry(s *snapshot.Served) bool {
 
 // inherits reports whether a zone still has the drains of another primary.
 func (y *StateSync) inherits(z *zone.Zone) bool {
-	_, foreign := y.p.conditions.Drains()
-	name := wire.NameString(z.Apex())
-	return slices.ContainsFunc(foreign, func(d health.Drain) bool { return d.Zone == name })
+	return y.p.conditions.HasForeign(wire.NameString(z.Apex()))
 }
 
 // changesFor returns the changes that bring a served local zone's _state records up to date.
@@ -194,8 +191,7 @@ func (y *StateSync) stateChange(
 	case frozen != nil:
 		want = frozen.Program().CommandRecords()
 	default:
-		local, _ := y.p.conditions.Drains()
-		local = renames.Apply(local)
+		local := renames.Apply(y.p.conditions.LocalDrains())
 		want = append(StateRecords(z, program, local), y.p.conditions.ToPublish(program)...)
 		if inFleet := t.Standing.Term != 0; inFleet {
 			want = append(want, allZonesRecords(z, program, local)...)
@@ -227,7 +223,7 @@ func (y *StateSync) addTo(d *draft) error {
 func (y *StateSync) findRenames(d *draft) *steer.Renames {
 	old := d.cur
 	if editedWhileStopped := old == nil && d.kept.whole && d.kept.source.FileHash != d.file.FileHash; editedWhileStopped {
-		if local, _ := y.p.conditions.Drains(); len(local) > 0 {
+		if len(y.p.conditions.LocalDrains()) > 0 {
 			old = y.p.Storage.loadNewest(d.apex)
 		}
 	}

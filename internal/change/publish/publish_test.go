@@ -177,7 +177,22 @@ func (s *server) drained(names ...string) {
 	for _, name := range names {
 		list = append(list, health.Drain{Name: name, From: time.Now()})
 	}
-	s.SetForeign("test.", list)
+	s.drainEverywhere(list)
+}
+
+// drainEverywhere gives a copy of the drains to each served zone, and to those that tests drain before serving them.
+func (s *server) drainEverywhere(list health.Drains) {
+	zones := []string{"example.", "a.example."}
+	for served := range s.Snapshot().Zones.Each {
+		zones = append(zones, served.Domain().String())
+	}
+	for _, name := range zones {
+		copies := slices.Clone(list)
+		for i := range copies {
+			copies[i].Zone = name
+		}
+		s.SetForeign(name, copies)
+	}
 }
 
 // put publishes zones atomically.
@@ -288,7 +303,7 @@ func TestDependents(t *testing.T) {
 	shop := zoneOf(t, "shop.", "www A 192.0.2.1\nwww A 192.0.2.129\nwww._steer TXT \"v=steer2; policy=failover; order=lon; check=web; with=infra\"\n")
 	s.put(infra("192.0.2.0/25"), shop) // publish both together for the first time
 	s.want("shop.", "www", "192.0.2.1")
-	s.SetForeign("test.", health.Drains{{Name: "lon", Zone: "infra.", From: time.Now()}})
+	s.SetForeign("infra.", health.Drains{{Name: "lon", Zone: "infra.", From: time.Now()}})
 	if s.served("shop.").Steering.Drained == nil {
 		t.Error("a drain of the other zone's site is not in force")
 	}
@@ -365,7 +380,7 @@ func TestQueryCountsStay(t *testing.T) {
 func TestDrainsStay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newServer(t)
-		s.SetForeign("test.", health.Drains{{Name: "lon", From: time.Now(), Until: time.Now().Add(time.Hour)}})
+		s.drainEverywhere(health.Drains{{Name: "lon", From: time.Now(), Until: time.Now().Add(time.Hour)}})
 		z := zoneOf(t, "example.", twoSites)
 		s.put(z)
 		s.want("example.", "www", "198.51.100.1")
@@ -386,7 +401,7 @@ func TestDrainsStay(t *testing.T) {
 		}
 		same := s.live.Load()
 		time.Sleep(time.Minute)
-		if s.SetForeign("test.", nil); s.live.Load() != same {
+		if s.drainEverywhere(nil); s.live.Load() != same {
 			t.Error("a Snapshot was replaced by an equal one")
 		}
 	})
@@ -410,7 +425,7 @@ func TestCountdown(t *testing.T) {
 			t.Fatalf("no rule of %s", owner)
 			return 0
 		}
-		s.SetForeign("test.", health.Drains{{Name: "lon", From: begin, Until: end}})
+		s.drainEverywhere(health.Drains{{Name: "lon", From: begin, Until: end}})
 		for at := time.Now(); at.Before(end.Add(5 * time.Second)); at = time.Now() {
 			got, change := ttl("www"), begin
 			if !at.Before(begin) {

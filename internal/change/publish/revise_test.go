@@ -155,7 +155,7 @@ func (x *twins) act(secondary bool) {
 	case n < 18:
 		drains := health.Drains{{Name: x.oneOf("lon", x.address(), x.address()), From: time.Now(), Until: time.Now().Add(15 * time.Second), Owner: x.oneOf("", "", "a.z.example.")}}
 		for _, s := range x.servers {
-			s.SetForeign("test.", drains)
+			s.drainEverywhere(drains)
 		}
 	default:
 		synctest.Sleep(4 * time.Second)

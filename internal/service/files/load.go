@@ -91,7 +91,7 @@ func (ld *Loader) Load(o Options) (results []zonedir.Result, err error) {
 	}
 	_ = ld.store.SaveMarks() // files must be held after a crash too; it logs a failure
 	before := ld.Snapshot.Load().Zones
-	drains, _ := ld.Conditions.Drains()
+	drains := ld.Conditions.LocalDrains()
 	ld.Publisher.Publish(changes)
 	ld.reportGivenUp(results, before)
 	ld.reportRisks(lists.Filter(results, func(r zonedir.Result) bool { return !o.Force || r.Released }), before)

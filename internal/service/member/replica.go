@@ -57,7 +57,7 @@ func (r *replica) Site(name string) string {
 func (r *replica) Catalog() string { return fleetOf(r.Settings).Catalog }
 
 func (r *replica) HasOwnDrains() bool {
-	own, _ := r.Conditions.Drains()
+	own := r.Conditions.LocalDrains()
 	return len(own) > 0
 }
 

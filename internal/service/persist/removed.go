@@ -53,22 +53,23 @@ func (st *Store) InheritDrains(apex wire.Domain) {
 	}
 	if info, err := st.DB.Zone(apex); err == nil && publish.WasTransferred(&info) {
 		st.RestoreDrains(apex)
-		st.Conditions.TakeOver(apex.String(), nil)
+		st.Conditions.TakeOver(nil, apex.String())
 	}
 }
 
 // NoteFormerCopies handles zones that were secondary zones in the previous run but no longer are.
 func (st *Store) NoteFormerCopies(copies []wire.Domain) {
+	var local []string
 	for _, apex := range copies {
-		if st.Settings.Secondary(apex) {
-			continue
+		switch {
+		case st.Settings.Secondary(apex):
+		case st.Snapshot.Load().Zones.Named(apex) != nil:
+			local = append(local, apex.String())
+		default:
+			st.Conditions.SetForeign(apex.String(), nil)
 		}
-		name := apex.String()
-		if st.Snapshot.Load().Zones.Named(apex) != nil {
-			st.Conditions.TakeOver(name, nil)
-		}
-		st.Conditions.SetForeign(name, nil)
 	}
+	st.Conditions.TakeOver(nil, local...)
 	st.NoteRemoved(time.Now(), slices.DeleteFunc(copies, func(apex wire.Domain) bool {
 		return st.Snapshot.Load().Zones.Named(apex) != nil
 	})...)

@@ -346,7 +346,7 @@ func (pr *Primary) affectsState(v *steer.Revision) bool {
 	shared := func(list []*steer.Rule) []*steer.Rule {
 		return slices.DeleteFunc(slices.Clone(list), func(r *steer.Rule) bool { return !r.Shared() })
 	}
-	drains, _ := pr.Conditions.Drains()
+	drains := pr.Conditions.LocalDrains()
 	return len(drains) > 0 || !slices.EqualFunc(shared(v.Old), shared(v.New), func(a, b *steer.Rule) bool {
 		return bytes.Equal(a.Owner, b.Owner) && a.Types() == b.Types()
 	})

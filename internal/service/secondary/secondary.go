@@ -243,6 +243,7 @@ func (sec *Secondary) setSecondaries(list []config.Secondary) {
 func (sec *Secondary) dropSecondaries(old, now []config.Secondary, keep func(apex wire.Domain) bool) (removed []wire.Domain) {
 	wanted := namesOf(now)
 	ofAllZones := sec.findDrainsOfAllZones(old)
+	var local []string
 	for _, s := range old {
 		apex := zonefile.Apex(s.Zone)
 		if wanted[apex] {
@@ -250,7 +251,7 @@ func (sec *Secondary) dropSecondaries(old, now []config.Secondary, keep func(ape
 		}
 		wanted[apex] = true // each Follow of one reload has listed it
 		if sec.isLocal(sec.Settings.Config(), apex) {
-			sec.Conditions.TakeOver(s.Zone, ofAllZones)
+			local = append(local, s.Zone)
 			continue // the zone stays in service, now from its file
 		}
 		if s.Zone == sec.Settings.Config().Catalog.Produce {
@@ -280,6 +281,7 @@ func (sec *Secondary) dropSecondaries(old, now []config.Secondary, keep func(ape
 		}
 		sec.Conditions.ForgetSteps(apex) // the primary can resend the failover state
 	}
+	sec.Conditions.TakeOver(ofAllZones, local...)
 	undo := sec.Settings.Workflows().Config.Revert("add it back to the configuration")
 	sec.store.ZonesRemoved(removed, "it is no longer configured as a secondary", undo)
 	return removed

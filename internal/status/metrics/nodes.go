@@ -73,7 +73,7 @@ func (c *collector) targets(s sink) {
 func (c *collector) steering(s sink) {
 	snap := c.Snapshot.Load()
 	c.totals.collect(s, snap, c.Surveyor.EmptyNames(snap))
-	drains, _ := c.Conditions.Drains()
+	drains := c.Conditions.LocalDrains()
 	now, all := time.Now(), len(drains)
 	active := len(slices.DeleteFunc(slices.Clone(drains), func(d health.Drain) bool { return !d.Active(now) }))
 	s.gauges(drainsDesc, counts{"active": uint64(active), "scheduled": uint64(all - active)})

@@ -57,6 +57,15 @@ func manyFailovers(tb testing.TB, number, n int) *steer.Program {
 
 // programOf compiles a zone's steering.
 func programOf(tb testing.TB, origin, text string) *steer.Program {
+	p, found := steer.Compile(zoneOf(tb, origin, text), steer.Options{})
+	if p == nil {
+		tb.Fatal(found)
+	}
+	return p
+}
+
+// zoneOf builds a zone from the records below its SOA and NS.
+func zoneOf(tb testing.TB, origin, text string) *zone.Zone {
 	text = "$ORIGIN " + origin + "\n$TTL 300\n@ SOA ns1 hostmaster 1 2 3 4 60\n@ NS ns1\nns1 A 192.0.2.53\n" + text
 	build := zone.NewBuilder()
 	_, err := zonefile.Parse(strings.NewReader(text), zonefile.Options{File: "zone"}, func(rr *wire.RR, _ zonefile.Pos) error {
@@ -70,9 +79,5 @@ func programOf(tb testing.TB, origin, text string) *steer.Program {
 	if z == nil {
 		tb.Fatalf("cannot build the zone: %v", problems)
 	}
-	p, found := steer.Compile(z, steer.Options{})
-	if p == nil {
-		tb.Fatal(found)
-	}
-	return p
+	return z
 }

@@ -3,48 +3,31 @@ package conditions
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"net/netip"
 	"slices"
 	"strings"
 	"time"
 
-	"geodns/internal/base/humanize"
-	"geodns/internal/base/lists"
 	"geodns/internal/base/paged"
 	"geodns/internal/health"
 	"geodns/internal/steer"
 )
 
 // drains holds the commands that remove sites and nodes from answers. Its fields are replaced,
-// never modified in place.
+// and only setTransferred modifies one in place.
 //
 // The lists always match the drains in force. A drain that would remove a steered name's last live
 // node is refused unless it is forced. An accepted drain takes effect even if it cannot be stored.
 type drains struct {
 	local health.Drains // set on this server
-	// transferred holds the drains transferred with secondary zones, by zone name.
-	transferred map[string]health.Drains
-	// all holds the local and transferred drains that were active or scheduled at the last update;
-	// at is the time of that update.
-	all health.Drains
-	at  time.Time
-	// index looks up the entries of all by zone and name.
+	// index looks up the local and transferred drains by zone and name; at is the time of its last update.
+	at    time.Time
 	index steer.DrainIndex
 	next  time.Time // next start or end of a drain, or zero
 }
 
 func (d *drains) setWhileIsolated() health.Drains {
 	return slices.DeleteFunc(slices.Clone(d.local), func(x health.Drain) bool { return !x.Isolated })
-}
-
-// foreign returns the transferred drains that have not ended. An ended drain stays in its zone
-// until the primary removes it.
-func (d *drains) foreign(at time.Time) (list health.Drains) {
-	for _, zone := range slices.Sorted(maps.Keys(d.transferred)) {
-		list = append(list, d.transferred[zone]...)
-	}
-	return slices.DeleteFunc(list, func(x health.Drain) bool { return x.Over(at) })
 }
 
 // setDrains applies the given local drains together with the transferred ones. It leaves unaffected
@@ -56,21 +39,25 @@ func (n *change) setDrains(local health.Drains) {
 
 func (n *change) indexDrains(local health.Drains) {
 	n.local = local
-	n.all = append(slices.Clone(local), n.foreign(n.clock)...)
+	all := slices.Concat(local, n.k.foreign(n.clock))
 	n.at = n.clock
-	n.index = steer.IndexDrains(n.all, n.at)
-	n.next = n.all.Next(n.at)
+	n.index = steer.IndexDrains(all, n.at)
+	n.next = all.Next(n.at)
 }
 
 func (n *change) applyDrains() {
 	for _, z := range n.k.zones {
-		b := n.served(z).Steering
-		bits, until := b.DrainedBy(n.index)
-		if !slices.Equal(bits, b.Drained) || !slices.Equal(until, b.Until.Slice()) {
-			b = n.writable(z)
-			b.Drained, b.Until = bits, paged.Of(until)
-			n.updateAll(z)
-		}
+		n.applyDrainsTo(z)
+	}
+}
+
+func (n *change) applyDrainsTo(z *steered) {
+	b := n.served(z).Steering
+	bits, until := b.DrainedBy(n.index)
+	if !slices.Equal(bits, b.Drained) || !slices.Equal(until, b.Until.Slice()) {
+		b = n.writable(z)
+		b.Drained, b.Until = bits, paged.Of(until)
+		n.updateAll(z)
 	}
 }
 
@@ -105,62 +92,18 @@ func (n *change) advanceDrains() bool {
 
 func (k *SnapshotKeeper) isolated() bool { return k.o.Health != nil && k.o.Health.Isolated() }
 
-// SetForeign replaces the drains transferred with a zone. They end on time even if the primary
-// becomes unreachable.
-func (k *SnapshotKeeper) SetForeign(zone string, list health.Drains) {
-	k.replace(func(n *change) bool {
-		if len(list) > 0 && slices.Equal(k.outdated[zone], list) {
-			return false
-		}
-		delete(k.outdated, zone)
-		if slices.Equal(n.transferred[zone], list) {
-			return false
-		}
-		names := lists.Map(list, func(d health.Drain) string { return d.Name })
-		k.o.Log.Info("drains updated by zone transfer", "event", "transferred-drains-changed", "zone", zone, "drains", len(list),
-			"names", humanize.List(names, 3))
-		n.setTransferred(zone, list)
-		n.setDrains(n.local)
-		return true
-	})
-}
-
-func (n *change) setTransferred(zone string, list health.Drains) {
-	transferred := map[string]health.Drains{}
-	maps.Copy(transferred, n.transferred)
-	transferred[zone] = list
-	if len(list) == 0 {
-		delete(transferred, zone)
-	}
-	n.transferred = transferred
-}
-
-// TakeOver converts a zone's transferred drains to local ones when this server becomes its primary.
-// ofAllZones is as for health.Drain.Inherit.
-func (k *SnapshotKeeper) TakeOver(zone string, ofAllZones health.Drains) {
-	k.replace(func(n *change) bool {
-		list := n.transferred[zone]
-		if len(list) == 0 {
-			return false
-		}
-		n.setTransferred(zone, nil)
-		delete(k.outdated, zone)
-		k.o.Log.Info("zone promoted to primary: its drains are now managed by this server",
-			"event", "drains-taken-over", "zone", zone, "drains", len(list))
-		local := n.local
-		for _, d := range list {
-			local = local.With(d.Inherit(ofAllZones), n.clock)
-		}
-		n.setDrains(local)
-		return true
-	})
-}
-
 // Drains returns the local and the transferred drains, both active and scheduled.
 func (k *SnapshotKeeper) Drains() (local, foreign health.Drains) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return slices.Clone(k.local), k.foreign(time.Now())
+}
+
+// LocalDrains is like Drains, without the cost of listing the transferred ones.
+func (k *SnapshotKeeper) LocalDrains() health.Drains {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return slices.Clone(k.local)
 }
 
 func drainAttrs(d *health.Drain) []any {

@@ -32,19 +32,17 @@ func (n *change) followRenames(c snapshot.Change, renames []*steer.Renames) (cha
 	}
 	if moves != nil {
 		n.indexDrains(n.move(moves, n.w.Zones.With(c)))
-	} else if changed {
-		n.indexDrains(n.local)
 	}
 	return changed || moves != nil
 }
 
 // followTransferred moves the drains that came with a zone. They apply until SetForeign brings the primary's new ones.
 func (n *change) followTransferred(r *steer.Renames) (changed bool) {
-	if len(n.transferred) == 0 {
+	if len(n.k.transferred) == 0 {
 		return false
 	}
 	zone := r.Apex().String()
-	was := n.transferred[zone]
+	was := n.k.transferred[zone]
 	list := r.Apply(was)
 	if slices.Equal(list, was) {
 		return false
