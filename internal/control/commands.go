@@ -107,13 +107,13 @@ func (h *Handlers) routes() map[string]route {
 		}),
 		pathStory:  get(h.story),
 		pathReload: {http.MethodPost, h.reload},
-		"/v1/drain": post(h, "drain", Commands.Drain, `{"name": "lon", "zone": "example.org."}`, func(o *DrainRequest) []any {
+		PathDrain: post(h, "drain", Commands.Drain, `{"name": "lon", "zone": "example.org."}`, func(o *DrainRequest) []any {
 			return []any{"name", o.Name, "zone", o.Zone, "force", o.Force, "dry-run", o.DryRun}
 		}),
-		"/v1/undrain": post(h, "undrain", Commands.Undrain, `{"name": "lon", "zone": "example.org."}`, func(o *UndrainRequest) []any {
+		PathUndrain: post(h, "undrain", Commands.Undrain, `{"name": "lon", "zone": "example.org."}`, func(o *UndrainRequest) []any {
 			return []any{"name", o.Name, "zone", o.Zone, "dry-run", o.DryRun}
 		}),
-		"/v1/switch-off": get(func(r *http.Request) (any, error) {
+		PathSwitchOff: get(func(r *http.Request) (any, error) {
 			return h.SwitchOff(r.URL.Query().Get("zone"), r.URL.Query().Get("name"))
 		}),
 		"/v1/failback": post(h, "failback", Commands.Failback, `{"name": "www.example.org.", "to": "lon"}`, func(o *FailbackRequest) []any {

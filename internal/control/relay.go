@@ -17,9 +17,16 @@ const (
 	pathZoneReload = zonePrefix + "reload"
 )
 
+// The paths of the commands about drains.
+const (
+	PathDrain     = "/v1/drain"
+	PathUndrain   = "/v1/undrain"
+	PathSwitchOff = "/v1/switch-off"
+)
+
 // relayable lists all that a primary does for another server. No route that exports or imports keys belongs here.
 var relayable = []string{
-	"/v1/drain", "/v1/undrain", "/v1/switch-off", "/v1/failback",
+	PathDrain, PathUndrain, PathSwitchOff, "/v1/failback",
 	zonePrefix + "history", zonePrefix + "history/{serial}", zonePrefix + "rollback",
 	"/v1/dnssec", zonePrefix + "dnssec", zonePrefix + "dnssec/ds",
 	pathReload, pathZoneReload,
@@ -30,7 +37,8 @@ var relayable = []string{
 type Relay interface {
 	// Passes reports whether commands belong to another server now.
 	Passes() bool
-	// Pass has the primary carry out a request, at most once. Its errors are of type *RelayError.
+	// Pass has the primary carry out a request. If this server has done so instead, primary is "".
+	// Its errors are of type *RelayError.
 	Pass(context.Context, RelayedRequest) (primary string, res RelayedResponse, err error)
 }
 
@@ -55,6 +63,8 @@ type RelayError struct {
 	Text string
 	// MayBeDone is true if the primary may have carried out the command.
 	MayBeDone bool
+	// Unreachable is true if there is a primary, but it neither refused the command nor sent a result.
+	Unreachable bool
 }
 
 func (e *RelayError) Error() string { return e.Text }
@@ -101,6 +111,10 @@ func (h *Handlers) pass(w http.ResponseWriter, r *http.Request) {
 			status = statusMayBeDone
 		}
 		fail(w, status, failure.Text)
+		return
+	}
+	if err != nil {
+		fail(w, http.StatusInternalServerError, err.Error())
 		return
 	}
 	w.Header().Set(relayHeader, primary)

@@ -11,6 +11,7 @@ import (
 	"geodns/internal/daemon/process"
 	"geodns/internal/service/delegation"
 	"geodns/internal/service/outboundquery"
+	"geodns/internal/service/waiting"
 	"geodns/internal/status/admin"
 	"geodns/internal/status/web"
 )
@@ -22,13 +23,17 @@ func (d *instance) startServices(ctx context.Context) error {
 	uses := delegation.Uses{Asker: outboundquery.NewAsker(d.Settings), Log: d.Log, Snapshot: d.Snapshot, Fleet: d.probes.Fleet}
 	uses.File = d.store.Beside(storelayout.Delegations)
 	delegations := delegation.New(uses)
+	var queue *waiting.Queue
+	if d.member != nil {
+		queue = waiting.New(d.Log, d.Conditions, d.member)
+	}
 	d.admin = admin.Start(ctx, &d.work.WaitGroup, admin.Services{
 		Parts: &d.Parts, Process: d, Version: d.o.Version, ConfigFile: d.o.Config,
 		Server: d.server, Certificates: &d.shared.certificates, Geography: d.geography,
 		Monitor: d.probes.Monitor, Fleet: d.probes.Fleet, Loss: &d.probes.Loss, StatusFiles: d.probes,
 		Store: d.store, Primary: d.primary, Secondary: d.secondary, Files: d.files, Keys: d.keys,
 		Member: d.member, Exchanger: d.exchanger, News: &d.news,
-		API: &d.api, Judge: d.judge, Delegations: delegations,
+		API: &d.api, Judge: d.judge, Delegations: delegations, Waiting: queue,
 	})
 	d.work.Go(func() {
 		d.geography.Follow(ctx, func() {
@@ -49,10 +54,13 @@ func (d *instance) startServices(ctx context.Context) error {
 			Settings: d.Settings, Member: d.member, Fleet: d.probes.Fleet, Drills: d.admin.Drills,
 			Handlers: &control.Handlers{Commands: d.admin.Commands, Keys: d.keys, Log: d.Log},
 		})
-		d.admin.Relay = relay
+		queue.Relay = relay
+		queue.Commands = d.admin.Commands
+		d.admin.Relay = queue
 		d.admin.Drills.Members = relay
 		d.upgrade.relay = relay
 		d.work.Go(func() { relay.Run(ctx) })
+		d.work.Go(func() { queue.Run(ctx) })
 	}
 	if err := d.openControl(); err != nil && strict {
 		return suggestForce(err)

@@ -30,6 +30,8 @@ type Drain struct {
 	Immediate bool `json:"-"`
 	// AllZones is true for one zone's copy of a drain whose Zone is "" on the primary.
 	AllZones bool `json:"-"`
+	// Wait is set if the drain is meant for the primary, which was lost at the time.
+	Wait Wait `json:"-"`
 }
 
 // WithoutZone returns the drain of all zones that d may be one zone's copy of.
@@ -116,6 +118,9 @@ func (d *Drain) replaces(old *Drain, now time.Time) bool {
 	}
 	if d.Isolated && !old.Isolated {
 		return false // d ends with the isolation, and old must outlast that
+	}
+	if old.Waits() && !d.Waits() {
+		return false // old has yet to reach the primary, and d never will
 	}
 	prolongs := old.Active(now) && d.Active(now) && d.lastsAsLong(old)
 	return prolongs || old.From.Equal(d.From)

@@ -26,7 +26,7 @@ func TestReleasedPaths(t *testing.T) {
 	for backup, want := range map[Backup][]string{
 		Copied:   {"/s/keys", "/s/exported", "/s/exported/secondaries", "/s/db.delegations", "/s/db.history", "/s/db.etcd/token"},
 		Emptied:  {"/s/db.serials"},
-		Omitted:  {"/s/db.answers", "/s/db.notified", "/s/db.sent", "/s/db.name", "/s/db.withdrawn"},
+		Omitted:  {"/s/db.answers", "/s/db.notified", "/s/db.sent", "/s/db.name", "/s/db.withdrawn", "/s/db.waiting"},
 		Unneeded: {"/s/db.corrupt-", "/s/db.geo", "/s/db.etcd"},
 	} {
 		var got []string

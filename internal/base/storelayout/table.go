@@ -25,6 +25,8 @@ const (
 	ServerName File = ".name"
 	// Withdrawn exists after geodns route out. Without a store, it lies beside the control socket.
 	Withdrawn File = ".withdrawn"
+	// Waiting has the drains and undrains that this member has carried out without its primary, while there are any.
+	Waiting File = ".waiting"
 	// Etcd is the directory of the built-in etcd, whose data must never be restored.
 	Etcd File = ".etcd"
 	// EtcdToken names the etcd cluster. Without it, restored servers would found a new cluster unasked.
@@ -91,6 +93,7 @@ func ListItems() []Item {
 		{File: Geography, Writer: "geo", Backup: Unneeded, Encoding: "a line with count, size and checksum, then the file; see copies.go"},
 		{File: ServerName, Writer: "daemon/identity", Backup: Omitted, Encoding: "one line with the name"},
 		{File: Withdrawn, Writer: "status/admin", Backup: Omitted, Encoding: "empty; its modification time says since when"},
+		{File: Waiting, Writer: "service/persist", Backup: Omitted, Encoding: "JSON; see waitingFile"},
 		{File: Etcd, Writer: "cluster/builtinetcd", Backup: Unneeded, Encoding: "etcd's own files"},
 		{File: EtcdToken, Writer: "cluster/builtinetcd", Backup: Copied, Encoding: "one line with the token"},
 

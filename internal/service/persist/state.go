@@ -29,6 +29,7 @@ type stateStore struct {
 	leftOut  bool                 // true if the last save omitted the health of some nodes
 	fault    lasting.Fault        // of saveVerdicts
 	trials   []monitor.SavedTrial // those of the last write
+	waiting  conditions.Waiting   // what waitingFile has
 }
 
 // steeringState is what is stored with node health.
@@ -82,6 +83,7 @@ func (s *stateStore) Load() (all conditions.SavedState, err error) {
 			"event", "state-read-failed", "error", err)
 		all = conditions.SavedState{}
 	}
+	all.Waiting = s.loadWaiting()
 	if stored.Trials != nil {
 		s.monitor.RestoreTrials(stored.Trials)
 	}
@@ -196,13 +198,16 @@ func (s *stateStore) Save(all conditions.SavedState) error {
 	if s.DB.ReadOnly() == nil {
 		s.saveVerdicts(&all)
 	}
-	return nil
+	return s.saveWaiting(all.Waiting)
 }
 
 // Amend is like Save, but writes only the zones and probe targets that have changed. It leaves
 // errors for Save to report.
 func (s *stateStore) Amend(changed conditions.SavedState) bool {
 	if !s.current || !slices.Equal(s.trials, s.monitor.ExportTrials()) || s.saveCommands(&changed, false) != nil {
+		return false
+	}
+	if s.saveWaiting(changed.Waiting) != nil {
 		return false
 	}
 	verdicts := storable(s.monitor.ExportChanged())

@@ -24,6 +24,7 @@ import (
 	"geodns/internal/service/primary"
 	"geodns/internal/service/secondary"
 	"geodns/internal/service/versions"
+	"geodns/internal/service/waiting"
 	"geodns/internal/status/api"
 	"geodns/internal/status/notification"
 	"geodns/internal/status/overview"
@@ -68,6 +69,7 @@ type Services struct {
 	Delegations  *delegation.Watcher
 	Keys         *keymgr.KeyKeeper
 	Member       *member.Member // nil without fleet.servers
+	Waiting      *waiting.Queue // nil without fleet.servers
 	Exchanger    *transfer.Exchanger
 	News         *News
 }

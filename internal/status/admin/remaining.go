@@ -19,9 +19,12 @@ import (
 // This file finds the drains that keep a machine out of the answers after an undrain.
 
 // findRemaining returns the active drains that apply to an extent. It omits cancelled, which a dry run leaves in force.
-func (sc *steeringCommands) findRemaining(extent *conditions.Extent, cancelled health.Drains) (list []control.RemainingDrain) {
+func (sc *steeringCommands) findRemaining(
+	extent *conditions.Extent, cancelled health.Drains, absence *conditions.Absence,
+) (list []control.RemainingDrain) {
 	now := time.Now()
 	local, foreign := sc.Conditions.Drains()
+	foreign = slices.DeleteFunc(foreign.Without(cancelled), func(d health.Drain) bool { return slices.Contains(cancelled, d.WithoutZone()) })
 	usedElsewhere := map[string]bool{}
 	for _, d := range drainsOf(local.Without(cancelled), foreign, now) {
 		if !d.Active {
@@ -36,6 +39,7 @@ func (sc *steeringCommands) findRemaining(extent *conditions.Extent, cancelled h
 	for i := range list {
 		d := &list[i]
 		hasOwnZone := d.Zone != "" && !d.Primary // a transferred drain has a zone even if its command had none
+		d.Here = d.Primary && absence != nil && absence.Serves(d.Zone)
 		d.NeedsZone = hasOwnZone && usedElsewhere[d.Name]
 	}
 	for _, at := range extent.ListDeclared() {

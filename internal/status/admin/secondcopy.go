@@ -19,7 +19,7 @@ type confirmedCommands struct{ *steeringCommands }
 func (cc confirmedCommands) Drain(o control.DrainRequest) (control.DrainResult, error) {
 	r, err := cc.steeringCommands.Drain(o)
 	if err == nil {
-		r.Withheld = append(r.Withheld, cc.awaitDrains(&r, "the drain")...)
+		cc.confirm(&r, o.Absence, "the drain")
 	}
 	return r, err
 }
@@ -28,7 +28,7 @@ func (cc confirmedCommands) Drain(o control.DrainRequest) (control.DrainResult, 
 func (cc confirmedCommands) Undrain(o control.UndrainRequest) (control.DrainResult, error) {
 	r, err := cc.steeringCommands.Undrain(o)
 	if err == nil {
-		r.Withheld = append(r.Withheld, cc.awaitDrains(&r, "the cancellation")...)
+		cc.confirm(&r, o.Absence, "the cancellation")
 	}
 	return r, err
 }
@@ -67,6 +67,14 @@ func (cc confirmedCommands) Failback(o control.FailbackRequest) (control.Failbac
 func (cc confirmedCommands) hasOtherServers(zone string) bool {
 	inFleet := cc.Member.SecondCopy() != nil || (cc.Member == nil && cc.Fleet != nil)
 	return inFleet || hasSteeringSecondaries(cc.Settings) || cc.Settings.Secondary(zonefile.Apex(zone))
+}
+
+func (cc confirmedCommands) confirm(r *control.DrainResult, a *control.Absence, change string) {
+	if a != nil {
+		cc.warnOfWaiting(r, a, change)
+		return
+	}
+	r.Withheld = append(r.Withheld, cc.awaitDrains(r, change)...)
 }
 
 func (cc confirmedCommands) awaitDrains(r *control.DrainResult, change string) (warnings []string) {

@@ -107,7 +107,7 @@ func DrainReports(in *Input) map[string]DrainReport {
 			CachedMillis: due.Later(e.spareExpires, d.From).Sub(s.Now).Milliseconds(),
 			Unrecorded:   s.tracer.unrecorded(&d), Serves: first(s.poll.ownNameServers(e.zones), maxServes),
 		}
-		if !d.Primary && slices.ContainsFunc(nodes, (*node).inCopy) {
+		if !d.Primary && !d.Waiting && slices.ContainsFunc(nodes, (*node).inCopy) {
 			r.Local = d.Name
 		}
 		key := drainKey(&d, nodes)

@@ -120,8 +120,16 @@ func (ad *adviser) here() control.CLI {
 
 // cliFor returns the command line for the server that owns a drain, and words that say which it is.
 func (ad *adviser) cliFor(d *control.Drain) (cli control.CLI, on string) {
+	if d.Waiting {
+		return ad.CLI, ""
+	}
 	if !d.Primary {
 		return ad.here(), ""
+	}
+	if ad.drainsWait() && len(ad.Status.Role.Servers) == 2 {
+		return ad.CLI, " on " + ad.self()
+	} else if ad.drainsWait() {
+		return ad.CLI, " on " + ad.self() + ", and the same on each other name server that is up"
 	}
 	if trouble := ad.fleet.primaryTrouble(d.Zone); trouble != "" && ad.Status.Role != nil {
 		return control.OnPrimary(), " on the primary once there is one (" + trouble + ")"
@@ -129,6 +137,12 @@ func (ad *adviser) cliFor(d *control.Drain) (cli control.CLI, on string) {
 		return control.OnPrimary(), " on the primary once it is back (" + trouble + ")"
 	}
 	return control.OnPrimary(), ad.onPrimary(d.Zone)
+}
+
+// drainsWait reports whether a drain or undrain would act on this server, because its primary is lost.
+func (ad *adviser) drainsWait() bool {
+	r := ad.Status.Role
+	return r != nil && r.RelayCommands && r.Primary != "" && !r.Heard
 }
 
 // cliToDrain is like cliFor, for a new drain. Without fleet.servers, that can do without the primary.

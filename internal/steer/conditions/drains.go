@@ -20,6 +20,8 @@ import (
 // node is refused unless it is forced. An accepted drain takes effect even if it cannot be stored.
 type drains struct {
 	local health.Drains // set on this server
+	// cancellations hides some of the transferred drains; see waiting.go.
+	cancellations health.Cancellations
 	// index looks up the local and transferred drains by zone and name; at is the time of its last update.
 	at    time.Time
 	index steer.DrainIndex
@@ -39,7 +41,7 @@ func (n *change) setDrains(local health.Drains) {
 
 func (n *change) indexDrains(local health.Drains) {
 	n.local = local
-	all := slices.Concat(local, n.k.foreign(n.clock))
+	all := slices.Concat(local, n.cancellations.Filter(n.k.listTransferred(n.clock)))
 	n.at = n.clock
 	n.index = steer.IndexDrains(all, n.at)
 	n.next = all.Next(n.at)
@@ -180,6 +182,9 @@ func (k *SnapshotKeeper) Drain(o DrainOrder) (out Drained, err error) {
 			d.Zone = out.Places[0].Zone
 		}
 		d.Isolated = k.isolated()
+		if a := o.By.Absence; a != nil && !d.Isolated {
+			d.Wait = health.Wait{Since: n.clock, Sent: a.Sent}
+		}
 		if out.Drains, err = limitTo(&n.w, d, o.Owners); err != nil {
 			return false
 		}
@@ -250,21 +255,23 @@ func (k *SnapshotKeeper) UndrainAs(by Caller, zone, name string, dryRun bool, ow
 	name, zone = unitName(name), absolute(zone)
 	done := k.replace(func(n *change) bool {
 		k.commanded[name] = k.commanded[name] || !dryRun // even if the drain has yet to be recovered
-		if out.Drains, err = by.own(n.local.Of(zone, name)); err != nil {
+		cancellable := n.listCancellable(by.Absence)
+		if out.Drains, err = by.own(cancellable.Of(zone, name)); err != nil {
 			return false
 		}
 		if out.Drains, err = n.toCancel(out.Drains, owners); err != nil {
 			return false
 		}
 		list := n.local.Without(out.Drains)
-		out.Others = list.Of("", name)
+		out.Others = cancellable.Of("", name).Without(out.Drains)
 		if len(out.Drains) == 0 {
-			err = n.notDrained(zone, name)
+			err = n.notDrained(cancellable, zone, name)
 			return false
 		}
 		// Ignore an unknown name: its zone may have been removed since the drain was set.
 		out.Places, _ = k.find(zone, name)
 		before := n.snapshot()
+		n.hide(out.Drains, zone, by.Absence)
 		n.setDrains(list)
 		out.Effects = effects(before, n.snapshot())
 		if dryRun {

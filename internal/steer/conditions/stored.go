@@ -11,8 +11,9 @@ import (
 
 // SavedState is the state that survives a restart.
 type SavedState struct {
-	// Drains lists the local drains, except those that end when this server is no longer isolated.
-	Drains []health.Drain `json:"-"`
+	// Drains lists the local drains, except those that wait, or that end when this server is no longer isolated.
+	Drains  []health.Drain `json:"-"`
+	Waiting Waiting        `json:"-"`
 	// Remembered is the rule state: active steps, held answers and ramps.
 	steer.Remembered
 	Spill []Spilling `json:"Spill"`
@@ -59,7 +60,7 @@ func (k *SnapshotKeeper) Start() error {
 	}
 	k.replace(func(n *change) bool {
 		var local health.Drains
-		for _, d := range all.Drains {
+		for _, d := range slices.Concat(all.Drains, all.Waiting.Drains) {
 			if !d.Over(n.clock) {
 				local = append(local, d) // Drains.With could merge two that were in force side by side
 				k.o.Log.With("event", "drain-restored").Info("drain restored", drainAttrs(&d)...)
@@ -69,6 +70,7 @@ func (k *SnapshotKeeper) Start() error {
 			k.away[name] = zoneState{states: states}
 		}
 		k.recall(all.Spill)
+		n.cancellations = all.Waiting.Cancellations
 		n.setDrains(local.Sorted())
 		return true
 	})
@@ -79,7 +81,8 @@ func (k *SnapshotKeeper) Start() error {
 // the last call. k.mu is held.
 func (k *SnapshotKeeper) takeUnsaved() (s SavedState, apexes map[wire.Domain]bool) {
 	s.Spill = k.spilling()
-	s.Drains = slices.DeleteFunc(slices.Clone(k.local), func(d health.Drain) bool { return d.Isolated })
+	s.Drains = slices.DeleteFunc(slices.Clone(k.local), func(d health.Drain) bool { return d.Isolated || d.Waits() })
+	s.Waiting = k.listWaiting()
 	apexes, k.toSave = k.toSave, map[wire.Domain]bool{}
 	return s, apexes
 }

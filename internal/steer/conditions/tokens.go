@@ -14,6 +14,8 @@ type Caller struct {
 	Token string
 	// OwnOnly is true if the token may cancel only its own drains.
 	OwnOnly bool
+	// Absence is set if the command is meant for the primary, which is lost.
+	Absence *Absence
 }
 
 // ErrNotOwn means that a token tried to cancel somebody else's drain.

@@ -50,7 +50,7 @@ func (n *change) setTransferred(zone string, list health.Drains) {
 	if len(list) == 0 {
 		delete(n.k.transferred, zone)
 	}
-	ofZone := slices.DeleteFunc(slices.Clone(list), func(d health.Drain) bool { return d.Over(n.clock) })
+	ofZone := slices.DeleteFunc(slices.Clone(n.cancellations.Filter(list)), func(d health.Drain) bool { return d.Over(n.clock) })
 	for _, d := range n.local {
 		if strings.EqualFold(d.Zone, zone) {
 			ofZone = append(ofZone, d)
@@ -77,9 +77,14 @@ func (n *change) findNextAgain() time.Time {
 	return next
 }
 
-// foreign returns the transferred drains that have not ended. An ended drain stays in its zone
+// foreign returns the transferred drains that are neither over nor cancelled here. k.mu is held.
+func (k *SnapshotKeeper) foreign(at time.Time) health.Drains {
+	return k.cancellations.Filter(k.listTransferred(at))
+}
+
+// listTransferred returns the transferred drains that have not ended. An ended drain stays in its zone
 // until the primary removes it. k.mu is held.
-func (k *SnapshotKeeper) foreign(at time.Time) (list health.Drains) {
+func (k *SnapshotKeeper) listTransferred(at time.Time) (list health.Drains) {
 	for _, zone := range slices.Sorted(maps.Keys(k.transferred)) {
 		list = append(list, k.transferred[zone]...)
 	}
@@ -107,7 +112,7 @@ func (k *SnapshotKeeper) TakeOver(ofAllZones health.Drains, zones ...string) {
 			delete(k.outdated, zone)
 			k.o.Log.Info("zone promoted to primary: its drains are now managed by this server",
 				"event", "drains-taken-over", "zone", zone, "drains", len(list))
-			for _, d := range list {
+			for _, d := range n.cancellations.Filter(list) {
 				local = local.With(d.Inherit(ofAllZones), n.clock)
 			}
 			changed = true

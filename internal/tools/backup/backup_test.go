@@ -20,7 +20,7 @@ func TestStateOfThisMachineIsOmitted(t *testing.T) {
 		t.Fatal(err)
 	}
 	store := filepath.Join(dir, "geodns.db")
-	for suffix, want := range map[string]bool{".answers": false, ".name": false, ".notified": false, ".withdrawn": false, ".notes": true} {
+	for suffix, want := range map[string]bool{".answers": false, ".name": false, ".notified": false, ".withdrawn": false, ".waiting": false, ".notes": true} {
 		if err := os.WriteFile(store+suffix, nil, 0o600); err != nil {
 			t.Fatal(err)
 		}

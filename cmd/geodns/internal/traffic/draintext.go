@@ -220,6 +220,9 @@ func FormatDrain(d *control.Drain, now time.Time, zone *time.Location) string {
 	if d.Isolated {
 		text += " (on this server only, while it is isolated)"
 	}
+	if d.Waiting {
+		text += " (on this server only, until the primary has it)"
+	}
 	if d.Reason != "" {
 		text += ": " + d.Reason
 	}

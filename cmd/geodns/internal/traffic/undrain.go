@@ -28,7 +28,10 @@ func NewUndrain() *cobra.Command {
 cancels its active drains for single names (--name), or else any scheduled drains.
 
 A machine can be drained by its name, by an address, or with its site. Undrain cancels only
-the drain that you name. If another one still applies, it prints the command for that drain.`,
+the drain that you name. If another one still applies, it prints the command for that drain.
+
+If the primary of fleet.servers is lost, the drain ends on this server at once, and on the
+others when there is a primary again.`,
 		Args: cli.ExactArgs(1, siteOrNodeUsage),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.Name = args[0]
@@ -86,7 +89,7 @@ func describeRemedy(cmd *cobra.Command, d *control.RemainingDrain) string {
 	switch {
 	case d.InZone:
 		return "to end that drain, remove the tag from " + d.Name + " in zone " + d.Zone
-	case d.Primary:
+	case d.Primary && !d.Here:
 		return "to cancel that drain, run on the primary: " + onPrimary
 	case d.Forbidden:
 		return "your token may not cancel that drain; run on the primary: " + onPrimary

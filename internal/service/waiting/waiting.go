@@ -1,0 +1,127 @@
+// Package waiting lets a member of fleet.servers drain and undrain while its primary is lost. Such a command acts on
+// this server at once, and goes to the primary when there is one again. Package conditions holds the commands.
+//
+// Invariant: the primary gets only ordinary requests without --force, before any later command from this server.
+// Commands with --local and requests to the API never come here.
+package waiting
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	"geodns/internal/base/due"
+	"geodns/internal/control"
+	"geodns/internal/health"
+	"geodns/internal/steer/conditions"
+)
+
+// lostAfter is how long the primary must be silent before a command stops allowing for a restart.
+const lostAfter = 30 * time.Second
+
+// Commands carries out commands on this server.
+type Commands interface {
+	Drain(control.DrainRequest) (control.DrainResult, error)
+	Undrain(control.UndrainRequest) (control.DrainResult, error)
+}
+
+// Queue is a control.Relay that keeps the drains and undrains that another Relay cannot deliver.
+type Queue struct {
+	// Relay and Commands must be set before Run and Pass.
+	control.Relay
+	Commands Commands
+
+	log        *slog.Logger
+	conditions *conditions.SnapshotKeeper
+	member     interface{ Role() *control.Role }
+	changed    due.Signal
+	outcomes   outcomes
+
+	delivering sync.Mutex // keeps a command from changing the waiting ones while they are delivered
+}
+
+// New returns a Queue for the commands that wait in k.
+func New(log *slog.Logger, k *conditions.SnapshotKeeper, member interface{ Role() *control.Role }) *Queue {
+	q := &Queue{log: log, conditions: k, member: member, changed: due.NewSignal()}
+	q.outcomes.accepted = map[health.Cancellation]uint64{}
+	q.outcomes.kept = map[health.Drain]string{}
+	q.outcomes.dropped = map[health.Cancellation]dropping{}
+	return q
+}
+
+// Pass implements control.Relay. If this server has carried out the command, primary is "".
+func (q *Queue) Pass(ctx context.Context, req control.RelayedRequest) (primary string, res control.RelayedResponse, err error) {
+	if strings.HasPrefix(req.URI, control.PathSwitchOff) {
+		// geodns drain --wait gives up if the primary lacks the drain.
+		if err := q.deliver(ctx, false); err != nil {
+			return "", res, err
+		}
+	}
+	changesDrains := req.Method == http.MethodPost && (req.URI == control.PathDrain || req.URI == control.PathUndrain)
+	if !changesDrains {
+		return q.Relay.Pass(ctx, req)
+	}
+	defer q.changed.Wake()
+	primary, res, err = q.passInOrder(ctx, req)
+	failure, ok := errors.AsType[*control.RelayError](err)
+	if !ok || !failure.Unreachable || ctx.Err() != nil {
+		return primary, res, err
+	}
+	return q.actHere(req, failure)
+}
+
+// passInOrder passes a command after those that wait.
+func (q *Queue) passInOrder(ctx context.Context, req control.RelayedRequest) (primary string, res control.RelayedResponse, err error) {
+	if r := q.member.Role(); r.Primary != "" && !r.Heard && time.Since(r.LastHeard) > lostAfter {
+		return "", res, &control.RelayError{Text: "this server does not hear the primary, " + r.Primary, Unreachable: true}
+	}
+	if failure, ok := errors.AsType[*control.RelayError](q.deliver(ctx, false)); ok {
+		return "", res, &control.RelayError{Text: failure.Text, Unreachable: failure.Unreachable} // this command was not sent
+	}
+	return q.Relay.Pass(ctx, req)
+}
+
+// actHere carries out a drain or undrain that has not reached the primary, or may not have.
+func (q *Queue) actHere(req control.RelayedRequest, failure *control.RelayError) (primary string, res control.RelayedResponse, err error) {
+	q.delivering.Lock()
+	defer q.delivering.Unlock()
+	result, err := q.carryOut(req, &control.Absence{Sent: failure.MayBeDone})
+	switch {
+	case failure.MayBeDone && (err != nil || result.Refused):
+		return "", res, failure // the primary may have judged otherwise
+	case err != nil:
+		refusal, ok := errors.AsType[*control.Refusal](err)
+		if !ok {
+			refusal = &control.Refusal{Status: http.StatusBadRequest, Text: err.Error()}
+		}
+		res.Status = refusal.Status
+		res.Body, err = json.Marshal(refusal)
+	default:
+		res.Status = http.StatusOK
+		res.Body, err = json.Marshal(result)
+	}
+	return "", res, err
+}
+
+func (q *Queue) carryOut(req control.RelayedRequest, absence *control.Absence) (control.DrainResult, error) {
+	d := json.NewDecoder(bytes.NewReader(req.Body))
+	d.DisallowUnknownFields()
+	if req.URI == control.PathDrain {
+		o := control.DrainRequest{Absence: absence}
+		if err := d.Decode(&o); err != nil {
+			return control.DrainResult{}, err
+		}
+		return q.Commands.Drain(o)
+	}
+	o := control.UndrainRequest{Absence: absence}
+	if err := d.Decode(&o); err != nil {
+		return control.DrainResult{}, err
+	}
+	return q.Commands.Undrain(o)
+}
