@@ -51,5 +51,8 @@ func (sc *steeringCommands) warnOfWaiting(r *control.DrainResult, a *control.Abs
 	if heard != nil {
 		text += "; repeat the command on " + strings.Join(heard, ", ")
 	}
+	if role.Heard {
+		text += "; if " + role.Primary + " is running, TCP must reach the fleet's port in both directions"
+	}
 	r.Withheld = append(r.Withheld, text)
 }

@@ -73,6 +73,7 @@ type pair struct {
 	t        *testing.T
 	lon, nyc *site
 	cut      bool
+	drains   drainRecord
 	*oracle
 }
 
@@ -100,7 +101,7 @@ func newPair(t *testing.T, flags, tags string) *pair {
 	zone := `$TTL 300
 @ SOA ns1 hostmaster 1 3600 600 1209600 60
 box._check TXT "v=check2; type=tcp; port=143; every=500ms; timeout=400ms; fall=2; rise=1"
-imap._steer TXT "v=steer2; policy=failover; order=lon,nyc; check=box; ` + tags + "\"\n"
+imap._steer TXT "v=steer2; policy=failover; order=lon,nyc; check=box; ` + tags + "\"\n" + webRecords
 	prepare := func(number int, label string) *site {
 		place := harness.NewRoutedSite(t, network, number)
 		s := &site{label: label, prefix: fmt.Sprintf("10.%d.%d", network, number)}
@@ -170,6 +171,7 @@ func (p *pair) settle() {
 	}
 	p.t.Logf("agreed after %.1f s", time.Since(began).Seconds())
 	p.await("both have the same primary, and the keys", p.compareRoles)
+	p.settleDrains()
 }
 
 func lacksKeys(s control.RoleServer) bool { return s.Keys != "" && s.Keys != control.KeysAll }
@@ -226,6 +228,7 @@ func (p *pair) switchTo(to, at *site, flags ...string) string {
 func (p *pair) promote(s *site) {
 	p.t.Helper()
 	p.insist(s, "promote", "--force")
+	p.drains.open = true
 	p.settle()
 }
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"geodns/internal/control"
 	"geodns/tests/harness"
 	"geodns/tests/harness/suite"
 )
@@ -39,6 +40,8 @@ func reopenMembers(t *testing.T, fixture string) {
 	if got := former.role(); got != "secondary 2 following" || former.addresses("first.dyn.example.") != "192.0.2.1" {
 		t.Errorf("%s: the former primary is %q, or has lost its copy", fixture, got)
 	}
+	checkScopeOfDrain(t, fixture, former)
+	checkWaitingCommands(t, fixture, former)
 	both.start(promoted)
 	promoted.awaitRole("secondary 2 writing")
 	promoted.update("second.dyn.example. 60 A 192.0.2.2")
@@ -49,21 +52,36 @@ func reopenMembers(t *testing.T, fixture string) {
 	if state := decode[struct{ State string }](promoted, "zones/deleted.example.").State; state != "waiting" || promoted.addresses("ns1.deleted.example.") != "" {
 		t.Errorf("%s: the zone of the held file is %s, want it waiting and not served", fixture, state)
 	}
-	checkScopeOfDrain(t, fixture, former)
 	former.Stop()
 	promoted.Stop()
 }
 
 // checkScopeOfDrain requires what format 1.18 added: a copy says that its drain is for all zones. Older fixtures have no drain.
 func checkScopeOfDrain(t *testing.T, fixture string, follower *server) {
-	var minor int
-	if _, err := fmt.Sscanf(nameOf(fixture), "1.%d", &minor); err != nil || minor < 18 {
+	if minorOf(t, fixture) < 18 {
 		return
 	}
 	zone := harness.MustRun(t, follower.Binary, "zone", "export", "dyn.example", "--all", "--config", follower.Path("geodns.yaml"))
 	if !strings.Contains(zone, "lon.all-zones._state") {
 		t.Errorf("%s: the copy is\n%s\nwant the drain of lon with its scope", fixture, zone)
 	}
+}
+
+// checkWaitingCommands requires what format 1.24 added: an undrain and a drain that wait for the primary.
+func checkWaitingCommands(t *testing.T, fixture string, follower *server) {
+	if minorOf(t, fixture) < 24 {
+		return
+	}
+	drains := decode[control.Status](follower, "status").Nodes.Drains
+	if len(drains) != 1 || drains[0].Name != "198.51.100.10" || !drains[0].Waiting {
+		t.Errorf("%s: the drains are %+v, want only the waiting one of 198.51.100.10", fixture, drains)
+	}
+}
+
+func minorOf(t *testing.T, fixture string) (minor int) {
+	_, err := fmt.Sscanf(nameOf(fixture), "members-1.%d", &minor)
+	must(t, err)
+	return minor
 }
 
 // role returns the primary, the term and the phase.
@@ -116,7 +134,9 @@ fleet:
 	first.command("drain lon --for forever")
 	second.command("promote")
 	first.until("it has the new version", func() bool { return first.serials()["dyn.example."] == second.serials()["dyn.example."] })
-	first.Stop()
 	second.Stop()
+	first.command("undrain lon")
+	first.command("drain 198.51.100.10 --for forever --force")
+	first.Stop()
 	harness.MustRun(t, "tar", "czf", "testdata/members-"+name+".tar.gz", "--owner=0", "--group=0", "--exclude=geodns.yaml", "-C", both.dir, ".")
 }

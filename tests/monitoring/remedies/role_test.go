@@ -68,6 +68,14 @@ var roleCases = []remedy{
 		ns1, ns2 := l.forked(func(ns1 *server) { ns1.sh("geodns drain site1") })
 		ns1.reports().runOn(ns2, "geodns drain")
 	}},
+	{code: problem.NotRelayed, play: func(l *lab) {
+		ns1, ns2, _ := l.members()
+		l.begin()
+		ns1.Kill()
+		ns2.sh("geodns drain site1")
+		ns2.reports().says("until there is a primary again")
+		ns1.start()
+	}},
 	{code: problem.CheckoutDiffers, delay: 2 * time.Minute, play: func(l *lab) {
 		ns1, ns2, ns3 := l.members()
 		push := l.checkOut(ns1, ns2, ns3)

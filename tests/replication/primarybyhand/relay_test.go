@@ -110,7 +110,8 @@ func TestCommandsFollowThePrimary(t *testing.T) {
 	c.awaitAnswer("www", bothSites)
 
 	ns2.Kill()
-	ns3.refuses("drain fra --for 2h", "primary, ns2", "run: geodns drain fra --for 2h --socket "+ns3.Socket+" --local")
+	ns3.says("drain fra --dry-run", "the primary, ns2, is unreachable", "would be drained")
+	ns3.refuses("failback db.shop.example --to dub", "primary, ns2", "run: geodns failback db.shop.example --socket "+ns3.Socket+" --to dub --local")
 	c.note(ns3.shows("zone rollback shop.example 1", "Nothing was changed", "!--local"))
 	c.awaitAnswer("www", bothSites)
 }
@@ -133,9 +134,10 @@ func TestRelayNeedsAWillingPrimary(t *testing.T) {
 		harness.MustRun(t, "ip", "rule", verb, "from", ns1.Addr, "to", ns3.Addr, "ipproto", "tcp", "dport", "7946", "blackhole")
 	}
 	replies("add")
-	ns3.refuses("drain fra", "does not respond", "TCP must reach", "Nothing was changed", "--local")
+	ns3.says("drain fra", "only on this server, ns3", "TCP must reach")
+	c.must(ns1.expect("www", bothSites))
 	replies("del")
-	ns3.refuses("undrain fra", "passed to the primary, ns1")
+	ns3.says("undrain fra", "passed to the primary, ns1") // it follows the drain
 	c.awaitAnswer("www", bothSites)
 }
 
