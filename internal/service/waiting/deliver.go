@@ -55,7 +55,7 @@ func (q *Queue) Run(ctx context.Context) {
 		case q.conditions.Waiting().IsEmpty():
 			continue
 		case r.Phase == string(role.Writing):
-			q.adopt()
+			q.conditions.AdoptWaiting()
 			continue
 		case !isPrimaryWriting(r):
 			term = 0
@@ -79,13 +79,6 @@ func isPrimaryWriting(r *control.Role) bool {
 	return r.Heard && slices.ContainsFunc(r.Servers, func(s control.RoleServer) bool {
 		return s.Name == r.Primary && s.Phase == string(role.Writing)
 	})
-}
-
-func (q *Queue) adopt() {
-	q.delivering.Lock()
-	defer q.delivering.Unlock()
-	q.conditions.AdoptWaiting()
-	q.log.Info("this server is the primary: its waiting drains and undrains now apply to all servers", "event", "waiting-commands-adopted")
 }
 
 // dropArrived forgets the commands whose effect has come back in the zones. Until then, the answers need them.

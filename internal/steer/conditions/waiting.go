@@ -1,7 +1,6 @@
 package conditions
 
 import (
-	"maps"
 	"slices"
 	"time"
 
@@ -107,14 +106,20 @@ func (k *SnapshotKeeper) DropWaiting(w Waiting) {
 	}))
 }
 
-// AdoptWaiting makes the waiting commands this server's own, once it is the primary. TakeOver has left out the hidden drains.
+// AdoptWaiting makes the waiting commands this server's own, once it is the primary. A cancellation stays until
+// TakeOver has left out its drain.
 func (k *SnapshotKeeper) AdoptWaiting() {
 	k.stored(k.replace(func(n *change) bool {
 		local := slices.Clone(n.local)
 		for i := range local {
 			local[i].Wait = health.Wait{}
 		}
-		n.cancellations = nil
+		needed := slices.DeleteFunc(slices.Clone(n.cancellations), func(c health.Cancellation) bool { return !k.hasCopy(&c) })
+		if slices.Equal(local, n.local) && slices.Equal(needed, n.cancellations) {
+			return false
+		}
+		k.o.Log.Info("this server is the primary: its waiting drains and undrains now apply to all servers", "event", "waiting-commands-adopted")
+		n.cancellations = needed
 		n.setDrains(local)
 		return true
 	}))
@@ -124,7 +129,11 @@ func (k *SnapshotKeeper) AdoptWaiting() {
 func (k *SnapshotKeeper) HasCopy(c *health.Cancellation) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	for list := range maps.Values(k.transferred) {
+	return k.hasCopy(c)
+}
+
+func (k *SnapshotKeeper) hasCopy(c *health.Cancellation) bool {
+	for _, list := range k.transferred {
 		if slices.ContainsFunc(list, func(d health.Drain) bool { return c.Hides(&d) }) {
 			return true
 		}
