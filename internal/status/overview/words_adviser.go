@@ -126,17 +126,18 @@ func (ad *adviser) cliFor(d *control.Drain) (cli control.CLI, on string) {
 	if !d.Primary {
 		return ad.here(), ""
 	}
-	if ad.drainsWait() && len(ad.Status.Role.Servers) == 2 {
+	switch trouble := ad.fleet.primaryTrouble(d.Zone); {
+	case trouble == "":
+		return control.OnPrimary(), ad.onPrimary(d.Zone)
+	case ad.drainsWait() && len(ad.Status.Role.Servers) == 2:
 		return ad.CLI, " on " + ad.self()
-	} else if ad.drainsWait() {
+	case ad.drainsWait():
 		return ad.CLI, " on " + ad.self() + ", and the same on each other name server that is up"
-	}
-	if trouble := ad.fleet.primaryTrouble(d.Zone); trouble != "" && ad.Status.Role != nil {
+	case ad.Status.Role != nil:
 		return control.OnPrimary(), " on the primary once there is one (" + trouble + ")"
-	} else if trouble != "" {
+	default:
 		return control.OnPrimary(), " on the primary once it is back (" + trouble + ")"
 	}
-	return control.OnPrimary(), ad.onPrimary(d.Zone)
 }
 
 // drainsWait reports whether a drain or undrain would act on this server, because its primary is lost.

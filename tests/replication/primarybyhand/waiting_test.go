@@ -60,6 +60,10 @@ func TestSurvivorsDrainAndUndrain(t *testing.T) {
 	c.must(ns3.expect("www", onlyFra))
 	ns2.says("drain 192.0.2.1 --for 2h", "it goes to the primary")
 	ns2.says("drain 192.0.2.2 --at " + time.Now().Add(48*time.Hour).UTC().Format(time.RFC3339))
+	c.awaitOutput("the status advises an undrain here", func(s *server) error {
+		out, _, _ := s.streams("status -o json")
+		return unless(strings.Contains(out, "Cancel the drain on ns3, and the same on each other name server that is up"), out)
+	}, ns3)
 	ns3.says("undrain dub")
 	ns3.refuses("drain 192.0.2.1 --for 1h --wait 1s", "timed out after 1s, and the drain stays")
 	given := slices.Concat(ns2.drains("192.0.2.1"), ns2.drains("192.0.2.2"))
