@@ -42,6 +42,9 @@ func limitTo(snap *snapshot.Snapshot, d health.Drain, owners []string) (list hea
 		if err != nil {
 			return nil, err
 		}
+		if err := refuseFutile(snap, d, names); err != nil {
+			return nil, err
+		}
 		list = append(list, some...)
 	}
 	return list, nil
@@ -66,7 +69,7 @@ func ForOwner(snap *snapshot.Snapshot, d health.Drain) (list health.Drains, err 
 	}
 	switch {
 	case rules == nil:
-		err = fmt.Errorf("%s is not a steered name; give the whole name, as geodns status --long lists it", d.Owner)
+		err = explainUnsteered(snap, d)
 	case len(list) == 0:
 		err = fmt.Errorf("%s does not use %s; geodns explain %[1]s lists its sites and nodes", d.Owner, d.Name)
 	}
@@ -84,8 +87,8 @@ func (k *SnapshotKeeper) MatchesNothing(d health.Drain) bool {
 
 // declaring returns the zones that declare a rule's sites, nodes or addresses with the given name.
 func declaring(p *steer.LiveProgram, r *steer.Rule, name string) (zones []string) {
-	for id := range steer.SiteID(r.Sites()) {
-		if site := &p.Sites[p.SiteOf(r, id)]; site.Name == name {
+	for _, site := range p.Program.AllUp().UsedSites(r) {
+		if site.Name == name {
 			zones = append(zones, site.Zone)
 		}
 	}
