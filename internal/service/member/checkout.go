@@ -146,6 +146,9 @@ func (c *checkout) matchedCopies(rules *settings.Zones) (list []publish.MatchedC
 
 // Reloaded is called once the zones follow a new configuration. accepted is true for geodns reload --force.
 func (m *Member) Reloaded(accepted bool) {
+	if !m.HearsPrimary() {
+		m.checkout.compareFiles() // geodns pull asks at once whether its commit is served
+	}
 	m.Standby.Reloaded(accepted)
 	publisher := m.checkout.Publisher
 	lacksList := func(apex wire.Domain) bool {

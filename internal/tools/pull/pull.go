@@ -23,6 +23,7 @@ import (
 	"geodns/internal/base/humanize"
 	"geodns/internal/change/gitdir"
 	"geodns/internal/config"
+	"geodns/internal/control"
 )
 
 const raiseTimeout = "raise --timeout, which limits every step"
@@ -52,6 +53,9 @@ type Job struct {
 	changed, reloaded bool
 	// triedHeld is set if the server has judged the files that were held since a promotion.
 	triedHeld bool
+	// status is what acceptHeld has read from a member of a fleet. It is kept, because a status takes long with many zones.
+	status   control.Status
+	unserved unserved
 }
 
 // Run pulls, and records the result for the status. It waits for any other run to end.
@@ -85,6 +89,7 @@ func (j *Job) Run(ctx context.Context) error {
 		for _, text := range j.warnings {
 			j.Note(text)
 		}
+		j.noteUnserved(ctx)
 		if ctx.Err() != nil {
 			return errors.New("interrupted; run it again")
 		}

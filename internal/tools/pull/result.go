@@ -28,6 +28,8 @@ type Result struct {
 	role *control.Role // nil without a fleet
 	// shrinking lists the zones whose files a new primary holds for shrink-limit. The status does not count those as broken.
 	shrinking []string
+	// awaitsPrimary is true if zone changes are not served because the primary is lost.
+	awaitsPrimary bool
 }
 
 // Result describes a successful Run. It asks the server, because an earlier pull may have brought the refused file.
@@ -45,6 +47,7 @@ func (j *Job) Result(ctx context.Context) (Result, error) {
 	}
 	r.Running = true
 	r.role = status.Role
+	r.awaitsPrimary = j.unserved.lost
 	r.Broken = append(r.Broken, status.Broken...)
 	r.BrokenAll = status.BrokenAll
 	for _, p := range status.Problems {
@@ -60,19 +63,23 @@ func (r Result) Caveat() string {
 	switch {
 	case r.role == nil || r.role.Primary == r.role.Self:
 		return ""
+	case r.awaitsPrimary: // Refusal knows that much
+		return ""
 	case r.role.Primary == "":
 		return "only the primary judges the zones, and the fleet has none yet"
 	}
 	return "only the primary, " + r.role.Primary + ", judges the zones; run geodns pull --strict there"
 }
 
-// Refusal returns an error unless a server is running, and accepts all zone files.
+// Refusal returns an error if no server is running, or if a zone file is refused or waits for a lost primary.
 func (r Result) Refusal() error {
 	refused := lists.Map(r.Broken, func(z control.Zone) string { return cmp.Or(z.File, z.Name) })
 	refused = append(refused, r.shrinking...)
 	switch {
 	case !r.Running:
 		return fmt.Errorf("commit %.8s is checked out, but no server is running that could accept it; start the server", r.Commit)
+	case r.awaitsPrimary:
+		return fmt.Errorf("commit %.8s is checked out, but there is no primary that could accept it; see geodns status", r.Commit)
 	case r.BrokenAll > 0 || len(r.shrinking) > 0:
 		return fmt.Errorf("commit %.8s is checked out, but the server refuses the change or removal of %s; see geodns status",
 			r.Commit, humanize.List(refused, 3))

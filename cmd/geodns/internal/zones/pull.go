@@ -39,7 +39,11 @@ Checking the files and reloading the server may each take up to 30 minutes. If y
 
 A pull succeeds if the server only holds a change for confirmation, for example because it
 deletes too many records. With --strict, the exit code is then 1 too, and also if no server
-is running. In a fleet, only the primary loads and judges zone files.
+is running.
+
+In a fleet, only the primary loads and judges zone files. If the primary is lost, a pull on
+another member says that the changed zones are not served, and how to get a new primary.
+The exit code is then 0, or 1 with --strict.
 
 With --every, the command keeps pulling until SIGTERM or SIGINT, also after a failure. It
 prints only what differs from the previous pull. Use it where there is no systemd timer.`,
@@ -77,7 +81,7 @@ prints only what differs from the previous pull. Use it where there is no system
 	flags := cmd.Flags()
 	flags.StringVar(&job.Config, "config", cli.DefaultConfig, "the server's configuration `FILE`")
 	cli.AddOutputFlag(cmd, &output)
-	flags.BoolVar(&strict, "strict", false, "also fail if the server refuses a zone file, or is not running")
+	flags.BoolVar(&strict, "strict", false, "also fail if the server refuses a zone file or is not running, or if a zone file waits for a lost primary")
 	flags.DurationVar(&every, "every", 0, "keep running, and pull again this `DURATION` after each pull, such as 1m (from 1s to 24h)")
 	flags.DurationVar(&job.GitTimeout, "timeout", 2*time.Minute,
 		"set three time limits to this `DURATION`: the limit for the file check (default: 30m), "+
