@@ -26,6 +26,14 @@ func (sc *steeringCommands) warnOfWaiting(r *control.DrainResult, a *control.Abs
 	r.Primary = ""
 	r.Waiting = !slices.ContainsFunc(r.Drains, func(d control.Drain) bool { return d.Isolated })
 	role := sc.Member.Role()
+	cause := "the primary, " + role.Primary + ", is unreachable"
+	if r.Refused || r.DryRun {
+		r.Withheld = append(r.Withheld, cause+", so this is the result on "+role.Self)
+		return
+	}
+	if a.Sent {
+		cause = "the primary, " + role.Primary + ", has not confirmed it"
+	}
 	var lacking, heard []string
 	for _, s := range role.Servers {
 		if s.Name == role.Self {
@@ -36,15 +44,7 @@ func (sc *steeringCommands) warnOfWaiting(r *control.DrainResult, a *control.Abs
 			heard = append(heard, s.Name)
 		}
 	}
-	text := "the primary, " + role.Primary + ", is unreachable, so " + change + " is only on this server, " + role.Self
-	switch {
-	case r.Refused, r.DryRun:
-		r.Withheld = append(r.Withheld, "the primary, "+role.Primary+", is unreachable, so this is the result on "+role.Self)
-		return
-	case a.Sent:
-		text = "the primary, " + role.Primary + ", did not reply, so " + change + " may be only on this server, " + role.Self
-	}
-	text += ", and not on " + strings.Join(lacking, ", ")
+	text := onlyHereText(sc.Settings, change) + cause + "; it is missing on " + strings.Join(lacking, ", ")
 	if r.Waiting {
 		text += "; it goes to the primary if there is one again within a day"
 	}

@@ -134,7 +134,7 @@ func TestRelayNeedsAWillingPrimary(t *testing.T) {
 		harness.MustRun(t, "ip", "rule", verb, "from", ns1.Addr, "to", ns3.Addr, "ipproto", "tcp", "dport", "7946", "blackhole")
 	}
 	replies("add")
-	ns3.says("drain fra", "only on this server, ns3", "TCP must reach")
+	ns3.says("drain fra", "ns3: only this server has the drain", "TCP must reach")
 	c.must(ns1.expect("www", bothSites))
 	replies("del")
 	ns3.says("undrain fra", "passed to the primary, ns1") // it follows the drain

@@ -55,7 +55,7 @@ func TestSurvivorsDrainAndUndrain(t *testing.T) {
 	c.await("both drains have arrived", func(s *server) error { return unless(len(s.drains("192.0.2.18")) > 0, "no drain") })
 	ns1.Kill()
 
-	ns2.says("undrain dub", "to cancel that drain, run: ", "only on this server, ns2, and not on ns1, ns3", "repeat the command on ns3")
+	ns2.says("undrain dub", "to cancel that drain, run: ", "ns2: only this server has", "missing on ns1, ns3", "repeat the command on ns3")
 	c.must(ns2.expect("store", bothSites))
 	c.must(ns3.expect("www", onlyFra))
 	ns2.says("drain 192.0.2.1 --for 2h", "it goes to the primary")
