@@ -70,6 +70,9 @@ var roleCases = []remedy{
 	}},
 	{code: problem.NotRelayed, play: func(l *lab) {
 		ns1, ns2, _ := l.members()
+		for _, s := range l.servers {
+			s.zone(twoSites...)
+		}
 		l.begin()
 		ns1.Kill()
 		ns2.sh("geodns drain site1")
