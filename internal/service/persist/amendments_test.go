@@ -17,12 +17,14 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"geodns/internal/change/publish"
+	"geodns/internal/config"
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/health/probe"
 	"geodns/internal/service"
+	"geodns/internal/service/settings"
 	"geodns/internal/steer"
 	"geodns/internal/steer/conditions"
 	"geodns/internal/steer/monitor"
@@ -136,12 +138,13 @@ func serveText(t *testing.T, p *publish.Publisher, name, text string) {
 }
 
 func testState(t *testing.T, log *slog.Logger, m *monitor.Monitor) *stateStore {
-	db, err := zonestore.Open(filepath.Join(t.TempDir(), "geodns.db"), slog.New(slog.DiscardHandler))
+	cfg := &config.Config{Store: filepath.Join(t.TempDir(), "geodns.db")}
+	db, err := zonestore.Open(cfg.Store, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { db.Close() })
-	return &stateStore{Store: &Store{Parts: &service.Parts{Log: log}, DB: db}, monitor: m}
+	return &stateStore{Store: &Store{Parts: &service.Parts{Log: log, Settings: &settings.Current{Start: cfg}}, DB: db}, monitor: m}
 }
 
 // probed implements conditions.Health.

@@ -101,7 +101,7 @@ func (q *Queue) describeWaiting() []problem.Problem {
 		Remedy: "until there is a primary again, repeat them on each other server that answers clients",
 	}
 	if o.obstacle != nil && q.member.Role().Heard {
-		p.Remedy = "let this server pass them on: " + o.obstacle.Error()
+		p.Text += " (the last attempt failed: " + o.obstacle.Error() + ")"
 	}
 	return []problem.Problem{p}
 }
