@@ -64,6 +64,8 @@ type Options struct {
 	MayAdd func(z *zone.Zone, name []byte, t wire.Type) bool
 	// IsCopy, if not nil, reports whether a served zone is someone else's.
 	IsCopy func(apex wire.Domain) bool
+	// IsFromUpdate, if not nil, reports whether an update has added a record to a served zone. Its target is then not judged.
+	IsFromUpdate func(apex wire.Domain, rr *wire.RR) bool
 	// Access, if not nil, returns the query-allow of a zone.
 	Access func(apex wire.Domain) *snapshot.Access
 	// InService is nil if no configuration is checked.

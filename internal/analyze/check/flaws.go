@@ -37,6 +37,9 @@ func (c *checker) harmAt(rule string, rec recID, h harm, message, remedy string)
 }
 
 func (c *checker) harmAtPos(rule string, rec recID, pos zonefile.Pos, h harm, message, remedy string) {
+	if c.isPointerFromUpdate(rec) {
+		return
+	}
 	f := zonefile.Finding{Pos: pos, Severity: ruleOf(rule).Severity, Rule: rule, Message: message, Remedy: remedy}
 	if h.isWritten || c.o.Policy.Refuses(h.refusedFrom) {
 		f.Severity = zonefile.Error
@@ -53,6 +56,19 @@ func (c *checker) harmAtPos(rule string, rec recID, pos zonefile.Pos, h harm, me
 		c.harms = map[findingKey]harm{}
 	}
 	c.harms[findingKey{f.Pos, message}] = h
+}
+
+// isPointerFromUpdate reports whether a record is an NS, MX or SRV record that no file can correct.
+func (c *checker) isPointerFromUpdate(rec recID) bool {
+	switch c.z.rec(rec).typ {
+	case wire.TypeNS, wire.TypeMX, wire.TypeSRV:
+		return c.o.isFromUpdate(c.z.apex, c.z.rr(rec))
+	}
+	return false
+}
+
+func (o *Options) isFromUpdate(apex []byte, rr wire.RR) bool {
+	return o.IsFromUpdate != nil && o.IsFromUpdate(wire.Domain(apex), &rr)
 }
 
 // cause returns a record of the zone for riskychange.Flaw.Causes.

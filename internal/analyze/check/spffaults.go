@@ -96,10 +96,20 @@ func (t *spfTerm) senders() []sender {
 	return t.hosts.senders
 }
 
+// isFaultOfUpdate reports whether a fault lies in the look-ups of a record that no file can correct.
+func (zs *zoneSet) isFaultOfUpdate(f *spfFault) bool {
+	isInText := f.weight() == failsAllSenders // a file's second record is its author's mistake
+	return !isInText && zs.isFromUpdate(f.in)
+}
+
+func (zs *zoneSet) isFromUpdate(rec *spfRecord) bool {
+	return zs.o.isFromUpdate(rec.home.z.apex, wire.RR{Owner: rec.owner, Type: wire.TypeTXT, Data: rec.data})
+}
+
 // brokenFlaws returns the result of findFaults as a flaw of a domain. The domain has one flaw for all its faults, so that
 // a partial repair is not held.
 func brokenFlaws(domain []byte, faults []*spfFault, read []*spfRecord) []riskychange.Flaw {
-	if faults == nil {
+	if len(faults) == 0 {
 		return nil
 	}
 	worst := slices.MaxFunc(faults, func(a, b *spfFault) int { return a.weight() - b.weight() })

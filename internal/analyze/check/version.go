@@ -1,6 +1,8 @@
 package check
 
 import (
+	"slices"
+
 	"geodns/internal/base/riskychange"
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/spf"
@@ -15,7 +17,7 @@ import (
 type ZoneFinder func(name []byte) *zone.Zone
 
 // Names returns the flaws in the records of some names in a compiled zone, which is served among others. The names
-// are in lower-case wire form. Only Signing, Fleet, Listen, Policy and Access of the options are used.
+// are in lower-case wire form. Only Signing, Fleet, Listen, Policy, IsFromUpdate and Access of the options are used.
 func Names(z *zone.Zone, names []string, others ZoneFinder, o *Options) []riskychange.Flaw {
 	c := servedChecker(z, o)
 	zs := &zoneSet{o: o, zones: map[wire.Domain]*checker{z.Domain(): c}, served: others}
@@ -45,7 +47,7 @@ func Names(z *zone.Zone, names []string, others ZoneFinder, o *Options) []riskyc
 type SteeringFinder func(apex wire.Domain) (*zone.Zone, *steer.Program)
 
 // Mail returns the harm that steering and broken SPF records do to the mail of some names in served zones. It asks for a zone's
-// steering only if an MX or SPF record leads there. Only MayAdd, IsCopy and Access of the options are used.
+// steering only if an MX or SPF record leads there. Only MayAdd, IsCopy, IsFromUpdate and Access of the options are used.
 func Mail(names []string, zones ZoneFinder, steering SteeringFinder, o *Options) (list []riskychange.Flaw) {
 	zs := &zoneSet{o: o, zones: map[wire.Domain]*checker{}}
 	zs.served = func(name []byte) *zone.Zone {
@@ -65,15 +67,21 @@ func Mail(names []string, zones ZoneFinder, steering SteeringFinder, o *Options)
 			continue
 		}
 		for data := range wire.Records(z.Set(domain, wire.TypeMX).Records) {
-			list = append(list, zs.bounceFlaws(domain, lowered(wire.Target(wire.TypeMX, data)))...)
+			bounces := zs.bounceFlaws(domain, lowered(wire.Target(wire.TypeMX, data)))
+			if bounces != nil && !o.isFromUpdate(z.Apex(), wire.RR{Owner: domain, Type: wire.TypeMX, Data: data}) {
+				list = append(list, bounces...)
+			}
 		}
 		if spf.Select(z.Set(domain, wire.TypeTXT).Records) == nil {
 			continue
 		}
 		if rec := zs.findSPF(domain); rec != nil {
 			faults, read := zs.findFaults(rec)
-			list = append(list, brokenFlaws(domain, faults, read)...)
-			list = append(list, zs.senderFlaws(domain, rec)...)
+			list = append(list, brokenFlaws(domain, slices.DeleteFunc(faults, zs.isFaultOfUpdate), read)...)
+			senders := zs.senderFlaws(domain, rec)
+			if !slices.ContainsFunc(senders, riskychange.Flaw.Exists) || !zs.isFromUpdate(rec) {
+				list = append(list, senders...)
+			}
 		}
 	}
 	return list

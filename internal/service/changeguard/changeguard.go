@@ -164,6 +164,9 @@ func (j *Judge) smallerThan(records int) func(*snapshot.Served) bool {
 // inspect returns a change with the flaws of both versions.
 func (j *Judge) inspect(p *publish.Proposal, scope Scope) (c riskychange.Change) {
 	file := fileOf(p)
+	if p.Kind != publish.KindUpdate {
+		scope.IsFromUpdate = j.additionsBefore(p).has
+	}
 	c.NewExpectations = p.Kind == publish.KindFile // they often come with a file, and the old ones are not stored
 	c.After.Flaws = j.inspector.Flaws(p.After, file, scope)
 	if p.Kind == publish.KindUpdate { // it cannot be forced, and a mail server must be able to register its address
@@ -194,7 +197,7 @@ func (j *Judge) dropUnservedFlaws(p *publish.Proposal, scope Scope, old []riskyc
 	isInZone := func(name string) bool {
 		return closestZone(p.After.Others(), []byte(name)).Domain() == p.After.Zone.Domain()
 	}
-	scope = Scope{Names: lists.Filter(slices.Concat(scope.Names, scope.Mail), isInZone)}
+	scope = Scope{Names: lists.Filter(slices.Concat(scope.Names, scope.Mail), isInZone), IsFromUpdate: scope.IsFromUpdate}
 	served := p.Before
 	served.Others = p.Served
 	own := map[string]bool{}

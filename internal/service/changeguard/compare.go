@@ -33,7 +33,7 @@ type comparison struct {
 	edited                 map[wire.Domain]nameSet // see listEdited
 	taken                  map[wire.Domain]nameSet // see noteTaken
 	pools                  map[wire.Domain]poolUsers
-	additions              map[wire.Domain]map[string]bool // see isFromUpdate
+	additions              *additions
 	losses                 []loss
 }
 
@@ -75,7 +75,8 @@ func findLosses(o *publish.Outcome, before *world, inbound *links[pointer]) []lo
 		Outcome: o, before: before, inbound: inbound,
 		changed: setOf(o.Changed), held: setOf(slices.Concat(o.Held, o.Missing)), removed: setOf(o.Removed),
 		edited: map[wire.Domain]nameSet{}, taken: map[wire.Domain]nameSet{},
-		undone: map[wire.Domain]*world{}, pools: map[wire.Domain]poolUsers{}, additions: map[wire.Domain]map[string]bool{},
+		undone: map[wire.Domain]*world{}, pools: map[wire.Domain]poolUsers{},
+		additions: newAdditions(func() *snapshot.Table { return o.Before }, o.Additions),
 	}
 	c.after = c.buildAfter()
 	for _, apex := range o.Changed {

@@ -106,7 +106,7 @@ func (c *comparison) compareHidden(child wire.Domain, parent *zone.Zone, owner [
 	if !c.before.serves(name, need) || c.after.serves(name, need) {
 		return
 	}
-	if c.after.rules.Settings(child).MayGainHosts && c.isFromUpdate(versionIn(c.Before, parent.Domain()), &s.AppendTo(nil, owner)[0]) {
+	if c.after.rules.Settings(child).MayGainHosts && c.additions.has(parent.Domain(), &s.AppendTo(nil, owner)[0]) {
 		return // its program can add it to the child
 	}
 	name, record.owner = bytes.Clone(name), bytes.Clone(owner)

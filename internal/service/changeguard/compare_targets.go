@@ -236,7 +236,7 @@ func (c *comparison) compareKeptLink(p link, rr *wire.RR) (isLost bool) {
 	was := c.before.resolveTarget(&p)
 	l := p.describeLoss(is)
 	l.involved = append(l.involved, was.way...)
-	if !c.losesTarget(&p, was, is, c.findHeld(l.involved) != "") || c.isFromUpdate(versionIn(c.Before, p.apex), rr) {
+	if !c.losesTarget(&p, was, is, c.findHeld(l.involved) != "") || c.additions.has(p.apex, rr) {
 		return false
 	}
 	if is.content == onlyIPv6 {
@@ -303,19 +303,6 @@ func (c *comparison) isBeyondAuthor(p *link, is answer) bool {
 		}
 	}
 	return false
-}
-
-// isFromUpdate reports whether a record of a served zone is a program's.
-func (c *comparison) isFromUpdate(z *zone.Zone, rr *wire.RR) bool {
-	added, known := c.additions[z.Domain()]
-	if !known {
-		added = map[string]bool{}
-		for _, rr := range c.Additions(z) {
-			added[zone.RecordKey(&rr)] = true
-		}
-		c.additions[z.Domain()] = added
-	}
-	return added[zone.RecordKey(rr)]
 }
 
 // losesTarget reports whether a target has less for a link that stays. isHalf is true if a held zone is involved.

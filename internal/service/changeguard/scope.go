@@ -25,6 +25,8 @@ type Scope struct {
 	Empties bool
 	// Neighbours lists the other zones that point to Names, sorted by apex.
 	Neighbours []Neighbour
+	// IsFromUpdate, if not nil, tells the records whose targets must not hold the change.
+	IsFromUpdate func(apex wire.Domain, rr *wire.RR) bool
 }
 
 // Neighbour is another zone that a change can affect.
