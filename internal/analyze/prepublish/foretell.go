@@ -152,6 +152,7 @@ func (r *rehearsal) reloadGeography() (holds []review.Hold) {
 
 func (r *rehearsal) reloadZones() (holds []review.Hold, err error) {
 	r.Dir.Configure(r.after.Config())
+	r.Dir.Pulled = r.chooseGate().IsPulled()
 	r.Dir.Accept = r.acceptZones
 	r.Dir.Serving = r.Publisher.Serving
 	r.Dir.CompareWithAccepted = r.Publisher.CompareWithAccepted
@@ -194,16 +195,28 @@ func (r *rehearsal) acceptZones(files []*zonedir.Result, rest publish.Rest) {
 		return was != nil && was.Source == file.Source && keepsAccess
 	})
 	for _, file := range changed {
-		if r.accepted[file.Name] == nil && len(r.accepted) > 0 && r.before.IsRevision() { // a commit adds it
-			file.Gate = publish.SameTests
-		}
+		file.Gate = r.chooseGate()
 	}
 	zonedir.Check(r.Publisher, changed, rest)
 	for _, file := range changed {
-		if was := r.accepted[file.Name]; was != nil && was.Ineffective == nil && r.Settings.Config().RefusesRisky() {
+		was := r.accepted[file.Name]
+		hadFault := was != nil && was.Ineffective != nil
+		refuses := r.Settings.Config().RefusesRisky() || file.Gate.IsPulled()
+		if refuses && !hadFault {
 			file.RiskIneffective(problem.AnyWorkflow)
 		}
 	}
+}
+
+// chooseGate returns the gate of the changed files. A change in git reaches the servers by geodns pull.
+func (r *rehearsal) chooseGate() publish.Gate {
+	switch {
+	case len(r.accepted) == 0:
+		return publish.Lenient
+	case r.before.IsRevision(), r.after.IsRevision():
+		return publish.SameTests
+	}
+	return publish.Edited
 }
 
 func describeHold(file *zonedir.Result) review.Hold {

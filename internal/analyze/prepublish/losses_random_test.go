@@ -136,7 +136,7 @@ func runRandomCommits(t *testing.T, random *rand.Rand, database string) (holds i
 	served := inGit.clone()
 	e := &edit{t: t, level: "strict", database: database, settings: settings, before: inGit.files()}
 	r := e.start(false)
-	r.gate = []publish.Gate{publish.Unpulled, publish.SameTests}[random.IntN(2)]
+	r.gate = []publish.Gate{publish.Edited, publish.SameTests}[random.IntN(2)]
 	for range 12 {
 		for range 1 + random.IntN(3) {
 			inGit.edit(random, pointers)

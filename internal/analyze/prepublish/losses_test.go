@@ -92,7 +92,7 @@ func zonesOf(results []zonedir.Result) string {
 func (c *commit) run(t *testing.T) {
 	t.Parallel()
 	e := c.edit(t, "strict")
-	for _, gate := range []publish.Gate{publish.Unpulled, publish.SameTests} {
+	for _, gate := range []publish.Gate{publish.Edited, publish.SameTests} {
 		r := e.start(gate == publish.SameTests && c.before["lab.example"]+c.after["lab.example"] == "")
 		r.gate = gate
 		refused := e.scanAll(r)

@@ -15,12 +15,16 @@ import (
 )
 
 // Gate says how strictly a file is judged. A file that geodns pull has brought must pass geodns check and geodns test whatever
-// risky-changes says, and even if its zone is new. Nobody has seen the server's verdict before the push.
+// risky-changes says. Nobody has seen the server's verdict before the push.
 type Gate uint8
 
-// Values of Gate. All but Unpulled are for files that geodns pull has brought.
+// Values of Gate. Those from SameTests on are for files that geodns pull has brought.
 const (
-	Unpulled Gate = iota
+	// Lenient is for a server without zones, and for a zone whose data is lost. A zone that seems new may then be one that
+	// clients rely on, so it is judged only for what it takes from a parent.
+	Lenient Gate = iota
+	// Edited is for any other file that was changed on the server.
+	Edited
 	// SameTests means that the zone was accepted with the same expectations, so a line that failed before decides nothing.
 	SameTests
 	// UnknownTests means that this server has no note of them. An edit must then pass every line.
@@ -28,6 +32,9 @@ const (
 	// NewTests means that they have changed, so even an unchanged file must pass every line.
 	NewTests
 )
+
+// IsPulled reports whether geodns pull has brought the file.
+func (g Gate) IsPulled() bool { return g >= SameTests }
 
 // Rest lists the zones that get no new version while the files of a scan are checked.
 type Rest struct {
@@ -40,9 +47,9 @@ type Rest struct {
 // Outcome has the zones that are served, and those that would be.
 type Outcome struct {
 	Before, After *snapshot.Table
-	// Changed lists the zones that are added or get a new version. Pulled has those that geodns pull has brought.
+	// Changed lists the zones that are added or get a new version. Gates has the gate of each.
 	Changed []wire.Domain
-	Pulled  map[wire.Domain]bool
+	Gates map[wire.Domain]Gate
 	Rest
 	// Additions returns the records of a served zone that come from updates.
 	Additions func(*zone.Zone) []wire.RR
@@ -78,7 +85,7 @@ func (p *Publisher) reviewFiles(drafts []*draft, contents map[wire.Domain]*zone.
 		}
 	}
 	before := sync.OnceValue(func() *snapshot.Table { return formerZones().With(snapshot.Change{Remove: added}) })
-	outcome := &Outcome{Pulled: map[wire.Domain]bool{}, Rest: rest, Additions: p.Storage.ReadAdditions}
+	outcome := &Outcome{Gates: map[wire.Domain]Gate{}, Rest: rest, Additions: p.Storage.ReadAdditions}
 	for i, d := range drafts {
 		c := &list[i]
 		if !d.isValid(c) {
@@ -94,15 +101,14 @@ func (p *Publisher) reviewFiles(drafts []*draft, contents map[wire.Domain]*zone.
 			if parent := findYieldingParent(before(), d.apex); parent != nil {
 				x.Before = Candidate{parent.Zone, parent.Program(), before, after.Compile}
 			}
-			if c.Reviewed = x.Before.Zone != nil || d.file.Gate != Unpulled; c.Reviewed {
+			c.Reviewed = x.Before.Zone != nil || d.file.Gate != Lenient
+			if c.Reviewed {
 				c.Risk = p.o.Judge.ReviewNew(x)
 			}
 		}
 		if c.Reviewed || isNew[i] {
 			outcome.Changed = append(outcome.Changed, d.apex)
-		}
-		if c.Reviewed && d.file.Gate != Unpulled {
-			outcome.Pulled[d.apex] = true
+			outcome.Gates[d.apex] = d.file.Gate
 		}
 	}
 	if outcome.Changed != nil {

@@ -33,7 +33,7 @@ func (s *scan) refuseRisk(f *file, r *reading) {
 // needsOwnConfirmation reports whether only a command that names the zone accepts its Risk. Whoever confirms a mass removal
 // does not mean to serve the mistakes that earlier commits have left in other zones.
 func (r *Result) needsOwnConfirmation() bool {
-	return r.Gate != publish.Unpulled && !r.Reapply && r.Risk != nil && (r.Risk.Faulty || r.Risk.Awaited != "")
+	return r.Gate.IsPulled() && !r.Reapply && r.Risk != nil && (r.Risk.Faulty || r.Risk.Awaited != "")
 }
 
 // departure is what becomes of a missing file's zone.

@@ -17,12 +17,12 @@ import (
 
 // policyFor returns the policy by which a change is judged.
 func (j *Judge) policyFor(p *publish.Proposal) riskychange.Policy {
-	return j.policyOf(p.Gate != publish.Unpulled)
+	return j.policyOf(p.Gate)
 }
 
-func (j *Judge) policyOf(isPulled bool) riskychange.Policy {
+func (j *Judge) policyOf(gate publish.Gate) riskychange.Policy {
 	policy := j.Settings.Config().Mistakes()
-	if isPulled {
+	if gate.IsPulled() {
 		policy.Level = max(policy.Level, riskychange.Commits)
 	}
 	return policy
@@ -33,7 +33,7 @@ func (j *Judge) policyOf(isPulled bool) riskychange.Policy {
 // an edited SPF record, which may take only one of the domains that include it over the limit of look-ups.
 func limitPointers(p *publish.Proposal, names nameSet) int {
 	editsSPF := p.Kind != publish.KindUpdate && changesSPF(p.Before.Zone, p.After.Zone, names)
-	if p.Gate != publish.Unpulled || len(p.Held) > 0 || editsSPF {
+	if p.Gate.IsPulled() || len(p.Held) > 0 || editsSPF {
 		return math.MaxInt
 	}
 	return maxPointers

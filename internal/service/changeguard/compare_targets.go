@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"geodns/internal/base/riskychange"
+	"geodns/internal/change/publish"
 	"geodns/internal/dns/acme"
 	"geodns/internal/dns/alias"
 	"geodns/internal/dns/spf"
@@ -113,14 +114,19 @@ func nameOfOwner(apex wire.Domain, owner []byte) []byte {
 
 // compareNewLinks judges the links of a new zone.
 func (c *comparison) compareNewLinks(z *zone.Zone) {
-	if !c.Pulled[z.Domain()] && !c.wasHere(z.Apex()) {
-		return // a new domain has nothing to lose, and without a commit its targets may arrive later
+	if c.mayBeOld(z.Domain()) {
+		return
 	}
 	targets := readTargets(z)
 	for owner, s := range z.Each {
 		targets.eachLink(owner, s, c.compareLink)
 	}
 	c.compareNewPoolHosts(z.Domain())
+}
+
+// mayBeOld reports whether a new domain may only seem new, so that its faults may be old ones.
+func (c *comparison) mayBeOld(apex wire.Domain) bool {
+	return c.Gates[apex] == publish.Lenient && !c.wasHere([]byte(apex))
 }
 
 // compareOwnLinks judges the links at a zone's edited names, and those to names in the zone whose answers change.
@@ -364,7 +370,7 @@ func (c *comparison) isMistyped(p *link, is answer) bool {
 			return false // geodns check warns of a private target
 		}
 		isToOtherZone := !wire.Below(p.target, []byte(p.apex))
-		return !isNewZone || (existed && was.hasAddress()) || (!existed && c.Pulled[p.apex] && isToOtherZone)
+		return !isNewZone || (existed && was.hasAddress()) || (!existed && isToOtherZone)
 	case senderLink, relayLink:
 		return lacksTarget && !isNewZone && !c.hasMoved(*p)
 	}

@@ -21,7 +21,7 @@ const maxVictims = 3
 func (j *Judge) ReviewOutcome(o *publish.Outcome) map[wire.Domain]publish.Verdict {
 	verdicts := map[wire.Domain]publish.Verdict{}
 	for apex, losses := range j.compare(o) {
-		policy := j.policyOf(o.Pulled[apex])
+		policy := j.policyOf(o.Gates[apex])
 		if refused := lists.Filter(losses, func(l loss) bool { return policy.Refuses(l.refusedFrom) }); refused != nil {
 			verdicts[apex] = publish.Verdict{Risk: j.holdForLosses(o, apex, refused)}
 			continue
@@ -37,7 +37,7 @@ func (j *Judge) ReviewOutcome(o *publish.Outcome) map[wire.Domain]publish.Verdic
 // compare returns the losses that each zone's change is blamed for.
 func (j *Judge) compare(o *publish.Outcome) map[wire.Domain][]loss {
 	blamed := map[wire.Domain][]loss{}
-	if o.Before.Len() == 0 && len(o.Pulled) == 0 {
+	if o.Before.Len() == 0 {
 		return blamed // a first start has nothing to lose
 	}
 	j.neighbours.mu.Lock()

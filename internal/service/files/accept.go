@@ -109,7 +109,7 @@ func (ld *Loader) restoreHeld(held []wire.Domain) {
 // refuseIneffective applies risky-changes to the errors of geodns check that only a file's text shows. If the
 // file is accepted, noteIneffective reports them.
 func (ld *Loader) refuseIneffective(r *zonedir.Result) {
-	refuses := ld.Settings.Config().RefusesRisky() || r.Gate != publish.Unpulled
+	refuses := ld.Settings.Config().RefusesRisky() || r.Gate.IsPulled()
 	if refuses && len(r.Ineffective) > 0 && ld.zones.Get(r.Apex).ineffective == "" {
 		r.RiskIneffective(ld.Settings.Workflows().Zones)
 	}

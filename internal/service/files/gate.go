@@ -22,22 +22,23 @@ import (
 
 // scanState is what the Loader knows about the scan in progress.
 type scanState struct {
+	hasZones bool // see Loader.hasZones
 	gated bool // see isGated
 	// tests has the expectations of the files that were read.
 	tests map[wire.Domain]tests
 }
 
 func (ld *Loader) beginScan() {
-	ld.scan = scanState{gated: ld.isGated(), tests: map[wire.Domain]tests{}}
+	ld.scan = scanState{hasZones: ld.hasZones(), gated: ld.isGated(), tests: map[wire.Domain]tests{}}
 	ld.Dir.Pulled = ld.scan.gated
 }
 
-// isGated reports whether the files come from geodns pull, and this server has zones already. A server without any cannot tell
+// isGated reports whether the files come from geodns pull, and this server has zones already.
+func (ld *Loader) isGated() bool { return gitdir.IsPulled(ld.Settings.Start.Zones) && ld.hasZones() }
+
+// hasZones reports whether this server has zones that come from files. A server without any cannot tell
 // a new zone from one that clients rely on, and a zone with a fault serves them better than none.
-func (ld *Loader) isGated() bool {
-	if !gitdir.IsPulled(ld.Settings.Start.Zones) {
-		return false
-	}
+func (ld *Loader) hasZones() bool {
 	cfg := ld.Settings.Config()
 	catalogs := []wire.Domain{zonefile.Apex(cfg.Fleet.Catalog), zonefile.Apex(cfg.Catalog.Produce)}
 	hasFile := func(apex wire.Domain) bool {
@@ -62,8 +63,10 @@ func (ld *Loader) chooseGate(r *zonedir.Result) publish.Gate {
 	s := ld.Snapshot.Load().Zones.Named(r.Apex)
 	lacksData := ld.store.Lost(r.Apex) != nil || (s != nil && s.Zone == nil) // any version is better than SERVFAIL
 	switch {
-	case !ld.scan.gated || lacksData:
-		return publish.Unpulled
+	case !ld.scan.hasZones || lacksData:
+		return publish.Lenient
+	case !ld.scan.gated:
+		return publish.Edited
 	case now == noTests, now.hash() == accepted.hash():
 		return publish.SameTests
 	case accepted == "":
@@ -120,10 +123,11 @@ func (ld *Loader) staysOut(apex wire.Domain) bool {
 	return ld.wasNeverServed(apex) && (ld.scan.gated || ld.hadParent(apex))
 }
 
-// isLeftOut is like staysOut for a file that has just been read. The very name of a zone may be private.
+// isLeftOut is like staysOut for a file that has just been read. A held new zone stays out on every route,
+// because its very name may be private.
 func (ld *Loader) isLeftOut(r *zonedir.Result) bool {
-	mayBePrivate := r.Risk != nil && r.Risk.Access
-	return ld.staysOut(r.Apex) || (mayBePrivate && ld.wasNeverServed(r.Apex))
+	isHeld := r.Risk != nil
+	return ld.staysOut(r.Apex) || (isHeld && ld.wasNeverServed(r.Apex))
 }
 
 func (ld *Loader) wasNeverServed(apex wire.Domain) bool {
