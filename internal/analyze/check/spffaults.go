@@ -15,6 +15,7 @@ import (
 
 const (
 	ruleSPFSyntax  = "spf-syntax"
+	ruleSPFTypo    = "spf-typo"
 	ruleSPFTwice   = "spf-twice"
 	ruleSPFTarget  = "spf-target"
 	ruleSPFLookups = "spf-lookups"

@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"encoding/base64"
 	"fmt"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -31,6 +32,7 @@ func (c *checker) texts(n *node) {
 		t, _ := wire.JoinText(c.z.data(r))
 		if !steer.HiddenRecord(c.z.zone.Relative(n.owner), wire.TypeTXT, c.z.data(r)) {
 			c.textSlips(r, t)
+			c.spfTypos(n, r, t)
 		}
 		if isDMARC && bytes.HasPrefix(t, []byte("v=DMARC1")) {
 			if dmarc++; dmarc == 2 {
@@ -57,6 +59,19 @@ func (c *checker) textSlips(r recID, t []byte) {
 	if len(t) > 6 && wire.EqualFold(t[:6], []byte("v=spf1")) && !spf.Is(t) && !isNumber(t[6:7]) {
 		c.harmAt("spf-spaces", r, mistyped, "receivers ignore this SPF record, because no ordinary space follows v=spf1",
 			"put the whole text in one pair of quotes: strings are joined without spaces (RFC 7208 3.3)")
+	}
+}
+
+// spfTypos reports the typos that are valid SPF, but make receivers ignore a term or the whole record.
+func (c *checker) spfTypos(n *node, r recID, t []byte) {
+	if term := spf.FindMistypedTerm(t); term != "" {
+		c.harmAt(ruleSPFTypo, r, mistyped, fmt.Sprintf("receivers ignore the SPF term %+q, because it has an equals sign", term),
+			"write a colon instead (RFC 7208 4.6.1)")
+	}
+	isSPF := func(other recID) bool { return spf.IsRecord(c.z.data(other)) }
+	if spf.HasMistypedVersion(t) && !slices.ContainsFunc(n.get(wire.TypeTXT), isSPF) {
+		c.harmAt(ruleSPFTypo, r, mistyped, "receivers ignore this SPF record, because it does not begin with v=spf1",
+			"correct its first word, or delete the record (RFC 7208 4.5)")
 	}
 }
 

@@ -102,14 +102,19 @@ func Parse(data []byte) (r Record, ok bool) {
 	if text == nil {
 		return r, false
 	}
+	return parseTerms(text[len(version):]), true
+}
+
+// parseTerms parses the text after the version.
+func parseTerms(text []byte) Record {
 	var p parser
 	// Only a space separates terms, and only ASCII has a case.
-	for word := range bytes.SplitSeq(text[len(version):], []byte(" ")) {
+	for word := range bytes.SplitSeq(text, []byte(" ")) {
 		if len(word) > 0 {
 			p.add(strings.Map(lowerASCII, string(word)))
 		}
 	}
-	return p.finish(), true
+	return p.finish()
 }
 
 func lowerASCII(r rune) rune {

@@ -34,6 +34,9 @@ type comparison struct {
 	pools                  map[wire.Domain]poolUsers
 	additions              *additions
 	losses                 []loss
+	// redirects has those of seenRedirects that compareRedirectedLinks has yet to judge.
+	redirects     []redirect
+	seenRedirects map[redirect]bool
 }
 
 // lossKind says how clients lose a name. A kind comes before those that it can cause.
@@ -75,7 +78,8 @@ func findLosses(o *publish.Outcome, before *world, inbound *links[pointer]) []lo
 		changed: setOf(o.Changed), held: setOf(slices.Concat(o.Held, o.Missing)), removed: setOf(o.Removed),
 		edited: map[wire.Domain]nameSet{}, taken: map[wire.Domain]nameSet{},
 		undone: map[wire.Domain]*world{}, pools: map[wire.Domain]poolUsers{},
-		additions: newAdditions(func() *snapshot.Table { return o.Before }, o.Additions),
+		seenRedirects: map[redirect]bool{},
+		additions:     newAdditions(func() *snapshot.Table { return o.Before }, o.Additions),
 	}
 	c.after = c.buildAfter()
 	for _, apex := range o.Changed {
@@ -90,9 +94,11 @@ func findLosses(o *publish.Outcome, before *world, inbound *links[pointer]) []lo
 			c.compareUncovered(apex)
 		}
 	}
+	c.compareRedirectedLinks()
 	for apex, children := range c.taken {
 		c.compareTakenNames(apex, children)
 	}
+	c.compareNewParents()
 	for _, apex := range o.Held {
 		if c.after.awaited[apex] {
 			c.compareHandedNames(apex)

@@ -25,6 +25,25 @@ func (c *comparison) compareNewZone(child wire.Domain) {
 	c.compareChain(child)
 }
 
+// compareNewParents judges the served zones below the new ones that are signed. One pass serves all of those.
+func (c *comparison) compareNewParents() {
+	parents := nameSet{}
+	for _, apex := range c.Changed {
+		isNew := versionIn(c.Before, apex) == nil && !c.mayBeOld(apex)
+		if isNew && c.after.isSigned(versionIn(c.After, apex)) {
+			parents[string(apex)] = true
+		}
+	}
+	if len(parents) == 0 {
+		return
+	}
+	for s := range c.Before.Each {
+		if parents.findAncestor(wire.Parent(s.Apex())) != "" {
+			c.compareChain(s.Domain())
+		}
+	}
+}
+
 // noteTaken notes that a served zone no longer answers for the names at and below one.
 func (c *comparison) noteTaken(parent *zone.Zone, child wire.Domain) {
 	if !hasNamesAt(parent, []byte(child)) {
@@ -38,14 +57,9 @@ func (c *comparison) noteTaken(parent *zone.Zone, child wire.Domain) {
 
 // compareTakenNames judges the names that noteTaken has noted for a parent. One pass serves all children.
 func (c *comparison) compareTakenNames(apex wire.Domain, children nameSet) {
-	was, parent := versionIn(c.Before, apex), versionIn(c.after.zones, apex)
+	parent := versionIn(c.after.zones, apex)
 	if parent == nil {
 		return
-	}
-	for owner, s := range was.Each {
-		if s.Type == wire.TypeNS && children.findAncestor(owner) != "" && c.Before.Get(owner) != nil {
-			c.compareChain(wire.Domain(owner)) // the new zone becomes its parent
-		}
 	}
 	for owner, s := range parent.Each { // deleting a record says what is meant
 		if child := children.findAncestor(nameOfOwner(apex, owner)); child != "" {

@@ -10,8 +10,6 @@ import (
 	"geodns/internal/change/publish"
 	"geodns/internal/dns/acme"
 	"geodns/internal/dns/alias"
-	"geodns/internal/dns/spf"
-	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 )
@@ -19,98 +17,6 @@ import (
 // This file finds the records that stay, or are added, although their targets have nothing for them.
 
 const reverseRoot = "\x07in-addr\x04arpa\x00"
-
-// linkKind says what a record needs from its target.
-type linkKind uint8
-
-const (
-	cnameLink   linkKind = iota // whatever the target had
-	aliasLink                   // an address, unless another target has one
-	poolLink                    // an address, unless a health check notices its lack
-	senderLink                  // an address, for a: in an SPF record
-	relayLink                   // any record, for mx: in an SPF record
-	hostLink                    // an address, for NS, MX and SRV
-	includeLink                 // any record, for the other terms of SPF
-)
-
-func (k linkKind) needsAddress() bool { return k != cnameLink && k != relayLink && k != includeLink }
-
-// hasRule reports whether geodns check judges such links. It only cannot know that a zone is held, or has no file.
-func (k linkKind) hasRule() bool { return k == hostLink || k == includeLink }
-
-// link is the pointer of one RRset to one name. Names are absolute, in lower-case wire form.
-type link struct {
-	kind          linkKind
-	apex          wire.Domain
-	owner, target []byte
-	rrType        wire.Type
-	// asOutsider is true if the link is followed for those of its clients that may not query a private target.
-	asOutsider bool
-}
-
-// eachLink calls f for each name that an RRset needs. f must not keep the names.
-func (r *targetReader) eachLink(owner []byte, s *zone.RRset, f func(p link)) {
-	r.each(owner, s, func(target []byte) {
-		p := link{apex: r.z.Domain(), owner: owner, target: target, rrType: s.Type}
-		switch t := kindOf(r.z, owner, s.Type); {
-		case t == wire.TypeDNAME, string(target) == root, bytes.HasPrefix(target, []byte(siteLabel)):
-			return // they point to no single name
-		case t == wire.TypeCNAME:
-			p.kind = cnameLink
-		case t == wire.TypeSPF && bytes.Equal(owner, target):
-			return // deleting a name's own records is no loss
-		case t == wire.TypeSPF:
-			p.kind = kindOfTerm(s, target)
-		case t != wire.TypeTXT:
-			p.kind = hostLink
-		case steertxt.IsAlias(s.First()):
-			p.kind = aliasLink
-		default:
-			p.kind = poolLink
-		}
-		f(p)
-	})
-}
-
-func kindOfTerm(s *zone.RRset, target []byte) linkKind {
-	for data := range wire.Records(s.Records) {
-		record, _ := spf.Parse(data)
-		for _, t := range record.Terms {
-			if t.Kind == spf.A && bytes.Equal(t.Target, target) {
-				return senderLink
-			} else if t.Kind == spf.MX && bytes.Equal(t.Target, target) {
-				return relayLink
-			}
-		}
-	}
-	return includeLink
-}
-
-// findIn returns the record of z that has the link. z may be nil.
-func (p *link) findIn(z *zone.Zone) (rr wire.RR, found bool) {
-	if z == nil {
-		return rr, false
-	}
-	s := z.Set(p.owner, p.rrType)
-	for _, rr := range s.AppendTo(nil, p.owner) {
-		one := zone.RRset{Type: rr.Type, Records: wire.AppendRecord(nil, rr.Data)}
-		readTargets(z).each(p.owner, &one, func(target []byte) { found = found || bytes.Equal(target, p.target) })
-		if found {
-			return rr, true
-		}
-	}
-	return rr, false
-}
-
-func (p *link) name() []byte { return nameOfOwner(p.apex, p.owner) }
-
-// nameOfOwner returns the name that clients ask for to get the records of an owner. An ALIAS is stored below that name.
-func nameOfOwner(apex wire.Domain, owner []byte) []byte {
-	if rel, ok := alias.OwnerOf(owner[:len(owner)-len(apex)], steertxt.AliasLabels); ok {
-		return slices.Concat(rel, []byte(apex))
-	}
-	return owner
-}
 
 // compareNewLinks judges the links of a new zone.
 func (c *comparison) compareNewLinks(z *zone.Zone) {
@@ -157,7 +63,8 @@ func (c *comparison) compareOwnLinks(z, old *zone.Zone) {
 	}
 	for owner, s := range z.Each {
 		targets.eachLink(owner, s, func(p link) {
-			if altered[string(p.target)] || subtrees.findAncestor(p.target) != "" {
+			isAltered := altered[string(p.target)] || subtrees.findAncestor(p.target) != ""
+			if isAltered || p.kind == dnameLink {
 				c.compareLink(p)
 			}
 		})
@@ -174,15 +81,16 @@ func (names nameSet) findAncestor(name []byte) string {
 	return ""
 }
 
-// compareInboundLinks judges the links of other zones into a changed one. A target that keeps its answer costs one
+// compareInboundLinks judges the links of other zones to the names at and below one. A target that keeps its answer costs one
 // look-up, however many zones share it.
-func (c *comparison) compareInboundLinks(apex wire.Domain) {
-	if closestZone(c.Before, []byte(apex)) == nil {
+func (c *comparison) compareInboundLinks(top wire.Domain) {
+	if closestZone(c.Before, []byte(top)) == nil {
 		return // another server has answered so far
 	}
-	for _, target := range append(c.inbound.below(string(apex)), string(apex)) {
+	for _, target := range append(c.inbound.below(string(top)), string(top)) {
 		pointers := c.inbound.to[target]
-		if pointers == nil || c.keepsAnswer([]byte(target)) {
+		isSubtree := strings.HasPrefix(target, wildcardLabel) // of a DNAME, so no single answer tells
+		if pointers == nil || (!isSubtree && c.keepsAnswer([]byte(target))) {
 			continue
 		}
 		for _, from := range slices.SortedFunc(maps.Keys(pointers), comparePointers) {
@@ -205,7 +113,8 @@ func (c *comparison) compareInboundLinks(apex wire.Domain) {
 // keepsAnswer reports whether all clients surely get the same kind of answer for a name.
 func (c *comparison) keepsAnswer(name []byte) bool {
 	was, is := c.before.resolve(name), c.after.resolve(name)
-	return was.content == is.content && slices.Equal(was.way, is.way) && !slices.ContainsFunc(is.way, c.isShadowOfChange)
+	hasSameContent := was.content == is.content && was.hasText() == is.hasText()
+	return hasSameContent && slices.Equal(was.way, is.way) && !slices.ContainsFunc(is.way, c.isShadowOfChange)
 }
 
 // isShadowOfChange reports whether a zone is private, and a changed zone answers for its names to outsiders.
@@ -225,6 +134,9 @@ func (c *comparison) wasHere(name []byte) bool {
 // compareLink judges a link of the zones that would be served.
 func (c *comparison) compareLink(p link) {
 	p.owner, p.target = bytes.Clone(p.owner), bytes.Clone(p.target)
+	if p.kind == dnameLink {
+		c.noteRedirect(&p)
+	}
 	if rr, stays := p.findIn(versionIn(c.Before, p.apex)); !stays {
 		c.compareNewLink(p)
 	} else if !c.compareKeptLink(p, &rr) {
@@ -358,23 +270,50 @@ func (c *comparison) isMistyped(p *link, is answer) bool {
 	if c.findHeld(is.way) != "" { // the target may be in a file that is held
 		return lacksTarget
 	}
-	name, isNewZone := p.name(), c.Before.Named(p.apex) == nil
-	home, wasHere := c.before.findAuthority(name)
-	existed := wasHere && (HasOwnRecords(home, name) || alias.DeclaredAt(home, name) != nil)
-	was := c.before.resolve(name).content
 	switch p.kind {
-	case cnameLink: // a new name may wait for its target
-		return existed && (was.hasAddress() || (was != nothing && is.content == nothing))
+	case cnameLink, textLink, dnameLink:
+		return c.replacesBetterAnswer(p, is)
 	case aliasLink:
-		if !c.after.lacksAddress(p.target) {
-			return false // geodns check warns of a private target
-		}
-		isToOtherZone := !wire.Below(p.target, []byte(p.apex))
-		return !isNewZone || (existed && was.hasAddress()) || (!existed && isToOtherZone)
+		return c.isMistypedAlias(p)
 	case senderLink, relayLink:
+		isNewZone := c.Before.Named(p.apex) == nil
 		return lacksTarget && !isNewZone && !c.hasMoved(*p)
 	}
 	return false
+}
+
+// replacesBetterAnswer reports whether the clients of a CNAME or a DNAME got more before. A new name may wait for its target.
+func (c *comparison) replacesBetterAnswer(p *link, is answer) bool {
+	asked := p.name()
+	if !c.hadName(asked) {
+		return false
+	}
+	if p.kind == dnameLink {
+		asked = slices.Concat([]byte(wildcardLabel), asked)
+	}
+	was := c.before.resolveFor(p.kind, asked)
+	if is.content == nothing {
+		return was.content != nothing
+	}
+	return was.hasAddress()
+}
+
+func (c *comparison) isMistypedAlias(p *link) bool {
+	switch {
+	case !c.after.lacksAddress(p.target):
+		return false // geodns check warns of a private target
+	case c.Before.Named(p.apex) != nil:
+		return true
+	case c.hadName(p.name()): // it moves into a new subzone
+		return c.before.resolve(p.name()).hasAddress()
+	}
+	return !wire.Below(p.target, []byte(p.apex))
+}
+
+// hadName reports whether a served zone has records or an ALIAS at a name.
+func (c *comparison) hadName(name []byte) bool {
+	home, wasHere := c.before.findAuthority(name)
+	return wasHere && (HasOwnRecords(home, name) || alias.DeclaredAt(home, name) != nil)
 }
 
 // hasMoved reports whether another edited name of the zone had a link.

@@ -105,6 +105,12 @@ func (r *targetReader) each(owner []byte, s *zone.RRset, f func(target []byte)) 
 		for data := range wire.Records(s.Records) {
 			f(wire.AppendLower(r.lower[:0], wire.Target(s.Type, data)))
 		}
+	case wire.TypeHTTPS, wire.TypeSVCB:
+		for data := range wire.Records(s.Records) {
+			if target, _ := wire.Service(data); len(target) > len(root) {
+				f(wire.AppendLower(r.lower[:0], target))
+			}
+		}
 	case wire.TypeDNAME: // it points to all names below its target
 		if all := wire.AppendLower([]byte(wildcardLabel), s.First()); len(all) <= wire.MaxName {
 			f(all)

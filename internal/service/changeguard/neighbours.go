@@ -83,7 +83,7 @@ func (n *neighbours) affected(zones *snapshot.Table, z *zone.Zone, s Scope, r re
 			case wire.TypeTXT: // a steering record
 				other.Follows = true
 				other.Borrows = other.Borrows || (target == declarations && r.declarations)
-			default: // NS, MX or SRV
+			default: // NS, MX, SRV, HTTPS or SVCB
 				other.Names = append(other.Names, p.owner)
 			}
 			found[p.apex] = other

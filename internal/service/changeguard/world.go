@@ -69,6 +69,27 @@ type answer struct {
 	way []wire.Domain
 	// isLame is true if end is delegated to this server, which lacks its zone.
 	isLame bool
+	// node has the records that answer, if they are here.
+	node zone.Node
+}
+
+// has reports whether one of the answering records of a type passes a test.
+func (a *answer) has(t wire.Type, test func(data []byte) bool) bool {
+	if !a.node.Valid() {
+		return false
+	}
+	set, _ := a.node.Set(t)
+	for data := range wire.Records(set.Records) {
+		if test(data) {
+			return true
+		}
+	}
+	return false
+}
+
+// hasText ignores SPF records, which wildcards often have.
+func (a *answer) hasText() bool {
+	return a.has(wire.TypeTXT, func(data []byte) bool { return !spf.IsRecord(data) })
 }
 
 // resolve returns what clients get for a name in lower case.
@@ -82,6 +103,12 @@ func (w *world) resolve(name []byte) (a answer) {
 		awaited := w.findAwaited(name)
 		if awaited != "" {
 			a.way = lists.AppendNew(a.way, awaited)
+		}
+		if !isHere && awaited == "" {
+			if next := followDNAME(z, name); next != nil {
+				name = next
+				continue
+			}
 		}
 		a.isLame = !isHere && w.findLameCut(z, name) != ""
 		if !isHere && awaited == "" && !a.isLame {
@@ -173,6 +200,7 @@ func (w *world) findAwaited(name []byte) wire.Domain {
 
 // answerAt completes an answer with the records of an owner that has no CNAME.
 func (w *world) answerAt(z *zone.Zone, owner []byte, a answer) answer {
+	a.node, _ = z.Find(owner)
 	if targets, _ := alias.Targets(z, z.Relative(owner)); targets != nil {
 		behind := w.followAlias(owner, targets)
 		a.content, a.end = behind.content, behind.end
@@ -221,9 +249,30 @@ func (w *world) followAlias(owner []byte, targets []wire.Domain) answer {
 // lacksAddress reports whether a name surely leads to no address.
 func (w *world) lacksAddress(name []byte) bool { return w.resolve(name).isAddressless() }
 
+// resolveFor is like resolve, but counts only what is of use to a kind of link.
+func (w *world) resolveFor(k linkKind, name []byte) answer {
+	a := w.resolve(name)
+	var isUseful bool
+	switch {
+	case a.content == unknown:
+		return a
+	case k == textLink:
+		isUseful = a.hasText()
+	case k == dnameLink:
+		isUseful = a.content != nothing || w.hasSubtree(a.end)
+	default:
+		return a
+	}
+	a.content = nothing
+	if isUseful {
+		a.content = otherRecords
+	}
+	return a
+}
+
 // resolveTarget is like resolve for the target of a link.
 func (w *world) resolveTarget(p *link) answer {
-	a := w.resolve(p.target)
+	a := w.resolveFor(p.kind, p.target)
 	// An awaited zone answers no client, and could not be removed below.
 	isPrivate := func(apex wire.Domain) bool { return w.zones.Named(apex) != nil && !w.covers(apex, p.apex) }
 	i := slices.IndexFunc(a.way, isPrivate)
@@ -261,16 +310,13 @@ const (
 // serves reports whether clients get something from a name, or ask another server for it.
 func (w *world) serves(name []byte, need offer) bool {
 	a := w.resolve(name)
-	snap := snapshot.Snapshot{Zones: w.zones}
 	switch {
 	case a.content == unknown:
 		return true
 	case need == mailHosts:
-		hosts, _ := snap.Records(name, wire.TypeMX)
-		return hosts != nil
+		return a.has(wire.TypeMX, func([]byte) bool { return true })
 	case need == spfRecord:
-		texts, _ := snap.Records(name, wire.TypeTXT)
-		return slices.ContainsFunc(texts, spf.IsRecord)
+		return a.has(wire.TypeTXT, spf.IsRecord)
 	case need == anyRecord:
 		return a.content != nothing
 	}
@@ -284,15 +330,23 @@ func (w *world) findSignedParent(child wire.Domain) wire.Domain {
 	if above == nil || versionIn(w.zones, child) == nil {
 		return ""
 	}
+	if access := w.rules.Zone(child).Access; access != nil && access.Catalog {
+		return "" // no resolver asks for it
+	}
 	parent, _ := w.findAuthority(above)
 	var name wire.Name
 	if parent == nil || !name.Set([]byte(child)) || parent.Lookup(&name).Kind == zone.Cut {
 		return ""
 	}
-	if !parent.Signed() && !w.config.SigningOf(parent.Domain().String()).On { // geodns diff has no keys
+	if !w.isSigned(parent) {
 		return ""
 	}
 	return parent.Domain()
+}
+
+// isSigned asks the settings too, because geodns diff has no keys.
+func (w *world) isSigned(z *zone.Zone) bool {
+	return z.Signed() || w.config.SigningOf(z.Domain().String()).On
 }
 
 // versionIn returns a zone's records, or nil.
