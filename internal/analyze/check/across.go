@@ -14,6 +14,7 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/internal/base/riskychange"
+	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 )
@@ -177,7 +178,12 @@ func listAddresses(addrs []netip.Addr) string {
 // (RFC 4035 5.2).
 func (zs *zoneSet) sameKeys(p, child *checker, cut nameID) {
 	first := p.z.set(cut, wire.TypeDS)
-	if first == 0 || signedHere(child) {
+	if first == 0 {
+		return
+	}
+	// Only a server has the keys of a zone that it signs. No resolver trusts the DS records of an unsigned parent.
+	isProvable := zs.served != nil && dnssec.Managed(child.z.zone) && p.z.zone.Signed()
+	if signedHere(child) && !isProvable {
 		return
 	}
 	for r := range p.z.of(cut, wire.TypeDS) {

@@ -111,7 +111,8 @@ func (c *commit) run(t *testing.T) {
 	c.compareWithDiff(e)
 }
 
-func (c *commit) compareWithDiff(e *edit) {
+// foretell returns the holds of geodns diff. ok is false if that stops at a syntax error.
+func (e *edit) foretell() (holds []review.Hold, ok bool) {
 	open := func(files tree) *offline.Version {
 		v, err := offline.Source{}.Open(e.install(files), ".")
 		must(e.t, err)
@@ -120,10 +121,18 @@ func (c *commit) compareWithDiff(e *edit) {
 	}
 	before, after := open(e.before), open(e.after)
 	if after.Broken != nil {
-		return // geodns diff stops at a syntax error
+		return nil, false
 	}
 	holds, err := ForetellHolds(before, after)
 	must(e.t, err)
+	return holds, true
+}
+
+func (c *commit) compareWithDiff(e *edit) {
+	holds, ok := e.foretell()
+	if !ok {
+		return
+	}
 	if got := strings.TrimSpace(joinZones(lists.Map(holds, func(h review.Hold) string { return h.Zone }))); got != c.held {
 		e.t.Errorf("geodns diff foretells holds of %q, want %q: %v", got, c.held, holds)
 	}

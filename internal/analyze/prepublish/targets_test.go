@@ -1,0 +1,135 @@
+package prepublish
+
+import (
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// editHub returns a change of example, to which the zone a may point.
+func editHub(name, from, to, customer string, isHeld bool) commit {
+	c := commit{name: name, before: tree{"example": from, "a": customer}, after: tree{"example": to}}
+	if isHeld {
+		c.held = "example"
+		c.faulty = "example"
+	}
+	return c
+}
+
+func TestMailRecordLosesItsText(t *testing.T) {
+	const wildcard, policy = "* A 192.0.2.1|", `policy TXT "v=DMARC1; p=reject"`
+	const dmarc, dkim = "_dmarc CNAME policy.example.", "k1._domainkey CNAME key.example."
+	for _, c := range []commit{
+		editHub("DMARC", wildcard+policy, wildcard, dmarc, true),
+		editHub("DKIM", wildcard+"key TXT p=", wildcard, dkim, true),
+		editHub("a key at another server", wildcard+"key CNAME key.test.", wildcard, dkim, true),
+		editHub("in the zone", wildcard+dmarc+"|"+policy, wildcard+dmarc, "", true),
+		editHub("a wildcard with SPF", wildcard+`* TXT "v=spf1 -all"|`+policy, wildcard+`* TXT "v=spf1 -all"`, dmarc, true),
+		editHub("a mistyped target", wildcard+policy+"|"+dmarc, wildcard+policy+"|_dmarc CNAME polcy", "", true),
+		editHub("a wildcard takes over", policy, `* TXT "v=DMARC1; p=reject"`, dmarc, false),
+		editHub("a dead CNAME is repaired", wildcard+dmarc, wildcard+"_dmarc CNAME good|good TXT p=none", "", false),
+		editHub("a dead CNAME gets its target", wildcard, wildcard+policy, dmarc, false),
+		editHub("a text no longer blocks a host", wildcard+"web TXT rack7", wildcard, "www CNAME web.example.", false),
+	} {
+		t.Run(c.name, c.run)
+	}
+}
+
+func TestServiceLosesItsTarget(t *testing.T) {
+	const web1, web2 = "web1 A 192.0.2.1", "web2 A 192.0.2.1"
+	for _, c := range []commit{
+		editHub("HTTPS", web1, web2, "@ HTTPS 1 web1.example.", true),
+		editHub("SVCB in the zone", "_dns SVCB 1 web1 alpn=dot|"+web1, "_dns SVCB 1 web1 alpn=dot|web1 TXT gone", "", true),
+		editHub("an alias", web1, web2, "@ HTTPS 0 web1.example.", true),
+		editHub("an alias of another service record", web1, web2+"|web1 HTTPS 1 web2", "@ HTTPS 0 web1.example.", false),
+		editHub("the owner itself", "web1 HTTPS 1 .|"+web1, "web1 HTTPS 1 .", "", false),
+		editHub("the owner by its name", "web1 HTTPS 1 web1|"+web1, "web1 HTTPS 1 web1", "", false),
+		editHub("a target that was dead", web1, web2, "@ HTTPS 1 web0.example. ipv4hint=192.0.2.1", false),
+		editHub("a target that is still to come", "", "@ HTTPS 1 web3", "", false),
+	} {
+		t.Run(c.name, c.run)
+	}
+}
+
+func TestDNAMELosesItsTarget(t *testing.T) {
+	const db, mx, old = "db.lon A 192.0.2.1|", "mx.lon A 192.0.2.2|", "old DNAME lon.example.|"
+	for _, c := range []commit{
+		editHub("a renamed subtree", db, "db.fra A 192.0.2.1", old, true),
+		editHub("in the zone", old+db, old+"lon TXT moved", "", true),
+		editHub("a CNAME through a DNAME", db+mx, mx, old+"www CNAME db.old", true),
+		editHub("a CNAME through another zone's DNAME", old+db+mx, old+mx, "www CNAME db.old.example.", true),
+		editHub("a mistyped DNAME below a CNAME", old+db, "old DNAME lno|"+db, "www CNAME db.old.example.", true),
+		editHub("one of its names", db+mx, mx, old, false),
+		editHub("a DNAME that was dead", "lon TXT note", "", old, false),
+		editHub("a subtree that is delegated", db, "lon NS ns.test.", old+"www CNAME db.old", false),
+		editHub("a rename that leaves a DNAME", db, "lon DNAME fra|db.fra A 192.0.2.1", old+"www CNAME db.lon.example.", false),
+		editHub("a loop", "x DNAME y.a.|"+db, "x DNAME y.a.", "y DNAME x.example.|www CNAME db.y", false),
+		{
+			name: "a subzone redirects its names", before: tree{"example": "db.lab MX 10 ns1|db.new MX 10 ns1"},
+			after: tree{"lab.example": "@ DNAME new.example."},
+		},
+	} {
+		t.Run(c.name, c.run)
+	}
+}
+
+func TestNewDomainIsJudgedOnEveryRoute(t *testing.T) {
+	add := func(name, records, held string) commit {
+		return commit{name: name, before: tree{"example": "web A 192.0.2.1"}, after: tree{"a": records}, held: held, faulty: held}
+	}
+	for _, c := range []commit{
+		add("a mistyped ALIAS", "@ ALIAS wbe.example.", "a"),
+		add("a mistyped mail host", "@ MX 10 wbe.example.", "a"),
+		add("a missing mail host", "@ MX 10 mail", "a"),
+		add("good pointers", "@ ALIAS web.example.|@ MX 10 web.example.", ""),
+		add("a dead CNAME", "old CNAME gone.example.", ""),
+	} {
+		t.Run(c.name, c.run)
+	}
+}
+
+func TestNewSignedParent(t *testing.T) {
+	const signed = "zone: {a: {dnssec: on}}\n"
+	add := func(name, settings, records, held string) commit {
+		before := tree{"example": "", "shop.eu.a": "www A 192.0.2.1"}
+		return commit{name: name, settings: settings, before: before, after: tree{"a": records}, held: held, faulty: held}
+	}
+	for _, c := range []commit{
+		add("no delegation", signed, "", "a"),
+		add("a delegation", signed, "shop.eu NS ns1.example.", ""),
+		add("a delegation above the child", signed, "eu NS ns.test.", ""),
+		add("an unsigned parent", "", "", ""),
+		add("a private child", "zone: {a: {dnssec: on}, shop.eu.a: {query-allow: [10.0.0.0/8]}}\n", "", ""),
+	} {
+		t.Run(c.name, c.run)
+	}
+}
+
+func TestDiffListsPointersIntoRemovedZone(t *testing.T) {
+	c := commit{
+		before: tree{"example": "lab NS ns1.lab|ns1.lab A 192.0.2.53|www CNAME db.lab", "lab.example": "db A 192.0.2.9", "a": "www CNAME db.lab.example."},
+		after:  tree{"lab.example": "gone", "a": "www CNAME ns1.example."},
+	}
+	holds, _ := c.edit(t, "strict").foretell()
+	if want := "records of www.example. point into the zone"; len(holds) != 1 || !strings.Contains(holds[0].Reason, want) {
+		t.Errorf("got the holds %v, want one that says %q", holds, want)
+	}
+}
+
+func TestDiffOfCommitIsAsStrictAsPull(t *testing.T) {
+	c := commit{before: tree{"example": "@ MX 10 mail|mail A 192.0.2.25"}, after: tree{"example": "@ MX 10 mial|mail A 192.0.2.25"}}
+	e := c.edit(t, "warn")
+	if got := e.byPull(); got != refused {
+		t.Fatalf("the pulled commit is %s, want %s", got, refused)
+	}
+	dir := filepath.Dir(e.install(e.before))
+	t.Chdir(dir)
+	for _, args := range []string{"init -q", "add .", "-c user.name=a -c user.email=a@example commit -qm first"} {
+		must(t, exec.Command("git", strings.Fields(args)...).Run())
+	}
+	e.after.write(t, filepath.Join(dir, "zones"))
+	if got := e.byDiff("HEAD", "."); got != refused {
+		t.Errorf("geodns diff foretells that the commit is %s, want %s", got, refused)
+	}
+}
