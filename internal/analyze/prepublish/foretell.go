@@ -13,6 +13,7 @@ import (
 	"geodns/internal/base/riskychange"
 	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
+	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
 	"geodns/internal/geo"
 	"geodns/internal/service"
@@ -163,12 +164,29 @@ func (r *rehearsal) reloadZones() (holds []review.Hold, err error) {
 		o = zonedir.ScanOptions{All: true, Names: names}
 	}
 	results, err := r.Dir.Scan(o)
+	pointers := r.describePointers(results)
 	for i := range results {
-		if results[i].Held {
-			holds = append(holds, describeHold(&results[i]))
+		if file := &results[i]; file.Held {
+			h := describeHold(file)
+			h.Reason += pointers[file.Apex]
+			holds = append(holds, h)
 		}
 	}
 	return holds, err
+}
+
+// describePointers says what the new files have that points into the zones whose removal is held.
+func (r *rehearsal) describePointers(results []zonedir.Result) map[wire.Domain]string {
+	var kept snapshot.Change
+	for i := range results {
+		if s := r.Snapshot.Load().Zones.Named(results[i].Apex); s != nil && results[i].Missing {
+			kept.Put = append(kept.Put, s)
+		}
+	}
+	if kept.Put == nil {
+		return nil
+	}
+	return r.judge.DescribePointers(r.after.Snapshot().Zones.With(kept), lists.Map(kept.Put, (*snapshot.Served).Domain))
 }
 
 // listAffectedFiles returns the files that must be read. ok is false if a zone has left its file: only a scan of the whole
@@ -228,7 +246,7 @@ func describeHold(file *zonedir.Result) review.Hold {
 		h.Reason = "this change " + file.Risk.Harm
 		h.Flawed = true
 	}
-	if file.Risk != nil && file.Risk.Access {
+	if file.Risk != nil && file.Risk.Summary == publish.ChangesAccess {
 		h.Reason += " (undoing a closing within a day, and closing a zone that was private before, may need no confirmation)"
 	}
 	if file.Risk != nil && file.Risk.Active != "" {

@@ -191,16 +191,13 @@ func (p *Publisher) holdAccess(d *draft, c *Checked, strayLists func() []string)
 	} else {
 		return
 	}
-	e := &RiskError{Harm: harm, Summary: "changes who gets the zone", Remedy: p.o.Judge.AdviseOnAccess(ConfirmCommand(d.apex.String()))}
 	if c.Opening != nil && c.Opening.Published > 0 {
-		e.Harm += ", and publishes " + humanize.Count(c.Opening.Published, "dynamic record")
+		harm += ", and publishes " + humanize.Count(c.Opening.Published, "dynamic record")
 	}
-	e.Access, e.Effects = true, []string{e.Harm}
+	e := &RiskError{Summary: ChangesAccess, Remedy: p.o.Judge.AdviseOnAccess(ConfirmCommand(d.apex.String()))}
+	e.AddEffect(harm)
 	if other, isRisky := errors.AsType[*RiskError](c.Risk); isRisky {
-		e.Harm += "; it also " + other.Harm
-		e.Effects = append(e.Effects, other.Effects...)
-		e.Active, e.Needs = other.Active, other.Needs
-		e.Faulty, e.Awaits, e.Record = other.Faulty, other.Awaits, other.Record
+		e.include(other)
 	}
 	c.Risk = e
 }

@@ -42,6 +42,8 @@ type Rest struct {
 	Held []wire.Domain
 	// Missing lists the zones whose files are gone, but whose removal is held. Removed lists those that the scan removes.
 	Missing, Removed []wire.Domain
+	// Fileless lists those of Missing whose files this server has never read, because it has just become the primary.
+	Fileless []wire.Domain
 }
 
 // Outcome has the zones that are served, and those that would be.
@@ -49,7 +51,7 @@ type Outcome struct {
 	Before, After *snapshot.Table
 	// Changed lists the zones that are added or get a new version. Gates has the gate of each.
 	Changed []wire.Domain
-	Gates map[wire.Domain]Gate
+	Gates   map[wire.Domain]Gate
 	Rest
 	// Additions returns the records of a served zone that come from updates.
 	Additions func(*zone.Zone) []wire.RR
@@ -146,22 +148,16 @@ func findYieldingParent(zones *snapshot.Table, apex wire.Domain) *snapshot.Serve
 	return s
 }
 
-// addVerdict joins a verdict to the file's own. A refusal names all harms, because one confirmation accepts them all.
+// addVerdict joins a verdict to the file's own.
 func (c *Checked) addVerdict(v Verdict) {
 	own, isRefused := errors.AsType[*RiskError](c.Risk)
 	switch served := c.Served; {
 	case v.Risk != nil && !isRefused:
 		c.Risk = v.Risk
 	case v.Risk != nil:
-		own.AddEffect(v.Risk.Effects...)
-		own.Faulty = own.Faulty || v.Risk.Faulty
-		own.Record = cmp.Or(v.Risk.Record, own.Record)
-		own.Awaits = append(own.Awaits, v.Risk.Awaits...)
-		own.Awaited, own.AwaitsRemoval = v.Risk.Awaited, v.Risk.AwaitsRemoval
+		own.include(v.Risk)
+		own.Wait = v.Risk.Wait
 		own.Remedy = own.AdviseOnAwaited() + own.Remedy
-		if v.Risk.Partial {
-			own.Waiting = v.Risk
-		}
 	case v.Served != nil && served != nil:
 		c.Served = func() {
 			served()

@@ -15,10 +15,15 @@ const RuleRisky = "risky-change"
 
 // refuseRisk rejects a version that has a Risk, or that removes its file's zone against KeepZones.
 func (s *scan) refuseRisk(f *file, r *reading) {
-	if r.Zone == nil || (s.forces(r.Name) && !r.needsOwnConfirmation()) {
+	if r.Zone == nil {
 		return
 	}
-	if !s.forces(r.Name) && s.KeepZones && f.loaded && f.apex != r.Apex && f.successor() != r.Apex {
+	isForced := s.forces(r.Name)
+	if isForced && !r.needsOwnConfirmation() {
+		return
+	}
+	replacesZone := f.loaded && f.apex != r.Apex && f.successor() != r.Apex
+	if replacesZone && s.KeepZones && !isForced {
 		r.Risk = &publish.RiskError{
 			Harm:   "replaces the zone " + f.apex.String() + " with " + r.Apex.String(),
 			Remedy: "correct the file, or accept the change with " + publish.ConfirmCommand(f.apex.String()),
@@ -33,7 +38,13 @@ func (s *scan) refuseRisk(f *file, r *reading) {
 // needsOwnConfirmation reports whether only a command that names the zone accepts its Risk. Whoever confirms a mass removal
 // does not mean to serve the mistakes that earlier commits have left in other zones.
 func (r *Result) needsOwnConfirmation() bool {
-	return r.Gate.IsPulled() && !r.Reapply && r.Risk != nil && (r.Risk.Faulty || r.Risk.Awaited != "")
+	if r.Risk == nil || !r.Gate.IsPulled() {
+		return false
+	}
+	if r.Reapply { // the command names the zone
+		return false
+	}
+	return r.Risk.Faulty || r.Risk.Wait != nil
 }
 
 // departure is what becomes of a missing file's zone.

@@ -117,13 +117,15 @@ func (r *Result) IsFaulty() bool {
 
 // isWaiting reports whether a refused file needs nothing but the held change of another zone.
 func (r *Result) isWaiting() bool {
-	return r.onlyWaits || (r.Risk != nil && r.Risk.Partial && !r.Shrunk)
+	return r.onlyWaits || r.hasOnlyWaitingRisk()
 }
+
+func (r *Result) hasOnlyWaitingRisk() bool { return r.Risk.OnlyWaits() && !r.Shrunk }
 
 // Confirm returns the command that applies a held change. A change that waits for a removal would do harm without it.
 func (r *Result) Confirm() string {
-	if r.Risk != nil && r.Risk.Partial && r.Risk.AwaitsRemoval && !r.Shrunk {
-		return publish.ConfirmCommand(r.Risk.Awaited.String())
+	if r.hasOnlyWaitingRisk() && r.Risk.Wait.IsForRemoval {
+		return publish.ConfirmCommand(r.Risk.Wait.Zone.String())
 	}
 	return publish.ConfirmCommand(r.Apex.String())
 }
@@ -145,7 +147,7 @@ func (r *Result) RiskIneffective(w problem.Workflow) {
 	if !r.reviewed || len(r.Ineffective) == 0 {
 		return
 	}
-	if r.Risk == nil || r.Risk.Partial {
+	if r.Risk == nil || r.Risk.OnlyWaits() {
 		r.Risk = &publish.RiskError{Summary: riskychange.FailsCheck, Remedy: publish.FileRemedy(w, r.Apex)}
 	}
 	r.Risk.Faulty = true

@@ -69,8 +69,8 @@ func (t *reconciler) judgeOnce(open []*contender, readings []reading, away []str
 	t.addPositions(open, readings)
 	for _, c := range open {
 		c.onlyWaits = round > 1 // it has passed beside the other files as they are
-		if c.onlyWaits && c.Risk != nil && c.Risk.Waiting != nil {
-			c.Risk = c.Risk.Waiting
+		if c.onlyWaits && c.Risk != nil && c.Risk.Wait != nil {
+			c.Risk = c.Risk.Wait.Refusal
 		}
 		t.guard(t.file(c.Name), c.reading)
 		if c.Zone == nil {

@@ -4,7 +4,6 @@ import (
 	"maps"
 	"slices"
 
-	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
 	"geodns/internal/base/problem"
 	"geodns/internal/change/publish"
@@ -92,16 +91,27 @@ func (j *Judge) holdForLosses(o *publish.Outcome, apex wire.Domain, losses []los
 	}
 	awaited := losses[0].awaited
 	e.Summary = "needs a zone that is held"
-	e.Awaited, e.Partial = awaited, true
-	if slices.Contains(o.Missing, awaited) {
-		e.AwaitsRemoval = true
+	e.Wait = &publish.Wait{Zone: awaited, IsForRemoval: slices.Contains(o.Missing, awaited), Refusal: e}
+	if e.Wait.IsForRemoval {
 		e.AddEffect(describeLosses(losses, "would leave") + ", while the removal of " + awaited.String() + " is held")
-		e.Remedy = "restore the file of " + awaited.String() + ", or apply both changes with " + publish.ConfirmCommand(awaited.String())
+		e.Remedy = j.adviseOnRemoval(o, awaited) + " apply both changes with " + publish.ConfirmCommand(awaited.String())
 		return e
 	}
 	e.AddEffect(describeLosses(losses, "would leave") + ", while " + awaited.String() + " is held")
 	e.Remedy = "correct " + awaited.String() + " first, or accept this change alone with " + publish.ConfirmCommand(apex.String())
 	return e
+}
+
+// adviseOnRemoval returns what precedes the confirmation of a removal. A server can confirm only a deletion that it has seen.
+func (j *Judge) adviseOnRemoval(o *publish.Outcome, apex wire.Domain) string {
+	restore := "restore the file of " + apex.String()
+	switch {
+	case !slices.Contains(o.Fileless, apex):
+		return restore + ", or"
+	case j.Settings.Workflows().Zones == problem.Pulled:
+		return restore + ", or run geodns pull and then"
+	}
+	return restore + " and reload; to remove the zone, then delete the file again, reload, and"
 }
 
 // listInvolved returns the zones, other than one, of which another version may prevent some losses.
@@ -142,7 +152,7 @@ func describeLosses(losses []loss, leaves string) string {
 	if len(others) > 1 {
 		state = "broken, the first " + state
 	}
-	return leaves + " " + humanize.Count(len(names), "name") + " (" + humanize.List(names, maxVictims) + ") " + state
+	return leaves + " " + countNames(names) + " " + state
 }
 
 // summary is as in publish.RiskError.

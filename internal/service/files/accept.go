@@ -67,6 +67,8 @@ func (ld *Loader) acceptZones(list []*zonedir.Result, rest publish.Rest) {
 	}
 	own = ld.applyAwaitedAccess(own)
 	rest.Held = ld.addHeldSincePromotion(rest.Held)
+	rest.Fileless = ld.listFilelessBeside(list, rest)
+	rest.Missing = slices.Concat(rest.Missing, rest.Fileless)
 	for i, c := range zonedir.Check(ld.Publisher, own, rest) {
 		ld.noteRecords(own[i].Apex, &c)
 		ld.noteOpening(own[i], c.Opening)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"geodns/internal/base/humanize"
+	"geodns/internal/base/lists"
 	"geodns/internal/base/problem"
 	"geodns/internal/base/storelayout"
 	"geodns/internal/change/publish"
@@ -217,6 +218,22 @@ func (ld *Loader) Fileless() (names []string) {
 	}
 	slices.Sort(names)
 	return names
+}
+
+// listFilelessBeside is Fileless during a scan, whose files Dir does not list yet.
+func (ld *Loader) listFilelessBeside(read []*zonedir.Result, rest publish.Rest) []wire.Domain {
+	fileless := lists.Map(ld.Fileless(), zonefile.Apex)
+	if len(fileless) == 0 {
+		return nil
+	}
+	hasFile := map[wire.Domain]bool{}
+	for _, r := range read {
+		hasFile[r.Apex] = true
+	}
+	for _, apex := range slices.Concat(rest.Held, rest.Missing, rest.Removed) {
+		hasFile[apex] = true
+	}
+	return slices.DeleteFunc(fileless, func(apex wire.Domain) bool { return hasFile[apex] })
 }
 
 // Held returns the files that are not loaded, sorted by file.

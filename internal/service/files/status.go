@@ -126,15 +126,28 @@ func (ld *Loader) cacheBroken(results []zonedir.Result) {
 		}
 		refused := lists.Filter(ld.Dir.States(), func(s zonedir.State) bool { return !s.Broken.IsZero() })
 		slices.SortStableFunc(refused, func(a, b zonedir.State) int { return cmp.Compare(rankRefusal(&a), rankRefusal(&b)) })
+		pointers := ld.DescribePointers(ld.Snapshot.Load().Zones, listMissing(refused))
 		for _, s := range refused {
 			z := ld.ZoneOf(&s)
-			if f := known[s.File]; len(f) > 0 {
+			if s.Missing { // other zones change while the removal is held
+				z.Findings[0].Message += pointers[zonefile.Apex(s.Zone)]
+			} else if f := known[s.File]; len(f) > 0 {
 				z.Findings = f
 			}
 			now.list, now.needs[s.File] = append(now.list, z), needs[s.File]
 		}
 	}
 	ld.broken.Store(&now)
+}
+
+// listMissing returns the zones whose removal is held.
+func listMissing(states []zonedir.State) (apexes []wire.Domain) {
+	for i := range states {
+		if states[i].Missing {
+			apexes = append(apexes, zonefile.Apex(states[i].Zone))
+		}
+	}
+	return apexes
 }
 
 // rankRefusal puts the causes before the files that may only wait for them.

@@ -133,6 +133,10 @@ func adviseOnFile(s *survey, z *control.Zone) draftAdvice {
 	if !z.Missing && slices.Contains(zonesOfProblems(s.problems.listed(problem.QueryAllowKept)), z.Name) {
 		affected, effect = "Possibly.", "The new settings are not in force, so the zone has the same clients and secondaries as before."
 	}
+	if s.lacksCheckEntry(z.Name) {
+		affected = "Unknown."
+		effect = "This server cannot run all health checks of the version that it serves."
+	}
 	return draftAdvice{
 		Users: users(affected, effect),
 		Done:  done("Kept the last good version.", fmt.Sprintf("Its serial is %d.", z.Serial)),

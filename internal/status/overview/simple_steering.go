@@ -11,6 +11,7 @@ import (
 	"geodns/internal/base/lists"
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zonefile"
 )
 
 func describeHealthy(s *survey) control.Incident {
@@ -94,6 +95,29 @@ func findUnchecked(all []*name) []control.Incident {
 			todo("Fix the cause on this server.", "For "+join(names[0].unchecked)+": "+names[0].uncheckedWhy+"."),
 		},
 	}}
+}
+
+// lacksCheckEntry reports whether a zone has a check that needs an entry of "checks", and that no server can run. findUnchecked
+// reports it only once the last verdicts have expired.
+func (s *survey) lacksCheckEntry(zone string) bool {
+	apex := zonefile.Apex(zone)
+	i := slices.IndexFunc(s.names, func(n *name) bool { return n.served.Domain() == apex && n.inputs.Slots != nil })
+	if i < 0 {
+		return false
+	}
+	program := s.names[i].served.Program()
+	seen := map[string]bool{}
+	for local, t := range program.UsedTargets {
+		entry := program.Checks[t.Check].Use
+		if entry == "" || seen[entry] {
+			continue
+		}
+		seen[entry] = true
+		if s.Target(s.names[i].inputs.Slots[local]).Local {
+			return true
+		}
+	}
+	return false
 }
 
 func findWriterFaults(s *survey) (list []control.Incident) {

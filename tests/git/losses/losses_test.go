@@ -66,12 +66,17 @@ func startSite(t *testing.T, route string, prepare func(*site)) *site {
 		f.Copy(s.server)
 	}
 	s.server.Start()
+	s.promote()
+	return s
+}
+
+func (s *site) promote(flags ...string) {
+	s.Helper()
 	s.await(func() error {
-		_, err := s.server.Run("promote")
+		_, err := s.server.Run(append([]string{"promote"}, flags...)...)
 		return err
 	})
-	f.AwaitPrimary()
-	return s
+	s.AwaitPrimary()
 }
 
 func (s *site) write(zone string, records ...string) {
