@@ -102,8 +102,11 @@ func (a *Access) Equal(b *Access) bool {
 	if a == nil || b == nil {
 		return a == b
 	}
-	samePeers := a.HandedOn == b.HandedOn && a.Withheld == b.Withheld && a.Shared == b.Shared && slices.Equal(a.Repeated, b.Repeated)
-	return samePeers && a.Private == b.Private && a.Catalog == b.Catalog && a.Disputed == b.Disputed && slices.Equal(a.Networks, b.Networks)
+	sameClients := a.Private == b.Private && slices.Equal(a.Networks, b.Networks)
+	sameInheritance := a.HandedOn == b.HandedOn && a.Withheld == b.Withheld
+	samePeers := a.Shared == b.Shared && slices.Equal(a.Repeated, b.Repeated)
+	sameMarks := a.Catalog == b.Catalog && a.Disputed == b.Disputed
+	return sameClients && sameInheritance && samePeers && sameMarks
 }
 
 // Within returns an Access for the addresses and peers that both a and limit admit. That is a itself if limit covers it.
