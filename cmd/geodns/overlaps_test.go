@@ -15,7 +15,7 @@ func TestCatalogTakesNoNames(t *testing.T) {
 	for _, name := range []string{"www.own", "sub.own", "other.own", "x.up"} {
 		primary.write("zones/"+name+".example.zone", plainText(name))
 	}
-	secondary.write("zones/own.example.zone", plainText("own")+"www A 192.0.2.1\nsub NS NS1.example.net.\nother NS ns.other\n")
+	secondary.write("zones/own.example.zone", plainText("own")+"www A 192.0.2.1\nsub NS NS1.example.net.\nother NS ns.other\nns.other A 192.0.2.2\n")
 	secondary.write("zones/low.x.up.example.zone", plainText("low"))
 	secondary.must("reload")
 	primary.must("reload")

@@ -111,7 +111,7 @@ func (j *Judge) adviseOnRemoval(o *publish.Outcome, apex wire.Domain) string {
 	case j.Settings.Workflows().Zones == problem.Pulled:
 		return restore + ", or run geodns pull and then"
 	}
-	return restore + " and reload; to remove the zone, then delete the file again, reload, and"
+	return problem.InPlace.Apply(restore) + "; to remove the zone, then delete the file again, and"
 }
 
 // listInvolved returns the zones, other than one, of which another version may prevent some losses.

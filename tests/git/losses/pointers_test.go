@@ -96,7 +96,7 @@ func TestMergeStillWaitsAfterPromotion(t *testing.T) {
 	}
 	next.expect("db."+lab, address, "new."+hub, "NXDOMAIN")
 
-	next.expectStatus("restore the file of lab.example.org. and reload; to remove the zone, then delete the file again")
+	next.expectStatus("restore the file of lab.example.org. and run geodns reload; to remove the zone, then delete the file again")
 	s.write(lab, "db A "+address)
 	_ = next.apply()
 	_ = next.apply(lab)
