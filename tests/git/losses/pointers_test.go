@@ -1,6 +1,7 @@
 package losses
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
@@ -82,6 +83,13 @@ func TestMergeStillWaitsAfterPromotion(t *testing.T) {
 	s.promote()
 	next := &site{Fleet: f, T: t, server: f.Members[1], route: "edit"}
 	next.expect("db."+lab, address, "ns1."+hub, s.server.Addr)
+	next.await(func() error {
+		status, err := next.server.Get("status")
+		if strings.Count(string(status), `"keys":"all"`) < len(f.Members) {
+			return errors.Join(err, errors.New("a member lacks the signing key"))
+		}
+		return nil
+	})
 
 	s.write(hub, "db.lab A "+address, "new A "+address)
 	_ = s.apply(lab)
