@@ -4,18 +4,22 @@ import (
 	"bytes"
 	"slices"
 
+	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/steertxt"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 )
 
-// KeepRules is like Revise for changes on which no rule depends: the serial, drains, and which addresses an alias
+// KeepRules is like Revise for changes on which no rule depends: the serial, signatures, drains, and which addresses an alias
 // has in service. It compiles nothing, and so needs no compiler state. It returns nil for any other change, or if p is nil.
 func (p *Program) KeepRules(z *zone.Zone, c *zone.Changeset) *Program {
 	if p == nil || p.rules.Len() == 0 || len(p.vacancies) > 0 || z.Hash(nil) != p.zone.Hash(nil) {
 		return nil
 	}
 	if isOutdated := p.compiler != nil && p.compiler.generation != p.generation; isOutdated {
+		return nil
+	}
+	if dnssec.Presigned(z) { // Compile returns no program, because the signatures cover only whole sets
 		return nil
 	}
 	del, delOK := p.sortChanges(c.Del)
@@ -55,6 +59,7 @@ func (p *Program) sortChanges(list []wire.RR) (s sortedChanges, ok bool) {
 		isState := top == StateLabel && rr.Type == wire.TypeTXT
 		switch {
 		case rr.Type == wire.TypeSOA, p.ignoresAddress(rel, &rr):
+		case top == dnssec.Label, rr.Type == wire.TypeRRSIG, rr.Type == wire.TypeNSEC: // see readSignatures
 		case isState && isAliasRecord(head, rr.Data):
 			f, isFound := steertxt.ParseFound(rr.Data)
 			if !isFound || !p.choosesAmongNotes(rel[:len(rel)-len(steertxt.NoteLabels)]) {

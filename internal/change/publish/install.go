@@ -59,8 +59,22 @@ func (p *Publisher) install(z *zone.Zone, changes []*zone.Changeset, v zonestore
 		if rebased {
 			d.steps, d.changed = nil, nil // they no longer lead to d.zone
 		}
+	} else if p.keepsTransferredRules(d, changes) {
+		_ = p.finish(d) // as in serveLeniently
+		return
 	}
 	p.serveLeniently(d, report)
+}
+
+// keepsTransferredRules gives a draft the served rules, and reports whether the changes allow that, as those of a drain do.
+func (p *Publisher) keepsTransferredRules(d *draft, changes []*zone.Changeset) bool {
+	if len(changes) != 1 || d.changed == nil {
+		return false
+	}
+	// Only a compilation reports the drains beyond the limit, and finds them again when others end.
+	isBelowLimit := func(program *steer.Program) bool { return program != nil && len(program.Commands) < steer.MaxDrains }
+	served := p.conditions.Snapshot().Zones.Named(d.apex).Program()
+	return isBelowLimit(served) && p.Programs.keepRules(d, changes[0]) && isBelowLimit(d.program)
 }
 
 // Restore serves the stored version z unchanged, unless a newer version is waiting to be stored.
