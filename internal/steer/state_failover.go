@@ -54,6 +54,8 @@ type FailoverState struct {
 	Copy           bool              `json:"Copy,omitzero"`
 	Link           failoversync.Link `json:"-"`
 	Follows, Ahead bool              `json:"-"`
+	// Outnumbered is set if Follows is set because this server hears fewer than half of the sites.
+	Outnumbered bool `json:"-"`
 	// ByHand is set if the policy has failover=manual.
 	ByHand bool `json:"-"`
 }

@@ -26,11 +26,18 @@ func (fo failover) decide(x *failoverMemory, at time.Time) (again time.Time) {
 	}
 	steps := fo.stepHealths(old, p, since)
 	fo.noteRival(x, old, steps, since)
+	o := failoversync.Inputs{Steps: steps, Link: x.Link, LeadSelf: fo.Spec.LeadSelf, Writer: x.Role}
+	if old >= 0 { // the first choice needs no majority, so that the first server of a new fleet can make it
+		o.Hearing = fo.in.Hearing
+	}
+	if x.Outnumbered && !o.IsOutnumbered() {
+		x.adopted = at // the probes that failed while this server was cut off prove nothing
+	}
+	x.Outnumbered = o.IsOutnumbered()
 	if old >= 0 {
 		// The active step gets another probe after it was adopted, and after a rival recovered.
 		e.Recovering = fo.recovering(&fo.steps[old], p.stage, due.Later(x.adopted, x.rivalSince))
 	}
-	o := failoversync.Inputs{Steps: steps, Link: x.Link, LeadSelf: fo.Spec.LeadSelf, Writer: x.Role}
 	next := x.Decide(x.decision(), &o, e, failoversync.Decision.Next)
 	x.Follows = !o.Leads()
 	// A step that is kept although it is down is pinned, so that queries do not move to a step that is up. If none is

@@ -50,6 +50,9 @@ func (s *FailoverState) moved() bool { return s.Commands > 0 || s.Turns > 1 }
 // SameDecision reports whether s and o represent the same failover decision.
 func (s *FailoverState) SameDecision(o *FailoverState) bool { return s.decision() == o.decision() }
 
+// Outranks reports whether the decision of s wins against that of o.
+func (s *FailoverState) Outranks(o *FailoverState) bool { return s.decision().Outranks(o.decision()) }
+
 // Record returns the decision as a _state record for owner, or false if there is none to share.
 // self is this server's name. types may be 0 if the owner has only one failover.
 func (s *FailoverState) Record(apex wire.Domain, owner []byte, types TypeSet, self string) (wire.RR, bool) {
@@ -160,7 +163,7 @@ func (fo failover) rank(x *failoverMemory, next failoversync.Decision) {
 	}
 	x.Commands = next.Commands
 	x.Turns = next.Turns
-	x.Ahead = x.Link == failoversync.Lost
+	x.Ahead = x.Link == failoversync.Lost || x.Link == failoversync.Connected
 }
 
 // adopt adopts d, the result of merging the local decision with another server's.
@@ -214,6 +217,9 @@ func (lp *LiveProgram) Yielded(r *Rule, at time.Time) *RuleState {
 	x.Ahead = false
 	return &x
 }
+
+// IsHeldBack reports whether this server hears too few sites to move the failover, and follows no primary that could.
+func (s *FailoverState) IsHeldBack() bool { return s.Outnumbered && s.Link.AcceptsCommands() }
 
 // Unsettled reports whether a shared failover on a secondary needs to contact the primary, because
 // the active step is not up or a local decision has yet to be reported.

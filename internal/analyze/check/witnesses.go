@@ -42,7 +42,7 @@ func noteUnwitnessedFailovers(c *checker) {
 		c.addNote(pos, claim+"name servers at two sites cannot tell a lost site from a cut link",
 			"add failover=manual, or a name server at a third site; see docs/master-slave.md")
 	}
-	if !w.HasAnchors {
+	if !w.HasAnchors && w.Sites < 3 { // with three sites, a server that hears no other moves nothing
 		c.addNote(pos, claim+"without anchors, a name server that loses its uplink can move the clients to its own site",
 			`add failover=manual, or set "anchors" in geodns.yaml`)
 	}

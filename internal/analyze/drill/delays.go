@@ -8,6 +8,7 @@ import (
 	"geodns/internal/analyze/forecast"
 	"geodns/internal/config"
 	"geodns/internal/steer"
+	"geodns/internal/steer/failoversync"
 	"geodns/internal/steer/report"
 	"geodns/internal/transfer/refresh"
 )
@@ -28,6 +29,7 @@ type Wait string
 const (
 	ForPrimary      Wait = "primary"         // no server is left that may decide
 	MaybeForPrimary Wait = "primary-unknown" // it is unknown whether one is left
+	ForMajority     Wait = "majority"        // the remaining servers hear fewer than half of the sites
 	ForWriter       Wait = "writer"          // another database must be promoted
 	ForCommand      Wait = "command"         // the policy has failover=manual
 )
@@ -117,12 +119,17 @@ func (in *Input) mayNeedPeers(a netip.Addr) bool {
 func (b *blackout) delayDecision(x *subject, verdict time.Duration) time.Duration {
 	switch primary, takeover := b.judgePrimary(x.Zone); {
 	case primary == Survives:
-	case x.rule.Spec.LeadSelf:
+	case x.rule.Spec.LeadSelf, b.decidesWithoutPrimary(x):
 		verdict += refresh.LostAfter
 	case takeover != Absent:
 		verdict = max(verdict, takeoverWithin)
 	}
 	return verdict + followWithin
+}
+
+// decidesWithoutPrimary reports whether the remaining members hear enough sites to move a failover themselves.
+func (b *blackout) decidesWithoutPrimary(x *subject) bool {
+	return !x.rule.Traits().Writer && b.predictHearing(x.Zone).ReplacesPrimary(failoversync.Lost)
 }
 
 // findWait returns why a name that has live records elsewhere would stay at the site, or "".
@@ -139,13 +146,18 @@ func (p *planner) findWait(x *subject) Wait {
 	if x.rule.Spec.ByHand {
 		return ForCommand
 	}
-	if p.dark == nil {
-		return "" // the name servers keep running
+	if p.dark == nil { // the name servers keep running
+		if active := x.Before.ActiveStep(x.rule); active.IsHeldBack() {
+			return ForMajority
+		}
+		return ""
 	}
 	switch leader := p.dark.judgeLeader(x.Zone); {
 	case x.rule.Traits().Writer:
 		return ForWriter
-	case x.rule.Spec.LeadSelf || leader == Survives:
+	case p.dark.predictHearing(x.Zone).IsMinority():
+		return ForMajority
+	case x.rule.Spec.LeadSelf, leader == Survives, p.dark.decidesWithoutPrimary(x):
 		return ""
 	case leader == Unknown:
 		return MaybeForPrimary

@@ -109,6 +109,8 @@ func newWatch(n *Name, ofFleet bool, c *steer.Chooser) *watch {
 	switch {
 	case n.Waits == ForCommand:
 		w.excuse = "only geodns failback moves it (failover=manual)"
+	case n.Waits == ForMajority:
+		w.excuse = "this server hears fewer than half of the sites, so only geodns failback moves it"
 	case w.promise == 0:
 		w.excuse = "no health check covers this name's records at the site"
 	case n.Then != "" || n.After.Live == 0:

@@ -24,6 +24,8 @@ type Deployment struct {
 	Secondaries func(apex wire.Domain) []Secondary
 	// Unprotected is set if no member is ready to take over at the moment.
 	Unprotected bool
+	// Silent lists the members that this server does not hear at the moment.
+	Silent []string
 }
 
 // isForeign reports whether a zone comes from a primary that is no member of the fleet.
@@ -200,7 +202,23 @@ func (b *blackout) judgePrimary(z *snapshot.Served) (primary, takeover Prospect)
 	return Unknown, b.servers.Takeover
 }
 
-// judgeLeader returns whether some server goes on deciding a zone's shared failovers.
+// predictHearing returns how many sites the remaining members hear.
+func (b *blackout) predictHearing(z *snapshot.Served) failoversync.Hearing {
+	sites := map[string]bool{}
+	heard := map[string]bool{}
+	for _, m := range b.Config.Fleet.Servers {
+		sites[m.Site] = true
+		if !b.losesMember(m) && !slices.Contains(b.Silent, m.Name) {
+			heard[m.Site] = true
+		}
+	}
+	if len(heard) == 0 {
+		return failoversync.Hearing{} // only servers outside the list are left
+	}
+	return failoversync.Hearing{Heard: len(heard), Sites: len(sites), OutsidePrimary: b.isForeign(z)}
+}
+
+// judgeLeader returns whether a primary goes on deciding a zone's shared failovers.
 func (b *blackout) judgeLeader(z *snapshot.Served) Prospect {
 	if z.Steering.Copy && !z.Steering.HasDecisions() {
 		return Survives // the primary is no geodns, so each secondary decides
@@ -210,11 +228,11 @@ func (b *blackout) judgeLeader(z *snapshot.Served) Prospect {
 }
 
 // predictLink implements forecast.Model.LinkAfter.
-func (b *blackout) predictLink(z *snapshot.Served) failoversync.Link {
+func (b *blackout) predictLink(z *snapshot.Served) (failoversync.Link, failoversync.Hearing) {
 	if b.judgeLeader(z) == Fails {
-		return failoversync.Lost
+		return failoversync.Lost, b.predictHearing(z)
 	}
-	return failoversync.Primary
+	return failoversync.Primary, b.predictHearing(z)
 }
 
 // addZone adds a zone's servers to b.servers, and returns whether one of them still answers.

@@ -109,7 +109,7 @@ func (m *Model) simulate(z *snapshot.Served) *Scene {
 		b.Slots = before.Slots
 		if m.LinkAfter != nil {
 			b.Copy = false
-			b.Link = m.LinkAfter(z)
+			b.Link, b.Hearing = m.LinkAfter(z)
 		}
 		if drains != nil {
 			b.Drained, _ = b.DrainedBy(steer.IndexDrains(drains, m.Now))

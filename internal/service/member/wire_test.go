@@ -100,10 +100,10 @@ func TestDecisionsOnTheWire(t *testing.T) {
 	p := fleettest.NewPair(t)
 	record := wire.RR{Owner: []byte(zonefile.Apex("db._state.a.")), Type: wire.TypeTXT, Data: wire.AppendText(nil, "v=state1; active=nyc")}
 	stuck := map[wire.Domain][]wire.RR{"\x01a\x00": {record}}
-	send := func() { announceDecisions(p.Sender, stuck) }
+	send := func() { announceDecisions(p.Sender, listAnnouncements(stuck)) }
 	p.ExpectBytes("decisions", send, map[string]string{"0": `{"zone":"a.","owner":"db._state.a.","text":"v=state1; active=nyc"}`})
-	fleettest.ExpectRead(t, send, func() map[wire.Domain][]wire.RR { return hearDecisions(p.Receiver, "ns1") }, stuck)
-	if got := hearDecisions(p.Receiver, "ns3"); len(got) > 0 {
+	fleettest.ExpectRead(t, send, func() map[wire.Domain][]wire.RR { return hearDecisions(p.Receiver)["ns1"] }, stuck)
+	if got := hearDecisions(p.Receiver)["ns3"]; len(got) > 0 {
 		t.Errorf("got %v from a server that is not the primary, want nothing", got)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"geodns/internal/analyze/drill"
+	"geodns/internal/cluster/fleet"
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
 	"geodns/internal/service/primary"
@@ -15,6 +16,14 @@ func describeDeployment(o *Services) *drill.Deployment {
 	d.Secondaries = func(apex wire.Domain) []drill.Secondary { return describeSecondaries(o.Primary, apex) }
 	if r := o.Member.Role(); r != nil && r.Takeover != nil {
 		d.Unprotected = !r.Takeover.Protected
+	}
+	if o.Fleet != nil {
+		servers := o.Fleet.Status().Servers
+		for _, m := range d.Config.Fleet.Servers {
+			if !slices.ContainsFunc(servers, func(s fleet.Server) bool { return s.Name == m.Name && s.Heard }) {
+				d.Silent = append(d.Silent, m.Name)
+			}
+		}
 	}
 	return d
 }

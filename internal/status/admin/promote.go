@@ -43,6 +43,9 @@ func findStepAsPrimary(p *steer.LiveProgram, r *steer.Rule, v *health.Verdicts) 
 		return ""
 	}
 	active := p.ActiveStep(r)
+	if active.Outnumbered {
+		return ""
+	}
 	if !active.Follows || !active.Held || active.Role || active.By == steer.ByForce {
 		return ""
 	}

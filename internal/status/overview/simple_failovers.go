@@ -71,6 +71,12 @@ func movedByItself(n *name) bool {
 	return state.Step != "" && state.By == ""
 }
 
+// isOutnumbered reports whether a failover is held back because this server hears too few sites, and follows no primary.
+func isOutnumbered(n *name) bool {
+	state := n.inputs.ActiveStep(n.rule)
+	return state.IsHeldBack()
+}
+
 func isFailedOver(n *name) bool { return movedByItself(n) && !n.inputs.ActiveStep(n.rule).First }
 
 // mayReturn reports whether a failover could return to a preferred step that is known to work.

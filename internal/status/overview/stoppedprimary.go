@@ -28,7 +28,9 @@ func accountForStoppedPrimary(s *survey, list []finding) {
 		return
 	}
 	primary := s.Status.Role.Primary
-	waitsForPrimary := func(n *name) bool { return isStuck(n) && n.rule.Shared() && n.inputs.Copy }
+	waitsForPrimary := func(n *name) bool {
+		return isStuck(n) && n.inputs.ActiveStep(n.rule).Follows && n.inputs.Copy && !isOutnumbered(n)
+	}
 	waiting := setOf(distinct(where(s.names, waitsForPrimary)))
 	reason := "The failover waits for the primary " + primary + ", which was stopped."
 	for i := range list {

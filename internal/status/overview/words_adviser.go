@@ -44,8 +44,11 @@ func (ad *adviser) siteOf(server control.FleetServer) string {
 	return "the site of " + server.Name
 }
 
-// checkBeforeSwitch is like checkOtherHalf, but also covers a secondary without a fleet.
+// checkBeforeSwitch is like checkOtherHalf, but also covers a minority, and a secondary without a fleet.
 func (ad *adviser) checkBeforeSwitch(n *name, fix control.Advice) control.Advice {
+	if isOutnumbered(n) {
+		return checkOutsideFirst("the other sites", "one of their name servers", fix)
+	}
 	if len(allServers(ad.Status)) < 2 && n.inputs.Link == failoversync.Lost {
 		return checkOutsideFirst("the primary's site", "the primary", fix)
 	}

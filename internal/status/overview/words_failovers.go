@@ -33,7 +33,10 @@ func adviseOnStuck(s *survey, names []*name) (did, fix control.Advice) {
 	cli, on := s.adviser.failbackAt(n)
 	state := n.inputs.ActiveStep(n.rule)
 	condition := "Failover: " + report.SwitchCondition(n.rule, &state) + "."
-	if state.Follows && state.Link == failoversync.Lost {
+	if isOutnumbered(n) {
+		hearing := n.inputs.Hearing
+		condition = fmt.Sprintf("%s hears only %d of %d sites, so it may be the one that is cut off.", s.adviser.self(), hearing.Heard, hearing.Sites)
+	} else if state.Follows && state.Link == failoversync.Lost {
 		condition = "The primary decides when to switch, and is unreachable."
 	}
 	var commands []string
@@ -41,7 +44,8 @@ func adviseOnStuck(s *survey, names []*name) (did, fix control.Advice) {
 	for _, x := range first(distinct(alike), humanize.MaxListed) {
 		var flags []string
 		of := alike[slices.IndexFunc(alike, func(o *name) bool { return o.Name == x })]
-		if leader, _ := of.rule.Leader(); leader != "" { // its target may find the active choice healthy
+		// The target of an ALIAS may find the active choice healthy, and so may a server that is reconnected meanwhile.
+		if leader, _ := of.rule.Leader(); leader != "" || isOutnumbered(of) {
 			flags = []string{"--to", of.bestStep()}
 		}
 		commands = append(commands, cli.CommandOn("failback", x, flags...))

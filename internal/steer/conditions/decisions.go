@@ -13,8 +13,9 @@ import (
 	"geodns/internal/steer/report"
 )
 
-// refreshLink updates whether a secondary zone's primary is reachable.
+// refreshLink updates how much of the fleet a zone's server hears, and whether a secondary zone's primary is reachable.
 func (n *change) refreshLink(z *steered) {
+	n.refreshHearing(z)
 	if _, follows := n.k.copies[z]; !follows {
 		return
 	}

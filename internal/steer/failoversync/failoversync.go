@@ -113,6 +113,8 @@ type Step struct {
 type Inputs struct {
 	Steps []Step // failover steps in order of preference
 	Link  Link
+	// Hearing does not matter to a writer, which the databases choose.
+	Hearing Hearing
 	// LeadSelf is true if the policy has lead=self, and Writer is true if it uses role=writable.
 	LeadSelf, Writer bool
 	// Waited means that the wait for the first probe results has timed out.
@@ -124,11 +126,19 @@ type Inputs struct {
 
 // Leads reports whether this server may fail over automatically.
 func (o *Inputs) Leads() bool {
-	if o.Link == Lost {
+	switch {
+	case o.IsOutnumbered():
+		return false
+	case !o.Writer && o.Hearing.ReplacesPrimary(o.Link):
+		return true
+	case o.Link == Lost:
 		return o.LeadSelf || o.Writer
 	}
 	return o.Link == Primary || o.Link == Unpublished
 }
+
+// IsOutnumbered reports whether this server hears too few sites to fail over.
+func (o *Inputs) IsOutnumbered() bool { return !o.Writer && o.Hearing.IsMinority() }
 
 // Gone reports whether all failover steps are known to be down or failing.
 func (o *Inputs) Gone() bool {

@@ -40,14 +40,25 @@ func SwitchCondition(r *steer.Rule, s *steer.FailoverState) string {
 		return "reporting this decision to the primary"
 	case s.ByHand && s.Link != failoversync.Lost:
 		return "switches only if you run geodns failback (failover=manual)"
-	case s.Link == failoversync.Connected:
+	case s.Link == failoversync.Connected && s.Follows:
 		return "follows the primary"
+	case s.Outnumbered:
+		return "this server hears fewer than half of the sites: check from outside that it is not cut off; " +
+			"switches only if you run geodns failback --to SITE" + localFlag(s) + " here"
 	case s.Follows:
 		return "primary unreachable: check its site from outside; switches only if you run geodns failback --local here"
-	case s.Link == failoversync.Lost:
+	case s.Link == failoversync.Lost, s.Link == failoversync.Connected:
 		return "primary unreachable: " + trigger(r, s)
 	}
 	return trigger(r, s)
+}
+
+// localFlag returns a space and the flag that keeps a secondary from passing a command to its primary.
+func localFlag(s *steer.FailoverState) string {
+	if s.Copy {
+		return " --local"
+	}
+	return ""
 }
 
 // trigger describes when this server switches the failover step automatically.

@@ -85,8 +85,10 @@ func describeWaits(names []drill.WaitingName, site string) (lines []string) {
 	reasons := map[drill.Wait]string{
 		drill.ForPrimary:      "waits for a person, because the primary is lost too" + remedy,
 		drill.MaybeForPrimary: "waits for a person if no primary is left, which is unknown" + remedy,
-		drill.ForWriter:       "waits until another database is promoted, if the writer is at " + site,
-		drill.ForCommand:      "waits for a person, as intended (failover=manual)",
+		drill.ForMajority: "waits for a person, because the remaining name servers would hear fewer than half of the sites; " +
+			"run geodns failback NAME --to SITE --local then, or bring the silent name servers back first",
+		drill.ForWriter:  "waits until another database is promoted, if the writer is at " + site,
+		drill.ForCommand: "waits for a person, as intended (failover=manual)",
 	}
 	for _, n := range names {
 		lines = append(lines, n.Name+" "+n.Type+": "+reasons[n.Waits])
