@@ -258,10 +258,10 @@ var answerDocs = []TagDoc{
 	},
 	{
 		Record: steer, Tag: "lead", Values: "primary|self", Default: "primary",
-		Text: "For policy=failover with failback=manual. By default, only the [primary name " +
-			"server](fleet.md#failover-across-name-servers) starts an automatic failover. With lead=self, a secondary that " +
-			"cannot reach the primary fails over by itself. If the check has role=writable, secondaries do this even without " +
-			"lead=self. With name servers at only two sites, a cut link [sends users to both](fleet.md#why-three-sites)",
+		Text: "For policy=failover with failback=manual. With lead=self, a secondary that cannot reach the primary fails over " +
+			"by itself, also if it hears exactly half of the sites, or is not in fleet.servers. Name servers at three sites " +
+			"[do not need the tag](fleet.md#who-may-move-the-clients), nor does a check with role=writable. " +
+			"With name servers at only two sites, a cut link [sends users to both](fleet.md#why-three-sites)",
 		Example: "lead=self",
 	},
 	{

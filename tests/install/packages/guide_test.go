@@ -14,12 +14,10 @@ import (
 	"geodns/tests/harness"
 )
 
-// The office also runs the mail servers, the anchors, and Pebble, which stands for Let's Encrypt.
+// The office also runs the mail servers, and Pebble, which stands for Let's Encrypt.
 const guideSetUp = `
 rm /usr/bin/geodns; echo 'me ALL=NOPASSWD: ALL' >/etc/sudoers.d/me; mkdir /srv/crashed
 systemctl start postfix@- dovecot
-for anchor in 203.0.113.{1,2}; do ip address add $anchor dev lo; echo DNSStubListenerExtra=$anchor >>/etc/systemd/resolved.conf; done
-systemctl restart systemd-resolved
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=localhost -keyout pebble.key -out pebble.pem
 echo '{"pebble": {"listenAddress": "127.0.0.1:14000", "certificate": "/root/pebble.pem", "privateKey": "/root/pebble.key"}}' >pebble.json
 systemd-run -E PEBBLE_VA_NOSLEEP=1 -E PEBBLE_WFE_NONCEREJECT=0 pebble -config /root/pebble.json -dnsserver 198.51.100.53:53
