@@ -43,10 +43,14 @@ type drainState struct {
 }
 
 func examineDrain(s *survey, f *finding, d *control.Drain) {
-	state := judgeSwitchOff(s, d)
-	nodes := state.nodes
+	nodes, _ := s.drains.drained(d)
+	failed := where(nodes, (*node).failing)
+	state := drainState{nodes: nodes}
+	if !s.forRecord || len(failed) > 0 {
+		state = judgeSwitchOff(s, d) // reads the answers of all zones
+	}
 	// Once the nodes can be switched off, their failure cannot reach any user.
-	if failed := where(nodes, (*node).failing); len(failed) > 0 && state.obstacle != noObstacle {
+	if len(failed) > 0 && state.obstacle != noObstacle {
 		m := s.impact(failed)
 		exposed := m.expires.After(s.Now) || m.isOngoing() || m.byOthers() || m.frozen
 		drainHarms := keepsHosts(nodes) || usedBy(nodes, (*name).needsIPv4)

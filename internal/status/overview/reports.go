@@ -56,7 +56,8 @@ const maxServes = 12
 func localSurvey(in *Input) *survey {
 	local := *in
 	local.Peers, local.Secondaries = control.Peers{}, func(wire.Domain) []netip.AddrPort { return nil }
-	return newSurvey(&local)
+	s, _ := newHealthSurvey(&local)
+	return s
 }
 
 // OutageReports returns this server's reports on the sites and nodes that are down or recovering, by key.
@@ -65,7 +66,7 @@ func OutageReports(in *Input) map[string]DrainReport {
 	s, reports := localSurvey(in), map[string]DrainReport{}
 	nodesDown := len(where(s.nodes, (*node).down))
 	report := func(down, all []*node, sites ...*site) {
-		e := s.tracer.exposure(all, sites...)
+		e := s.tracer.ownExposure(all, sites...)
 		reports[outageKey(all)] = DrainReport{
 			Needed:       len(e.unchecked) > 0 || len(namesOf(down, (*node).deadNames)) > 0,
 			CachedMillis: e.expires.Sub(s.Now).Milliseconds(),
@@ -101,7 +102,7 @@ func DrainReports(in *Input) map[string]DrainReport {
 	s, reports := localSurvey(in), map[string]DrainReport{}
 	for _, d := range first(where(s.drains.list, func(d control.Drain) bool { return d.Active && d.Owner == "" }), maxIncidents) {
 		nodes, sites := s.drains.drained(&d)
-		e := s.tracer.exposure(nodes, sites...)
+		e := s.tracer.ownExposure(nodes, sites...)
 		r := DrainReport{
 			Needed:       len(e.steered) > 0 || len(namesOf(nodes, (*node).deadNames)) > 0,
 			CachedMillis: due.Later(e.spareExpires, d.From).Sub(s.Now).Milliseconds(),

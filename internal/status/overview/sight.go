@@ -23,9 +23,10 @@ const sampledNames = 3
 // steadyAfter is the number of good probes after which a flaky target counts as back.
 const steadyAfter = 5
 
-// Observe is like FindIncidents, and also returns what the record needs.
+// Observe is like FindIncidents, and also returns what the record needs. It leaves out control.SwitchOffQuestion.
 func (r *Routine) Observe(in Input) ([]control.Incident, *record.Sight) {
 	s := r.startSurvey(in)
+	s.forRecord = true
 	o := observer{s, record.NewSight(record.TimeOf(s.Now))}
 	for _, x := range s.sites {
 		o.observeSite(x)

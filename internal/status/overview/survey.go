@@ -26,17 +26,26 @@ type survey struct {
 	expiries []control.Event
 	// survivors is the survey without lostWithSites, on first use.
 	survivors *survey
+	// forRecord is set if only the log and the record get the incidents. Neither answers control.SwitchOffQuestion.
+	forRecord bool
 }
 
 func newSurvey(in *Input) *survey {
+	s, bd := newHealthSurvey(in)
+	bd.routeNames()
+	return s
+}
+
+// newHealthSurvey returns a survey that does not know where clients go, and the builder that can add that.
+func newHealthSurvey(in *Input) (*survey, *builder) {
 	s := assembleSurvey(&topology{
 		Input: in, chooser: steer.NewChooser(), byKey: map[siteKey]*site{},
 		byLabel: map[string][]*site{}, byAddr: map[netip.Addr]*node{}, targets: map[uint32]*control.Target{},
 		byHost: map[string]*node{}, nodeLabels: map[string]bool{}, byName: map[string]*snapshot.Served{},
 	})
-	bd := builder{s.topology, blame{s.topology, &s.recovery}, &s.drains, s.clock, map[string]declaration{}}
+	bd := &builder{s.topology, blame{s.topology, &s.recovery}, &s.drains, s.clock, map[string]declaration{}}
 	bd.build()
-	return s
+	return s, bd
 }
 
 func assembleSurvey(tp *topology) *survey {

@@ -25,7 +25,7 @@ type builder struct {
 	declared map[string]declaration // the last one seen with each label
 }
 
-// build fills the topology.
+// build fills the topology, except for the routes.
 func (bd *builder) build() {
 	for z := range bd.Snapshot.Zones.Each {
 		if z.Zone == nil && wire.NameString(z.Apex()) != bd.Catalog {
@@ -54,6 +54,10 @@ func (bd *builder) build() {
 		}
 		return cmp.Or(trueFirst(a.probed, b.probed), strings.Compare(a.Name, b.Name), strings.Compare(a.Type, b.Type))
 	})
+}
+
+// routeNames adds where the clients of the first names go.
+func (bd *builder) routeNames() {
 	for _, n := range first(bd.names, maxNames) {
 		bd.route(n)
 	}

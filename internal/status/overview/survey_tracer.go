@@ -59,12 +59,40 @@ type exposure struct {
 }
 
 // exposure examines nodes, and all else that belongs to the sites.
-func (tr *tracer) exposure(nodes []*node, sites ...*site) (e exposure) {
-	addrs := setOf(gather(nodes, func(n *node) []netip.Addr { return n.addrs }))
+func (tr *tracer) exposure(nodes []*node, sites ...*site) exposure {
+	e := tr.ownExposure(nodes, sites...)
+	names := namesUsing(nodes, sites...)
+	for _, p := range tr.Peers.Peers {
+		concerned := !p.Silent.IsZero() || p.ListAll > len(p.List) ||
+			slices.ContainsFunc(p.List, func(z control.PeerZone) bool { return e.zones[z.Zone] })
+		if fault, _ := tr.fleet.judgePeer(&p); fault != noPeerFault && concerned {
+			e.doubts.add(secondaryLate, tr.fleet.theSecondary(p.Address)+" "+describePeer(&p, fault)+".")
+		}
+	}
+	if e.doubts.worst().rank != secondaryLate {
+		tr.poll.askSecondaries(&e, names, addrsAmong(nodes), hostsAmong(nodes), sites)
+	}
+	if exposed := where(names, func(n *name) bool { return n.zone == e.unsteeredZone }); len(exposed) > 0 {
+		e.elsewhere = sentences(e.elsewhere, adviseOnFollowedTargets(tr.listFollowed(exposed)))
+	}
+	for zone := range e.zones {
+		e.unmonitored = append(e.unmonitored, tr.poll.unmonitored(tr.byName[zone])...)
+	}
+	slices.Sort(e.unmonitored)
+	e.noteUnmonitored()
+	if tr.problems.delegatesElsewhere(e.zones) {
+		e.doubts.add(serverForeign, "The delegation is wrong, so another name server may still send users there.")
+	}
+	return e
+}
+
+// ownExposure is the part of exposure that follows from this server's record of its answers.
+func (tr *tracer) ownExposure(nodes []*node, sites ...*site) (e exposure) {
+	addrs := addrsAmong(nodes)
 	listed := setOf(gather(nodes, func(n *node) []netip.Addr { return n.listed }))
 	hosts := hostsAmong(nodes)
-	names := namesUsing(nodes, sites...)
-	zones := setOf(zonesOf(names))
+	zones := zonesUsing(nodes, sites)
+	e.zones = zones
 	leadsThere := func(o cacheexpiry.Key) bool {
 		here := func(x *site) bool {
 			// Where several sites share a label, the zone tells them apart.
@@ -89,29 +117,28 @@ func (tr *tracer) exposure(nodes []*node, sites ...*site) (e exposure) {
 	for _, list := range []*[]string{&e.steered, &e.unchecked, &e.plain, &e.withOtherMX} {
 		slices.Sort(*list)
 	}
-	for _, p := range tr.Peers.Peers {
-		concerned := !p.Silent.IsZero() || p.ListAll > len(p.List) ||
-			slices.ContainsFunc(p.List, func(z control.PeerZone) bool { return zones[z.Zone] })
-		if fault, _ := tr.fleet.judgePeer(&p); fault != noPeerFault && concerned {
-			e.doubts.add(secondaryLate, tr.fleet.theSecondary(p.Address)+" "+describePeer(&p, fault)+".")
+	return e
+}
+
+func addrsAmong(nodes []*node) map[netip.Addr]bool {
+	return setOf(gather(nodes, func(n *node) []netip.Addr { return n.addrs }))
+}
+
+// zonesUsing returns the zones of namesUsing, without the cost of sorting the names.
+func zonesUsing(nodes []*node, sites []*site) map[string]bool {
+	zones := map[string]bool{}
+	add := func(names []*name) {
+		for _, n := range names {
+			zones[n.zone] = true
 		}
 	}
-	if e.doubts.worst().rank != secondaryLate {
-		tr.poll.askSecondaries(&e, names, addrs, hosts, sites)
+	for _, n := range nodes {
+		add(n.names)
 	}
-	if exposed := where(names, func(n *name) bool { return n.zone == e.unsteeredZone }); len(exposed) > 0 {
-		e.elsewhere = sentences(e.elsewhere, adviseOnFollowedTargets(tr.listFollowed(exposed)))
+	for _, x := range sites {
+		add(x.aliases)
 	}
-	for zone := range zones {
-		e.unmonitored = append(e.unmonitored, tr.poll.unmonitored(tr.byName[zone])...)
-	}
-	slices.Sort(e.unmonitored)
-	e.noteUnmonitored()
-	if tr.problems.delegatesElsewhere(zones) {
-		e.doubts.add(serverForeign, "The delegation is wrong, so another name server may still send users there.")
-	}
-	e.zones = zones
-	return e
+	return zones
 }
 
 // noteUnmonitored makes the doubts match e.unmonitored.

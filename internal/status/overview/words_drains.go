@@ -50,6 +50,10 @@ func describeDrain(s *survey, x *control.Incident, d *control.Drain, state *drai
 			commandOn(cli, "drain", d, s.drains.zoneToExtend(d), "--for", hours, "--reason", cmp.Or(d.Reason, "maintenance")),
 			fix.Commands[0])
 	}
+	if s.forRecord {
+		x.Advice = []control.Advice{affected, fix}
+		return
+	}
 	notes := roleWarnings(s, d)
 	off := control.Advice{Question: control.SwitchOffQuestion}
 	off.Short, off.Long = describeSwitchOff(s, d, state)
