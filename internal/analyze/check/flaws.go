@@ -90,9 +90,7 @@ func (c *checker) flawOf(f *zonefile.Finding) (flaw riskychange.Flaw, ok bool) {
 	flaw.Displaces = h.displaces
 	flaw.NeedsEdit = h.needsEdit
 	flaw.SparesNewZone = h.sparesNewZone
-	if h.needsEdit {
-		flaw.Causes = h.causes
-	}
+	flaw.Causes = h.causes
 	if f.Severity != zonefile.Error {
 		flaw.Summary = riskychange.CheckWarning
 	}

@@ -1,10 +1,13 @@
 package prepublish
 
 import (
+	"fmt"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"geodns/internal/change/publish"
 )
 
 // editHub returns a change of example, to which the zone a may point.
@@ -34,6 +37,12 @@ func TestMailRecordLosesItsText(t *testing.T) {
 	} {
 		t.Run(c.name, c.run)
 	}
+}
+
+func TestHoldGivesLineOfMXRecord(t *testing.T) {
+	c := editHub("", "@ MX 10 mx|mx A 192.0.2.25", "@ MX 10 mx", "", true)
+	c.says = fmt.Sprint("example.zone:", strings.Count(expand(c.after)["example.zone"], "\n"))
+	c.run(t)
 }
 
 func TestServiceLosesItsTarget(t *testing.T) {
@@ -74,18 +83,27 @@ func TestDNAMELosesItsTarget(t *testing.T) {
 	}
 }
 
-func TestNewDomainIsJudgedOnEveryRoute(t *testing.T) {
-	add := func(name, records, held string) commit {
-		return commit{name: name, before: tree{"example": "web A 192.0.2.1"}, after: tree{"a": records}, held: held, faulty: held}
-	}
-	for _, c := range []commit{
-		add("a mistyped ALIAS", "@ ALIAS wbe.example.", "a"),
-		add("a mistyped mail host", "@ MX 10 wbe.example.", "a"),
-		add("a missing mail host", "@ MX 10 mail", "a"),
-		add("good pointers", "@ ALIAS web.example.|@ MX 10 web.example.", ""),
-		add("a dead CNAME", "old CNAME gone.example.", ""),
+func TestOnlyPullHoldsNewDomain(t *testing.T) {
+	for _, tt := range []struct{ name, records, heldByPull string }{
+		{"a mistyped ALIAS", "@ ALIAS wbe.example.", "a"},
+		{"a mistyped mail host", "@ MX 10 wbe.example.", "a"},
+		{"a missing mail host", "@ MX 10 mail", "a"},
+		{"good pointers", "@ ALIAS web.example.|@ MX 10 web.example.", ""},
+		{"a dead CNAME", "old CNAME gone.example.", ""},
 	} {
-		t.Run(c.name, c.run)
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			c := commit{before: tree{"example": "web A 192.0.2.1"}, after: tree{"a": tt.records}}
+			e := c.edit(t, "strict")
+			for gate, want := range map[publish.Gate]string{publish.Edited: "", publish.SameTests: tt.heldByPull} {
+				r := e.start(false)
+				r.gate = gate
+				if got := zonesOf(e.scanAll(r)); got != want {
+					t.Errorf("gate %d: %q are held, want %q", gate, got, want)
+				}
+			}
+			c.compareWithDiff(e)
+		})
 	}
 }
 

@@ -15,7 +15,7 @@ import (
 )
 
 // Gate says how strictly a file is judged. A file that geodns pull has brought must pass geodns check and geodns test whatever
-// risky-changes says. Nobody has seen the server's verdict before the push.
+// risky-changes says, and even if its zone is new. Nobody has seen the server's verdict before the push.
 type Gate uint8
 
 // Values of Gate. Those from SameTests on are for files that geodns pull has brought.
@@ -23,7 +23,7 @@ const (
 	// Lenient is for a server without zones, and for a zone whose data is lost. A zone that seems new may then be one that
 	// clients rely on, so it is judged only for what it takes from a parent.
 	Lenient Gate = iota
-	// Edited is for any other file that was changed on the server.
+	// Edited is for any other file that was changed on the server. A new zone is also judged for what it does to served subzones.
 	Edited
 	// SameTests means that the zone was accepted with the same expectations, so a line that failed before decides nothing.
 	SameTests
@@ -103,7 +103,7 @@ func (p *Publisher) reviewFiles(drafts []*draft, contents map[wire.Domain]*zone.
 			if parent := findYieldingParent(before(), d.apex); parent != nil {
 				x.Before = Candidate{parent.Zone, parent.Program(), before, after.Compile}
 			}
-			c.Reviewed = x.Before.Zone != nil || d.file.Gate != Lenient
+			c.Reviewed = x.Before.Zone != nil || d.file.Gate.IsPulled()
 			if c.Reviewed {
 				c.Risk = p.o.Judge.ReviewNew(x)
 			}

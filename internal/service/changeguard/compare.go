@@ -19,6 +19,7 @@ import (
 // Deleting a name's own records is no loss, and what another server answers is unknown.
 //
 // Invariant: findLosses is pure, so an edit, a pull, a rollback, a start and geodns diff all get the same verdict.
+// Only a pull is judged for the links of a new domain.
 
 // comparison has all that decides whether a change loses something.
 type comparison struct {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"geodns/internal/base/riskychange"
+	"geodns/internal/change/publish"
 	"geodns/internal/dns/alias"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
@@ -42,6 +43,11 @@ func (c *comparison) compareNewParents() {
 			c.compareChain(s.Domain())
 		}
 	}
+}
+
+// mayBeOld reports whether a new domain may only seem new, so that its faults may be old ones.
+func (c *comparison) mayBeOld(apex wire.Domain) bool {
+	return c.Gates[apex] == publish.Lenient && c.isNewDomain(apex)
 }
 
 // noteTaken notes that a served zone no longer answers for the names at and below one.

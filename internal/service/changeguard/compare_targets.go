@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"geodns/internal/base/riskychange"
-	"geodns/internal/change/publish"
 	"geodns/internal/dns/acme"
 	"geodns/internal/dns/alias"
 	"geodns/internal/dns/wire"
@@ -20,8 +19,8 @@ const reverseRoot = "\x07in-addr\x04arpa\x00"
 
 // compareNewLinks judges the links of a new zone.
 func (c *comparison) compareNewLinks(z *zone.Zone) {
-	if c.mayBeOld(z.Domain()) {
-		return
+	if c.isNewDomain(z.Domain()) && !c.Gates[z.Domain()].IsPulled() {
+		return // a new domain has nothing to lose, and without a commit its targets may arrive later
 	}
 	targets := readTargets(z)
 	for owner, s := range z.Each {
@@ -30,9 +29,9 @@ func (c *comparison) compareNewLinks(z *zone.Zone) {
 	c.compareNewPoolHosts(z.Domain())
 }
 
-// mayBeOld reports whether a new domain may only seem new, so that its faults may be old ones.
-func (c *comparison) mayBeOld(apex wire.Domain) bool {
-	return c.Gates[apex] == publish.Lenient && !c.wasHere([]byte(apex))
+// isNewDomain reports whether no served zone has answered for a zone's names.
+func (c *comparison) isNewDomain(apex wire.Domain) bool {
+	return c.Before.Named(apex) == nil && !c.wasHere([]byte(apex))
 }
 
 // compareOwnLinks judges the links at a zone's edited names, and those to names in the zone whose answers change.
@@ -266,6 +265,9 @@ func (c *comparison) hasBetterTarget(p link, is answer) bool {
 
 // isMistyped reports whether clients lose by a new link, whose target has no address.
 func (c *comparison) isMistyped(p *link, is answer) bool {
+	if p.rrType == wire.TypeCNAME && c.isNewDomain(p.apex) {
+		return false // it may wait for its target, whether or not the target's zone is held
+	}
 	lacksTarget := is.content == nothing || p.kind.needsAddress()
 	if c.findHeld(is.way) != "" { // the target may be in a file that is held
 		return lacksTarget
@@ -307,7 +309,7 @@ func (c *comparison) isMistypedAlias(p *link) bool {
 	case c.hadName(p.name()): // it moves into a new subzone
 		return c.before.resolve(p.name()).hasAddress()
 	}
-	return !wire.Below(p.target, []byte(p.apex))
+	return c.Gates[p.apex].IsPulled() && !wire.Below(p.target, []byte(p.apex))
 }
 
 // hadName reports whether a served zone has records or an ALIAS at a name.

@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -23,15 +24,20 @@ import (
 // scanState is what the Loader knows about the scan in progress.
 type scanState struct {
 	hasZones bool // see Loader.hasZones
-	gated bool // see isGated
+	gated    bool // see isGated
 	// tests has the expectations of the files that were read.
 	tests map[wire.Domain]tests
+	// fileless calls Loader.Fileless once for all rounds, because that walks all zones.
+	fileless func() []string
 }
 
 func (ld *Loader) beginScan() {
-	ld.scan = scanState{hasZones: ld.hasZones(), gated: ld.isGated(), tests: map[wire.Domain]tests{}}
+	ld.scan = scanState{hasZones: ld.hasZones(), gated: ld.isGated(), tests: map[wire.Domain]tests{}, fileless: sync.OnceValue(ld.Fileless)}
 	ld.Dir.Pulled = ld.scan.gated
 }
+
+// endScan drops the list of zones without files, because a command may scan a file without beginScan.
+func (ld *Loader) endScan() { ld.scan.fileless = ld.Fileless }
 
 // isGated reports whether the files come from geodns pull, and this server has zones already.
 func (ld *Loader) isGated() bool { return gitdir.IsPulled(ld.Settings.Start.Zones) && ld.hasZones() }

@@ -222,7 +222,7 @@ func (ld *Loader) Fileless() (names []string) {
 
 // listFilelessBeside is Fileless during a scan, whose files Dir does not list yet.
 func (ld *Loader) listFilelessBeside(read []*zonedir.Result, rest publish.Rest) []wire.Domain {
-	fileless := lists.Map(ld.Fileless(), zonefile.Apex)
+	fileless := lists.Map(ld.scan.fileless(), zonefile.Apex)
 	if len(fileless) == 0 {
 		return nil
 	}

@@ -42,6 +42,7 @@ func (ld *Loader) Load(o Options) (results []zonedir.Result, err error) {
 		defer garbage.Batch(reloadGrowth)()
 	}
 	ld.beginScan()
+	defer ld.endScan()
 	defer ld.Publisher.BeginLoading()()
 	defer func() {
 		ld.History.read(err)

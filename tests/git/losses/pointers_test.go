@@ -35,16 +35,49 @@ func TestMailPointersFromUpdatesHoldNothing(t *testing.T) {
 	})
 }
 
-func TestNewDomainWaitsForItsTarget(t *testing.T) {
+func TestPulledDomainWaitsForItsTarget(t *testing.T) {
+	t.Parallel()
+	s := startSite(t, "pull", func(s *site) { s.write(hub) })
+	s.write("a.example", "@ ALIAS www.example.org.")
+	_ = s.apply()
+	s.expectStatus("would leave a.example. without the target www.example.org.")
+	s.expect("a.example", "REFUSED")
+	s.write(hub, "www A "+address)
+	if err := s.apply(); err != nil {
+		s.Fatal(err)
+	}
+	s.expect("a.example", address)
+}
+
+// The customers' name server is in the zone that has the error.
+func TestCopiedDomainsAreServedDespiteDeadRecord(t *testing.T) {
+	t.Parallel()
+	s := startSite(t, "start", func(*site) {})
+	s.write(hub, "www A "+address, "_sip._tcp SRV 0 0 5060 gone")
+	s.write("a.example", "@ A "+address)
+	_ = s.apply()
+	s.expect("www."+hub, address, "a.example", address)
+}
+
+func TestRestoredDomainIsServedDespiteDeadRecord(t *testing.T) {
+	t.Parallel()
+	s := startSite(t, "edit", func(s *site) {
+		s.write(hub)
+		s.write("a.example", "@ A "+address, "@ MX 10 gone")
+	})
+	s.expect("a.example", address)
+	_ = s.apply("a.example")
+	s.server.MustRun("zone", "reload", "a.example", "--force")
+	s.expect("a.example", "REFUSED")
+	s.server.MustRun("zone", "restore", "a.example")
+	s.expect("a.example", address)
+}
+
+func TestBrokenNeighbourHoldsNoNewDomain(t *testing.T) {
 	eachRoute(t, func(s *site) { s.write(hub) }, func(s *site) {
-		s.write("a.example", "@ ALIAS www.example.org.")
+		s.write(hub, "typo A 192.0.2")
+		s.write("a.example", "@ A "+address, "ftp CNAME ftp.example.org.")
 		_ = s.apply()
-		s.expectStatus("would leave a.example. without the target www.example.org.")
-		s.expect("a.example", "REFUSED")
-		s.write(hub, "www A "+address)
-		if err := s.apply(); err != nil {
-			s.Fatal(err)
-		}
 		s.expect("a.example", address)
 	})
 }
