@@ -15,7 +15,8 @@ func TestUnwitnessedFailoversGetNotes(t *testing.T) {
 	}{
 		{"failback=manual", Witnesses{Sites: 2}, true, true},
 		{"failback=manual; lead=self", Witnesses{Sites: 2, HasAnchors: true}, true, false},
-		{"failback=manual", Witnesses{Sites: 3}, false, true},
+		{"failback=manual", Witnesses{Sites: 1}, false, true},
+		{"failback=manual", Witnesses{Sites: 3}, false, false},
 		{"failback=manual", Witnesses{Sites: 3, HasAnchors: true}, false, false},
 		{"failover=manual", Witnesses{Sites: 2}, false, false},
 		{"failback=10m", Witnesses{Sites: 2}, false, false},

@@ -164,3 +164,22 @@ func TestCutOffMessageWarnsBeforeSwitch(t *testing.T) {
 	}}.overview(t)
 	expectFirstMessage(t, o, "hears no", "Do not promote or drain until you know", "London is down", "geodns failback db.example --to nyc")
 }
+
+func TestLastSiteGetsCommandForHeldFailover(t *testing.T) {
+	records := strings.Replace(manualDatabase, "; failover=manual", "", 1)
+	o := scene{records: records, down: "10.0.1.", after: time.Hour, edit: func(in *Input) {
+		atFirstStep(false)(in)
+		for _, state := range in.Snapshot.Zones.Get([]byte(simApex)).Steering.States.Slice() {
+			if state != nil {
+				state.Follows = true
+				state.Outnumbered = true
+			}
+		}
+		silencePrimary(in)
+		in.Status.Role = roleOf("ns2", "ns1", "kKk")
+		in.Status.Fleet.Heard = 1
+		in.Status.Fleet.Servers[2].Heard = false
+		in.Status.Fleet.Servers[2].Problems = []control.FleetProblem{control.FleetSilent}
+	}}.overview(t)
+	expectFirstMessage(t, o, "hears no", "One site alone does not fail over", "London is down", "geodns failback db.example --to nyc")
+}

@@ -77,6 +77,9 @@ func isOutnumbered(n *name) bool {
 	return state.IsHeldBack()
 }
 
+// isHeldBack reports whether a failover would have switched, if this server heard more sites.
+func isHeldBack(n *name) bool { return isStuck(n) && isOutnumbered(n) }
+
 func isFailedOver(n *name) bool { return movedByItself(n) && !n.inputs.ActiveStep(n.rule).First }
 
 // mayReturn reports whether a failover could return to a preferred step that is known to work.
