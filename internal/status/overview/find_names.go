@@ -26,7 +26,7 @@ func findDeadNames(s *survey, why loss) []finding {
 		f.Hides = s.ids.hiddenByLoss(f.ID, group)
 		failed := failedNodesOf(first(group, maxNames))
 		f.Since = lastFailure(failed)
-		f.awaitsSwitch = why == awaitsCommand
+		f.awaitsSwitch = why == awaitsCommand || allAre(group, isHeldBack)
 		f.staysStuck = slices.ContainsFunc(group, s.moves.staysStuck)
 		if allAre(group, staysOnWorkingNodes) {
 			f.effect = keptOnDrained

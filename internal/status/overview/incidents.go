@@ -14,7 +14,7 @@ import (
 type finding struct {
 	control.Incident
 	facts
-	// awaitsSwitch is set if the next step is to switch a name with failover=manual.
+	// awaitsSwitch is set if the next step is to switch a name that has failover=manual, or that a minority holds back.
 	awaitsSwitch bool
 	// staysStuck is true for failovers without failover=manual that will not switch by themselves.
 	staysStuck bool

@@ -225,21 +225,10 @@ func findCutOff(s *survey) []control.Incident {
 	fix := todo("Run geodns status at another site.", "If the servers there hear each other, repair the network of "+s.Server+
 		"; if they have stopped, start them. Do not promote or drain until you know: "+drainMovesMore+ifOthersAreLost(s))
 	did := done("It answers by its own probes.", "")
-	firstStep := "First run geodns status at another site."
-	heldBack := where(s.names, isHeldBack)
-	if len(heldBack) > 0 {
+	if heldBack := where(s.names, isHeldBack); len(heldBack) > 0 {
 		did.Short = "It did not switch " + join(heldBack) + ", because it hears fewer than half of the sites."
-		firstStep += " One site alone does not fail over."
 	}
-	if waiting := slices.Concat(where(s.names, needsCommand), heldBack); len(waiting) > 0 && !s.recovery.allOnlyWait(waiting) {
-		_, move := adviseOnSwitch(s, waiting)
-		byHand := "If a check from outside shows that the other sites are lost, and the data is recent enough, switch " + join(waiting) +
-			" and any name with the same data. Run this on " + s.adviser.self() + ":"
-		fix.Long += " " + byHand
-		fix.Brief = firstStep + " Do not promote or drain until you know. " + byHand
-		fix.Commands = move.Commands
-		fix.NamesServer = true
-	}
+	fix = offerSwitch(s, fix)
 	return []control.Incident{{
 		Kind: kindCutOff, Headline: s.Server + " hears no name server at another site, so it may be cut off.",
 		Advice: []control.Advice{affected, did, fix},

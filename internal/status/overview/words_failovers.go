@@ -98,6 +98,27 @@ func adviseOnSwitch(s *survey, names []*name) (did, fix control.Advice) {
 	return did, addCompanions(fix, cli, moving)
 }
 
+// offerSwitch adds the failovers that wait for a person to the advice for a server that hears no other site.
+func offerSwitch(s *survey, fix control.Advice) control.Advice {
+	manual := where(s.names, needsCommand)
+	waiting := slices.Concat(manual, where(s.names, isHeldBack))
+	if len(waiting) == 0 || s.recovery.allOnlyWait(waiting) {
+		return fix
+	}
+	const ifLost = "If a check from outside shows that the other sites are lost, "
+	byHand := ifLost + "and the data is recent enough, switch " + join(waiting) + " and any name with the same data."
+	if len(manual) == 0 {
+		byHand = "One site alone does not fail over. " + ifLost + "switch " + join(waiting) + "."
+	}
+	byHand += " Run this on " + s.adviser.self() + ":"
+	_, move := adviseOnSwitch(s, waiting)
+	fix.Long += " " + byHand
+	fix.Brief = "First run geodns status at another site. Do not promote or drain until you know. " + byHand
+	fix.Commands = move.Commands
+	fix.NamesServer = true
+	return fix
+}
+
 // findStuckAlike returns the failovers without failover=manual that wait for a person too, and would make the same move as n.
 func findStuckAlike(s *survey, n *name) []*name {
 	return where(s.names, func(x *name) bool {
