@@ -240,6 +240,16 @@ func TestRecordLosesItsTarget(t *testing.T) {
 			says: "would leave 4 names (a., b., www.b. and 1 more) without the target web1.example. (see a.zone:5)",
 		},
 		{
+			name:   "a customer's target is mistyped",
+			before: tree{"example": web1 + "|lb CNAME web1", "a": "www CNAME lb.example."}, after: tree{"example": web1 + "|lb CNAME wbe1"},
+			held: "example", faulty: "example", says: "the first without the target wbe1.example. (see example.zone:",
+		},
+		{
+			name:   "a DNAME on a customer's way is mistyped",
+			before: tree{"example": "www.new A 192.0.2.1", "a": "www CNAME www.old.", "old": "@ DNAME new.example."},
+			after:  tree{"old": "@ DNAME nwe.example."}, held: "old", faulty: "old", says: "nwe.example. (see old.zone:5)",
+		},
+		{
 			name:   "a rename that all follow",
 			before: tree{"example": web1, "a": "@ ALIAS web1.example.|www CNAME @"},
 			after:  tree{"example": web2, "a": "@ ALIAS web2.example.|www CNAME @"},
@@ -333,6 +343,10 @@ func TestNamesBetweenParentAndChild(t *testing.T) {
 		hide("a hidden address", inParent, "x TXT y", "lab.example"),
 		hide("hidden mail", "lab MX 10 ns1", "@ A 192.0.2.1", "lab.example"),
 		hide("a hidden SPF record", `lab TXT "v=spf1 -all"`, "@ TXT token", "lab.example"),
+		hide("a hidden DKIM key", `s1._domainkey.lab TXT "v=DKIM1; p=AAAA"`, "@ A 192.0.2.1", "lab.example"),
+		hide("a hidden DMARC policy", `_dmarc.lab TXT "v=DMARC1; p=reject"`, `* TXT "v=spf1 -all"`, "lab.example"),
+		hide("a copied DMARC policy", `_dmarc.lab TXT "v=DMARC1; p=reject"`, `_dmarc TXT "v=DMARC1; p=none"`, ""),
+		hide("a DKIM key that becomes a CNAME", `s1._domainkey.lab TXT "v=DKIM1; p=AAAA"`, "s1._domainkey CNAME s1.mail.test.", ""),
 		hide("a hidden ALIAS", "lab ALIAS ns1", "x TXT y", "lab.example"),
 		hide("a hidden CNAME", "www.lab CNAME cdn.test.", "x TXT y", "lab.example"),
 		hide("a hidden wildcard", "*.lab A 192.0.2.9", inChild, "lab.example"),

@@ -3,6 +3,7 @@ package zonedir
 import (
 	"fmt"
 	"maps"
+	"os"
 	"path/filepath"
 
 	"geodns/internal/change/publish"
@@ -34,7 +35,7 @@ func (t *reconciler) addPositions(open []*contender, readings []reading) {
 		}
 	}
 	for apex, risks := range wanted {
-		t.parseAgain(files[apex], func(rr *wire.RR, at zonefile.Pos) error {
+		t.parseAgain(t.root, files[apex], func(rr *wire.RR, at zonefile.Pos) error {
 			key := zone.RecordKey(rr)
 			for _, e := range risks[key] {
 				e.AddPlace(fmt.Sprintf("%s:%d", at.File, at.Line))
@@ -47,17 +48,35 @@ func (t *reconciler) addPositions(open []*contender, readings []reading) {
 	}
 }
 
+// Locate returns the file and line of a record, or "". It must not run during a scan.
+func (d *Dir) Locate(r *publish.Record) (place string) {
+	root, err := os.OpenRoot(d.path)
+	if err != nil {
+		return ""
+	}
+	defer root.Close()
+	key := zone.RecordKey(&r.RR)
+	d.parseAgain(root, d.owners[r.Zone], func(rr *wire.RR, at zonefile.Pos) error {
+		if zone.RecordKey(rr) != key {
+			return nil
+		}
+		place = fmt.Sprintf("%s:%d", at.File, at.Line)
+		return zonefile.ErrStop
+	})
+	return place
+}
+
 // parseAgain calls f with the records of a file, because a version keeps no positions. The file's errors are reported elsewhere.
-func (t *reconciler) parseAgain(name string, f func(*wire.RR, zonefile.Pos) error) {
-	path := filepath.Join(t.path, name)
-	open := Reopener(t.root, path)
+func (d *Dir) parseAgain(root *os.Root, name string, f func(*wire.RR, zonefile.Pos) error) {
+	path := filepath.Join(d.path, name)
+	open := Reopener(root, path)
 	file, err := open(path)
 	if err != nil {
 		return
 	}
 	defer file.Close()
-	origin, _ := t.places.named().Origin(name)
-	detect := t.places.named().Detect
-	options := zonefile.Options{File: path, Origin: origin, FollowSOA: detect, SearchAbove: detect, Open: open, MaxSize: t.MaxSize}
+	origin, _ := d.places.named().Origin(name)
+	detect := d.places.named().Detect
+	options := zonefile.Options{File: path, Origin: origin, FollowSOA: detect, SearchAbove: detect, Open: open, MaxSize: d.MaxSize}
 	_, _ = zonefile.Parse(file, options, f, func(zonefile.Finding) {})
 }

@@ -33,6 +33,8 @@ type Inspector interface {
 // Judge reviews changes. It is safe for concurrent use.
 type Judge struct {
 	*service.Parts
+	// HasKeys is the method of keymgr.KeyKeeper. It is nil in geodns diff, which has no keys.
+	HasKeys     func(apex wire.Domain) bool
 	inspector   Inspector
 	tallies     service.Notes[*tally] // of the zones that updates have changed
 	neighbours  neighbours

@@ -46,6 +46,7 @@ type lossKind uint8
 const (
 	hiddenName      lossKind = iota // a child would lack a record that its parent's file has
 	lameDelegation                  // a parent delegates its records to this server, which has no such zone
+	foreignDS                       // a parent keeps the DS of a new zone's former signer
 	handedOver                      // a parent gives names to a new zone that is held
 	undelegated                     // a signed parent does not delegate a served zone
 	lostTarget                      // a record stays, but its target has nothing for it
@@ -61,6 +62,8 @@ type loss struct {
 	other wire.Domain
 	// record is the one to correct, if there is one. Its data is found on demand.
 	record link
+	// isNewRecord is true if the change adds that record. The losses of the records that stay may follow from it.
+	isNewRecord bool
 	// involved lists the zones of which another version may prevent the loss.
 	involved []wire.Domain
 	// blamed lists the changed zones that must not be served.
@@ -89,6 +92,7 @@ func findLosses(o *publish.Outcome, before *world, inbound *links[pointer]) []lo
 		if old == nil {
 			c.compareNewLinks(z)
 			c.compareNewZone(apex)
+			c.compareDS(apex)
 		} else {
 			c.compareOwnLinks(z, old)
 			c.compareDelegations(z, old)
@@ -111,6 +115,12 @@ func findLosses(o *publish.Outcome, before *world, inbound *links[pointer]) []lo
 
 // compareLosses gives each server, and each scan, the same first loss.
 func compareLosses(a, b loss) int {
+	if a.kind == b.kind && a.isNewRecord != b.isNewRecord {
+		if a.isNewRecord {
+			return -1
+		}
+		return 1
+	}
 	return cmp.Or(
 		cmp.Compare(a.kind, b.kind), cmp.Compare(a.record.apex, b.record.apex), cmp.Compare(a.victim, b.victim),
 		cmp.Compare(a.other, b.other), cmp.Compare(a.record.rrType, b.record.rrType), bytes.Compare(a.record.owner, b.record.owner),

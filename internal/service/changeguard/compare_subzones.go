@@ -118,6 +118,8 @@ func (c *comparison) compareHidden(child wire.Domain, parent *zone.Zone, owner [
 		need = anyRecord
 	case s.Type == wire.TypeMX:
 		need = mailHosts
+	case s.Type == wire.TypeTXT && isMailPolicyName(name):
+		need = mailPolicy
 	case s.Type == wire.TypeTXT:
 		need = spfRecord
 	default:

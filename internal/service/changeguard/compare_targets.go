@@ -172,6 +172,7 @@ func (c *comparison) compareNewLink(p link) {
 		return
 	}
 	l := p.describeLoss(is)
+	l.isNewRecord = true
 	l.blamed = []wire.Domain{p.apex} // one customer's mistake stays with that customer
 	if p.kind == poolLink {          // compareNewPoolHosts judges the zone's own policies
 		c.addForEach(l, c.listBorrowersOfNode(&p, versionIn(c.Before, p.apex)))

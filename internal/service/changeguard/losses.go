@@ -44,7 +44,9 @@ func (j *Judge) compare(o *publish.Outcome) map[wire.Domain][]loss {
 	if o.After.Len() > 1 {
 		j.neighbours.catchUp(o.After)
 	}
-	for _, l := range findLosses(o, newWorld(o.Before, j.Settings), &j.neighbours.pointers) {
+	before := newWorld(o.Before, j.Settings)
+	before.hasKeys = j.HasKeys
+	for _, l := range findLosses(o, before, &j.neighbours.pointers) {
 		for _, apex := range l.blamed {
 			blamed[apex] = append(blamed[apex], l)
 		}
@@ -144,6 +146,7 @@ func describeLosses(losses []loss, leaves string) string {
 		lostIPv4:        "without an IPv4 address from " + first.other.String(),
 		hiddenName:      "without the records that " + first.other.String() + " has and the subzone lacks",
 		lameDelegation:  "without an answer, because " + first.other.String() + " is delegated to this server, but has no file",
+		foreignDS:       "bogus, because " + first.other.String() + " has a DS record for a key that is not here",
 		undelegated:     "undelegated below the signed zone " + first.other.String() + ", and so bogus",
 	}[first.kind]
 	if len(names) == 1 {
@@ -157,7 +160,7 @@ func describeLosses(losses []loss, leaves string) string {
 
 // summary is as in publish.RiskError.
 func (l *loss) summary() string {
-	if l.kind == undelegated {
+	if l.kind == undelegated || l.kind == foreignDS {
 		return "makes a zone bogus"
 	}
 	return "empties a name"
@@ -172,6 +175,8 @@ func (l *loss) advise(w problem.Workflow) string {
 		return w.Apply("add the file of " + l.other.String() + " with those records")
 	case lostToOutsiders:
 		return w.Apply("delete each public record that points to it")
+	case foreignDS:
+		return w.Apply("import that key with geodns dnssec import, or delete that DS record from " + l.other.String())
 	case undelegated:
 		return w.Apply("add NS records for " + wire.NameString([]byte(l.victim)) + " to " + l.other.String())
 	}

@@ -6,13 +6,15 @@ import (
 	"slices"
 
 	"geodns/internal/base/humanize"
+	"geodns/internal/change/publish"
+	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
 	"geodns/internal/steer/snapshot"
 )
 
-// DescribePointers says which names point into each of the zones whose removal is held. Each text continues a sentence about the
-// missing file. zones still has those zones.
-func (j *Judge) DescribePointers(zones *snapshot.Table, leaving []wire.Domain) map[wire.Domain]string {
+// DescribePointers says which names point into each of the zones whose removal is held, and which names its
+// delegation would hide. Each text continues a sentence about the missing file. zones still has those zones.
+func (j *Judge) DescribePointers(zones *snapshot.Table, leaving []wire.Domain, locate func(*publish.Record) string) map[wire.Domain]string {
 	if len(leaving) == 0 {
 		return nil
 	}
@@ -20,6 +22,7 @@ func (j *Judge) DescribePointers(zones *snapshot.Table, leaving []wire.Domain) m
 	defer j.neighbours.mu.Unlock()
 	j.neighbours.catchUp(zones)
 	isLeaving := setOf(leaving)
+	gone := newWorld(zones, j.Settings).with(snapshot.Change{Remove: leaving})
 	texts := map[wire.Domain]string{}
 	for _, apex := range leaving {
 		switch names := j.neighbours.listPointing(zones, apex, isLeaving); {
@@ -28,8 +31,38 @@ func (j *Judge) DescribePointers(zones *snapshot.Table, leaving []wire.Domain) m
 		case len(names) > 1:
 			texts[apex] = "; records of " + countNames(names) + " point into the zone"
 		}
+		texts[apex] += gone.describeLeftDelegation(apex, locate)
 	}
 	return texts
+}
+
+// describeLeftDelegation says which of a parent's records stay hidden by its delegation of a removed zone, or returns "".
+func (w *world) describeLeftDelegation(child wire.Domain, locate func(*publish.Record) string) string {
+	parent, _ := w.findAuthority([]byte(child))
+	if parent == nil || w.findLameCut(parent, []byte(child)) != child {
+		return "" // the zone moves to other servers, or is not delegated
+	}
+	hidden := map[string]bool{}
+	for owner, s := range parent.Each {
+		isDelegation := string(owner) == string(child) && (s.Type == wire.TypeNS || s.Type == wire.TypeDS)
+		if wire.Below(owner, []byte(child)) && !isDelegation && !dnssec.Generated(parent, owner, s.Type) {
+			hidden[wire.NameString(nameOfOwner(parent.Domain(), owner))] = true
+		}
+	}
+	names := slices.Sorted(maps.Keys(hidden))
+	if len(names) == 0 {
+		return ""
+	}
+	victims := names[0]
+	if len(names) > 1 {
+		victims = countNames(names)
+	}
+	text := "; the removal would leave " + victims + " without an answer, so first delete the zone's NS records from " + parent.Domain().String()
+	delegation := parent.Set([]byte(child), wire.TypeNS)
+	if place := locate(&publish.Record{Zone: parent.Domain(), RR: delegation.AppendTo(nil, []byte(child))[0]}); place != "" {
+		text += " (see " + place + ")"
+	}
+	return text
 }
 
 // listPointing returns the names of the zones that stay whose records point into one zone, sorted.

@@ -22,6 +22,8 @@ type world struct {
 	zones  *snapshot.Table
 	config *config.Config
 	rules  *settings.Zones
+	// hasKeys is as in Judge.
+	hasKeys func(wire.Domain) bool
 	// awaited has the new zones whose files are held.
 	awaited map[wire.Domain]bool
 	// aliases has the answer of each ALIAS that was followed, by owner.
@@ -304,6 +306,7 @@ const (
 	anAddress offer = iota
 	mailHosts
 	spfRecord
+	mailPolicy // a DKIM key or a DMARC policy
 	anyRecord
 )
 
@@ -317,6 +320,8 @@ func (w *world) serves(name []byte, need offer) bool {
 		return a.has(wire.TypeMX, func([]byte) bool { return true })
 	case need == spfRecord:
 		return a.has(wire.TypeTXT, spf.IsRecord)
+	case need == mailPolicy:
+		return a.hasText()
 	case need == anyRecord:
 		return a.content != nothing
 	}
@@ -347,6 +352,17 @@ func (w *world) findSignedParent(child wire.Domain) wire.Domain {
 // isSigned asks the settings too, because geodns diff has no keys.
 func (w *world) isSigned(z *zone.Zone) bool {
 	return z.Signed() || w.config.SigningOf(z.Domain().String()).On
+}
+
+// lacksKeys reports whether a new zone surely cannot be signed with the keys of its former signer.
+func (w *world) lacksKeys(z *zone.Zone) bool {
+	switch {
+	case z.Signed():
+		return false // geodns check compares its keys with the DS
+	case !w.isSigned(z):
+		return true
+	}
+	return w.hasKeys != nil && !w.hasKeys(z.Domain())
 }
 
 // versionIn returns a zone's records, or nil.

@@ -126,7 +126,7 @@ func (ld *Loader) cacheBroken(results []zonedir.Result) {
 		}
 		refused := lists.Filter(ld.Dir.States(), func(s zonedir.State) bool { return !s.Broken.IsZero() })
 		slices.SortStableFunc(refused, func(a, b zonedir.State) int { return cmp.Compare(rankRefusal(&a), rankRefusal(&b)) })
-		pointers := ld.DescribePointers(ld.Snapshot.Load().Zones, listMissing(refused))
+		pointers := ld.DescribePointers(ld.Snapshot.Load().Zones, listMissing(refused), ld.Dir.Locate)
 		for _, s := range refused {
 			z := ld.ZoneOf(&s)
 			if s.Missing { // other zones change while the removal is held

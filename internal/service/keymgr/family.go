@@ -152,7 +152,7 @@ func childRecords(children []*entry, secondary func(apex wire.Domain) bool) (lis
 		apex := []byte(child.apex)
 		switch {
 		case secondary(child.apex), s.has(other): // another signer may replace its keys
-		case errors.Is(child.refusal, publish.ErrContradicted) && g.seen != nil && len(g.seen.ds) > 0:
+		case errors.Is(child.refusal, publish.ErrContradicted) && g.seen != nil && len(g.seen.ds) > 0 && !g.seen.followsFile(s):
 			// The child's other servers still answer with the keys that these name.
 			for _, ds := range g.seen.ds {
 				digest, _ := hex.DecodeString(ds.Digest)

@@ -95,6 +95,7 @@ func (k *KeyKeeper) pass(e *entry, setting config.Signing, last *zone.Zone) erro
 		// The last version already has these keys, so they pass now and are checked afterwards.
 	default:
 		k.observer.hold(last.Domain(), last)
+		k.forgetDeletedDS(e)
 		k.inquiries.askSoon(e)
 		if g.seen == nil && s.Doubt == contradicted {
 			return contradiction{publish.ErrPending} // a withdrawn zone stays out of service meanwhile

@@ -142,7 +142,7 @@ func (k *KeyKeeper) inquire(ctx context.Context, e *entry, why occasion, yield f
 	awaited := e.gate.asked != nil // even without a version to ask about, those who wait must be released
 	needed := !current && !e.gate.settled && (z != nil || awaited)
 	k.mu.Unlock()
-	if !needed {
+	if !needed || !k.awaitArrival(e) {
 		return
 	}
 	slots <- struct{}{}
@@ -204,7 +204,7 @@ func (k *KeyKeeper) conclude(e *entry, ev *evidence) bool {
 	}
 	g.supplement(ev, &s)
 	g.seen = ev
-	defer func() { g.justAsked = e.awaitsCheck() }() // the steps below may call checkSoon
+	defer func() { g.justAsked = g.seen != nil && e.awaitsCheck() }() // the steps below may call checkSoon
 	if g.open {
 		// The keys have passed already, so the answers only check the version in service.
 		last = k.Publisher.Serving(apex)
@@ -236,6 +236,10 @@ func (g *gate) supplement(ev *evidence, s *state) {
 	if s.Phase == "" && len(ev.ds) == 0 {
 		ev.ds = ev.parent.filed
 	}
+	followsFile := ev.followsFile(s)
+	if followsFile {
+		ev.ds = ev.parent.filed
+	}
 	if s.Doubt == unanswered && g.rival != nil {
 		ev.copies = append(ev.copies, g.rival) // a server that nothing else leads to
 	}
@@ -245,6 +249,9 @@ func (g *gate) supplement(ev *evidence, s *state) {
 		return
 	}
 	ev.firstAsked = earlier.firstAsked
+	if followsFile && len(ev.ds) == 0 && earlier.followsFile(s) && len(earlier.ds) > 0 {
+		return // those answers were about the signer whose DS has been deleted
+	}
 	if !ev.parentKnown() && len(ev.ds) == 0 && (!g.open || earlier.disputes(s)) {
 		ev.ds = earlier.ds
 	}
@@ -351,7 +358,7 @@ func (k *KeyKeeper) Start() {
 	for _, e := range list {
 		ob := k.observer // a copy, whose network is replaced
 		z := ob.held.Get(e.apex)
-		if z == nil || len(k.waitingBelow(e)) > 0 {
+		if z == nil || len(k.waitingBelow(e)) > 0 || ob.isArriving(e.apex) {
 			continue
 		}
 		network := &unplugged{}
@@ -387,6 +394,7 @@ func (k *KeyKeeper) awaitAll() {
 // awaitAnswers waits until the first answers have taken effect for a zone that waits at the gate, or has unchecked keys.
 func (k *KeyKeeper) awaitAnswers(ctx context.Context, e *entry) {
 	k.mu.Lock()
+	k.forgetDeletedDS(e)
 	asked := e.gate.asked
 	trusted := e.gate.open && e.gate.seen == nil && e.state.Doubt != unanswered
 	k.mu.Unlock()

@@ -53,6 +53,8 @@ type Uses struct {
 	Reread   func(apexes []wire.Domain)
 	Notify   func(*zone.Zone) error
 	NewStore bool
+	// Scans, if not nil, is locked while zone files are judged and published.
+	Scans sync.Locker
 	// LacksFile, if not nil, reports whether a served zone has no file.
 	LacksFile func(zone wire.Domain) bool
 	// Signers is set after New on a server in fleet.servers.

@@ -12,6 +12,7 @@ import (
 	"github.com/miekg/dns"
 
 	"geodns/internal/base/lists"
+	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
@@ -91,9 +92,14 @@ func (ob *observer) parent(ctx context.Context, name string) (p delegation) {
 		}
 		p.local = true
 		p.filed = dsRecords(z, apex)
+		p.byFile = len(p.filed) > 0 && !slices.ContainsFunc(p.ds, func(ds *dns.DS) bool { return !hasDS(p.filed, ds) })
 		return p
 	} else if z != nil && z.Signed() {
-		return ob.localParent(ctx, z, name, true)
+		p = ob.localParent(ctx, z, name, true)
+		if p.byFile = dnssec.Managed(z) && !dnssec.Generated(z, []byte(apex), wire.TypeDS); p.byFile {
+			p.filed = dsRecords(z, apex)
+		}
+		return p
 	}
 	return ob.resolvedParent(ctx, name)
 }

@@ -129,8 +129,9 @@ type delegation struct {
 	// records of all, and theirs those that do not come from this server.
 	others checkResult
 	theirs []*dns.DS
-	// filed lists the records in the file of a parent that waits at the gate.
-	filed []*dns.DS
+	// filed lists the records in the file of such a parent, and byFile is set if geodns does not set them instead.
+	filed  []*dns.DS
+	byFile bool
 }
 
 // active reports whether the zone is signed.
