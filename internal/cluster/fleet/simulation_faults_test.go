@@ -101,6 +101,11 @@ func (x *simulation) pass(d time.Duration) {
 // apply makes a change, and notes it for the report of a failure.
 func (x *simulation) apply(what string, change func()) {
 	x.truth.change(change)
+	x.note(what)
+}
+
+// note adds a line to the report of a failure.
+func (x *simulation) note(what string) {
 	x.history = append(x.history, fmt.Sprintf("%8.2fs  %s", time.Since(x.began).Seconds(), what))
 }
 

@@ -130,8 +130,9 @@ func (o *oracle) judgeDeadNodes(a asked, got []netip.Addr) {
 	decider := a.server.number
 	if a.shared && o.truth.apartFor(0, decider) == 0 {
 		decider = 0
-	} else if a.shared && !a.leads {
-		return // failback=manual without lead=self: a secondary that has lost its primary stays
+	}
+	if a.shared && !o.mayMove(a, decider) {
+		return
 	}
 	known := slices.IndexFunc(o.nodes, func(node netip.Addr) bool { return o.mayAnswer(a, node) && o.knownToWork(a, decider, node) })
 	if known < 0 {
@@ -145,6 +146,18 @@ func (o *oracle) judgeDeadNodes(a asked, got []netip.Addr) {
 		got = slices.Concat(a.server.answer(question{a.policy, wire.TypeA}), a.server.answer(question{a.policy, wire.TypeAAAA}))
 	}
 	o.demand(avoidsDeadNodes, slices.ContainsFunc(got, o.truth.works), a, got, fmt.Sprint("a node that works, such as ", o.nodes[known]))
+}
+
+// mayMove reports whether the primary, or a secondary that has lost it, may move a shared failover.
+func (o *oracle) mayMove(a asked, server int) bool {
+	if o.layout == databases {
+		return true // the databases choose the writer
+	}
+	heard := o.truth.sitesHeardBy(server)
+	if 2*heard == o.servers {
+		return server == 0 || a.leads
+	}
+	return 2*heard > o.servers
 }
 
 // judgeFlakyAmongSteady checks the answers while one node has been flaky for a while, and all else works.

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -42,6 +43,10 @@ type nameServer struct {
 	keeper  *conditions.SnapshotKeeper
 	chooser *steer.Chooser
 	slots   []uint32
+	// fleet is nil on a lone server, and until the fleet has started.
+	fleet atomic.Pointer[Fleet]
+	// exchangeDue is when the server next exchanges decisions with the other members.
+	exchangeDue time.Time
 	// decisions holds the primary's records in the version that is served.
 	decisions string
 	link      failoversync.Link
@@ -79,7 +84,7 @@ type cluster struct {
 	publishedFrom *snapshot.Snapshot
 }
 
-// startCluster starts one name server at each of the first sites. Several of them form a fleet.
+// startCluster starts one name server at each of truth.sites. Several of them form a fleet.
 func startCluster(t *testing.T, facts *truth, records string) *cluster {
 	blocks := place.NewBlockBuilder()
 	blocks.AddIPv4(0, blocks.Place(place.Place{Country: "FR"}))
@@ -89,7 +94,7 @@ func startCluster(t *testing.T, facts *truth, records string) *cluster {
 	var links *network
 	if facts.servers > 1 {
 		links = newNetwork(t)
-		links.drop(func(from, to int) bool { return facts.apartFor(from-1, to-1) > 0 })
+		links.drop(func(from, to int) bool { return facts.drops(from-1, to-1) })
 	}
 	for number := range facts.servers {
 		n := c.newServer(number, facts)
@@ -103,10 +108,11 @@ func startCluster(t *testing.T, facts *truth, records string) *cluster {
 		n.keeper.EndStartup()
 		go n.keeper.Run(t.Context())
 		if links != nil {
-			links.open(number+1, siteNames[number], func(o *Options) {
+			h := links.open(number+1, nameSite(facts.sites[number]), func(o *Options) {
 				o.Voter = n.monitor
 				o.Log = slog.New(slog.DiscardHandler)
-			}).start(nil)
+			})
+			n.fleet.Store(h.start(nil).Fleet)
 		}
 		c.servers = append(c.servers, n)
 	}
@@ -128,7 +134,7 @@ func (c *cluster) newServer(number int, facts *truth) *nameServer {
 	})
 	results := n.monitor.Results(firstResultsWait)
 	n.keeper = conditions.New(snapshot.NewCurrent(), conditions.Options{
-		Health: watchedHealth{n.monitor}, Links: n, Probes: results, Name: n.String(),
+		Health: watchedHealth{n.monitor}, Links: n, Members: n, Probes: results, Name: n.String(),
 	})
 	return n
 }
@@ -167,7 +173,7 @@ func (c *cluster) serve(n *nameServer, decisions []wire.RR) {
 	n.monitor.Unbind(previous)
 }
 
-// transfer exchanges decisions between the primary and the secondaries that reach it.
+// transfer exchanges decisions between the primary and the secondaries that reach it, and then between the members.
 func (c *cluster) transfer() {
 	primary, apex := c.servers[0], wire.Domain(simulatedApex)
 	for _, n := range c.servers[1:] {
@@ -192,6 +198,9 @@ func (c *cluster) transfer() {
 			n.link = link
 			n.keeper.ApplyLinks(apex)
 		}
+	}
+	for _, n := range c.servers {
+		n.exchangeDecisions()
 	}
 }
 

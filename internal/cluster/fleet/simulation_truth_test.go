@@ -36,6 +36,8 @@ type request struct {
 // truth is the real state of nodes and links, of which the name servers see only probe results.
 type truth struct {
 	servers int
+	// sites holds the site of each server.
+	sites []int
 	// hangs makes failing probes time out. Otherwise they are refused.
 	hangs bool
 	// lacksIPv6 holds the servers that cannot probe IPv6 addresses.
@@ -48,6 +50,8 @@ type truth struct {
 	blocked  map[path]bool
 	probes   map[request]int
 	cutSince map[[2]int]time.Time // links between name servers, lower number first
+	// oneWay holds the direction, from and to, in which a cut link still carries packets.
+	oneWay map[[2]int]bool
 	// usableSince is when each path last began to lead to a node that works. Other paths have no entry,
 	// and neither has one to a flaky node.
 	usableSince map[path]time.Time
@@ -59,6 +63,9 @@ func newTruth(servers int, hangs bool, machines map[netip.Addr]*machine) *truth 
 	x := &truth{
 		servers: servers, hangs: hangs, machines: machines,
 		blocked: map[path]bool{}, probes: map[request]int{}, cutSince: map[[2]int]time.Time{}, usableSince: map[path]time.Time{},
+	}
+	for server := range servers {
+		x.sites = append(x.sites, server)
 	}
 	x.change(func() {})
 	return x
@@ -132,6 +139,14 @@ func (x *truth) apartFor(a, b int) time.Duration {
 	return 0
 }
 
+// drops reports whether the packets from one name server to another are lost.
+func (x *truth) drops(from, to int) bool {
+	isCut := x.apartFor(from, to) > 0
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return isCut && !x.oneWay[[2]int{from, to}]
+}
+
 // cut breaks the link between two name servers. Call it in change.
 func (x *truth) cut(a, b int) {
 	if link := [2]int{min(a, b), max(a, b)}; a != b && x.cutSince[link].IsZero() {
@@ -142,11 +157,27 @@ func (x *truth) cut(a, b int) {
 // hears reports whether one server gets the reports of another, directly or through a relay.
 func (x *truth) hears(a, b int) bool {
 	for relay := range x.servers {
-		if x.apartFor(a, relay) == 0 && x.apartFor(relay, b) == 0 {
+		if x.apartFor(a, relay) == 0 && !x.drops(b, relay) {
 			return true
 		}
 	}
 	return false
+}
+
+// countSites counts the sites that have a server for which keep is true.
+func (x *truth) countSites(keep func(server int) bool) int {
+	found := map[int]bool{}
+	for server, site := range x.sites {
+		if keep(server) {
+			found[site] = true
+		}
+	}
+	return len(found)
+}
+
+// sitesHeardBy counts the sites that a server hears, including its own.
+func (x *truth) sitesHeardBy(server int) int {
+	return x.countSites(func(peer int) bool { return x.hears(server, peer) })
 }
 
 // probe returns what a probe from a server finds.
@@ -168,7 +199,7 @@ func (x *truth) probe(ctx context.Context, server int, a netip.Addr, check *stee
 		return probe.Result{Reason: "timeout", Silent: true}
 	}
 	// Distant sites respond later, so the results of one instant arrive in a different order on each server.
-	roundTrip := time.Duration(5+40*((siteOf(a)+3-server)%3)) * time.Millisecond
+	roundTrip := time.Duration(5+40*((siteOf(a)+3-x.sites[server]%3)%3)) * time.Millisecond
 	time.Sleep(roundTrip)
 	switch {
 	case m.dead:

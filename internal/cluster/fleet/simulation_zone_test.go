@@ -14,6 +14,14 @@ import (
 
 var siteNames = []string{"lon", "nyc", "tyo"}
 
+// nameSite returns the name of a site. Those beyond siteNames have name servers, but no nodes.
+func nameSite(site int) string {
+	if site < len(siteNames) {
+		return siteNames[site]
+	}
+	return fmt.Sprint("site", site+1)
+}
+
 func v4At(site, last int) netip.Addr { return netip.AddrFrom4([4]byte{10, 0, byte(site), byte(last)}) }
 
 func v6At(site, last int) netip.Addr {
@@ -37,7 +45,7 @@ type policy struct {
 	name, tags string
 	// failover is set if answers come from one step, and shared if the primary chooses it.
 	failover, shared bool
-	// leads is set if a secondary that has lost its primary moves by itself.
+	// leads is set if a secondary that has lost its primary moves by itself, even if it hears only half of the sites.
 	leads bool
 	// confined is set if only=yes keeps the client from the last site.
 	confined bool

@@ -20,6 +20,9 @@ import (
 // It assumes that a probe or message that arrives is current, that only a slow step outlasts
 // start-wait, and that the primary accepts reports. It leaves out drains, floors, zone edits and
 // promotion. It mirrors the code in steer that calls this package, and does not run it.
+//
+// Its servers have no fleet.servers, so they count no sites and share no decisions. TestSimulationOfSurvivors
+// in cluster/fleet models both, for two to five sites with one-way cuts.
 
 type policy uint8
 
