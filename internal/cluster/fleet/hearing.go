@@ -1,6 +1,8 @@
 package fleet
 
 import (
+	"time"
+
 	"geodns/internal/config"
 	"geodns/internal/steer/failoversync"
 )
@@ -17,7 +19,7 @@ func (f *Fleet) Hearing(listed []config.Member, primary string) failoversync.Hea
 	f.locked(func() {
 		for _, m := range listed {
 			sites[m.Site] = true
-			if p := f.named[m.Name]; m.Name == f.o.Name || (p != nil && p.Heard) {
+			if p := f.named[m.Name]; m.Name == f.o.Name || (p != nil && p.isHeardSteadily()) {
 				heard[m.Site] = true
 			}
 		}
@@ -28,3 +30,7 @@ func (f *Fleet) Hearing(listed []config.Member, primary string) failoversync.Hea
 	})
 	return failoversync.Hearing{Heard: len(heard), Sites: len(sites), MissesPrimary: !hasPrimary}
 }
+
+// isHeardSteadily reports whether a peer's report counts for longer than one more interval. After a cut, the reports of the
+// other sites expire up to one interval apart. So all sites stop counting as heard before the first of their votes expires.
+func (p *peer) isHeardSteadily() bool { return p.Heard && time.Until(p.heardUntil) > reportEvery }
