@@ -29,6 +29,8 @@ func (fo failover) decide(x *failoverMemory, at time.Time) (again time.Time) {
 	o := failoversync.Inputs{Steps: steps, Link: x.Link, LeadSelf: fo.Spec.LeadSelf, Writer: x.Role}
 	if old >= 0 { // the first choice needs no majority, so that the first server of a new fleet can make it
 		o.Hearing = fo.in.Hearing
+		isOut := !x.DownSince.IsZero()
+		o.DrainedEarlier = isOut && !fo.in.OrdersDrain && fo.healthyButDrained(&fo.steps[old])
 	}
 	if x.Outnumbered && !o.IsOutnumbered() {
 		x.adopted = at // the probes that failed while this server was cut off prove nothing

@@ -184,6 +184,7 @@ func (k *SnapshotKeeper) Drain(o DrainOrder) (out Drained, err error) {
 		d.Isolated = k.isolated()
 		if a := o.By.Absence; a != nil && !d.Isolated {
 			d.Wait = health.Wait{Since: n.clock, Sent: a.Sent}
+			n.ordersDrain = d.Immediate
 		}
 		if out.Drains, err = limitTo(&n.w, d, o.Owners); err != nil {
 			return false

@@ -115,6 +115,8 @@ type Inputs struct {
 	Link  Link
 	// Hearing does not matter to a writer, which the databases choose.
 	Hearing Hearing
+	// DrainedEarlier is true if the active step works, and is out because of a drain that is not being ordered just now.
+	DrainedEarlier bool
 	// LeadSelf is true if the policy has lead=self, and Writer is true if it uses role=writable.
 	LeadSelf, Writer bool
 	// Waited means that the wait for the first probe results has timed out.
@@ -130,7 +132,7 @@ func (o *Inputs) Leads() bool {
 	case o.IsOutnumbered():
 		return false
 	case !o.Writer && o.Hearing.ReplacesPrimary(o.Link):
-		return true
+		return !o.DrainedEarlier // a secondary's drain may be local, or cancelled long ago
 	case o.Link == Lost:
 		return o.LeadSelf || o.Writer
 	}

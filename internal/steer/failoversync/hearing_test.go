@@ -26,6 +26,7 @@ func TestLeads(t *testing.T) {
 		{"connected to an outside primary", Inputs{Link: Connected, Hearing: outside}, false, false, false, false},
 		{"lost", Inputs{Link: Lost, Hearing: misses}, false, false, false, true},
 		{"lost, but the fleet hears the primary", Inputs{Link: Lost}, false, false, false, true},
+		{"lost, with an earlier drain", Inputs{Link: Lost, Hearing: misses, DrainedEarlier: true}, false, false, false, false},
 		{"lost with lead=self", Inputs{Link: Lost, Hearing: misses, LeadSelf: true}, true, false, true, true},
 		{"lost outside primary", Inputs{Link: Lost, Hearing: outside}, false, false, false, false},
 		{"lost outside primary with lead=self", Inputs{Link: Lost, Hearing: outside, LeadSelf: true}, true, false, true, true},

@@ -97,3 +97,21 @@ func TestMemberLearnsWhatLostPrimaryPublished(t *testing.T) {
 	ns3.Start()
 	c.awaitAnswer("imap", m.standby)
 }
+
+// Regression: once the primary was lost, one member's local drain moved everyone's mailboxes, and undid a failback.
+func TestSurvivorMovesOnlyForDrainOfAll(t *testing.T) {
+	c, ns1, ns2, ns3 := newCluster(t)
+	m := c.beginWithMailboxes("")
+	ns3.MustRun("drain", "s1", "--local")
+	ns1.Kill()
+	c.awaitWords("status --long", "primary unreachable", ns2, ns3)
+	c.must(ns3.expect("imap", m.first))
+
+	ns2.MustRun("drain", "s1")
+	c.must(ns2.expect("imap", m.standby))
+	c.awaitAnswer("imap", m.standby)
+
+	ns2.MustRun("undrain", "s1")
+	ns2.MustRun("failback", "imap."+origin, "--to", "s1", "--local")
+	c.awaitAnswer("imap", m.first)
+}
