@@ -32,8 +32,11 @@ func (fo failover) decide(x *failoverMemory, at time.Time) (again time.Time) {
 		isOut := !x.DownSince.IsZero()
 		o.DrainedEarlier = isOut && !fo.in.OrdersDrain && fo.healthyButDrained(&fo.steps[old])
 	}
-	if x.Outnumbered && !o.IsOutnumbered() {
-		x.adopted = at // the probes that failed while this server was cut off prove nothing
+	// The probes that failed while this server was cut off prove nothing. A secondary may have been so whenever it did not lead.
+	isReconnected := x.Outnumbered && !o.IsOutnumbered()
+	beginsToReplacePrimary := x.Follows && o.Leads() && o.Hearing.ReplacesPrimary(x.Link)
+	if isReconnected || beginsToReplacePrimary {
+		x.adopted = at
 	}
 	x.Outnumbered = o.IsOutnumbered()
 	if old >= 0 {

@@ -21,6 +21,7 @@ type outcomes struct {
 	mu       sync.Mutex
 	accepted map[health.Cancellation]uint64 // the term of the primary that has carried it out
 	kept     map[health.Drain]string        // why a drain stays local
+	refused  map[health.Drain]time.Time     // when the primary first refused it
 	dropped  map[health.Cancellation]dropping
 	obstacle error // of the last delivery
 }
@@ -43,6 +44,16 @@ func (o *outcomes) noteAccepted(group health.Cancellations, term uint64) {
 	for _, c := range group {
 		o.accepted[c] = term
 	}
+}
+
+// noteRefused returns when the primary first refused a drain.
+func (o *outcomes) noteRefused(d health.Drain) time.Time {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.refused[d].IsZero() {
+		o.refused[d] = time.Now()
+	}
+	return o.refused[d]
 }
 
 func (o *outcomes) noteKept(d health.Drain, why string) {

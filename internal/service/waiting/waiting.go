@@ -51,6 +51,7 @@ func New(log *slog.Logger, k *conditions.SnapshotKeeper, member interface{ Role(
 	q := &Queue{log: log, conditions: k, member: member, changed: due.NewSignal()}
 	q.outcomes.accepted = map[health.Cancellation]uint64{}
 	q.outcomes.kept = map[health.Drain]string{}
+	q.outcomes.refused = map[health.Drain]time.Time{}
 	q.outcomes.dropped = map[health.Cancellation]dropping{}
 	return q
 }

@@ -156,7 +156,7 @@ func movedText(f *control.Failback) string {
 			" stays active until another node is writable"
 	case f.After.PrimaryLost && f.After.Held:
 		return serves + " stays active: the primary is unreachable; check its site from outside; " +
-			"to switch, run geodns failback --to STEP --local on this server"
+			"to switch, run geodns failback " + strings.TrimSuffix(f.After.Name, ".") + " --to SITE --local on this server"
 	case manual && !f.After.First:
 		return serves + " stays active until you run geodns failback"
 	}

@@ -1,0 +1,61 @@
+package conditions
+
+import (
+	"log/slog"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"geodns/internal/dns/wire"
+	"geodns/internal/steer/failoversync"
+	"geodns/internal/steer/snapshot"
+)
+
+// cutPair is the secondary of a pair whose transfers have yet to resume.
+type cutPair struct{ hearsPrimary atomic.Bool }
+
+func (p *cutPair) Hearing() failoversync.Hearing {
+	if p.hearsPrimary.Load() {
+		return failoversync.Hearing{Heard: 2, Sites: 2}
+	}
+	return failoversync.Hearing{Heard: 1, Sites: 2, MissesPrimary: true}
+}
+
+func (*cutPair) Makes(wire.Domain) bool             { return true }
+func (*cutPair) Link(wire.Domain) failoversync.Link { return failoversync.Lost }
+func (*cutPair) Verify(wire.Domain)                 {}
+
+// Regression: when the link returned, the secondary heard most sites, and moved on the verdicts from the cut.
+func TestReconnectedSecondaryProbesAgain(t *testing.T) {
+	for recovers, want := range map[bool]string{true: "[192.0.2.1]", false: "[192.0.2.2]"} {
+		synctest.Test(t, func(t *testing.T) {
+			c, pair := &cluster{}, &cutPair{}
+			c.start(t, 0, slog.New(slog.DiscardHandler))
+			c.replace(func(*change) bool {
+				c.o.Members = pair
+				c.o.Links = pair
+				return false
+			})
+			s := snapshot.Steered(programOf(t, "a.example.", `www A 192.0.2.1
+www A 192.0.2.2
+web._check TXT "v=check2; type=tcp; port=80; every=5s"
+www._steer TXT "v=steer2; policy=failover; order=192.0.2.1,192.0.2.2; check=web; failback=manual"
+www._state TXT "v=state1; active=192.0.2.1; turns=1"
+`))
+			s.Steering.Copy = true
+			s.Steering.Slots = c.mon.Bind(s.Steering.Program, nil)
+			c.Serve(snapshot.Change{Put: []*snapshot.Served{s}})
+			synctest.Sleep(time.Minute)
+			c.dead.Store(true)
+			synctest.Sleep(time.Minute)
+			c.wantAnswer(t, "during the cut", "[192.0.2.1]")
+
+			c.dead.Store(!recovers)
+			pair.hearsPrimary.Store(true)
+			c.ExchangeDecisions(nil)
+			synctest.Sleep(time.Minute)
+			c.wantAnswer(t, "after the cut", want)
+		})
+	}
+}
