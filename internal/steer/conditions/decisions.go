@@ -13,17 +13,32 @@ import (
 	"geodns/internal/steer/report"
 )
 
-// refreshLink updates how much of the fleet a zone's server hears, and whether a secondary zone's primary is reachable.
+// refreshLink updates how much of the fleet this server hears, and whether a secondary zone's primary is reachable.
+// It sets both before it evaluates a rule, because a new version begins like that of a lone primary.
 func (n *change) refreshLink(z *steered) {
-	n.refreshHearing(z)
-	if _, follows := n.k.copies[z]; !follows {
+	b := n.served(z).Steering
+	link, hearing := n.readLink(z, b), n.readHearing(z, b)
+	if link == b.Link && hearing == b.Hearing {
 		return
 	}
-	link := failoversync.Connected
-	if n.k.o.Links != nil {
-		link = n.k.o.Links.Link(z.apex)
+	b = n.writable(z)
+	b.Link = link
+	b.Hearing = hearing
+	for _, r := range b.Rules() {
+		if r.Shared() {
+			n.update(z, r.Number)
+		}
 	}
-	n.setLink(z, link)
+}
+
+func (n *change) readLink(z *steered, b *steer.LiveProgram) failoversync.Link {
+	if _, follows := n.k.copies[z]; !follows {
+		return b.Link
+	}
+	if n.k.o.Links == nil {
+		return failoversync.Connected
+	}
+	return n.k.o.Links.Link(z.apex)
 }
 
 func (n *change) setLink(z *steered, link failoversync.Link) {

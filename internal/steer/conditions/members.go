@@ -41,23 +41,14 @@ func (n *change) applyHearing() bool {
 	return true
 }
 
-// refreshHearing brings a zone's copy of SnapshotKeeper.hearing up to date.
-func (n *change) refreshHearing(z *steered) {
-	b := n.served(z).Steering
-	if n.k.o.Members == nil || b.States.Len() == 0 {
-		return
-	}
+// readHearing returns SnapshotKeeper.hearing as it applies to a zone.
+func (n *change) readHearing(z *steered, b *steer.LiveProgram) failoversync.Hearing {
 	hearing := n.k.hearing
+	if hearing.Sites == 0 || b.States.Len() == 0 {
+		return failoversync.Hearing{}
+	}
 	hearing.OutsidePrimary = !n.k.o.Members.Makes(z.apex)
-	if hearing == b.Hearing {
-		return
-	}
-	n.writable(z).Hearing = hearing
-	for _, r := range b.Rules() {
-		if r.Shared() {
-			n.update(z, r.Number)
-		}
-	}
+	return hearing
 }
 
 // ExchangeDecisions merges the decisions that other members announce. It returns, by apex, those that this server must
