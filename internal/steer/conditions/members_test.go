@@ -76,6 +76,7 @@ func TestNewVersionDoesNotMakeSecondaryLead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCutPair(t, &cutPair{})
 		c.serveCopy(t)
+		synctest.Sleep(time.Minute)
 		if _, err := c.Drain(DrainOrder{Name: "192.0.2.1"}); err != nil {
 			t.Fatal(err)
 		}

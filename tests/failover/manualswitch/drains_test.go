@@ -12,8 +12,8 @@ import (
 
 // A second name has two nodes without checks, which only drains take out of its answer.
 const (
-	webName    = "www.example.org"
-	webRecords = "www A " + webNode + "\nwww A " + otherWebNode + "\nwww._steer TXT \"v=steer2; policy=all; check=none\"\n"
+	webName    = "shop.example.org"
+	webRecords = "shop A " + webNode + "\nshop A " + otherWebNode + "\nshop._steer TXT \"v=steer2; policy=all; check=none\"\n"
 
 	webNode      = "192.0.2.1"
 	otherWebNode = "192.0.2.2"
