@@ -42,6 +42,9 @@ func (fo failover) decide(x *failoverMemory, at time.Time) (again time.Time) {
 	if old >= 0 {
 		// The active step gets another probe after it was adopted, and after a rival recovered.
 		e.Recovering = fo.recovering(&fo.steps[old], p.stage, due.Later(x.adopted, x.rivalSince))
+		if o.Hearing.ReplacesPrimary(x.Link) && !x.Role && !fo.in.OrdersDrain {
+			e.Recovering = e.Recovering || fo.recoversBehindDrain(&fo.steps[old], x.adopted)
+		}
 	}
 	next := x.Decide(x.decision(), &o, e, failoversync.Decision.Next)
 	x.Follows = !o.Leads()

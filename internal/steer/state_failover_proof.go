@@ -334,6 +334,21 @@ func (fo failover) recovering(s *step, stage Stage, since time.Time) (some bool)
 	return some
 }
 
+// recoversBehindDrain is like recovering, for the records that are drained.
+func (fo failover) recoversBehindDrain(s *step, since time.Time) (some bool) {
+	examine := func(x *member) { some = some || fo.mayRecover(x, PartlyLive, since) }
+	fo.eachOf(s, func(x *member) {
+		switch {
+		case !fo.in.probes() || fo.eligible(fo.in, x, Normal) != Drained:
+		case x.addresses() != nil:
+			x.eachAddress(examine)
+		default:
+			examine(x)
+		}
+	})
+	return some
+}
+
 // mayRecover reports whether a record would meet all its quorums if the targets with a stale down state were up.
 func (fo failover) mayRecover(x *member, stage Stage, since time.Time) bool {
 	for q := range x.quorums() {

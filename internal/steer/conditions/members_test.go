@@ -1,6 +1,7 @@
 package conditions
 
 import (
+	"fmt"
 	"log/slog"
 	"sync/atomic"
 	"testing"
@@ -52,7 +53,15 @@ www._state TXT "v=state1; active=192.0.2.1; turns=1"
 
 // Regression: when the link returned, the secondary heard most sites, and moved on the verdicts from the cut.
 func TestReconnectedSecondaryProbesAgain(t *testing.T) {
-	for recovers, want := range map[bool]string{true: "[192.0.2.1]", false: "[192.0.2.2]"} {
+	for _, tt := range []struct {
+		recovers, isDrained bool
+		want                string
+	}{
+		{true, false, "[192.0.2.1]"},
+		{true, true, "[192.0.2.1]"},
+		{false, false, "[192.0.2.2]"},
+		{false, true, "[192.0.2.2]"},
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			pair := &cutPair{}
 			c := startCutPair(t, pair)
@@ -62,11 +71,16 @@ func TestReconnectedSecondaryProbesAgain(t *testing.T) {
 			synctest.Sleep(time.Minute)
 			c.wantAnswer(t, "during the cut", "[192.0.2.1]")
 
-			c.dead.Store(!recovers)
+			if tt.isDrained {
+				if _, err := c.Drain(DrainOrder{Name: "192.0.2.1"}); err != nil {
+					t.Fatal(err)
+				}
+			}
+			c.dead.Store(!tt.recovers)
 			pair.hearsPrimary.Store(true)
 			c.ExchangeDecisions(nil)
 			synctest.Sleep(time.Minute)
-			c.wantAnswer(t, "after the cut", want)
+			c.wantAnswer(t, fmt.Sprintf("after the cut, with %+v", tt), tt.want)
 		})
 	}
 }
