@@ -36,7 +36,7 @@ func TestDrainDuringASlowSwitchover(t *testing.T) {
 	c.awaitAnswer("www", "192.0.2.17")
 }
 
-// The successor's report of the command reaches the old primary only while that hands over.
+// The successor can neither report the command nor transfer it, until the old primary hands over.
 func TestSwitchoverKeepsAnUnreportedFailback(t *testing.T) {
 	c, ns1, ns2, _ := newCluster(t)
 	c.begin()
@@ -47,13 +47,9 @@ func TestSwitchoverKeepsAnUnreportedFailback(t *testing.T) {
 		return err
 	}, ns2)
 	unblockUDP()
-	c.await("the primary no longer counts as lost", func(s *server) error {
-		status, err := s.status()
-		failovers := status.Nodes.Sides
-		return cmp.Or(err, unless(len(failovers) == 1 && !failovers[0].PrimaryLost, failovers))
-	}, ns2)
+	c.awaitAnswer("db", "192.0.2.18", ns1) // the fleet carries the decision
 	promoted := ns2.beginSwitchover(ns1)
-	ns2.awaitPhase("catching-up") // its request now waits too, so the report is retransmitted first
+	ns2.awaitPhase("catching-up")
 	unblockTCP()
 	c.must(<-promoted)
 	c.awaitPrimary(ns2, 2)
