@@ -266,9 +266,6 @@ func (c *comparison) hasBetterTarget(p link, is answer) bool {
 
 // isMistyped reports whether clients lose by a new link, whose target has no address.
 func (c *comparison) isMistyped(p *link, is answer) bool {
-	if p.rrType == wire.TypeCNAME && c.isNewDomain(p.apex) {
-		return false // it may wait for its target, whether or not the target's zone is held
-	}
 	lacksTarget := is.content == nothing || p.kind.needsAddress()
 	if c.findHeld(is.way) != "" { // the target may be in a file that is held
 		return lacksTarget

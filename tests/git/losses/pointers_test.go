@@ -73,13 +73,14 @@ func TestRestoredDomainIsServedDespiteDeadRecord(t *testing.T) {
 	s.expect("a.example", address)
 }
 
-func TestBrokenNeighbourHoldsNoNewDomain(t *testing.T) {
-	eachRoute(t, func(s *site) { s.write(hub) }, func(s *site) {
-		s.write(hub, "typo A 192.0.2")
-		s.write("a.example", "@ A "+address, "ftp CNAME ftp.example.org.")
-		_ = s.apply()
-		s.expect("a.example", address)
-	})
+// Only a pull waits for a target that may be in a held file.
+func TestBrokenNeighbourHoldsNoEditedDomain(t *testing.T) {
+	t.Parallel()
+	s := startSite(t, "edit", func(s *site) { s.write(hub) })
+	s.write(hub, "typo A 192.0.2")
+	s.write("a.example", "@ A "+address, "ftp CNAME ftp.example.org.")
+	_ = s.apply()
+	s.expect("a.example", address)
 }
 
 func TestHeldRemovalListsPointers(t *testing.T) {
