@@ -134,7 +134,10 @@ func (c *checker) probe(server, node int, now time.Time) {
 	c.locked(func() {
 		c.views[server].probes[node]++
 		s := &c.views[server].streaks[node]
-		if now.Sub(s.last) > every*3/2 || c.lossy {
+		gap := now.Sub(s.last)
+		// After a stall of this process, the probes that have timed out in the node's queue arrive all at once.
+		queued := gap < every/10
+		if gap > every*3/2 || queued || c.lossy {
 			*s = streak{}
 		}
 		*s = streak{s.length + 1, s.sinceFailure + 1, now}

@@ -105,6 +105,7 @@ func TestChecker(t *testing.T) {
 		{"node just died", "", func(s *script) { s.probes(50, every); s.setDead(1, true); s.probes(3, every); s.agree() }},
 		{"missing node", "healthy node", func(s *script) { s.probes(probesToRise, every); s.serve(0, probed, 1, nodesBut(0)) }},
 		{"outvoted server", "", func(s *script) { s.probesBy(1, 50, every); s.serve(0, probed, 1, nodesBut(0)) }},
+		{"queued probes", "", func(s *script) { s.probes(50, time.Millisecond); s.serve(0, probed, 1, nodesBut(0)) }},
 		{"stalling machine", "", func(s *script) { s.probes(50, 2*every); s.serve(0, probed, 1, nodesBut(0)) }},
 	} {
 		s := newScript()
