@@ -58,10 +58,11 @@ const (
 	shareEvery       = 2 * time.Second
 	// pauseFactor keeps the reports of a server with very many zones to a fraction of one CPU.
 	pauseFactor = 10
-	// outageFactor is the same for outages, which a large cluster has at all times.
-	outageFactor = 100
-	// maxPause renews the reports before they expire.
+	// restFactor is the same for what lasts: outages, which a large cluster has at all times, and unchanged drains.
+	restFactor = 100
+	// maxPause and maxRest together renew the reports before they expire.
 	maxPause = 20 * time.Second
+	maxRest  = maxPause / 2
 )
 
 // serials sums up served zones. The digest does not depend on their order.
@@ -129,26 +130,34 @@ func (rp *fleetReporter) FleetSummary() fleet.Summary {
 // reportToFleet shares this server's drains, outages and serials until ctx is done.
 func (rp *fleetReporter) reportToFleet(ctx context.Context) {
 	var nextOutages time.Time
+	var drains drainPace
 	for pause := time.Duration(0); due.Rest(ctx, pause); {
 		start := time.Now()
 		rp.geographyID.Store(new(rp.Geography.Identity()))
 		rp.shareSerials()
 		rp.routing.shareRoute()
-		in, reports := sync.OnceValue(rp.surveyor.briefInput), map[string]overview.DrainReport{} // briefInput visits all zones
-		if slices.ContainsFunc(slices.Concat(rp.Conditions.Drains()), func(d health.Drain) bool { return d.Active(start) }) {
+		in := sync.OnceValue(rp.surveyor.briefInput) // it visits all zones
+		reports := map[string]overview.DrainReport{}
+		snap := rp.Snapshot.Load()
+		if drains.isDue(start, snap, rp.sumSerials(snap.Zones).digest) && rp.hasActiveDrain(start) {
 			reports = overview.DrainReports(in())
+			drains.note(snap, reports, in().Now, time.Since(start))
 		}
 		if now := time.Now(); !now.Before(nextOutages) && rp.holdsAnyDown() {
 			maps.Copy(reports, overview.OutageReports(in()))
-			nextOutages = now.Add(min(maxPause/2, outageFactor*time.Since(now)))
+			nextOutages = now.Add(min(maxRest, restFactor*time.Since(now)))
 		}
 		pause = min(maxPause, max(shareEvery, pauseFactor*time.Since(start)))
 		for key, r := range reports {
-			r.NextMillis = (pause + max(0, time.Until(nextOutages))).Milliseconds()
+			r.NextMillis = (pause + max(0, time.Until(nextOutages), time.Until(drains.renewal))).Milliseconds()
 			reports[key] = r
 		}
 		shareDrains(rp.Fleet, reports)
 	}
+}
+
+func (rp *fleetReporter) hasActiveDrain(now time.Time) bool {
+	return slices.ContainsFunc(slices.Concat(rp.Conditions.Drains()), func(d health.Drain) bool { return d.Active(now) })
 }
 
 // holdsAnyDown reports whether a target is down, or may be so by this server's own probes while the fleet finds it up.
