@@ -3,9 +3,12 @@ package admin
 import (
 	"cmp"
 	"slices"
+	"time"
 
+	"geodns/internal/base/lists"
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zonefile"
 	"geodns/internal/health"
 	"geodns/internal/steer"
 )
@@ -13,10 +16,29 @@ import (
 // Promote makes this server the primary of fleet.servers.
 func (rc *roleCommands) Promote(o control.PromoteRequest) (control.Promotion, error) {
 	moves := rc.forecastMoves()
+	local := rc.listLocalDrains()
 	p, err := rc.Member.Promote(o)
 	p.Moves = moves
+	p.LocalDrains = local
 	p.Alone = rc.Member.Role().HearsNoOther()
 	return p, err
+}
+
+// listLocalDrains returns the names of the drains that a promotion would spread, although no command has asked for that.
+func (rc *roleCommands) listLocalDrains() (names []string) {
+	if rc.Settings.Config().Fleet.Leads {
+		return nil
+	}
+	isMembers := func(zone string) bool { return rc.Settings.FromMembers(zonefile.Apex(zone)) }
+	for _, d := range rc.Conditions.LocalDrains() {
+		if d.Isolated || d.Waits() || d.Over(time.Now()) {
+			continue
+		}
+		if slices.ContainsFunc(rc.Conditions.Declaring(d.Zone, d.Name), isMembers) {
+			names = lists.AppendNew(names, d.Name)
+		}
+	}
+	return names
 }
 
 // forecastMoves returns the failovers that stay where they are only because this server is not the primary.

@@ -91,4 +91,7 @@ func TestLocalDrainStaysLocal(t *testing.T) {
 	if err := errors.Join(p.lon.Expect(webName, bothWebNodes), p.nyc.Expect(webName, otherWebNode)); err != nil {
 		t.Error(err)
 	}
+	if out, _ := p.nyc.Run("promote", "--dry-run"); !strings.Contains(out, "local drains would apply to all servers: "+webNode) {
+		t.Errorf("promote --dry-run does not name the local drain:\n%s", out)
+	}
 }

@@ -89,7 +89,7 @@ func TestSurvivorsDrainAndUndrain(t *testing.T) {
 		}
 	}
 	if got := ns1.drains("192.0.2.18"); len(got) != 1 {
-		t.Errorf("the primary has %+v, want the drain that nobody cancelled", got)
+		t.Errorf("the primary has %+v, want the drain that was not cancelled", got)
 	}
 	ns3.says("undrain 192.0.2.1", "passed to the primary")
 	c.awaitAnswer("www", bothSites)

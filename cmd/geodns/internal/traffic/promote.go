@@ -108,6 +108,7 @@ func promotionText(w *term.Printer, stderr io.Writer, p *control.Promotion) {
 		line("first check the site of %s from outside: if only the link is cut, there will be two primaries", p.Former)
 	}
 	printMoves(w, p)
+	printLocalDrains(w, p)
 	if len(p.Unheard) > 0 && p.Kind == "takeover" {
 		line("not heard: %s; a server that returns saves its unreplicated changes in a file", strings.Join(p.Unheard, ", "))
 	} else if len(p.Unheard) > 0 {
@@ -150,6 +151,20 @@ func printMoves(w *term.Printer, p *control.Promotion) {
 		w.Remark(term.Yellow, fmt.Sprintf("%s %s from %s to %s, because %[3]s is not up as seen from here", m.Name, verb, m.From, m.To))
 	}
 	w.More(len(p.Moves)-humanize.MaxListed, "failovers")
+}
+
+func printLocalDrains(w *term.Printer, p *control.Promotion) {
+	if len(p.LocalDrains) == 0 {
+		return
+	}
+	verb := "now apply"
+	undrain := control.OnPrimary().CommandOn("undrain", p.LocalDrains[0])
+	if p.DryRun {
+		verb = "would apply"
+		undrain += " --local"
+	}
+	names := humanize.List(p.LocalDrains, humanize.MaxListed)
+	w.Remark(term.Yellow, fmt.Sprintf("this server's local drains %s to all servers: %s; to end one, run %s", verb, names, undrain))
 }
 
 func promotionHeadline(p *control.Promotion) string {
