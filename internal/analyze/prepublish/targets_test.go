@@ -61,6 +61,38 @@ func TestServiceLosesItsTarget(t *testing.T) {
 	}
 }
 
+func TestServiceGetsMistypedTarget(t *testing.T) {
+	const web1, site = "web1 A 192.0.2.1|", "www A 192.0.2.2|"
+	add := func(name, record string, isHeld bool) commit {
+		return editHub(name, web1+site, web1+site+record, "", isHeld)
+	}
+	for _, c := range []commit{
+		add("a site's first record", "www HTTPS 1 wbe1", true),
+		add("a site's alias", "www HTTPS 0 wbe1", true),
+		add("a good target", "www HTTPS 1 web1", false),
+		add("a target on another server", "www HTTPS 1 cdn.test.", false),
+		add("the owner itself", "www HTTPS 1 .", false),
+		add("no service", "www HTTPS 0 .", false),
+		add("an alias of another service record", "www HTTPS 0 pool|pool HTTPS 1 web1", false),
+		add("an IPv4 hint", "www HTTPS 1 web3 ipv4hint=192.0.2.3", false),
+		add("an IPv6 hint", "www HTTPS 1 web3 ipv6hint=2001:db8::3", false),
+		add("a new name", "new HTTPS 1 web3", false),
+		editHub("an edited record", web1+"_dns SVCB 1 web1 alpn=dot", web1+"_dns SVCB 1 wbe1 alpn=dot", "", true),
+		editHub("an edited alias", web1+"@ HTTPS 0 web1", web1+"@ HTTPS 0 wbe1", "", true),
+		editHub("a service that was dead", "_dns SVCB 1 web2 alpn=dot", "_dns SVCB 1 web3 alpn=dot", "", false),
+		{
+			name: "a target in another zone", before: tree{"example": web1, "a": site}, after: tree{"a": site + "www HTTPS 1 wbe1.example."},
+			held: "a", faulty: "a", says: "would leave www.a. without the target wbe1.example. (see a.zone:",
+		},
+		{
+			name: "a split copies a dead record", before: tree{"example": "lab A 192.0.2.2|lab HTTPS 1 gone"},
+			after: tree{"example": delegation, "lab.example": "@ A 192.0.2.2|@ HTTPS 1 gone.example."},
+		},
+	} {
+		t.Run(c.name, c.run)
+	}
+}
+
 func TestDNAMELosesItsTarget(t *testing.T) {
 	const db, mx, old = "db.lon A 192.0.2.1|", "mx.lon A 192.0.2.2|", "old DNAME lon.example.|"
 	for _, c := range []commit{

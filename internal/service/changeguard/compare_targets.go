@@ -278,6 +278,8 @@ func (c *comparison) isMistyped(p *link, is answer) bool {
 	case senderLink, relayLink:
 		isNewZone := c.Before.Named(p.apex) == nil
 		return lacksTarget && !isNewZone && !c.hasMoved(*p)
+	case serviceLink, serviceAliasLink:
+		return lacksTarget && c.divertsService(p)
 	}
 	return false
 }
@@ -296,6 +298,26 @@ func (c *comparison) replacesBetterAnswer(p *link, is answer) bool {
 		return was.content != nothing
 	}
 	return was.hasAddress()
+}
+
+// divertsService reports whether a new HTTPS or SVCB record sends the clients of a working name to its dead target.
+// A new name may wait for its target, as with a CNAME.
+func (c *comparison) divertsService(p *link) bool {
+	if !c.hadName(p.owner) {
+		return false
+	}
+	rr, _ := p.findIn(versionIn(c.After, p.apex))
+	if hasAddressHints(rr.Data) {
+		return false
+	}
+	home, _ := c.before.findAuthority(p.owner)
+	if _, isCopied := p.findIn(home); isCopied { // it moves between a parent and a subzone
+		return false
+	}
+	worked := c.before.resolve(p.owner).hasAddress()
+	old := home.Set(p.owner, p.rrType)
+	readTargets(home).each(p.owner, &old, func(target []byte) { worked = worked || c.before.serves(target, anyRecord) })
+	return worked
 }
 
 func (c *comparison) isMistypedAlias(p *link) bool {

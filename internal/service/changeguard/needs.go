@@ -94,6 +94,13 @@ func kindOfService(s *zone.RRset) linkKind {
 	return serviceLink
 }
 
+// hasAddressHints reports whether clients can use an HTTPS or SVCB record without its target's addresses (RFC 9460 7.3).
+func hasAddressHints(data []byte) bool {
+	const ipv4hint, ipv6hint = 4, 6
+	_, keys := wire.Service(data)
+	return wire.ServiceKey(keys, ipv4hint) != nil || wire.ServiceKey(keys, ipv6hint) != nil
+}
+
 func kindOfTerm(s *zone.RRset, target []byte) linkKind {
 	for data := range wire.Records(s.Records) {
 		record, _ := spf.Parse(data)
