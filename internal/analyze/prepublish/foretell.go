@@ -186,7 +186,7 @@ func (r *rehearsal) describePointers(results []zonedir.Result) map[wire.Domain]s
 	if kept.Put == nil {
 		return nil
 	}
-	return r.judge.DescribePointers(r.after.Snapshot().Zones.With(kept), lists.Map(kept.Put, (*snapshot.Served).Domain), r.Dir.Locate)
+	return r.judge.DescribePointers(r.after.Snapshot().Zones.With(kept), lists.Map(kept.Put, (*snapshot.Served).Domain), nil, r.Dir.Locate)
 }
 
 // listAffectedFiles returns the files that must be read. ok is false if a zone has left its file: only a scan of the whole

@@ -14,7 +14,10 @@ import (
 
 // DescribePointers says which names point into each of the zones whose removal is held, and which names its
 // delegation would hide. Each text continues a sentence about the missing file. zones still has those zones.
-func (j *Judge) DescribePointers(zones *snapshot.Table, leaving []wire.Domain, locate func(*publish.Record) string) map[wire.Domain]string {
+// refused has the zones whose files are refused, each with the removal whose confirmation applies that file, or "".
+func (j *Judge) DescribePointers(
+	zones *snapshot.Table, leaving []wire.Domain, refused map[wire.Domain]wire.Domain, locate func(*publish.Record) string,
+) map[wire.Domain]string {
 	if len(leaving) == 0 {
 		return nil
 	}
@@ -31,13 +34,13 @@ func (j *Judge) DescribePointers(zones *snapshot.Table, leaving []wire.Domain, l
 		case len(names) > 1:
 			texts[apex] = "; records of " + countNames(names) + " point into the zone"
 		}
-		texts[apex] += gone.describeLeftDelegation(apex, locate)
+		texts[apex] += gone.describeLeftDelegation(apex, refused, locate)
 	}
 	return texts
 }
 
 // describeLeftDelegation says which of a parent's records stay hidden by its delegation of a removed zone, or returns "".
-func (w *world) describeLeftDelegation(child wire.Domain, locate func(*publish.Record) string) string {
+func (w *world) describeLeftDelegation(child wire.Domain, refused map[wire.Domain]wire.Domain, locate func(*publish.Record) string) string {
 	parent, _ := w.findAuthority([]byte(child))
 	if parent == nil || w.findLameCut(parent, []byte(child)) != child {
 		return "" // the zone moves to other servers, or is not delegated
@@ -57,12 +60,21 @@ func (w *world) describeLeftDelegation(child wire.Domain, locate func(*publish.R
 	if len(names) > 1 {
 		victims = countNames(names)
 	}
-	text := "; the removal would leave " + victims + " without an answer, so first delete the zone's NS records from " + parent.Domain().String()
+	loss := "; the removal would leave " + victims + " without an answer"
+	advice := loss + ", so first delete the zone's NS records from " + parent.Domain().String()
 	delegation := parent.Set([]byte(child), wire.TypeNS)
-	if place := locate(&publish.Record{Zone: parent.Domain(), RR: delegation.AppendTo(nil, []byte(child))[0]}); place != "" {
-		text += " (see " + place + ")"
+	for _, rr := range delegation.AppendTo(nil, []byte(child)) {
+		if place := locate(&publish.Record{Zone: parent.Domain(), RR: rr}); place != "" {
+			return advice + " (see " + place + ")"
+		}
 	}
-	return text
+	switch awaited, isRefused := refused[parent.Domain()]; {
+	case !isRefused:
+		return advice // no file has them, so they come from an update or a rollback
+	case awaited == child:
+		return ""
+	}
+	return loss + " while the edit of " + parent.Domain().String() + " is not served"
 }
 
 // listPointing returns the names of the zones that stay whose records point into one zone, sorted.

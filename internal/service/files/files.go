@@ -36,7 +36,9 @@ type Loader struct {
 	// Added is called with the new zones that have a manual failover, unless the scan was forced, or is the first.
 	Added func(zones []*snapshot.Served, before *snapshot.Table)
 	// DescribePointers is the method of changeguard.Judge.
-	DescribePointers func(zones *snapshot.Table, leaving []wire.Domain, locate func(*publish.Record) string) map[wire.Domain]string
+	DescribePointers func(
+		zones *snapshot.Table, leaving []wire.Domain, refused map[wire.Domain]wire.Domain, locate func(*publish.Record) string,
+	) map[wire.Domain]string
 	// GaveUp is called when a held file has replaced a version whose file was in no commit. It may be nil.
 	GaveUp func(was, is *zone.Zone)
 	// SaveRemoved writes the last version of a removed zone to a file.

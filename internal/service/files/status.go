@@ -9,6 +9,7 @@ import (
 
 	"geodns/internal/base/humanize"
 	"geodns/internal/base/lists"
+	"geodns/internal/change/publish"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/control"
 	"geodns/internal/dns/wire"
@@ -126,7 +127,7 @@ func (ld *Loader) cacheBroken(results []zonedir.Result) {
 		}
 		refused := lists.Filter(ld.Dir.States(), func(s zonedir.State) bool { return !s.Broken.IsZero() })
 		slices.SortStableFunc(refused, func(a, b zonedir.State) int { return cmp.Compare(rankRefusal(&a), rankRefusal(&b)) })
-		pointers := ld.DescribePointers(ld.Snapshot.Load().Zones, listMissing(refused), ld.Dir.Locate)
+		pointers := ld.DescribePointers(ld.Snapshot.Load().Zones, listMissing(refused), findAwaitedRemovals(refused, needs), ld.Dir.Locate)
 		for _, s := range refused {
 			z := ld.ZoneOf(&s)
 			if s.Missing { // other zones change while the removal is held
@@ -148,6 +149,27 @@ func listMissing(states []zonedir.State) (apexes []wire.Domain) {
 		}
 	}
 	return apexes
+}
+
+// findAwaitedRemovals returns the zones of some refused files, each with the removal whose confirmation is all that it needs, or "".
+func findAwaitedRemovals(refused []zonedir.State, needs map[string][]wire.Domain) map[wire.Domain]wire.Domain {
+	awaited := map[wire.Domain]wire.Domain{}
+	for i := range refused {
+		awaited[zonefile.Apex(refused[i].Zone)] = ""
+	}
+	isRefused := func(apex wire.Domain) bool {
+		_, found := awaited[apex]
+		return found
+	}
+	for _, s := range refused {
+		obstacles := lists.Filter(needs[s.File], isRefused)
+		slices.Sort(obstacles)
+		obstacles = slices.Compact(obstacles)
+		if len(obstacles) == 1 && s.Confirm == publish.ConfirmCommand(obstacles[0].String()) {
+			awaited[zonefile.Apex(s.Zone)] = obstacles[0]
+		}
+	}
+	return awaited
 }
 
 // rankRefusal puts the causes before the files that may only wait for them.

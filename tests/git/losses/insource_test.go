@@ -85,3 +85,29 @@ func TestHeldRemovalNamesForgottenDelegation(t *testing.T) {
 		s.expect("db."+lab, address)
 	})
 }
+
+// The signed parent keeps serving the NS records that its file no longer has.
+func TestHeldRemovalFollowsDeletedDelegation(t *testing.T) {
+	eachRoute(t, func(s *site) {
+		s.Clone.Set("zone: {example.org: {dnssec: on}}")
+		s.write(hub, "lab NS ns1")
+		s.write(lab, "db A "+address)
+	}, func(s *site) {
+		s.write(hub, "lab NS ns1", "db.lab A "+address)
+		_ = s.apply(lab)
+		s.expectStatus("first delete the zone's NS records from example.org.")
+
+		s.write(hub, "db.lab A "+address, "typo A 192.0.2.300")
+		_ = s.apply()
+		s.expectStatus("the removal would leave db.lab.example.org. without an answer while the edit of example.org. is not served")
+
+		s.write(hub, "db.lab A "+address)
+		_ = s.apply()
+		s.expectStatus("apply both changes with geodns zone reload lab.example.org. --force")
+		if status, _ := s.server.Get("status"); strings.Contains(string(status), "without an answer") {
+			s.Errorf("the status warns of a loss, although only the confirmation remains:\n%s", status)
+		}
+		s.server.MustRun("zone", "reload", lab, "--force")
+		s.expect("db."+lab, address)
+	})
+}
