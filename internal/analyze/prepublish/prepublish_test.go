@@ -61,6 +61,7 @@ func serveWith(t *testing.T, cfg *config.Config, keys publish.Keyring) *rig {
 		Rankings: g.Rankings(), Rules: s, Judge: r.judge, Keyring: keys,
 	})
 	p.Dir.Configure(cfg)
+	p.Dir.CompareWithAccepted = p.Publisher.CompareWithAccepted
 	p.Dir.Accept = func(list []*zonedir.Result, rest publish.Rest) {
 		for _, file := range list {
 			file.Gate = r.gate

@@ -9,6 +9,7 @@ import (
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zone"
+	"geodns/internal/steer/snapshot"
 )
 
 // FileLoss compares a zone file with an earlier one. Generated records do not count.
@@ -16,6 +17,8 @@ type FileLoss struct {
 	// Had is the size of the earlier file, and Lost how many of its records are gone. A record that another of its
 	// name and type replaces is not lost.
 	Had, Lost int
+	// Moved counts the records that a subzone has instead. They are not lost either.
+	Moved int
 	// Ignored counts the DNSSEC records of the new file that geodns replaces by its own.
 	Ignored int
 	// Names has the names that lose records, sorted.
@@ -23,7 +26,8 @@ type FileLoss struct {
 }
 
 // CompareWithAccepted compares a file with the zone's last accepted one. It returns false if that cannot be read.
-func (p *Publisher) CompareWithAccepted(c Change) (loss FileLoss, known bool) {
+// others is Checked.Others, or nil.
+func (p *Publisher) CompareWithAccepted(c Change, others func() *snapshot.Table) (loss FileLoss, known bool) {
 	defer p.locks.lock(c.Apex)()
 	d := p.draftOf(c)
 	d.kept, _ = p.Storage.storedState(d.apex)
@@ -35,7 +39,7 @@ func (p *Publisher) CompareWithAccepted(c Change) (loss FileLoss, known bool) {
 	if file, err := p.Storage.loadBaseline(z); err == nil {
 		z = file
 	}
-	loss = compareFiles(z, c.Zone)
+	loss = p.CompareFiles(z, c.Zone, others)
 	if d.kept.baseline.rewound != 0 {
 		loss.Had = math.MaxInt32 // a rollback has undone edits of that file
 	}
@@ -47,8 +51,8 @@ func (p *Publisher) CompareWithAccepted(c Change) (loss FileLoss, known bool) {
 	return loss, true
 }
 
-// compareFiles returns what after lacks. before may also be a version that was made from a file.
-func compareFiles(before, after *zone.Zone) FileLoss {
+// CompareFiles returns what after lacks. before may also be a version that was made from a file. others is Checked.Others, or nil.
+func (p *Publisher) CompareFiles(before, after *zone.Zone, others func() *snapshot.Table) FileLoss {
 	type rrset struct {
 		owner string
 		kind  uint16
@@ -64,6 +68,11 @@ func compareFiles(before, after *zone.Zone) FileLoss {
 	loss := FileLoss{Had: CountAuthored(before)}
 	names := map[string]bool{}
 	for set, n := range losses {
+		if n > 0 && others != nil {
+			moved := min(n, p.countInSubzone(others(), before, []byte(set.owner), set.kind))
+			loss.Moved += moved
+			n -= moved
+		}
 		if n > 0 {
 			loss.Lost += n
 			names[wire.NameString([]byte(set.owner))] = true
@@ -71,6 +80,23 @@ func compareFiles(before, after *zone.Zone) FileLoss {
 	}
 	loss.Names = slices.Sorted(maps.Keys(names))
 	return loss
+}
+
+// countInSubzone returns how many records a subzone gives to all of a parent's clients in place of one of its RRsets.
+func (p *Publisher) countInSubzone(zones *snapshot.Table, parent *zone.Zone, owner []byte, t wire.Type) int {
+	var name wire.Name
+	if !name.Set(owner) || parent.Lookup(&name).Kind != zone.Exact {
+		return 0 // a subzone does not replace its delegation or its glue
+	}
+	child, _ := zones.Find(&name, false)
+	if child == nil || child.Zone == nil || child.Domain() == parent.Domain() {
+		return 0
+	}
+	if !p.o.Rules.ZoneSettings(child.Domain()).Access.Covers(p.o.Rules.ZoneSettings(parent.Domain()).Access) {
+		return 0
+	}
+	set := child.Zone.Set(owner, t)
+	return set.Count()
 }
 
 // CountAuthored returns how many records a file needs for z, including the SOA.

@@ -93,6 +93,7 @@ func (p *Publisher) reviewFiles(drafts []*draft, contents map[wire.Domain]*zone.
 		if !d.isValid(c) {
 			continue
 		}
+		c.Others = others
 		after := Candidate{d.zone, cmp.Or(d.program, c.Steering), others, p.compiler(contents)}
 		x := &Proposal{Kind: KindFile, After: after, Former: former, Served: before, By: []string{d.file.By}, Gate: d.file.Gate, Rest: rest}
 		if z := replaced[i]; z != nil {

@@ -85,6 +85,7 @@ func (r *Result) judge(c *publish.Checked) {
 		}
 		r.Steering, r.Served = c.Steering, c.Served
 		r.reviewed = c.Reviewed
+		r.others = c.Others
 		if r.Risk, _ = errors.AsType[*publish.RiskError](c.Risk); r.Risk != nil {
 			r.Needs = append(r.Needs, r.Risk.Awaits...)
 		}

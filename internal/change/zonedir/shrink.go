@@ -26,11 +26,14 @@ func (s *scan) compare(f *file, r *reading) {
 	if estimated {
 		included = s.EstimateIncluded(&r.Result)
 	}
-	decision, names := s.JudgeSize(&r.Result, f.records, included)
+	decision, actual := s.JudgeSize(&r.Result, f.records, included)
 	if len(decision.Losses) == 0 {
 		return
 	}
 	loss := decision.Losses[0]
+	if loss.Name == r.File { // the limit applies to the balance, but the names are those of all lost records
+		loss.Count = max(min(loss.Count, loss.Had-actual.Lost), 0)
+	}
 	text := loss.String()
 	if loss.Name != r.File && estimated {
 		text += ", probably of the included file " + loss.Name
@@ -38,8 +41,8 @@ func (s *scan) compare(f *file, r *reading) {
 		text += " of the included file " + loss.Name
 	}
 	text += fmt.Sprintf(" (more than %d percent)", s.ShrinkLimit)
-	if len(names) > 0 {
-		text += ", at " + humanize.List(names, 3)
+	if len(actual.Names) > 0 {
+		text += ", at " + humanize.List(actual.Names, 3)
 	}
 	if !decision.Refused {
 		r.Warn("shrink-limit", "the new version removes "+text, "if that is not intended, undo the edit or revert the commit")
@@ -56,22 +59,22 @@ func (s *scan) compare(f *file, r *reading) {
 }
 
 // JudgeSize compares a file with the accepted one, which had at most the given sizes (see zonefile.Stats). It also
-// returns the names that lose records, if it knows them.
-func (d *Dir) JudgeSize(r *Result, records int, included map[string]int) (decision riskychange.Decision, names []string) {
+// returns which records are lost, if it knows that.
+func (d *Dir) JudgeSize(r *Result, records int, included map[string]int) (decision riskychange.Decision, loss publish.FileLoss) {
 	zone := r.Apex.String()
 	var c riskychange.Change
 	c.Before.Sizes = guarded(listSizes(zone, r.File, max(records, r.Replaces), included))
 	c.After.Sizes = listSizes(zone, r.File, r.Stats.Records, r.Stats.Included)
 	decision = riskychange.Decide(c, d.policy())
 	if len(decision.Losses) == 0 || d.CompareWithAccepted == nil {
-		return decision, nil
+		return decision, loss
 	}
-	loss, known := d.CompareWithAccepted(r.Change())
+	loss, known := d.CompareWithAccepted(r.Change(), r.others)
 	if !known {
 		loss.Had = records // without the records, an include's size proves no loss
 	}
 	loss.Had = max(loss.Had, r.Replaces)
-	return riskychange.Decide(recount(decision.Losses, loss), d.policy()), loss.Names
+	return riskychange.Decide(recount(decision.Losses, loss), d.policy()), loss
 }
 
 // recount returns the change that remains of a zone's suspected losses, once its records have been compared.
@@ -82,7 +85,7 @@ func recount(suspected []riskychange.Loss, actual publish.FileLoss) (c riskychan
 			before.Count = min(l.Had, l.Count+actual.Lost) // the others have moved
 		} else {
 			before.Count = min(l.Had, actual.Had)
-			after.Count -= actual.Ignored
+			after.Count += actual.Moved - actual.Ignored
 		}
 		c.Before.Sizes = append(c.Before.Sizes, before)
 		c.After.Sizes = append(c.After.Sizes, after)

@@ -91,7 +91,7 @@ type Dir struct {
 	// EstimateIncluded, if not nil, stands in for the sizes of a file's includes until this Dir has accepted a version of it.
 	EstimateIncluded func(*Result) map[string]int
 	// CompareWithAccepted, if not nil, is the Publisher's method. Without it, sizes alone decide.
-	CompareWithAccepted func(publish.Change) (publish.FileLoss, bool)
+	CompareWithAccepted func(publish.Change, func() *snapshot.Table) (publish.FileLoss, bool)
 
 	// Finder decides which files are zone files.
 	Finder *Finder
@@ -247,9 +247,10 @@ type Result struct {
 	Stats    zonefile.Stats
 	Took     time.Duration
 
-	reviewed  bool // see publish.Checked
-	knockOn   bool // see State
-	onlyWaits bool // it was not refused until another file was
+	others    func() *snapshot.Table // see publish.Checked
+	reviewed  bool                   // see publish.Checked
+	knockOn   bool                   // see State
+	onlyWaits bool                   // it was not refused until another file was
 }
 
 // Broken reports whether the file failed to load. A deleted file (Gone) is not broken.

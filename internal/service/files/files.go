@@ -106,7 +106,9 @@ func New(
 	ld.broken.Store(&brokenFiles{list: []control.Zone{}})
 	ld.Dir.Accept, ld.Dir.Dependants = ld.accept, ld.replicatedDependents
 	ld.Dir.EstimateIncluded = ld.estimateIncluded
-	ld.Dir.CompareWithAccepted = func(c publish.Change) (publish.FileLoss, bool) { return ld.Publisher.CompareWithAccepted(c) }
+	ld.Dir.CompareWithAccepted = func(c publish.Change, others func() *snapshot.Table) (publish.FileLoss, bool) {
+		return ld.Publisher.CompareWithAccepted(c, others)
+	}
 	ld.Dir.NeedsNoFile = func(apex wire.Domain) bool {
 		isLeftOut := ld.Serving.Load() && ld.Snapshot.Load().Zones.Named(apex) == nil // its file was held at a promotion
 		return isLeftOut || ld.Settings.Zones().Lists(apex) || sec.Catalogued(apex)

@@ -196,6 +196,23 @@ func TestHeldSubzoneLeavesParentAnswering(t *testing.T) {
 	})
 }
 
+func TestLargeSplitNeedsNoConfirmation(t *testing.T) {
+	const hosts = "$GENERATE 1-20 h$." + lab + ". A " + address
+	eachRoute(t, func(s *site) { s.write(hub, hosts) }, func(s *site) {
+		s.write(hub, "lab NS ns1", "new A "+address)
+		s.write(lab, hosts, "h1 MX 10 gone")
+		_ = s.apply()
+		s.expectStatus("first correct lab.example.org.")
+		s.expect("h20."+lab, address, "new."+hub, "NXDOMAIN")
+
+		s.write(lab, hosts)
+		if err := s.apply(); err != nil {
+			s.Fatal(err)
+		}
+		s.expect("h20."+lab, address, "new."+hub, address)
+	})
+}
+
 func TestMergeIsAppliedWhole(t *testing.T) {
 	eachRoute(t, func(s *site) {
 		s.Clone.Set("zone: {example.org: {dnssec: on}}")
