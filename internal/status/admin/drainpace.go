@@ -3,6 +3,7 @@ package admin
 import (
 	"maps"
 	"time"
+	"weak"
 
 	"geodns/internal/status/overview"
 	"geodns/internal/steer/snapshot"
@@ -13,7 +14,7 @@ type drainPace struct {
 	// serials is the digest of the previous round.
 	serials uint64
 	// surveyed, reports and at describe the last survey.
-	surveyed *snapshot.Snapshot
+	surveyed weak.Pointer[snapshot.Snapshot] // must not keep old zones in memory
 	reports  map[string]overview.DrainReport
 	at       time.Time
 	// steady is true if the last survey found the same as the one before it.
@@ -26,7 +27,7 @@ type drainPace struct {
 func (p *drainPace) isDue(now time.Time, snap *snapshot.Snapshot, serials uint64) bool {
 	zonesArrive := serials != p.serials // the result would be out of date at once
 	p.serials = serials
-	mayHaveNews := snap != p.surveyed || !p.steady
+	mayHaveNews := snap != p.surveyed.Value() || !p.steady
 	return !now.Before(p.renewal) || (mayHaveNews && !zonesArrive)
 }
 
@@ -37,7 +38,7 @@ func (p *drainPace) note(snap *snapshot.Snapshot, reports map[string]overview.Dr
 		postponed := passed + time.Duration(now.CachedMillis-before.CachedMillis)*time.Millisecond
 		return before.Needed == now.Needed && postponed < time.Second
 	})
-	p.surveyed = snap
+	p.surveyed = weak.Make(snap)
 	p.reports = maps.Clone(reports)
 	p.at = at
 	p.renewal = at.Add(min(maxRest, restFactor*took))
