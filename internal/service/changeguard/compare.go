@@ -47,7 +47,7 @@ const (
 	hiddenName      lossKind = iota // a child would lack a record that its parent's file has
 	lameDelegation                  // a parent delegates its records to this server, which has no such zone
 	foreignDS                       // a parent keeps the DS of a new zone's former signer
-	handedOver                      // a parent gives names to a new zone that is held
+	handedOver                      // a parent gives names to a zone that is held, and is new or still private
 	undelegated                     // a signed parent does not delegate a served zone
 	lostTarget                      // a record stays, but its target has nothing for it
 	lostToOutsiders                 // a record stays, but only a private zone has its target
@@ -85,6 +85,7 @@ func findLosses(o *publish.Outcome, before *world, inbound *links[pointer]) []lo
 		seenRedirects: map[redirect]bool{},
 		additions:     newAdditions(func() *snapshot.Table { return o.Before }, o.Additions),
 	}
+	c.before.held = c.held
 	c.after = c.buildAfter()
 	for _, apex := range o.Changed {
 		z, old := versionIn(c.after.zones, apex), versionIn(o.Before, apex)
@@ -105,9 +106,7 @@ func findLosses(o *publish.Outcome, before *world, inbound *links[pointer]) []lo
 	}
 	c.compareNewParents()
 	for _, apex := range o.Held {
-		if c.after.awaited[apex] {
-			c.compareHandedNames(apex)
-		}
+		c.compareHandedNames(apex)
 	}
 	slices.SortFunc(c.losses, compareLosses)
 	return c.losses

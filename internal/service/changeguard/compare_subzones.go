@@ -147,10 +147,17 @@ func (c *comparison) compareHidden(child wire.Domain, parent *zone.Zone, owner [
 	c.add(l)
 }
 
-// compareHandedNames judges the names that a parent gives to a new zone that is held.
+// compareHandedNames judges the names that a parent gives to a held zone, if that cannot answer its clients yet.
 func (c *comparison) compareHandedNames(child wire.Domain) {
-	parent, _ := c.after.findAuthority([]byte(child))
+	above := wire.Parent([]byte(child))
+	if above == nil {
+		return
+	}
+	parent, _ := c.after.findAuthority(above)
 	if parent == nil || !c.changed[parent.Domain()] {
+		return
+	}
+	if !c.after.awaited[child] && !c.after.awaitsOpening(child, parent.Domain()) {
 		return
 	}
 	was := versionIn(c.Before, parent.Domain())

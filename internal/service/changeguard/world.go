@@ -17,13 +17,15 @@ import (
 // maxAliasDepth bounds the stack. Only a file that is refused anyway has a longer chain.
 const maxAliasDepth = 100
 
-// world is one set of zones, as clients would find it. Every world has the settings in force, which cannot be held.
+// world is one set of zones, as clients would find it. Every world has the settings in force.
 type world struct {
 	zones  *snapshot.Table
 	config *config.Config
 	rules  *settings.Zones
 	// hasKeys is as in Judge.
 	hasKeys func(wire.Domain) bool
+	// held has the zones that keep their served version, and with it their query-allow.
+	held map[wire.Domain]bool
 	// awaited has the new zones whose files are held.
 	awaited map[wire.Domain]bool
 	// aliases has the answer of each ALIAS that was followed, by owner.
@@ -296,7 +298,20 @@ func (w *world) resolveTarget(p *link) answer {
 
 // covers reports whether all clients of one zone (other) may query a zone.
 func (w *world) covers(apex, other wire.Domain) bool {
+	return w.isMeantToCover(apex, other) && !w.awaitsOpening(apex, other)
+}
+
+func (w *world) isMeantToCover(apex, other wire.Domain) bool {
 	return w.rules.Zone(apex).Access.Covers(w.rules.Zone(other).Access)
+}
+
+// awaitsOpening reports whether a held zone still shuts out some clients of another, although the settings admit them.
+func (w *world) awaitsOpening(apex, other wire.Domain) bool {
+	if !w.held[apex] {
+		return false
+	}
+	s := w.zones.Named(apex)
+	return s != nil && w.isMeantToCover(apex, other) && !s.Access.Covers(w.rules.Zone(other).Access)
 }
 
 // offer is something that a name gives to clients.

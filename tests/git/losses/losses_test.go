@@ -213,6 +213,25 @@ func TestLargeSplitNeedsNoConfirmation(t *testing.T) {
 	})
 }
 
+// Outsiders get the parent's records until someone confirms that the subzone is public.
+func TestParentWaitsForOpeningOfSubzone(t *testing.T) {
+	eachRoute(t, func(s *site) {
+		s.Clone.Set("zone: {lab.example.org: {query-allow: [192.168.0.0/16]}}")
+		s.write(hub, "db.lab A "+address)
+		s.write(lab, "db A "+address)
+	}, func(s *site) {
+		s.expect("db."+lab, address)
+		s.Clone.Set("zone:")
+		s.write(hub, "lab NS ns1", "new A "+address)
+		_ = s.apply()
+		s.expectStatus("while lab.example.org. is held")
+		s.expect("db."+lab, address, "new."+hub, "NXDOMAIN")
+
+		s.server.MustRun("zone", "reload", lab, "--force")
+		s.expect("db."+lab, address, "new."+hub, address)
+	})
+}
+
 func TestMergeIsAppliedWhole(t *testing.T) {
 	eachRoute(t, func(s *site) {
 		s.Clone.Set("zone: {example.org: {dnssec: on}}")
