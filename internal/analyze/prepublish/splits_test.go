@@ -20,9 +20,10 @@ func TestShrinkLimitSparesRecordsThatMoveToSubzone(t *testing.T) {
 		split("a subzone that is held", "", delegation, inChild+"|h1 MX 10 gone", "example lab.example", "lab.example", "first correct lab.example."),
 		split("a private subzone", private, "", inChild, "example", "", "would remove 30 of 35 records"),
 		{name: "the subzone has arrived first", before: tree{"example": inParent, "lab.example": inChild}, after: tree{"example": delegation}},
+		{name: "the delegation has arrived first", before: tree{"example": delegation + "|" + inParent, "lab.example": inChild}, after: tree{"example": delegation}},
 		{
-			name: "a file of glue is cut off", before: tree{"example": delegation + "|" + inParent, "lab.example": inChild},
-			after: tree{"example": delegation}, held: "example",
+			name: "a split of ALIASes", before: tree{"example": "$GENERATE 1-30 h$.lab ALIAS www.example."},
+			after: tree{"example": delegation, "lab.example": "$GENERATE 1-30 h$ ALIAS www.example."},
 		},
 		{
 			name: "the count leaves out what is added", before: tree{"example": inParent}, after: tree{"example": "x TXT y|y TXT z"},

@@ -85,18 +85,26 @@ func (p *Publisher) CompareFiles(before, after *zone.Zone, others func() *snapsh
 // countInSubzone returns how many records a subzone gives to all of a parent's clients in place of one of its RRsets.
 func (p *Publisher) countInSubzone(zones *snapshot.Table, parent *zone.Zone, owner []byte, t wire.Type) int {
 	var name wire.Name
-	if !name.Set(owner) || parent.Lookup(&name).Kind != zone.Exact {
-		return 0 // a subzone does not replace its delegation or its glue
+	if !name.Set(owner) {
+		return 0
 	}
 	child, _ := zones.Find(&name, false)
-	if child == nil || child.Zone == nil || child.Domain() == parent.Domain() {
+	if child == nil || child.Zone == nil || len(child.Apex()) <= len(parent.Apex()) {
 		return 0
+	}
+	if t == wire.TypeNS && child.Domain() == wire.Domain(owner) {
+		return 0 // a subzone does not replace its delegation
 	}
 	if !p.o.Rules.ZoneSettings(child.Domain()).Access.Covers(p.o.Rules.ZoneSettings(parent.Domain()).Access) {
 		return 0
 	}
 	set := child.Zone.Set(owner, t)
-	return set.Count()
+	count := set.Count()
+	if declaration := alias.DeclaredAt(child.Zone, owner); declaration != nil && t == wire.TypeTXT {
+		aliases := child.Zone.Set(declaration, t)
+		count += aliases.Count()
+	}
+	return count
 }
 
 // CountAuthored returns how many records a file needs for z, including the SOA.

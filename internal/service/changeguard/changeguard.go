@@ -96,7 +96,7 @@ func (j *Judge) Review(p *publish.Proposal) (served func(), err error) {
 	}
 	policy := j.policyFor(p)
 	decision := riskychange.Decide(c, policy)
-	if p.Kind == publish.KindFile && len(decision.Losses) > 0 { // only then is it worth comparing the records
+	if p.Kind != publish.KindUpdate && len(decision.Losses) > 0 { // only then is it worth comparing the records
 		c.After.Sizes = records(size + j.Publisher.CompareFiles(p.Before.Zone, p.After.Zone, p.After.Others).Moved)
 		decision = riskychange.Decide(c, policy)
 	}
