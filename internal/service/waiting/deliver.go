@@ -24,9 +24,7 @@ const (
 	checkEvery = 250 * time.Millisecond
 	// The pause between two deliveries to one primary doubles from firstPause to longestPause.
 	firstPause   = 2 * time.Second
-	longestPause = time.Minute
-	// settleFor is how long a refused drain is repeated. After a cut, the primary still finds the other sites down.
-	settleFor = 25 * time.Second
+	longestPause = 20 * time.Second
 	// minLead is the least time before its start that a drain is relayed as scheduled. The primary refuses a start in the past.
 	minLead = 5 * time.Second
 	// undrainRounds is how many undrains a name can need: for active drains, for those of single names, and for scheduled ones.
@@ -210,8 +208,8 @@ func (q *Queue) deliverDrain(ctx context.Context, d health.Drain, term uint64) e
 		q.keepLocal(d, "the primary refused it: "+humanize.Text(err.Error()))
 	case err != nil:
 		return err
-	case result.Refused && time.Since(q.outcomes.noteRefused(d)) < settleFor:
-		// The next delivery tries again.
+	case result.Refused && slices.ContainsFunc(result.Changed, isLostToFailure):
+		q.outcomes.notePostponed(d) // after a cut, the primary finds the other sites down until they have passed enough probes
 	case result.Refused:
 		q.keepLocal(d, "the primary refused it, because "+humanize.Count(result.Lost, "name")+" would have no live nodes left")
 	default:
@@ -219,6 +217,12 @@ func (q *Queue) deliverDrain(ctx context.Context, d health.Drain, term uint64) e
 		q.log.Info("waiting drain passed to the primary", "event", "waiting-drain-relayed", "name", d.Name, "zone", d.Zone)
 	}
 	return nil
+}
+
+// isLostToFailure reports whether a drain would empty a name that has a failed node, as opposed to only drained ones.
+func isLostToFailure(c control.NameChange) bool {
+	records := c.After.Records
+	return c.Lost && records.Live+records.Drained < records.All
 }
 
 func (q *Queue) keepLocal(d health.Drain, why string) {

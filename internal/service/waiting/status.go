@@ -18,12 +18,12 @@ import (
 // outcomes remembers what came of the deliveries. It is not stored: an undrain is safe to repeat, and the status
 // shows a drain even without the reason that it stays.
 type outcomes struct {
-	mu       sync.Mutex
-	accepted map[health.Cancellation]uint64 // the term of the primary that has carried it out
-	kept     map[health.Drain]string        // why a drain stays local
-	refused  map[health.Drain]time.Time     // when the primary first refused it
-	dropped  map[health.Cancellation]dropping
-	obstacle error // of the last delivery
+	mu        sync.Mutex
+	accepted  map[health.Cancellation]uint64 // the term of the primary that has carried it out
+	kept      map[health.Drain]string        // why a drain stays local
+	postponed map[health.Drain]bool          // refused by the primary for now
+	dropped   map[health.Cancellation]dropping
+	obstacle  error // of the last delivery
 }
 
 // dropping says why and when an undrain was given up.
@@ -46,14 +46,16 @@ func (o *outcomes) noteAccepted(group health.Cancellations, term uint64) {
 	}
 }
 
-// noteRefused returns when the primary first refused a drain.
-func (o *outcomes) noteRefused(d health.Drain) time.Time {
+func (o *outcomes) notePostponed(d health.Drain) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.refused[d].IsZero() {
-		o.refused[d] = time.Now()
-	}
-	return o.refused[d]
+	o.postponed[d] = true
+}
+
+func (o *outcomes) isPostponed(d health.Drain) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.postponed[d]
 }
 
 func (o *outcomes) noteKept(d health.Drain, why string) {
@@ -82,7 +84,7 @@ func (q *Queue) Problems() []problem.Problem {
 	o := &q.outcomes
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	list := slices.Concat(q.describeKept(), q.describeDropped())
+	list := slices.Concat(q.describeKept(), q.describeDropped(), q.describePostponed())
 	slices.SortFunc(list, func(a, b problem.Problem) int { return strings.Compare(a.Text, b.Text) })
 	return append(list, q.describeWaiting()...)
 }
@@ -99,7 +101,7 @@ func (q *Queue) describeWaiting() []problem.Problem {
 		}
 	}
 	for _, d := range w.Drains {
-		if d.Wait.Term == 0 {
+		if d.Wait.Term == 0 && !o.postponed[d] {
 			commands = lists.AppendNew(commands, "drain "+d.Name)
 		}
 	}
@@ -115,6 +117,22 @@ func (q *Queue) describeWaiting() []problem.Problem {
 		p.Text += " (the last attempt failed: " + o.obstacle.Error() + ")"
 	}
 	return []problem.Problem{p}
+}
+
+// describePostponed needs outcomes.mu.
+func (q *Queue) describePostponed() (list []problem.Problem) {
+	for d := range q.outcomes.postponed {
+		if !slices.Contains(q.conditions.Waiting().Drains, d) {
+			delete(q.outcomes.postponed, d)
+			continue
+		}
+		p := problem.Problem{
+			Code: problem.NotRelayed,
+			Text: "the primary refuses the drain of " + d.Name + " while it finds other nodes down, so the drain applies only on this server",
+		}
+		list = append(list, p.Advise("this server keeps trying; to cancel the drain, run", formatUndrain(&d, d.Zone, false)))
+	}
+	return list
 }
 
 // describeKept needs outcomes.mu.

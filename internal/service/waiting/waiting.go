@@ -12,6 +12,7 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -51,7 +52,7 @@ func New(log *slog.Logger, k *conditions.SnapshotKeeper, member interface{ Role(
 	q := &Queue{log: log, conditions: k, member: member, changed: due.NewSignal()}
 	q.outcomes.accepted = map[health.Cancellation]uint64{}
 	q.outcomes.kept = map[health.Drain]string{}
-	q.outcomes.refused = map[health.Drain]time.Time{}
+	q.outcomes.postponed = map[health.Drain]bool{}
 	q.outcomes.dropped = map[health.Cancellation]dropping{}
 	return q
 }
@@ -85,7 +86,47 @@ func (q *Queue) passInOrder(ctx context.Context, req control.RelayedRequest) (pr
 	if failure, ok := errors.AsType[*control.RelayError](q.deliver(ctx, false)); ok {
 		return "", res, &control.RelayError{Text: failure.Text, Unreachable: failure.Unreachable} // this command was not sent
 	}
-	return q.Relay.Pass(ctx, req)
+	withdrawn, isWithdrawn := q.withdraw(req)
+	primary, res, err = q.Relay.Pass(ctx, req)
+	if isWithdrawn && err == nil && res.Status == http.StatusBadRequest { // the primary has no such drain
+		res.Status = http.StatusOK
+		res.Body, err = json.Marshal(withdrawn)
+	}
+	return primary, res, err
+}
+
+// withdraw ends the postponed drains that an undrain is meant for, or they would reach the primary after it.
+func (q *Queue) withdraw(req control.RelayedRequest) (result control.DrainResult, found bool) {
+	q.delivering.Lock()
+	defer q.delivering.Unlock()
+	waiting := slices.DeleteFunc(q.conditions.Waiting().Drains, func(d health.Drain) bool { return !q.outcomes.isPostponed(d) })
+	var o control.UndrainRequest
+	if len(waiting) == 0 || req.URI != control.PathUndrain || json.Unmarshal(req.Body, &o) != nil {
+		return result, false
+	}
+	preview := o
+	preview.DryRun = true
+	result, _ = q.Commands.Undrain(preview) // after an error, it lists no drains
+	waiting = slices.DeleteFunc(waiting, func(d health.Drain) bool {
+		return !slices.ContainsFunc(result.Drains, func(chosen control.Drain) bool { return chosen.Waiting && isSame(chosen, &d) })
+	})
+	if len(waiting) == 0 {
+		return result, false
+	}
+	if !o.DryRun {
+		q.conditions.DropWaiting(conditions.Waiting{Drains: waiting})
+		q.log.Info("waiting drain cancelled", "event", "drain-cancelled", "name", waiting[0].Name, "zone", waiting[0].Zone)
+	}
+	result.Drains = slices.DeleteFunc(result.Drains, func(d control.Drain) bool { return !d.Waiting })
+	result.DryRun = o.DryRun
+	result.Primaries = nil // that would call the undrain local
+	result.Primary = ""
+	result.Withheld = nil
+	return result, true
+}
+
+func isSame(shown control.Drain, d *health.Drain) bool {
+	return shown.Name == d.Name && shown.Zone == d.Zone && shown.Owner == d.Owner && shown.From.Equal(d.From)
 }
 
 // actHere carries out a drain or undrain that has not reached the primary, or may not have.

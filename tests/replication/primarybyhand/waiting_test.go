@@ -126,6 +126,33 @@ func TestCutOffMemberOverrulesNothing(t *testing.T) {
 	c.awaitNothingWaits()
 }
 
+// After a cut, the primary finds the other sites down until they have passed enough probes.
+func TestRefusedDrainWaitsForRecovery(t *testing.T) {
+	const refusal = "the primary refuses the drain of s2 while it finds other nodes down"
+	c, ns1, _, ns3 := newCluster(t)
+	m := c.beginWithMailboxes("")
+	m.stopFirst()
+	c.awaitAnswer("imap", m.standby)
+	drainDuringCut := func() {
+		ns3.setLink(false)
+		ns3.says("drain s2 --force")
+		ns3.setLink(true)
+		c.awaitWarning(ns3, refusal)
+	}
+
+	drainDuringCut()
+	ns3.MustRun("undrain", "s2")
+	c.awaitNothingWaits()
+	if got := slices.Concat(ns1.drains("s2"), ns3.drains("s2")); len(got) > 0 {
+		t.Errorf("after the undrain, the drains are %+v, want none", got)
+	}
+
+	drainDuringCut()
+	c.fleet.ServeWeb(m.first)
+	c.awaitAnswer("imap", m.first)
+	c.awaitNothingWaits()
+}
+
 func TestPromotionAppliesWaitingCommands(t *testing.T) {
 	c, ns1, ns2, ns3 := newCluster(t)
 	c.begin()
