@@ -9,6 +9,7 @@ import (
 	"geodns/internal/base/humanize"
 	"geodns/internal/base/riskychange"
 	"geodns/internal/change/publish"
+	"geodns/internal/steer/snapshot"
 )
 
 // Sizes only raise a suspicion. A stored size includes generated records, and an included file also shrinks when
@@ -26,7 +27,7 @@ func (s *scan) compare(f *file, r *reading) {
 	if estimated {
 		included = s.EstimateIncluded(&r.Result)
 	}
-	decision, actual := s.JudgeSize(&r.Result, f.records, included)
+	decision, actual := s.JudgeSize(&r.Result, f.records, included, r.others)
 	if len(decision.Losses) == 0 {
 		return
 	}
@@ -59,8 +60,10 @@ func (s *scan) compare(f *file, r *reading) {
 }
 
 // JudgeSize compares a file with the accepted one, which had at most the given sizes (see zonefile.Stats). It also
-// returns which records are lost, if it knows that.
-func (d *Dir) JudgeSize(r *Result, records int, included map[string]int) (decision riskychange.Decision, loss publish.FileLoss) {
+// returns which records are lost, if it knows that. others is as publish.Checked.Others.
+func (d *Dir) JudgeSize(
+	r *Result, records int, included map[string]int, others func() *snapshot.Table,
+) (decision riskychange.Decision, loss publish.FileLoss) {
 	zone := r.Apex.String()
 	var c riskychange.Change
 	c.Before.Sizes = guarded(listSizes(zone, r.File, max(records, r.Replaces), included))
@@ -69,7 +72,7 @@ func (d *Dir) JudgeSize(r *Result, records int, included map[string]int) (decisi
 	if len(decision.Losses) == 0 || d.CompareWithAccepted == nil {
 		return decision, loss
 	}
-	loss, known := d.CompareWithAccepted(r.Change(), r.others)
+	loss, known := d.CompareWithAccepted(r.Change(), others)
 	if !known {
 		loss.Had = records // without the records, an include's size proves no loss
 	}

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"geodns/internal/base/humanize"
@@ -17,6 +18,7 @@ import (
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
+	"geodns/internal/steer/snapshot"
 )
 
 // The rules for files that delete records from dynamic updates, and for those that may fail to delete their own.
@@ -35,6 +37,7 @@ func (ld *Loader) acceptZones(list []*zonedir.Result, rest publish.Rest) {
 	if !ld.Serving.Load() {
 		ld.restoreHeld(slices.Concat(rest.Held, rest.Missing))
 	}
+	others := sync.OnceValue(func() *snapshot.Table { return ld.previewZones(list) })
 	for _, r := range list {
 		ld.accepting.Store(r.Apex, nil)
 		r.Reapply = ld.reapplying && !r.Released
@@ -48,7 +51,7 @@ func (ld *Loader) acceptZones(list []*zonedir.Result, rest publish.Rest) {
 		}
 		change := r.Change()
 		change.Confirmed = ld.confirming && !r.Released
-		if err := ld.Publisher.Admit(publish.KindFile, change, ld.holds(r)); err != nil {
+		if err := ld.Publisher.Admit(publish.KindFile, change, ld.holds(r, others)); err != nil {
 			if !errors.Is(err, publish.ErrFileHeld) {
 				r.Refuse(zonedir.RuleSerial, err.Error(), "")
 				r.Held = !errors.Is(err, publish.ErrHeld) // the zone has diverged

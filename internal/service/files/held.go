@@ -22,6 +22,7 @@ import (
 	"geodns/internal/dns/zonemd"
 	"geodns/internal/service/persist"
 	"geodns/internal/service/primary"
+	"geodns/internal/steer/snapshot"
 )
 
 // In fleet.servers only the primary loads files. A promoted server's checkout may be stale, so a file that
@@ -80,7 +81,7 @@ func (ld *Loader) Release() {
 }
 
 // holds reports whether a valid file must wait for the operator, and notes that.
-func (ld *Loader) holds(r *zonedir.Result) bool {
+func (ld *Loader) holds(r *zonedir.Result, others func() *snapshot.Table) bool {
 	if ld.Settings.Start.Fleet.Self == "" {
 		return false
 	}
@@ -98,7 +99,7 @@ func (ld *Loader) holds(r *zonedir.Result) bool {
 		ld.RolledBack(r.Apex) // perhaps by the former primary: rollbackWarning finds out
 	}
 	if why == heldDiffers {
-		shrinks := ld.exceedsShrinkLimit(r, ld.Publisher.Storage.FileRecords(served))
+		shrinks := ld.exceedsShrinkLimit(r, ld.Publisher.Storage.FileRecords(served), others)
 		ld.zones.Edit(r.Apex, func(z *zoneState) { z.shrinks = shrinks })
 	}
 	ld.noteHold(r.Apex, why)

@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"geodns/internal/change/zonedir"
+	"geodns/internal/steer/snapshot"
 )
 
 // After a restart or a takeover, the served zone shows how many records a file has lost, but not from which of its $INCLUDE
@@ -41,7 +42,18 @@ func (ld *Loader) estimateIncluded(r *zonedir.Result) map[string]int {
 }
 
 // exceedsShrinkLimit reports whether a held file would be refused for its size. had is that of the former primary's file.
-func (ld *Loader) exceedsShrinkLimit(r *zonedir.Result, had int) bool {
-	decision, _ := ld.Dir.JudgeSize(r, had, ld.estimateIncluded(r))
+func (ld *Loader) exceedsShrinkLimit(r *zonedir.Result, had int, others func() *snapshot.Table) bool {
+	decision, _ := ld.Dir.JudgeSize(r, had, ld.estimateIncluded(r), others)
 	return decision.Refused
+}
+
+// previewZones returns the zones that would be served if all files of a scan were accepted.
+func (ld *Loader) previewZones(read []*zonedir.Result) *snapshot.Table {
+	var c snapshot.Change
+	for _, r := range read {
+		if r.Zone != nil {
+			c.Put = append(c.Put, snapshot.Serve(r.Zone))
+		}
+	}
+	return ld.Snapshot.Load().Zones.With(c)
 }
