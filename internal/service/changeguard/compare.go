@@ -105,6 +105,7 @@ func findLosses(o *publish.Outcome, before *world, inbound *links[pointer]) []lo
 		c.compareTakenNames(apex, children)
 	}
 	c.compareNewParents()
+	c.compareMerges()
 	for _, apex := range o.Held {
 		c.compareHandedNames(apex)
 	}

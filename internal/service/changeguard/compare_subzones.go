@@ -147,14 +147,23 @@ func (c *comparison) compareHidden(child wire.Domain, parent *zone.Zone, owner [
 	c.add(l)
 }
 
-// compareHandedNames judges the names that a parent gives to a held zone, if that cannot answer its clients yet.
-func (c *comparison) compareHandedNames(child wire.Domain) {
+// findChangedParent returns the new version of the zone above another, or nil if that zone gets none.
+func (c *comparison) findChangedParent(child wire.Domain) *zone.Zone {
 	above := wire.Parent([]byte(child))
 	if above == nil {
-		return
+		return nil
 	}
 	parent, _ := c.after.findAuthority(above)
 	if parent == nil || !c.changed[parent.Domain()] {
+		return nil
+	}
+	return parent
+}
+
+// compareHandedNames judges the names that a parent gives to a held zone, if that cannot answer its clients yet.
+func (c *comparison) compareHandedNames(child wire.Domain) {
+	parent := c.findChangedParent(child)
+	if parent == nil {
 		return
 	}
 	if !c.after.awaited[child] && !c.after.awaitsOpening(child, parent.Domain()) {

@@ -226,7 +226,7 @@ func (c *comparison) isBeyondAuthor(p *link, is answer) bool {
 // losesTarget reports whether a target has less for a link that stays. isHalf is true if a held zone is involved.
 func (c *comparison) losesTarget(p *link, was, is answer, isHalf bool) bool {
 	if !c.wasHere(is.end) {
-		return false // the name moves in from another server, which may have lacked it too
+		return c.breaksByMovingIn(p, was, is)
 	}
 	switch {
 	case is.content == onlyIPv6:
@@ -241,6 +241,16 @@ func (c *comparison) losesTarget(p *link, was, is answer, isHalf bool) bool {
 		return was.content != nothing && is.content == nothing
 	}
 	return is.content < was.content
+}
+
+// breaksByMovingIn judges a target that another server has answered so far, and that may have been missing there too.
+// Only a new error of geodns check counts, and only in a subzone, whose clients move as soon as it is served.
+func (c *comparison) breaksByMovingIn(p *link, was, is answer) bool {
+	parent, _ := c.before.findAuthority(is.end)
+	if parent == nil || was.content != unknown || !p.kind.hasRule() {
+		return false
+	}
+	return is.content == nothing || (p.kind.needsAddress() && is.isAddressless())
 }
 
 // listVictims returns the names that suffer because a link's target has only some answer.

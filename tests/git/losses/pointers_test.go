@@ -98,6 +98,49 @@ func TestHeldRemovalListsPointers(t *testing.T) {
 	})
 }
 
+// Confirming the removal first would leave the parent's served delegation without a zone.
+func TestFaultyMergeIsCorrectedFirst(t *testing.T) {
+	t.Parallel()
+	s := startSite(t, "pull", func(s *site) {
+		s.Clone.Set("zone: {example.org: {dnssec: on}}")
+		s.write(hub, "lab NS ns1")
+		s.write(lab, "db A "+address)
+	})
+	s.write(hub, "db.lab A "+address, "lab MX 10 gone")
+	_ = s.apply(lab)
+	s.expectStatus("gone.example.org. does not exist")
+	if status, _ := s.server.Run("status"); strings.Contains(status, "first confirm") {
+		t.Errorf("the status advises an order that takes the subzone down:\n%s", status)
+	}
+}
+
+func TestLargeSplitIsLoadedAfterPromotion(t *testing.T) {
+	t.Parallel()
+	const hosts = "$GENERATE 1-20 h$." + lab + ". A " + address
+	f := harness.NewFleetOf(t, target, hub, 2, "")
+	s := &site{Fleet: f, T: t, route: "edit", server: f.Members[0]}
+	s.head = "ns1 A " + s.server.Addr + "\n"
+	f.Clone.MustShell("rm zones/*")
+	s.write(hub, hosts)
+	f.Copy(f.Members...)
+	for _, m := range f.Members {
+		m.Start()
+	}
+	s.promote()
+	next := &site{Fleet: f, T: t, server: f.Members[1], route: "edit"}
+	next.expect("h20."+lab, address)
+
+	s.server.Stop()
+	s.write(hub, "lab NS ns1")
+	s.write(lab, hosts)
+	f.Copy(next.server)
+	next.promote("--force")
+	next.expectStatus(`"zone-file-held"`)
+	if status, _ := next.server.Get("status"); strings.Contains(string(status), "held-file-shrinks") {
+		t.Errorf("the status reports a loss of records:\n%s", status)
+	}
+}
+
 // The new primary has never seen the subzone's file.
 func TestMergeStillWaitsAfterPromotion(t *testing.T) {
 	t.Parallel()
