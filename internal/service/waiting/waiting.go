@@ -86,22 +86,30 @@ func (q *Queue) passInOrder(ctx context.Context, req control.RelayedRequest) (pr
 	if failure, ok := errors.AsType[*control.RelayError](q.deliver(ctx, false)); ok {
 		return "", res, &control.RelayError{Text: failure.Text, Unreachable: failure.Unreachable} // this command was not sent
 	}
-	withdrawn, isWithdrawn := q.withdraw(req)
-	primary, res, err = q.Relay.Pass(ctx, req)
-	if isWithdrawn && err == nil && res.Status == http.StatusBadRequest { // the primary has no such drain
-		res.Status = http.StatusOK
-		res.Body, err = json.Marshal(withdrawn)
+	var o control.UndrainRequest
+	if req.URI != control.PathUndrain || json.Unmarshal(req.Body, &o) != nil {
+		return q.Relay.Pass(ctx, req)
 	}
-	return primary, res, err
+	withdrawn, found := q.withdraw(o)
+	if !found {
+		return q.Relay.Pass(ctx, req)
+	}
+	// Without an active drain, the primary would cancel a scheduled one.
+	preview, err := q.previewUndrain(ctx, o)
+	if err != nil || slices.ContainsFunc(preview.Drains, func(d control.Drain) bool { return d.Active }) {
+		return q.Relay.Pass(ctx, req)
+	}
+	res.Status = http.StatusOK
+	res.Body, err = json.Marshal(withdrawn)
+	return "", res, err
 }
 
 // withdraw ends the postponed drains that an undrain is meant for, or they would reach the primary after it.
-func (q *Queue) withdraw(req control.RelayedRequest) (result control.DrainResult, found bool) {
+func (q *Queue) withdraw(o control.UndrainRequest) (result control.DrainResult, found bool) {
 	q.delivering.Lock()
 	defer q.delivering.Unlock()
 	waiting := slices.DeleteFunc(q.conditions.Waiting().Drains, func(d health.Drain) bool { return !q.outcomes.isPostponed(d) })
-	var o control.UndrainRequest
-	if len(waiting) == 0 || req.URI != control.PathUndrain || json.Unmarshal(req.Body, &o) != nil {
+	if len(waiting) == 0 {
 		return result, false
 	}
 	preview := o

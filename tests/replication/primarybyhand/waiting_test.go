@@ -140,11 +140,12 @@ func TestRefusedDrainWaitsForRecovery(t *testing.T) {
 		c.awaitWarning(ns3, refusal)
 	}
 
+	ns1.MustRun("drain", "s2", "--at", time.Now().Add(48*time.Hour).Format(time.RFC3339), "--force")
 	drainDuringCut()
 	ns3.MustRun("undrain", "s2")
 	c.awaitNothingWaits()
-	if got := slices.Concat(ns1.drains("s2"), ns3.drains("s2")); len(got) > 0 {
-		t.Errorf("after the undrain, the drains are %+v, want none", got)
+	if got := ns1.drains("s2"); len(got) != 1 || got[0].Active {
+		t.Errorf("after the undrain, the primary has %+v, want only its scheduled drain", got)
 	}
 
 	drainDuringCut()
