@@ -18,7 +18,10 @@ func TestMergeIsJudgedWhole(t *testing.T) {
 	for _, c := range []commit{
 		merge("a customer's mail host moves up", withMail, merged, "", "or apply both changes"),
 		merge("a customer's mail host is forgotten", withMail, "db.lab A 192.0.2.9", "example", "would leave a. without the target mx.lab.example."),
+		merge("accepting the loss needs both commands", withMail, "db.lab A 192.0.2.9", "example", "and then confirm the removal of lab.example. at once"),
 		merge("the parent's CNAME loses its target", before.with("example", delegation+"|www CNAME db.lab"), "www CNAME db.lab", "example", "www.example."),
+		merge("a copied CNAME lacks its target", before.with("lab.example", hosts+"www CNAME db"), "www.lab CNAME db.lab", "example", "www.lab.example."),
+		merge("a dead CNAME is copied", before.with("lab.example", hosts+"www CNAME old"), merged+"www.lab CNAME old.lab", "", "or apply both changes"),
 		merge("a dead CNAME stays dead", before.with("a", "www CNAME old.lab.example."), merged, "", "or apply both changes"),
 		merge("a nested delegation moves up", withNested, merged+"eu.lab NS ns1|eu.lab NS ns2", "", "or apply both changes"),
 		merge("a nested delegation is forgotten", withNested, merged, "example", "add NS records for eu.lab.example. to example."),
@@ -41,6 +44,11 @@ func TestSubzoneMovesInWithoutTarget(t *testing.T) {
 		moveIn("a customer's mail host", "", "@ MX 10 mx.lab.example.", "@ A 192.0.2.1", both),
 		moveIn("an SPF record", "", `@ TXT "v=spf1 include:_spf.lab.example -all"`, "@ A 192.0.2.1", both),
 		moveIn("the targets move in too", "shop MX 10 mx.lab", `@ TXT "v=spf1 include:_spf.lab.example -all"`, `mx A 192.0.2.25|_spf TXT "v=spf1 -all"`, ""),
+		{
+			name: "a customer's edit beside a refused subzone", before: tree{"example": outside, "a": "@ MX 10 mx.lab.example.|@ A 192.0.2.1"},
+			after: tree{"lab.example": "mx A 192.0.2.25|x A 192.0.2.999", "a": "@ MX 10 mx.lab.example.|@ A 192.0.2.2"},
+			held:  "lab.example", faulty: "lab.example",
+		},
 		moveIn("a CNAME that may have been dead", "www CNAME old.lab", "", "@ A 192.0.2.1", ""),
 	} {
 		t.Run(c.name, c.run)

@@ -80,8 +80,12 @@ func (t *reconciler) planDepartures(away []string, readings []reading) (plan []d
 		if loses(f) {
 			d.apex = f.apex
 		}
+		parent, awaitsParent := t.refusedParents[name]
 		switch {
-		case d.apex == "", t.forces(name):
+		case d.apex == "":
+		case awaitsParent:
+			d.why, d.remedy = describeRefusedParent(d.apex, &parent)
+		case t.forces(name):
 		case undecided && t.scanned:
 			d.postponed = true
 		default:
@@ -104,8 +108,8 @@ func (t *reconciler) limit(away []string, readings []reading) (gone []string, re
 			t.postpone(d.name)
 			continue
 		}
-		f.stamps = nil // force a read as soon as the file reappears
-		if f.reported.what == missing {
+		f.stamps = nil                                       // force a read as soon as the file reappears
+		if f.reported.what == missing && !t.forces(d.name) { // a confirmation must say why it has failed
 			continue
 		}
 		f.reported = readResult{what: missing}

@@ -8,7 +8,7 @@ import (
 )
 
 // compareMerges judges each parent that ends the delegation of a zone whose removal is held, as if that were confirmed.
-// The confirmation would come too late for a correction: it removes the zone whatever becomes of the parent's file.
+// So the author learns of a forgotten name from geodns diff or the pull, and not only from the confirmation.
 func (c *comparison) compareMerges() {
 	children := map[wire.Domain]nameSet{} // by parent
 	for _, child := range c.Missing {
@@ -28,16 +28,15 @@ func (c *comparison) compareMerges() {
 	merged.after = c.after.with(snapshot.Change{Remove: c.Missing})
 	merged.undone = map[wire.Domain]*world{}
 	isMissing := setOf(c.Missing)
+	nested := merged.listNested(children)
 	for parent, subtrees := range children {
 		merged.losses = nil
 		merged.compareLinksBelow(parent, subtrees)
-		for s := range merged.after.zones.Each {
-			if subtrees.findAncestor(s.Apex()) != "" {
-				merged.compareChain(s.Domain())
-			}
+		for _, apex := range nested[parent] {
+			merged.compareChain(apex)
 		}
 		for _, l := range merged.losses {
-			if l.isNewRecord || isMissing[l.record.apex] {
+			if isMissing[l.record.apex] {
 				continue
 			}
 			l.blamed = []wire.Domain{parent}
@@ -46,6 +45,18 @@ func (c *comparison) compareMerges() {
 			c.losses = append(c.losses, l)
 		}
 	}
+}
+
+// listNested returns, by parent, the zones that stay below its leaving children.
+func (c *comparison) listNested(children map[wire.Domain]nameSet) map[wire.Domain][]wire.Domain {
+	nested := map[wire.Domain][]wire.Domain{}
+	for s := range c.after.zones.Each {
+		parent := closestZone(c.after.zones, wire.Parent(s.Apex()))
+		if parent != nil && children[parent.Domain()].findAncestor(s.Apex()) != "" {
+			nested[parent.Domain()] = append(nested[parent.Domain()], s.Domain())
+		}
+	}
+	return nested
 }
 
 // findMergingParent returns the changed zone that no longer delegates a child, or "".

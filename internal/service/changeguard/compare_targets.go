@@ -250,6 +250,9 @@ func (c *comparison) breaksByMovingIn(p *link, was, is answer) bool {
 	if parent == nil || was.content != unknown || !p.kind.hasRule() {
 		return false
 	}
+	if _, isHere := c.after.findAuthority(is.end); !isHere && !is.isLame {
+		return false // the subzone is held, so the other server goes on answering
+	}
 	return is.content == nothing || (p.kind.needsAddress() && is.isAddressless())
 }
 

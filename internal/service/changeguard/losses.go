@@ -82,15 +82,26 @@ func (j *Judge) lostNamesHarm(losses []loss) *harm {
 
 // holdForLosses returns the refusal of a zone's file. The author's own mistakes come first, because waiting does not end them.
 func (j *Judge) holdForLosses(o *publish.Outcome, apex wire.Domain, losses []loss) *publish.RiskError {
-	e := &publish.RiskError{Awaits: listInvolved(losses, apex)}
-	if own := lists.Filter(losses, func(l loss) bool { return l.awaited == "" }); own != nil {
-		first := &own[0]
-		e.Summary, e.Faulty = first.summary(), true
-		e.AddEffect(describeLosses(own, "would leave"))
-		e.Remedy = first.advise(j.Settings.Workflows().Zones) + ", or accept the change with " + publish.ConfirmCommand(apex.String())
-		e.Record = first.findRecord(o.After)
-		return e
+	own := lists.Filter(losses, func(l loss) bool { return l.awaited == "" })
+	if own == nil {
+		return j.holdForOtherZone(o, apex, losses)
 	}
+	first := &own[0]
+	e := &publish.RiskError{Summary: first.summary(), Faulty: true, Awaits: listInvolved(losses, apex), Record: first.findRecord(o.After)}
+	e.AddEffect(describeLosses(own, "would leave"))
+	// Whoever accepts the mistake must know that the removal is then urgent.
+	if ofRemoval := lists.Filter(losses, func(l loss) bool { return slices.Contains(o.Missing, l.awaited) }); ofRemoval != nil {
+		waiting := j.holdForOtherZone(o, apex, ofRemoval)
+		e.AddEffect(waiting.Harm)
+		e.Wait = waiting.Wait
+	}
+	e.Remedy = e.AdviseOnAwaited() + first.advise(j.Settings.Workflows().Zones) + ", or accept the change with " + publish.ConfirmCommand(apex.String())
+	return e
+}
+
+// holdForOtherZone returns the refusal of a file that needs a held change of another zone.
+func (j *Judge) holdForOtherZone(o *publish.Outcome, apex wire.Domain, losses []loss) *publish.RiskError {
+	e := &publish.RiskError{Awaits: listInvolved(losses, apex)}
 	awaited := losses[0].awaited
 	e.Summary = "needs a zone that is held"
 	e.Wait = &publish.Wait{Zone: awaited, IsForRemoval: slices.Contains(o.Missing, awaited), Refusal: e}

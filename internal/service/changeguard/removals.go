@@ -9,6 +9,7 @@ import (
 	"geodns/internal/change/publish"
 	"geodns/internal/dns/dnssec"
 	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
 	"geodns/internal/steer/snapshot"
 )
 
@@ -53,6 +54,17 @@ func (w *world) describeLeftDelegation(child wire.Domain, refused map[wire.Domai
 		}
 	}
 	names := slices.Sorted(maps.Keys(hidden))
+	awaited, isRefused := refused[parent.Domain()]
+	if len(names) == 0 && !isRefused {
+		return "" // locating reads the file
+	}
+	place := locateDelegation(parent, child, locate)
+	if isRefused && place == "" { // the parent's file ends the delegation
+		if awaited == child {
+			return ""
+		}
+		return "; the removal would leave its names without an answer while the edit of " + parent.Domain().String() + " is not served"
+	}
 	if len(names) == 0 {
 		return ""
 	}
@@ -60,21 +72,22 @@ func (w *world) describeLeftDelegation(child wire.Domain, refused map[wire.Domai
 	if len(names) > 1 {
 		victims = countNames(names)
 	}
-	loss := "; the removal would leave " + victims + " without an answer"
-	advice := loss + ", so first delete the zone's NS records from " + parent.Domain().String()
+	text := "; the removal would leave " + victims + " without an answer, so first delete the zone's NS records from " + parent.Domain().String()
+	if place == "" {
+		return text // no file has them, so they come from an update or a rollback
+	}
+	return text + " (see " + place + ")"
+}
+
+// locateDelegation returns the file and line of one of a parent's NS records for a child, or "".
+func locateDelegation(parent *zone.Zone, child wire.Domain, locate func(*publish.Record) string) string {
 	delegation := parent.Set([]byte(child), wire.TypeNS)
 	for _, rr := range delegation.AppendTo(nil, []byte(child)) {
 		if place := locate(&publish.Record{Zone: parent.Domain(), RR: rr}); place != "" {
-			return advice + " (see " + place + ")"
+			return place
 		}
 	}
-	switch awaited, isRefused := refused[parent.Domain()]; {
-	case !isRefused:
-		return advice // no file has them, so they come from an update or a rollback
-	case awaited == child:
-		return ""
-	}
-	return loss + " while the edit of " + parent.Domain().String() + " is not served"
+	return ""
 }
 
 // listPointing returns the names of the zones that stay whose records point into one zone, sorted.

@@ -99,7 +99,7 @@ func TestHeldRemovalFollowsDeletedDelegation(t *testing.T) {
 
 		s.write(hub, "db.lab A "+address, "typo A 192.0.2.300")
 		_ = s.apply()
-		s.expectStatus("the removal would leave db.lab.example.org. without an answer while the edit of example.org. is not served")
+		s.expectStatus("the removal would leave its names without an answer while the edit of example.org. is not served")
 
 		s.write(hub, "db.lab A "+address)
 		_ = s.apply()

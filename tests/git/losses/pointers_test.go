@@ -100,18 +100,62 @@ func TestHeldRemovalListsPointers(t *testing.T) {
 
 // Confirming the removal first would leave the parent's served delegation without a zone.
 func TestFaultyMergeIsCorrectedFirst(t *testing.T) {
-	t.Parallel()
-	s := startSite(t, "pull", func(s *site) {
+	eachRoute(t, func(s *site) {
 		s.Clone.Set("zone: {example.org: {dnssec: on}}")
 		s.write(hub, "lab NS ns1")
 		s.write(lab, "db A "+address)
+	}, func(s *site) {
+		s.write(hub, "db.lab A "+address, "lab MX 10 gone")
+		_ = s.apply(lab)
+		s.expectStatus("first settle this file, and then confirm the removal of lab.example.org. at once")
+		s.expectStatus("without an answer while the edit of example.org. is not served")
 	})
-	s.write(hub, "db.lab A "+address, "lab MX 10 gone")
-	_ = s.apply(lab)
-	s.expectStatus("gone.example.org. does not exist")
-	if status, _ := s.server.Run("status"); strings.Contains(status, "first confirm") {
-		t.Errorf("the status advises an order that takes the subzone down:\n%s", status)
-	}
+}
+
+// Only the confirmation shows that the copied SPF record lacks its target.
+func TestConfirmationOfFaultyMergeRemovesNothing(t *testing.T) {
+	const spf = ` TXT "v=spf1 include:_spf.` + lab + ` -all"`
+	eachRoute(t, func(s *site) {
+		s.Clone.Set("zone: {example.org: {dnssec: on}}")
+		s.write(hub, "lab NS ns1")
+		s.write(lab, "db A "+address, "@"+spf, `_spf TXT "v=spf1 -all"`)
+	}, func(s *site) {
+		s.write(hub, "db.lab A "+address, "new A "+address, "lab"+spf)
+		_ = s.apply(lab)
+		s.expectStatus("while the removal of lab.example.org. is held")
+		for range 2 {
+			if out, err := s.server.Run("zone", "reload", lab, "--force"); err == nil || !strings.Contains(out, "include:_spf."+lab) {
+				s.Errorf("the confirmation gives %v, want a failure that names the SPF term:\n%s", err, out)
+			}
+			s.expect("db."+lab, address, "new."+hub, "NXDOMAIN")
+		}
+
+		s.write(hub, "db.lab A "+address, "new A "+address, "lab"+spf, `_spf.lab TXT "v=spf1 -all"`)
+		_ = s.apply()
+		s.server.MustRun("zone", "reload", lab, "--force")
+		s.expect("db."+lab, address, "new."+hub, address)
+	})
+}
+
+func TestTwoMergesAreConfirmedTogether(t *testing.T) {
+	const shop = "shop." + hub
+	eachRoute(t, func(s *site) {
+		s.Clone.Set("zone: {example.org: {dnssec: on}}")
+		s.write(hub, "lab NS ns1", "shop NS ns1")
+		s.write(lab, "db A "+address)
+		s.write(shop, "db A "+address)
+	}, func(s *site) {
+		s.write(hub, "db.lab A "+address, "db.shop A "+address, "new A "+address)
+		_ = s.apply(lab, shop)
+		s.expectStatus("while the removal of lab.example.org. is held")
+		if out, err := s.server.Run("zone", "reload", lab, "--force"); err == nil || !strings.Contains(out, "geodns reload --force") {
+			s.Errorf("the confirmation gives %v, want a failure that names the command for both:\n%s", err, out)
+		}
+		s.expect("db."+lab, address, "db."+shop, address, "new."+hub, "NXDOMAIN")
+
+		s.server.MustRun("reload", "--force")
+		s.expect("db."+lab, address, "db."+shop, address, "new."+hub, address)
+	})
 }
 
 func TestLargeSplitIsLoadedAfterPromotion(t *testing.T) {
