@@ -94,9 +94,10 @@ func (q *Queue) passInOrder(ctx context.Context, req control.RelayedRequest) (pr
 	if !found {
 		return q.Relay.Pass(ctx, req)
 	}
-	// Without an active drain, the primary would cancel a scheduled one.
+	// Without such a drain, the primary would cancel a scheduled one, or that of a single name.
+	isAlike := func(d control.Drain) bool { return d.Active && d.Owner == withdrawn.Drains[0].Owner }
 	preview, err := q.previewUndrain(ctx, o)
-	if err != nil || slices.ContainsFunc(preview.Drains, func(d control.Drain) bool { return d.Active }) {
+	if err != nil || slices.ContainsFunc(preview.Drains, isAlike) {
 		return q.Relay.Pass(ctx, req)
 	}
 	res.Status = http.StatusOK

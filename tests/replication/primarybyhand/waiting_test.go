@@ -130,9 +130,17 @@ func TestCutOffMemberOverrulesNothing(t *testing.T) {
 func TestRefusedDrainWaitsForRecovery(t *testing.T) {
 	const refusal = "the primary refuses the drain of s2 while it finds other nodes down"
 	c, ns1, _, ns3 := newCluster(t)
-	m := c.beginWithMailboxes("")
-	m.stopFirst()
-	c.awaitAnswer("imap", m.standby)
+	failed, working := c.fleet.Web[0], c.fleet.Web[1]
+	stop := c.fleet.ServeWeb(failed)
+	c.fleet.ServeWeb(working)
+	c.write(zoneFile, c.zone(
+		`s2._site TXT "v=site1; net=`+working+`/32"`, `quick._check TXT "v=check2; type=http; rise=1"`,
+		"shop A "+failed, "shop A "+working, `shop._steer TXT "v=steer2; policy=all; check=quick"`,
+		"spare A "+failed, "spare A "+working, `spare._steer TXT "v=steer2; policy=all; check=none"`))
+	c.begin()
+	c.awaitWords("status", "2 up, 0 down")
+	stop()
+	c.awaitAnswer("shop", working)
 	drainDuringCut := func() {
 		ns3.setLink(false)
 		ns3.says("drain s2 --force")
@@ -142,15 +150,16 @@ func TestRefusedDrainWaitsForRecovery(t *testing.T) {
 
 	ns1.MustRun("drain", "s2", "--at", time.Now().Add(48*time.Hour).Format(time.RFC3339), "--force")
 	drainDuringCut()
+	ns1.MustRun("drain", "s2", "--name", "spare."+origin)
 	ns3.MustRun("undrain", "s2")
 	c.awaitNothingWaits()
-	if got := ns1.drains("s2"); len(got) != 1 || got[0].Active {
-		t.Errorf("after the undrain, the primary has %+v, want only its scheduled drain", got)
+	if got := ns1.drains("s2"); len(got) != 2 {
+		t.Errorf("after the undrain, the primary has %+v, want its own two drains", got)
 	}
 
 	drainDuringCut()
-	c.fleet.ServeWeb(m.first)
-	c.awaitAnswer("imap", m.first)
+	c.fleet.ServeWeb(failed)
+	c.awaitAnswer("shop", failed)
 	c.awaitNothingWaits()
 }
 
