@@ -74,18 +74,17 @@ func (t *reconciler) planDepartures(away []string, readings []reading) (plan []d
 		return t.NeedsNoFile == nil || !t.NeedsNoFile(f.apex)
 	}
 	a := t.absenceOf(away, loses, undecided)
-	a.besideHeld = t.Pulled && slices.Contains(slices.Collect(maps.Values(t.findHeld(readings))), true)
+	merges := t.newMerges(away, readings)
+	a.besideHeld = t.Pulled && slices.Contains(slices.Collect(maps.Values(merges.refused)), true)
 	for _, name := range away {
 		d, f := departure{name: name}, t.files[name]
 		if loses(f) {
 			d.apex = f.apex
 		}
-		parent, awaitsParent := t.refusedParents[name]
 		switch {
 		case d.apex == "":
-		case awaitsParent:
-			d.why, d.remedy = describeRefusedParent(d.apex, &parent)
 		case t.forces(name):
+			d.why, d.remedy = merges.whyKept(d.apex)
 		case undecided && t.scanned:
 			d.postponed = true
 		default:

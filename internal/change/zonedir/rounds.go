@@ -76,7 +76,6 @@ func (t *reconciler) judgeOnce(open []*contender, readings []reading, away []str
 		if c.Zone == nil {
 			c.refusedIn = round
 			c.knockOn = c.onlyWaits || slices.ContainsFunc(c.Needs, isHeld)
-			t.keepSubzonesOf(c, away)
 			refused = true
 		}
 	}

@@ -13,8 +13,6 @@ type reconciler struct {
 	*scan
 	freed map[wire.Domain]string // the file that each detached zone belonged to, by apex
 	held  map[string]file        // state of each file before its zone was detached
-	// refusedParents has, by the name of a missing file, the refused file that its removal waits for.
-	refusedParents map[string]Result
 }
 
 // settle compares the files just judged with their previous state and returns the results to report.

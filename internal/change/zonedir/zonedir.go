@@ -309,7 +309,7 @@ func (d *Dir) Scan(o ScanOptions) ([]Result, error) {
 	if s.names == nil || o.extends() {
 		d.git.scanned = s.listed.index
 	}
-	t := &reconciler{s, map[wire.Domain]string{}, map[string]file{}, map[string]Result{}}
+	t := &reconciler{s, map[wire.Domain]string{}, map[string]file{}}
 	t.judge(readings, missing)
 	away, results := t.limit(missing, readings)
 	for _, name := range away {

@@ -107,7 +107,7 @@ func TestFaultyMergeIsCorrectedFirst(t *testing.T) {
 	}, func(s *site) {
 		s.write(hub, "db.lab A "+address, "lab MX 10 gone")
 		_ = s.apply(lab)
-		s.expectStatus("first settle this file, and then confirm the removal of lab.example.org. at once")
+		s.expectStatus("first correct or accept this change, and then confirm the removal of lab.example.org. at once")
 		s.expectStatus("without an answer while the edit of example.org. is not served")
 	})
 }
@@ -135,6 +135,43 @@ func TestConfirmationOfFaultyMergeRemovesNothing(t *testing.T) {
 		s.server.MustRun("zone", "reload", lab, "--force")
 		s.expect("db."+lab, address, "new."+hub, address)
 	})
+}
+
+func TestNestedMergeWaitsForTypoInParent(t *testing.T) {
+	const nested = "eu." + lab
+	eachRoute(t, func(s *site) {
+		s.write(hub, "lab NS ns1")
+		s.write(lab, "db A "+address, "eu NS ns1."+hub+".")
+		s.write(nested, "db A "+address)
+	}, func(s *site) {
+		merged := []string{"db.lab A " + address, "db.eu.lab A " + address, "new A " + address}
+		s.write(hub, append([]string{"typo A 192.0.2.300"}, merged...)...)
+		_ = s.apply(lab, nested)
+		s.expectStatus("while the edit of example.org. is not served")
+		if out, err := s.server.Run("zone", "reload", lab, "--force"); err == nil || !strings.Contains(out, "the change of example.org. that ends the delegation") {
+			s.Errorf("the confirmation gives %v, want a failure that names the parent:\n%s", err, out)
+		}
+		_, _ = s.server.Run("reload", "--force")
+		s.expect("db."+lab, address, "db."+nested, address)
+
+		s.write(hub, merged...)
+		_ = s.apply()
+		s.server.MustRun("reload", "--force")
+		s.expect("db."+lab, address, "db."+nested, address, "new."+hub, address)
+	})
+}
+
+func TestRemovalIgnoresUnrelatedTypoInParent(t *testing.T) {
+	t.Parallel()
+	s := startSite(t, "edit", func(s *site) {
+		s.write(hub, "lab NS ns1")
+		s.write(lab, "db A "+address)
+	})
+	s.write(hub, "typo A 192.0.2.300", "lab NS ns1")
+	_ = s.apply(lab)
+	if out := s.server.MustRun("zone", "reload", lab, "--force"); !strings.Contains(out, "no longer served") {
+		t.Errorf("the confirmation does not remove the zone:\n%s", out)
+	}
 }
 
 func TestTwoMergesAreConfirmedTogether(t *testing.T) {
