@@ -75,13 +75,11 @@ func (m *merges) findRefusedParent(child wire.Domain) wire.Domain {
 	return ""
 }
 
-// endsDelegation reports whether a parent's file lacks a served NS record that leads to the parent's own servers.
+// endsDelegation reports whether a parent's file lacks one of the NS records that it serves for a subzone.
 func (m *merges) endsDelegation(served *zone.Zone, cut wire.Domain) bool {
-	own := slices.Collect(wire.Records(served.Set(served.Apex(), wire.TypeNS).Records))
 	delegation := served.Set([]byte(cut), wire.TypeNS)
 	return slices.ContainsFunc(delegation.AppendTo(nil, []byte(cut)), func(rr wire.RR) bool {
-		leadsHere := slices.ContainsFunc(own, func(host []byte) bool { return wire.EqualFold(host, rr.Data) })
-		return leadsHere && !m.readDelegations(served.Domain())[zone.RecordKey(&rr)]
+		return !m.readDelegations(served.Domain())[zone.RecordKey(&rr)]
 	})
 }
 

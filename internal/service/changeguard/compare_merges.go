@@ -1,17 +1,19 @@
 package changeguard
 
 import (
+	"slices"
+
 	"geodns/internal/base/lists"
 	"geodns/internal/base/riskychange"
 	"geodns/internal/dns/wire"
 	"geodns/internal/steer/snapshot"
 )
 
-// compareMerges judges each parent that ends the delegation of a zone whose removal is held, as if that were confirmed.
-// So the author learns of a forgotten name from geodns diff or the pull, and not only from the confirmation.
+// compareMerges judges each parent that ends the delegation of a zone without a file, as if that zone were gone.
+// So the author learns of a forgotten name before the removal is confirmed, and that confirmation does not accept the mistake.
 func (c *comparison) compareMerges() {
 	children := map[wire.Domain]nameSet{} // by parent
-	for _, child := range c.Missing {
+	for _, child := range slices.Concat(c.Missing, c.Removed) {
 		parent := c.findMergingParent(child)
 		if parent == "" {
 			continue
@@ -26,6 +28,7 @@ func (c *comparison) compareMerges() {
 	}
 	merged := *c
 	merged.after = c.after.with(snapshot.Change{Remove: c.Missing})
+	merged.removed = nil // a refused parent keeps its subzone in service, so holding it loses nothing
 	merged.undone = map[wire.Domain]*world{}
 	isMissing := setOf(c.Missing)
 	nested := merged.listNested(children)

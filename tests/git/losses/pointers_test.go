@@ -137,6 +137,25 @@ func TestConfirmationOfFaultyMergeRemovesNothing(t *testing.T) {
 	})
 }
 
+func TestConfirmationOfRemovalAcceptsNoMistakeOfParent(t *testing.T) {
+	t.Parallel()
+	s := startSite(t, "pull", func(s *site) {
+		s.write(hub, "lab NS ns1")
+		s.write(lab, "db A "+address)
+		s.write("customer.example", "www CNAME db."+lab+".")
+	})
+	s.write(hub, "new A "+address)
+	_ = s.apply(lab)
+	if out, err := s.server.Run("zone", "reload", lab, "--force"); err == nil || !strings.Contains(out, "www.customer.example.") {
+		t.Errorf("the confirmation gives %v, want a failure that names the CNAME:\n%s", err, out)
+	}
+	s.expect("db."+lab, address, "new."+hub, "NXDOMAIN")
+
+	s.server.MustRun("zone", "reload", hub, "--force")
+	s.server.MustRun("zone", "reload", lab, "--force")
+	s.expect("db."+lab, "NXDOMAIN", "new."+hub, address)
+}
+
 func TestNestedMergeWaitsForTypoInParent(t *testing.T) {
 	const nested = "eu." + lab
 	eachRoute(t, func(s *site) {
