@@ -24,7 +24,10 @@ type merges struct {
 
 func (t *reconciler) newMerges(away []string, readings []reading) *merges {
 	m := &merges{t, readings, t.findHeld(readings), map[wire.Domain]bool{}, map[wire.Domain]map[string]bool{}}
-	for _, name := range away {
+	if len(m.refused) == 0 {
+		return m
+	}
+	for _, name := range slices.Concat(away, t.Absent()) { // a confirmation scans only its own zone
 		m.missing[t.files[name].apex] = true
 	}
 	return m

@@ -167,8 +167,10 @@ func TestNestedMergeWaitsForTypoInParent(t *testing.T) {
 		s.write(hub, append([]string{"typo A 192.0.2.300"}, merged...)...)
 		_ = s.apply(lab, nested)
 		s.expectStatus("while the edit of example.org. is not served")
-		if out, err := s.server.Run("zone", "reload", lab, "--force"); err == nil || !strings.Contains(out, "the change of example.org. that ends the delegation") {
-			s.Errorf("the confirmation gives %v, want a failure that names the parent:\n%s", err, out)
+		for _, zone := range []string{nested, lab} {
+			if out, err := s.server.Run("zone", "reload", zone, "--force"); err == nil || !strings.Contains(out, "the change of example.org. that ends") {
+				s.Fatalf("the confirmation for %s gives %v, want a failure that names the parent:\n%s", zone, err, out)
+			}
 		}
 		_, _ = s.server.Run("reload", "--force")
 		s.expect("db."+lab, address, "db."+nested, address)
