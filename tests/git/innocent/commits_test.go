@@ -259,6 +259,7 @@ func (c *company) launchZone() {
 	delete(c.entries, zone)
 	c.writeEntries()
 	c.launched = append(c.launched, zone)
+	c.chat.expectOpening()
 	c.commit(zone)
 }
 

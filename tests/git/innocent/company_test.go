@@ -244,6 +244,8 @@ func (c *company) must(err error) {
 type chat struct {
 	mu       sync.Mutex
 	messages []message
+	// openings counts the zones that were opened on purpose, and whose notice has yet to arrive. It can come several acts later.
+	openings int
 }
 
 type message struct {
@@ -263,12 +265,22 @@ func (ch *chat) start(t *testing.T, address string) (url string) {
 		}
 		ch.mu.Lock()
 		defer ch.mu.Unlock()
+		if m.Incident.Kind == control.KindOpened && ch.openings > 0 {
+			ch.openings--
+			return
+		}
 		ch.messages = append(ch.messages, m)
 	}
 	server := &httptest.Server{Listener: listener, Config: &http.Server{Handler: http.HandlerFunc(receive)}}
 	server.Start()
 	t.Cleanup(server.Close)
 	return server.URL
+}
+
+func (ch *chat) expectOpening() {
+	ch.mu.Lock()
+	defer ch.mu.Unlock()
+	ch.openings++
 }
 
 func (ch *chat) takeMessages() []message {
