@@ -9,8 +9,8 @@ import (
 	"geodns/internal/dns/zonefile"
 )
 
-// A refused parent keeps its served delegation. If its file ends that delegation, the removal of the subzone would leave
-// all its names without an answer, although the author has moved them. So even a confirmed removal waits for that file.
+// A refused parent keeps its served version. If its file ends a subzone's delegation or takes over its names, the removal of
+// that subzone would leave them without an answer, although the author has moved them. So even a confirmed removal waits for that file.
 
 // merges finds those parents.
 type merges struct {
@@ -18,12 +18,17 @@ type merges struct {
 	readings []reading
 	refused  map[wire.Domain]bool // as from findHeld
 	missing  map[wire.Domain]bool
-	// delegations has the keys of the NS records in a refused file, by apex.
-	delegations map[wire.Domain]map[string]bool
+	parents  map[wire.Domain]*parentFile
+}
+
+// parentFile is what a refused file says about its subzones.
+type parentFile struct {
+	delegations map[string]bool      // the keys of its NS records
+	takesOver   map[wire.Domain]bool // the missing zones in which it has a new RRset
 }
 
 func (t *reconciler) newMerges(away []string, readings []reading) *merges {
-	m := &merges{t, readings, t.findHeld(readings), map[wire.Domain]bool{}, map[wire.Domain]map[string]bool{}}
+	m := &merges{t, readings, t.findHeld(readings), map[wire.Domain]bool{}, map[wire.Domain]*parentFile{}}
 	if len(m.refused) == 0 {
 		return m
 	}
@@ -40,7 +45,7 @@ func (m *merges) whyKept(child wire.Domain) (why, remedy string) {
 		return "", ""
 	}
 	// The status keeps this text after the parent's change is served, so it must stay true.
-	why = ", and the last confirmation failed, because the change of " + parent.String() + " that ends the delegation was refused"
+	why = ", and the last confirmation failed, because the change of " + parent.String() + " that takes its place was refused"
 	then := "; then run " + publish.ConfirmCommand(child.String())
 	i := slices.IndexFunc(m.readings, func(r reading) bool { return r.Apex == parent && r.Risk != nil })
 	if i < 0 {
@@ -54,7 +59,7 @@ func (m *merges) whyKept(child wire.Domain) (why, remedy string) {
 	return why, "if that change is still held, correct it, or accept it with " + publish.ConfirmCommand(parent.String()) + then
 }
 
-// findRefusedParent returns the zone whose refused file ends the delegation of a missing zone, or of one above it.
+// findRefusedParent returns the zone whose refused file takes the place of a missing zone, or of one above it.
 func (m *merges) findRefusedParent(child wire.Domain) wire.Domain {
 	if m.Serving == nil || len(m.refused) == 0 {
 		return ""
@@ -70,7 +75,7 @@ func (m *merges) findRefusedParent(child wire.Domain) wire.Domain {
 		if served == nil {
 			continue
 		}
-		if _, isRefused := m.refused[apex]; isRefused && m.endsDelegation(served, cut) {
+		if _, isRefused := m.refused[apex]; isRefused && m.takesPlace(served, cut) {
 			return apex
 		}
 		return ""
@@ -78,25 +83,33 @@ func (m *merges) findRefusedParent(child wire.Domain) wire.Domain {
 	return ""
 }
 
-// endsDelegation reports whether a parent's file lacks one of the NS records that it serves for a subzone.
-func (m *merges) endsDelegation(served *zone.Zone, cut wire.Domain) bool {
+// takesPlace reports whether a parent's file has new records in a subzone, or lacks one of the NS records that it serves for it.
+func (m *merges) takesPlace(served *zone.Zone, cut wire.Domain) bool {
+	f := m.readParent(served)
 	delegation := served.Set([]byte(cut), wire.TypeNS)
-	return slices.ContainsFunc(delegation.AppendTo(nil, []byte(cut)), func(rr wire.RR) bool {
-		return !m.readDelegations(served.Domain())[zone.RecordKey(&rr)]
-	})
+	isDeleted := func(rr wire.RR) bool { return !f.delegations[zone.RecordKey(&rr)] }
+	return f.takesOver[cut] || slices.ContainsFunc(delegation.AppendTo(nil, []byte(cut)), isDeleted)
 }
 
-// readDelegations reads the file, because one with a syntax error has no version.
-func (m *merges) readDelegations(apex wire.Domain) map[string]bool {
-	if m.delegations[apex] == nil {
-		keys := map[string]bool{}
-		m.parseAgain(m.root, m.owners[apex], func(rr *wire.RR, _ zonefile.Pos) error {
-			if rr.Type == wire.TypeNS {
-				keys[zone.RecordKey(rr)] = true
-			}
-			return nil
-		})
-		m.delegations[apex] = keys
+// readParent reads the file, because one with a syntax error has no version.
+func (m *merges) readParent(served *zone.Zone) *parentFile {
+	apex := served.Domain()
+	if f := m.parents[apex]; f != nil {
+		return f
 	}
-	return m.delegations[apex]
+	f := &parentFile{delegations: map[string]bool{}, takesOver: map[wire.Domain]bool{}}
+	m.parseAgain(m.root, m.owners[apex], func(rr *wire.RR, _ zonefile.Pos) error {
+		if rr.Type == wire.TypeNS {
+			f.delegations[zone.RecordKey(rr)] = true
+		}
+		owner := wire.AppendLower(nil, rr.Owner)
+		for name := owner; len(name) > len(apex); name = wire.Parent(name) {
+			if m.missing[wire.Domain(name)] && served.Set(owner, rr.Type).Records == nil {
+				f.takesOver[wire.Domain(name)] = true
+			}
+		}
+		return nil
+	})
+	m.parents[apex] = f
+	return f
 }

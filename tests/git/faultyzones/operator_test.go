@@ -241,10 +241,19 @@ func (o *operator) restart() {
 	}
 }
 
-// confirm accepts all removals. Only the last command can release the parent, so nothing is judged in between.
+// confirm accepts all removals. One of several is refused if its parent also waits for another, and no client may lose meanwhile.
 func (o *operator) confirm() {
-	for _, d := range o.listRemovals() {
-		o.server.MustRun("zone", "reload", d.zone(), "--force")
+	removals := o.listRemovals()
+	for _, d := range removals {
+		out, err := o.server.Run("zone", "reload", d.zone(), "--force")
+		waitsForAnother := len(removals) > 1 && strings.Contains(out, "the change of "+d.parent+". that takes its place")
+		if err != nil && !waitsForAnother {
+			o.t.Fatalf("the confirmation failed, want it to succeed: %v", err)
+		}
+		o.judge(listAllZones())
+	}
+	if len(o.listRemovals()) > 0 {
+		o.server.MustRun("reload", "--force")
 	}
 	o.judge(nil)
 }

@@ -168,7 +168,7 @@ func TestNestedMergeWaitsForTypoInParent(t *testing.T) {
 		_ = s.apply(lab, nested)
 		s.expectStatus("while the edit of example.org. is not served")
 		for _, zone := range []string{nested, lab} {
-			if out, err := s.server.Run("zone", "reload", zone, "--force"); err == nil || !strings.Contains(out, "the change of example.org. that ends") {
+			if out, err := s.server.Run("zone", "reload", zone, "--force"); err == nil || !strings.Contains(out, "the change of example.org. that takes its place") {
 				s.Fatalf("the confirmation for %s gives %v, want a failure that names the parent:\n%s", zone, err, out)
 			}
 		}
@@ -180,6 +180,20 @@ func TestNestedMergeWaitsForTypoInParent(t *testing.T) {
 		s.server.MustRun("reload", "--force")
 		s.expect("db."+lab, address, "db."+nested, address, "new."+hub, address)
 	})
+}
+
+func TestUndelegatedMergeWaitsForTypoInParent(t *testing.T) {
+	t.Parallel()
+	s := startSite(t, "edit", func(s *site) {
+		s.write(hub)
+		s.write(lab, "db A "+address)
+	})
+	s.write(hub, "typo A 192.0.2.300", "db.lab A "+address)
+	_ = s.apply(lab)
+	if out, err := s.server.Run("zone", "reload", lab, "--force"); err == nil {
+		t.Fatalf("the confirmation succeeds, want it to wait for the parent:\n%s", out)
+	}
+	s.expect("db."+lab, address)
 }
 
 func TestRemovalIgnoresUnrelatedTypoInParent(t *testing.T) {
