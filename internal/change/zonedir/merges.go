@@ -45,7 +45,7 @@ func (m *merges) whyKept(child wire.Domain) (why, remedy string) {
 		return "", ""
 	}
 	// The status keeps this text after the parent's change is served, so it must stay true.
-	why = ", and the last confirmation failed, because the change of " + parent.String() + " that takes its place was refused"
+	why = ", and the last confirmation failed, because the change of " + parent.String() + " that replaces the subzone was refused"
 	then := "; then run " + publish.ConfirmCommand(child.String())
 	i := slices.IndexFunc(m.readings, func(r reading) bool { return r.Apex == parent && r.Risk != nil })
 	if i < 0 {

@@ -246,7 +246,7 @@ func (o *operator) confirm() {
 	removals := o.listRemovals()
 	for _, d := range removals {
 		out, err := o.server.Run("zone", "reload", d.zone(), "--force")
-		waitsForAnother := len(removals) > 1 && strings.Contains(out, "the change of "+d.parent+". that takes its place")
+		waitsForAnother := len(removals) > 1 && strings.Contains(out, "the change of "+d.parent+". that replaces the subzone")
 		if err != nil && !waitsForAnother {
 			o.t.Fatalf("the confirmation failed, want it to succeed: %v", err)
 		}

@@ -168,7 +168,7 @@ func TestNestedMergeWaitsForTypoInParent(t *testing.T) {
 		_ = s.apply(lab, nested)
 		s.expectStatus("while the edit of example.org. is not served")
 		for _, zone := range []string{nested, lab} {
-			if out, err := s.server.Run("zone", "reload", zone, "--force"); err == nil || !strings.Contains(out, "the change of example.org. that takes its place") {
+			if out, err := s.server.Run("zone", "reload", zone, "--force"); err == nil || !strings.Contains(out, "the change of example.org. that replaces the subzone") {
 				s.Fatalf("the confirmation for %s gives %v, want a failure that names the parent:\n%s", zone, err, out)
 			}
 		}
