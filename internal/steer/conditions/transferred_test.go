@@ -114,8 +114,11 @@ func TestTransferredDrainsEqualFullPass(t *testing.T) {
 				k.SetForeign(name, health.Drains{{Zone: name, Name: unit, Owner: oneOf("", "www."+name), From: from, Until: from.Add(minutes())}})
 			}
 			all := slices.Concat(k.Drains())
-			if want := all.Next(clock()); !k.next.Equal(want) {
-				t.Fatalf("step %d: the next drain starts or ends at %v, want %v", step, k.next, want)
+			k.mu.Lock() // a timer applies the drains too
+			next := k.next
+			k.mu.Unlock()
+			if want := all.Next(clock()); !next.Equal(want) {
+				t.Fatalf("step %d: the next drain starts or ends at %v, want %v", step, next, want)
 			}
 			for s := range k.Snapshot().Zones.Each {
 				bits, until := s.Steering.DrainedBy(steer.IndexDrains(all, clock()))
