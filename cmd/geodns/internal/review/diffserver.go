@@ -83,7 +83,7 @@ func (f *diffFlags) compareServer(cmd *cobra.Command, server string, paths []str
 	}
 	d, err := live.Compare(cmd.Context(), live.Options{
 		Addresses: addresses, Exports: f.exports, MaxSize: files.MaxSize(), LookUp: lookUpHost, Progress: showProgress(cmd.ErrOrStderr()),
-		Files: files.Model.Model, Zones: slices.Collect(maps.Values(files.Model.Zones)),
+		Files: files.Model.Model, Zones: slices.Collect(maps.Values(files.Model.Zones)), IsUnsigned: files.IsUnsigned,
 	})
 	if err != nil {
 		return err

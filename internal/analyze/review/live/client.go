@@ -82,10 +82,11 @@ func (c *client) close() {
 	}
 }
 
-// isSigned reports whether the server has DNSSEC keys for a zone.
-func (c *client) isSigned(ctx context.Context, apex string) bool {
-	res, err := c.lines[0].query(ctx, apex, wire.TypeDNSKEY)
-	return err == nil && slices.ContainsFunc(res.Answer, func(rr dns.RR) bool { return rr.Header().Rrtype == dns.TypeDNSKEY })
+// askKeys returns the server's DNSKEY records for a zone. A server that fails this query fails the others too, which is reported.
+func (c *client) askKeys(ctx context.Context, apex string) []wire.RR {
+	r := reply{types: []wire.Type{wire.TypeDNSKEY}}
+	_ = c.lines[0].fillReply(ctx, []byte(apex), apex, &r)
+	return ofType(r.records, wire.TypeDNSKEY)
 }
 
 // checkAuthority returns an error unless the server answers for the names of a zone. The server need not have

@@ -32,12 +32,14 @@ type comparison struct {
 	// listed holds the names that the exports or the files have in this zone.
 	listed  questions
 	replies map[string]*reply
+	// lostKeys holds the server's DNSKEY records, if geodns will answer without signatures.
+	lostKeys []wire.RR
 }
 
 // report adds the zone's results to c.diff.
 func (c *comparison) report(ctx context.Context) {
 	apex := wire.NameString(c.zone.Apex())
-	var all zone.Changeset
+	all := zone.Changeset{Del: c.lostKeys}
 	unasked := 0
 	for _, name := range sortedNames(c.replies) {
 		switch err := c.replies[name].err; {

@@ -53,6 +53,8 @@ type Options struct {
 	MaxSize int64
 	// Progress, if not nil, is called after each name, by one goroutine at a time. Answers can raise the total.
 	Progress func(zone string, asked, total int)
+	// IsUnsigned reports whether a configuration is known, and does not sign a zone.
+	IsUnsigned func(zone string) bool
 	// LookUp returns the addresses of an ALIAS target outside the files.
 	LookUp func(ctx context.Context, host string) ([]netip.Addr, error)
 }
@@ -90,11 +92,14 @@ func Compare(ctx context.Context, o Options) (*Diff, error) {
 			d.Gaps.Add(humanize.Skipped, "cannot compare %s with %s: %v", nameText(apex), server.address, err)
 			continue
 		}
-		if !file.Signed() && server.isSigned(ctx, apex) {
-			signed = append(signed, nameText(apex))
-		}
 		// Unlike the file, the served zone has the addresses of its ALIAS records.
 		c := comparison{Options: &o, diff: d, zone: o.Files.ZoneOf(apex).Zone, exported: exported}
+		if keys := server.askKeys(ctx, apex); len(keys) > 0 && !file.Signed() {
+			signed = append(signed, nameText(apex))
+			if o.IsUnsigned(wire.NameString(file.Apex())) {
+				c.lostKeys = keys
+			}
+		}
 		c.askServer(ctx, server)
 		c.undoProxy()
 		c.report(ctx)
