@@ -118,7 +118,7 @@ func TestFinder(t *testing.T) {
 		"unclear and damaged": {
 			files:    files{"db.empty": bare, "db.a.example": "$TTL 60\n@ S0A ns1 h 1 2 3 4 5\n", "b.example": "# ours\n" + bare, "hosts.zone": "www 60 A 192.0.2.1\n"},
 			detected: "db.a.example!", warned: "b.example is ignored because other text|db.empty is ignored because neither its name|hosts.zone is ignored because it has no SOA",
-			bySuffix: "hosts.zone!", warnedBySuffix: "b.example is ignored because other text|db.empty is ignored because neither",
+			bySuffix: "hosts.zone!", warnedBySuffix: "b.example is ignored because other text|db.empty is ignored; rename it to NAME.zone",
 		},
 	} {
 		dir := writeTree(t, t.TempDir(), tt.files)

@@ -16,8 +16,8 @@ import (
 
 // Domain is a further zone of a fleet.
 type Domain struct {
-	// First is the zone that supplied the mail servers, if any did.
-	First string
+	// Main is the zone that supplied the mail servers, if any did.
+	Main string
 	// Shared is the zone or the include that supplied the web servers, if any did.
 	Shared string
 	// NameServers have no final dot.
@@ -52,22 +52,22 @@ func (s *Setup) AddDomain(c *config.Config) (d Domain, err error) {
 	if err := RefuseJoined(c.Zones); err != nil {
 		return d, err
 	}
-	if err := s.refuseSecondFile(c.Zones); err != nil {
-		return d, err
-	}
 	served, parent := s.sortZones(c)
 	d.Parent = parent
 	s.servesParent = parent != nil
 	s.Children = s.findChildren(served)
 	s.Servers = c.Fleet.Servers
-	first := findFirst(served)
+	main, err := s.findMain(served, c.Fleet.Servers)
+	if err != nil {
+		return d, err
+	}
 	// A subdomain, or a domain above our zones, is no customer like the others.
 	isOrdinary := parent == nil && len(s.Children) == 0 && !s.IsSubdomain()
-	if isOrdinary && len(s.Web) == 0 {
+	if isOrdinary && len(s.Web) == 0 && s.Main == "" {
 		s.Include = s.findInclude(served)
 	}
-	shared := cmp.Or(s.findWebSubzone(served), first)
-	lendsNameServers := cmp.Or(first, findUsual(served))
+	shared := cmp.Or(s.findWebSubzone(served), main)
+	lendsNameServers := cmp.Or(main, findUsual(served))
 	switch {
 	case s.Include != nil:
 		lendsNameServers = cmp.Or(s.Include.usual, lendsNameServers)
@@ -80,9 +80,9 @@ func (s *Setup) AddDomain(c *config.Config) (d Domain, err error) {
 	if lendsNameServers != nil {
 		s.Servers = s.chooseNameServers(lendsNameServers, c.Fleet.Servers)
 	}
-	if first != nil && isOrdinary && s.Include == nil {
-		d.First = hostName(first.Apex())
-		s.shareMail(first, served)
+	if main != nil && isOrdinary && s.Include == nil {
+		d.Main = hostName(main.Apex())
+		s.shareMail(main, served)
 	}
 	if s.Include != nil && s.Include.NameServers != nil {
 		s.Servers = s.Include.NameServers
@@ -101,7 +101,8 @@ func (s *Setup) AddDomain(c *config.Config) (d Domain, err error) {
 	}
 	if !sharesWeb {
 		if len(s.Web) == 0 && !s.System { // only a server can stand in for the web servers
-			return d, fmt.Errorf("found no web servers to share, so nothing was written; list them, as in: geodns init %s 192.0.2.10", s.Zone)
+			return d, fmt.Errorf("found no web servers to share, so nothing was written; "+
+				"list them, as in: geodns init %s 192.0.2.10, or name the domain that has them with --main", s.Zone)
 		}
 		s.setDefaults()
 		s.expectWeb()
@@ -129,7 +130,7 @@ func (s *Setup) AddDomain(c *config.Config) (d Domain, err error) {
 	return d, err
 }
 
-// mayNeed reports whether the new zone might differ if another zone could be read: its parent, its child, or the first zone.
+// mayNeed reports whether the new zone might differ if another zone could be read: its parent, its child, or the main domain.
 func (s *Setup) mayNeed(other string) bool {
 	hasNameServer := slices.ContainsFunc(s.Servers, func(x Server) bool { return isBelow(x.Name, other) })
 	return isBelow(s.Zone, other) || isBelow(other, s.Zone) || (hasNameServer && s.Include == nil)
@@ -184,15 +185,15 @@ func (s *Setup) findWebSubzone(served []*zone.Zone) *zone.Zone {
 }
 
 // share points the apex and www at those of another zone. An ALIAS inherits their policy, and is allowed at the apex.
-func (s *Setup) share(first *zone.Zone) {
+func (s *Setup) share(z *zone.Zone) {
 	www := "www"
-	if isWWW(hostName(first.Apex())) {
+	if isWWW(hostName(z.Apex())) {
 		www = "@"
 	}
 	if s.WebLabel() != "@" {
-		s.addAlias("@", first, "@")
+		s.addAlias("@", z, "@")
 	}
-	s.addAlias(s.WebLabel(), first, www)
+	s.addAlias(s.WebLabel(), z, www)
 }
 
 // addAlias points a name at a target in another zone, if that may have addresses. Both names are relative.

@@ -3,20 +3,16 @@ package starter
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"io/fs"
-	"net/netip"
 	"path/filepath"
 	"slices"
 	"strings"
 
-	"geodns/internal/base/lists"
 	"geodns/internal/base/osfile"
 	"geodns/internal/change/zonedir"
 	"geodns/internal/config"
 	"geodns/internal/dns/wire"
 	"geodns/internal/dns/zonefile"
-	"geodns/internal/tools/migrate/bind"
 )
 
 // This file finds the zone files that are there before geodns init runs.
@@ -60,58 +56,20 @@ func (s *Setup) FindZones() error {
 	finder := zonedir.NewFinder(s.Dir, anyName)
 	if all, _ := finder.Files(); all != nil { // the directory may be new
 		s.Folder = chooseFolder(all, finder.Included())
-		s.outside = lists.Filter(all, func(file string) bool { return s.Folder != "." && topFolder(file) != s.Folder })
 		dir := filepath.Join(s.Dir, s.Folder)
 		s.Detect = !slices.Equal(listZoneFiles(dir, anyName), listZoneFiles(dir, zonedir.Layout{}))
 		if err := s.readZones(dir, zonedir.Layout{Detect: s.Detect}); err != nil {
 			return err
 		}
 	}
-	if s.FindOwnFile() == "" {
-		if err := cmp.Or(s.refuseSecondFile(s.Dir), s.refuseMissingFile()); err != nil {
-			return err
-		}
-	}
-	return s.refusePrivate()
+	return cmp.Or(s.refuseLimited(), s.refuseSigned(), s.refuseLeftOut(), s.refuseMissingFile())
 }
 
 // ListUnserved says which files look like zones, but will not be served.
 func (s *Setup) ListUnserved() []string {
 	finder := zonedir.NewFinder(s.zonesDirectory(), s.layout)
 	_, _ = finder.Files() // Warnings reports on this survey
-	outside := func(file string) string {
-		return filepath.Join(s.Dir, file) + " is ignored, because it is outside " + s.zones + "; move it there"
-	}
-	return append(lists.Map(s.outside, outside), finder.Warnings(false)...)
-}
-
-// refuseSecondFile returns an error if dir has a file that may be the named zone, although it is not served as that.
-// A new file would replace the domain's records with a sample.
-func (s *Setup) refuseSecondFile(dir string) error {
-	finder := zonedir.NewFinder(dir, anyName)
-	if finder.Zones()[s.apex()] {
-		return fmt.Errorf("%s has a file for %s that geodns would not serve, so nothing was written; move it to %s", dir, s.Zone, s.ZoneFile())
-	}
-	return nil
-}
-
-// refuseMissingFile returns an error if the named zone exists already, but none of the files is known to be that zone.
-func (s *Setup) refuseMissingFile() error {
-	_, served := s.listReadable()
-	zones := indexOf(served)
-	remedy := fmt.Sprintf("so nothing was written; rename the file of %[1]s to %[1]s.zone, or begin it with the line $ORIGIN %[1]s., "+
-		"or else name one of the zones that are here", s.Zone)
-	for _, z := range served {
-		for _, host := range slices.Concat(nsHosts(z), listHosts(z, z.Apex(), wire.TypeMX)) {
-			if isBelow(hostName(host), s.Zone) && zones.findZone(host) == nil {
-				return fmt.Errorf("%s points to %s, but no file is known to be that zone, %s", hostName(z.Apex()), hostName(host), remedy)
-			}
-		}
-	}
-	if unnamed := zonedir.ListUnnamed(s.Dir); unnamed != nil {
-		return fmt.Errorf("%s does not say which zone it is, %s", filepath.Join(s.Dir, unnamed[0]), remedy)
-	}
-	return nil
+	return finder.Warnings(false)
 }
 
 // chooseFolder returns the zones directory, as a path from Dir. It must also hold the files that the zones include.
@@ -136,34 +94,11 @@ func topFolder(file string) string {
 	return "."
 }
 
-// refusePrivate returns an error if a configuration of BIND in Dir keeps one of the zones from the public.
-// geodns does not read that configuration, so it would give the zone to everyone.
-func (s *Setup) refusePrivate() error {
-	var files []string
-	_ = filepath.WalkDir(s.Dir, func(path string, e fs.DirEntry, err error) error { // an unreadable folder counts as empty
-		switch {
-		case err != nil:
-		case e.IsDir() && e.Name() == ".git":
-			return fs.SkipDir
-		case !e.IsDir() && strings.HasPrefix(e.Name(), "named.") && strings.Contains(e.Name(), ".conf"):
-			files = append(files, path)
-		}
-		return nil
-	})
-	private := bind.FindPrivate(files)
-	for _, r := range s.existing {
-		if at, isPrivate := private[r.Apex]; isPrivate {
-			return fmt.Errorf("%s limits who may query %s, but geodns would serve %s to everyone, so nothing was written; "+
-				"move the zone's file out of this directory, or use geodns import bind, which keeps such limits (docs/moving.md#bind)",
-				at, hostName([]byte(r.Apex)), r.File)
-		}
-	}
-	return nil
-}
-
 // FindOwnFile returns the existing file of the zone that the command names, or "".
-func (s *Setup) FindOwnFile() string {
-	i := slices.IndexFunc(s.existing, func(r zonedir.Result) bool { return r.Apex == s.apex() })
+func (s *Setup) FindOwnFile() string { return s.findFile(s.apex()) }
+
+func (s *Setup) findFile(zone wire.Domain) string {
+	i := slices.IndexFunc(s.existing, func(r zonedir.Result) bool { return r.Apex == zone })
 	if i < 0 {
 		return ""
 	}
@@ -203,11 +138,8 @@ func (s *Setup) ListOtherNameServers() (others []string) {
 	for _, z := range served {
 		for _, host := range nsHosts(z) {
 			addresses := addressesOf(zones.findZone(host), host)
-			isHost := func(x Server) bool {
-				hasAddress := func(at netip.AddrPort) bool { return slices.Contains(addresses, at.Addr()) }
-				return slices.ContainsFunc(x.Addresses(), hasAddress) || (addresses == nil && s.fullName(x) == hostName(host))
-			}
-			if !slices.ContainsFunc(s.Servers, isHost) {
+			isNamed := addresses == nil && slices.ContainsFunc(s.Servers, func(x Server) bool { return s.fullName(x) == hostName(host) })
+			if !isNamed && !hasServerAddress(addresses, s.Servers) {
 				others = append(others, hostName(host))
 			}
 		}

@@ -18,7 +18,7 @@ import (
 	"geodns/internal/dns/zonefile"
 )
 
-// This file finds what a new zone takes from the others: their shared include, or the first zone's mail records.
+// This file finds what a new zone takes from the others: their shared include, or the main domain's mail records.
 
 // Include is a file that gives several zones their web servers.
 type Include struct {
@@ -132,12 +132,12 @@ func (in *Include) Quoted() string {
 
 // shareMail copies a zone's MX records with their policy, and refers to its SPF record. It copies nothing unless the fleet
 // serves all the hosts, because an outside mail provider would not know the new domain.
-func (s *Setup) shareMail(first *zone.Zone, served []*zone.Zone) {
-	apex := first.Apex()
+func (s *Setup) shareMail(main *zone.Zone, served []*zone.Zone) {
+	apex := main.Apex()
 	zones := indexOf(served)
 	var records []string
 	var lenders []*zone.Zone
-	for data := range wire.Records(first.Set(apex, wire.TypeMX).Records) {
+	for data := range wire.Records(main.Set(apex, wire.TypeMX).Records) {
 		host := wire.AppendLower(nil, data[2:])
 		lenders = lists.AppendNew(lenders, zones.findZone(host))
 		records = append(records, fmt.Sprintf("MX  %d %s", binary.BigEndian.Uint16(data), wire.NameString(host)))
@@ -146,9 +146,9 @@ func (s *Setup) shareMail(first *zone.Zone, served []*zone.Zone) {
 		return
 	}
 	if len(records) > 1 && len(lenders) == 1 {
-		s.MailPolicy = copyMailPolicy(first, lenders[0])
+		s.MailPolicy = copyMailPolicy(main, lenders[0])
 	}
-	for data := range wire.Records(first.Set(apex, wire.TypeTXT).Records) {
+	for data := range wire.Records(main.Set(apex, wire.TypeTXT).Records) {
 		if text, _ := wire.JoinText(data); spf.Is([]byte(text)) {
 			records = append(records, fmt.Sprintf(`TXT "v=spf1 include:%s %s"`, hostName(apex), findAllTerm(data)))
 		}
@@ -157,10 +157,10 @@ func (s *Setup) shareMail(first *zone.Zone, served []*zone.Zone) {
 	s.Expected = append(s.Expected, Expectation{"@", "MX"})
 }
 
-// copyMailPolicy returns the policy for the MX records of first in another zone. lender has their hosts.
-func copyMailPolicy(first, lender *zone.Zone) string {
+// copyMailPolicy returns the policy for the MX records of main in another zone. lender has their hosts.
+func copyMailPolicy(main, lender *zone.Zone) string {
 	with := "; with=" + hostName(lender.Apex())
-	policy, found := findPolicy(first, first.Apex(), wire.TypeMX)
+	policy, found := findPolicy(main, main.Apex(), wire.TypeMX)
 	text := policy.String()
 	switch {
 	case !found || policy.Steers(wire.TypeA) || policy.Steers(wire.TypeAAAA):

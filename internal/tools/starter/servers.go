@@ -118,7 +118,7 @@ func derivedPort(dns, offset, usual uint16) uint16 {
 // KeyFile returns the path of the fleet's key.
 func (s *Setup) KeyFile() string { return filepath.Join(s.Dir, "fleet.key") }
 
-// IsConfiguredBy reports whether a configuration has the servers and the address of the command, as after an earlier run.
+// IsConfiguredBy reports whether a configuration has the same servers and address as the command.
 func (s *Setup) IsConfiguredBy(c *config.Config) bool {
 	isSame := func(a, b Server) bool {
 		return a.Name == b.Name && a.Site == b.Site && (a.Address == b.Address || a.Address == b.Second)

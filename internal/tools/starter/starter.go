@@ -51,6 +51,8 @@ type Setup struct {
 	WebPort uint16
 	// WebHost is the name that probes ask for, or "" for the steered name.
 	WebHost string
+	// Main names the zone whose servers a further zone shares, or is "" for the zone of the name servers.
+	Main string
 	// Servers, if any, replace Listen.
 	Servers []Server
 	Sign    bool
@@ -74,7 +76,6 @@ type Setup struct {
 
 	existing  []zonedir.Result        // the zone files that were there
 	layout    zonedir.Layout          // by which they were found
-	outside   []string                // the zone files beside Folder
 	includers map[string][]*zone.Zone // the fleet's zones, by the files that they include
 	broken    []zonedir.Result        // the fleet's zone files that have errors
 

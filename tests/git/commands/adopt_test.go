@@ -138,20 +138,32 @@ func TestInitChoosesPolicies(t *testing.T) {
 		"1\n_steer "+mailPolicy)
 }
 
-// A sample zone must not take the place of a domain whose file was not recognised.
-func TestInitReplacesNoZone(t *testing.T) {
+// A domain whose file is left out would go down with the old server, or be replaced by a sample.
+func TestInitLeavesNoZoneOut(t *testing.T) {
 	term := withExistingZones(t)
 	for change, message := range map[string]string{
-		"mv zones/example.org.zone zones/forward.db":                 "shop.example points to ns1.example.org, but no file",
-		"mv zones/example.org.zone zones/db.example":                 "no file is known to be that zone",
-		"mv zones/example.org.zone zones/forward.db; rm zones/shop*": "zones/forward.db does not say which zone it is",
-		"mv zones/example.org.zone .":                                "move it to zones/example.org.zone",
+		"mv zones/example.org.zone zones/forward.db":                          "zones/forward.db does not say which zone it is",
+		"mv zones/example.org.zone zones/example.db; rm zones/sh*":            "zones/example.db does not say which zone it is",
+		"mv zones/shop.example.zone zones/shop.zone":                          "zones/shop.zone does not say which zone it is",
+		"mv zones/example.org.zone zones/example.net.zone":                    "points to ns1.example.org, but no file",
+		"mv zones/shop.example.zone .":                                        "shop.example.zone would not be served; move it to zones/shop.example.zone",
+		"mkdir zones/in; cp zones/shop* zones/in":                             "zones/in/shop.example.zone is the same zone as zones/shop.example.zone",
+		"mkdir zones/{in,out}; cp zones/sh* zones/in; mv zones/sh* zones/out": "is the same zone as zones/in/shop.example.zone",
 	} {
-		term.Refuses("start; "+change+"; "+initPair, message)
+		term.Refuses("start; "+change+"; commit; "+initPair, message)
+		term.Expect("git status -s", "")
 	}
-	term.Expect("start; zone zones/club.db; "+initPair+"| tail -1 | cut -d' ' -f-4", "Warning: zones/club.db is ignored")
-	term.Expect("zone zones/db.late.example; "+initWeb+"| grep -c 'db.late.example is ignored'", "1")
+	// Each remedy works, and a backup and BIND's stock files need none.
+	const found = "; " + initPair + "| grep -o '^found [0-9]* zones'"
+	term.Expect("start; zone zones/club.db; sed -i '1i $ORIGIN club.example.' zones/club.db"+found, "found 3 zones")
+	term.Expect("start; zone zones/club.db.old"+found, "found 2 zones")
+	term.Expect("start; zone zones/db.empty; zone zones/db.local; zone zones/named.empty"+found, "found 2 zones")
+
+	term.Expect("start; "+initPair+"> ../steps; commit; zone zones/db.late.example; "+initWeb+"| grep -c 'db.late.example is ignored'", "1")
 	term.Refuses("geodns init late.example 192.0.2.10", "move it to zones/late.example.zone")
+	term.Refuses("mv zones/db.late.example zones/late.db; geodns init late.example", "zones/late.db does not say which zone it is; rename it")
+	term.Expect("mv zones/late.db zones/lan.zone; geodns init late.example | grep -c ^wrote", "1")
+	term.Refuses("start; : > geodns.yaml; mv zones/example.org.zone zones/example.db; "+initPair, "zones/example.db does not say which zone it is")
 	term.Expect("start; "+initPair+"> ../steps; "+`zone zones/new.example.zone "$(both www)"; cd zones; `+initWeb+"| grep ^Added; ls",
 		"Added to new.example:\nexample.org.zone\nnew.example.zone\nshop.example.zone")
 }
@@ -183,13 +195,26 @@ func TestInitKeepsPrivateZonesPrivate(t *testing.T) {
 	term.Expect("start; echo 'options { allow-query { none; }; }; "+open+"' > named.conf; "+initPair+"| grep -c ^Added", "2")
 }
 
+// Without its keys, resolvers would reject the domain.
+func TestInitRefusesZonesThatBINDSigns(t *testing.T) {
+	term := withExistingZones(t)
+	const shop = `zone "shop.example" { type master; file "shop.example.zone"; };`
+	term.Refuses("echo 'options { dnssec-policy default; }; "+shop+"' > named.conf; "+initPair, "named.conf:1 has BIND sign shop.example")
+	term.Refuses("start; touch zones/shop.example.zone.signed; "+initPair, "zones/shop.example.zone.signed shows that shop.example is signed")
+	term.Expect("start; echo 'options { dnssec-policy none; }; "+shop+"' > named.conf; "+initPair+"| grep -c ^Added", "2")
+}
+
 // The files of a zone that the old server signs by itself look like any others.
-func TestDiffNotesThatTheOldServerSigns(t *testing.T) {
+func TestDiffShowsThatTheOldServerSigns(t *testing.T) {
 	needs.Programs(t, "dig")
 	term, ports := withExistingZones(t), terminal.FreePorts(t)
 	term.Expect(ports.Replace(`cp -r . ../old; geodns init example.org --dir ../old --listen 127.0.0.1:5301 --dnssec > ../steps
 		echo 'dnssec: {resolver: off}' >> ../old/geodns.yaml; geodns serve --config ../old/geodns.yaml 2> ../old.log &`), "")
 	term.Expect(ports.Replace("dig @127.0.0.1 -p 5301 +short example.org DNSKEY | grep -c -m1 ^257"), "1")
-	term.Expect(ports.Replace(initPair+"> ../steps; geodns diff @127.0.0.1:5301 | grep -o 'the server signs .* DNSSEC\\|^No differences'"),
-		"the server signs example.org. with DNSSEC\nNo differences")
+	compare := ports.Replace("> ../steps; geodns diff @127.0.0.1:5301 > ../diff; echo $?; " +
+		`grep -o 'DNSKEY\|the server signs .* DNSSEC\|^No differences' ../diff`)
+	term.Expect(initPair+compare, "1\nDNSKEY\nthe server signs example.org. with DNSSEC")
+	term.Expect("start; "+initPair+"--dnssec"+compare, "0\nthe server signs example.org. with DNSSEC\nNo differences")
+	// Without a configuration, nothing says whether geodns will sign.
+	term.Expect("start; :"+strings.Replace(compare, " > ../diff", " zones > ../diff", 1), "0\nthe server signs example.org. with DNSSEC\nNo differences")
 }

@@ -101,7 +101,7 @@ func TestInitTakesNothingFromACustomer(t *testing.T) {
 		add() { printf '%s\n' '$TTL 300' '@ SOA ns1 hostmaster 1 3600 600 1209600 60' '@ MX 10 mail' 'mail A 192.0.2.25' "${@:2}" > zones/$1.example.zone; }`, "")
 	const own, hosts = `'@ NS ns1' 'ns1 A 192.0.2.54' `, `'@ NS ns1.host.example.' `
 	for _, c := range []struct{ zones, want string }{
-		{"add $n " + own + "'$INCLUDE include/web.inc'", "geo1.lb.example.org, geo2.lb.example.org"},
+		{"add $n " + own + "'$INCLUDE include/web.inc'", "geo1.new.example, geo2.new.example"},
 		{"add $n " + own + "'www A 192.0.2.10'", "geo1.new.example, geo2.new.example"},
 		{"add $n " + own + "'www A 192.0.2.10'; [ $n != d ] || geodns init acme.example 203.0.113.7 > ../steps", "geo1.new.example, geo2.new.example"},
 		{"add $n " + hosts + "'www A 192.0.2.10'; add a " + own, "ns1.host.example"},
@@ -119,10 +119,18 @@ func TestInitFindsTheMainDomain(t *testing.T) {
 		add() { printf '%s\n' '$TTL 300' '@ SOA ns.provider.example. hostmaster 1 3600 600 1209600 60' '@ NS ns.provider.example.' "${@:2}" > zones/$1.zone; }`, "")
 	for zones, want := range map[string]string{
 		"add 0.in-addr.arpa; add 127.in-addr.arpa; add 255.in-addr.arpa": "those of example.org",
-		"add parked.example": "those of example.org",
-		// One customer with several domains is not the operator.
-		"rm zones/example.org.*; add a.example 'www A 192.0.2.10'; for n in b c; do add $n.example 'www CNAME www.a.example.'; done": "no web servers to share",
+		"add parked.example":                      "those of example.org",
+		"for n in a b c; do add $n.example; done": "those of example.org",
+		// A customer is not the operator, even as the only one, or with name servers under its own name.
+		"rm zones/example.org.*; add a.example 'www A 192.0.2.10'":       "with --main",
+		"add a.example '@ NS ns1' 'ns1 A 192.0.2.53' 'www A 192.0.2.10'": "with --main",
 	} {
-		term.Expect("git clean -qf; git checkout -q zones; "+zones+"; geodns init new.example 2>&1 | grep -o 'those of .*\\|no web servers to share'", want)
+		term.Expect("git clean -qf; git checkout -q zones; "+zones+"; geodns init new.example 2>&1 | grep -o 'those of .*\\|with --main'", want)
 	}
+
+	term.Expect("git clean -qf; git checkout -q zones; add a.example '@ MX 10 www' 'www A 203.0.113.7'; "+
+		"geodns init new.example --main A.example. | grep 'servers:\\|registrar'",
+		"web servers: those of a.example\nmail servers: those of a.example\nfor the registrar: ns.provider.example")
+	term.Refuses("geodns init other.example --main b.example", "--main b.example is none of your zones")
+	term.Refuses("geodns init a.example 203.0.113.7 --main example.org", "--main is only for a new domain")
 }

@@ -76,9 +76,8 @@ func TestCheckCommand(t *testing.T) {
 		{"-q DIR/none.zone", cli.ExitFailure, "DIR/none.zone:1:1: no such file or directory; check the path and permissions [unreadable]\n", ""},
 		{
 			"--config DIR/good.yaml -q", cli.ExitFailure,
-			missing + address + "DIR/good.yaml:1:1: warning: DIR/snippet is ignored " +
-				"because neither its name nor a $ORIGIN makes clear which zone it is; " +
-				"put `$ORIGIN NAME.` above the SOA, or add `zone: {NAME: {file: snippet}}` to the configuration [configuration]\n" +
+			missing + address + "DIR/good.yaml:1:1: warning: DIR/snippet is ignored; " +
+				"rename it to NAME.zone, where NAME is its zone, or add `zone: {NAME: {file: snippet}}` to the configuration [configuration]\n" +
 				"DIR/good.zone:1:1: zone example.org. is already defined by DIR/bad.zone; remove one of the two files [zone-twice]\n" +
 				"DIR/warned.zone:1:1: zone example.org. is already defined by DIR/bad.zone; remove one of the two files [zone-twice]\n" +
 				dangling + twice, "",

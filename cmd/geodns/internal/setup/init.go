@@ -30,8 +30,8 @@ each name that has exactly those addresses, and for each MX set whose hosts are 
 It prints what it has added, and the lines that it leaves to you. It changes no existing line,
 so you can run it again after an edit. See docs/setup.md.
 
-If ZONE (default: example.org) has no file, init writes one, in which www points to the
-healthy web servers among the addresses (default: this machine).
+If ZONE (default: example.org) has no file, init writes one, in which www and the bare domain
+point to the healthy web servers among the addresses (default: this machine).
 
 With --git and --server, init writes into your git clone: the current directory, or --dir.
 The files are for servers that have the package, and this repository as /etc/geodns. It
@@ -73,6 +73,7 @@ to the configuration. See docs/guide/domains.md and docs/many-domains.md.`,
 			"in a location that you call fra. A server with IPv4 and IPv6 is ns1=192.0.2.53,2001:db8::53@fra. Repeat the flag for each name server")
 	flags.BoolVar(&s.Sign, "dnssec", false, "sign the zone")
 	flags.StringVar(&s.WebHost, "host", "", "the `NAME` that visitors and probes ask for, if a CNAME leads from it into the zone")
+	flags.StringVar(&s.Main, "main", "", "the `DOMAIN` whose servers a new domain shares; default: the one zone that has your name servers' addresses")
 	flags.Uint16Var(&s.WebPort, "web-port", 80,
 		"the `PORT` for the health check of your web servers. List the web servers after the zone, as in: geodns init "+
 			"example.org 192.0.2.10 --web-port 8080")
@@ -104,6 +105,7 @@ func parseSetup(s *starter.Setup, args, servers []string, listen string) (err er
 			return fmt.Errorf("--host %q is invalid: expected a full host name such as www.example.org (at most 200 characters)", given)
 		}
 	}
+	s.Main = normalizeHost(s.Main)
 	for _, text := range args {
 		a, _ := netip.ParseAddr(text)
 		if !starter.IsHost(a) {

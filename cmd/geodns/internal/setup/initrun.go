@@ -27,19 +27,28 @@ func runInit(cmd *cobra.Command, s *starter.Setup, namesZone bool) error {
 		if err := s.ReadConfigured(c); err != nil {
 			return err
 		}
-		isOnlyAboutZone := len(s.Servers) == 0 && !s.Listen.IsValid()
-		switch {
-		case s.FindOwnFile() != "" && (isOnlyAboutZone || s.IsConfiguredBy(c)):
-			return addFailover(cmd, s, c)
-		case isOnlyAboutZone && namesZone && c.Fleet.Listed():
-			return addDomain(cmd, s, c)
-		case s.System && !s.Git, s.Git && !c.Fleet.Listed() && !s.Sign:
-			s.Configured = true
-		default:
-			return refuseConfigured(s, c)
+		if err := s.RefuseSecondFile(); err != nil {
+			return err
 		}
-	} else if err := s.FindZones(); err != nil {
-		return err
+	}
+	hasFile := s.FindOwnFile() != ""
+	isOnlyAboutZone := len(s.Servers) == 0 && !s.Listen.IsValid()
+	hasFleet := c != nil && c.Fleet.Listed()
+	switch {
+	case hasFleet && isOnlyAboutZone && namesZone && !hasFile:
+		return addDomain(cmd, s, c)
+	case s.Main != "":
+		return cli.Usagef("--main is only for a new domain, in a directory whose configuration has fleet.servers; omit it")
+	case c == nil:
+		if err := s.FindZones(); err != nil {
+			return err
+		}
+	case hasFile && (isOnlyAboutZone || s.IsConfiguredBy(c)):
+		return addFailover(cmd, s, c)
+	case s.System && !s.Git, s.Git && !hasFleet && !s.Sign:
+		s.Configured = true
+	default:
+		return refuseConfigured(s, c)
 	}
 	return writeFirstFiles(cmd, s)
 }
@@ -122,8 +131,9 @@ func writeFirstFiles(cmd *cobra.Command, s *starter.Setup) (err error) {
 		return cli.Usagef("--git needs a --server for each name server, such as --server ns1=192.0.2.53@lon")
 	}
 	start := firstStart{Setup: s, existing: s.ListExisting(), hadZone: s.FindOwnFile() != ""}
-	// The zones of a running server change only if the command names one of them.
-	adopts := len(s.Web) > 0 && start.existing != nil && (start.hadZone || s.Git || !s.Configured)
+	mayBeRunning := s.Configured && !s.Git
+	mayChangeZones := start.hadZone || !mayBeRunning // a running server's zones change only if the command names one
+	adopts := mayChangeZones && len(s.Web) > 0 && start.existing != nil
 	if s.Git {
 		start.deployKey, err = s.WriteClone()
 	} else if err = s.Write(); err == nil {

@@ -155,7 +155,7 @@ func printDomainSteps(out io.Writer, s *starter.Setup, d starter.Domain) error {
 		step("web servers", strings.Join(lists.Map(s.Web, netip.Addr.String), ", "))
 	}
 	if len(s.Mail) > 0 {
-		step("mail servers", "those of "+d.First)
+		step("mail servers", "those of "+d.Main)
 	}
 	if d.Unsigned {
 		step("to sign the zone", `under "zone" in `+s.ConfigFile()+", add "+s.SigningEntry())

@@ -228,11 +228,7 @@ func (r *zoneReader) primary(z *zone) bool {
 		r.im.Differs(z.at, "zone %s has no file, and was not imported", z.name())
 		return false
 	}
-	policy := cmp.Or(z.scope.get("dnssec-policy").value(), "none")
-	signedByBIND := (policy != "none" && policy != "insecure") ||
-		cmp.Or(z.scope.get("auto-dnssec").value(), "off") != "off" ||
-		(z.get("inline-signing").value() == "yes" && policy != "insecure")
-	d := &dialect{loader: r.loader, unsign: signedByBIND, nameServers: r.nameServers}
+	d := &dialect{loader: r.loader, unsign: isSignedByBIND(z.statement, z.scope), nameServers: r.nameServers}
 	if r.common != nil {
 		d.apex = []byte(z.apex)
 	}
