@@ -17,8 +17,9 @@ type Claim struct {
 }
 
 // stockFiles come with the packages of BIND, for zones that only a resolver needs.
-var stockFiles = strings.Fields(`db.local db.empty db.localhost empty.db empty.zone localhost.zone localdomain.zone localhost.rev
-	localhost-forward.db localhost-reverse.db named.localhost named.loopback named.empty named.local named.broadcast named.zero named.ip6.local`)
+var stockFiles = strings.Fields(`db.0 db.127 db.255 127.0.0.zone db.local db.empty db.localhost empty.db empty.zone localhost.zone localdomain.zone
+	localhost.rev localhost-forward.db localhost-reverse.db named.localhost named.loopback
+	named.empty named.local named.broadcast named.zero named.ip6.local`)
 
 // ListClaims returns the files in a directory that have an SOA record, sorted by name. It leaves out backups, includes,
 // documents and BIND's stock files. names is as in Layout. A directory that cannot be read has none.
@@ -29,7 +30,9 @@ func ListClaims(dir string, names map[string]string) (claims []Claim) {
 		return nil
 	}
 	for _, c := range f.last.notable {
-		if c.why == nameless || c.why == outranked {
+		word, _ := stem(c.name)
+		isUnnamed := c.why == nameless && !marksCopy(word) // such as db.template
+		if isUnnamed || c.why == outranked {
 			files = append(files, c.name)
 		}
 	}

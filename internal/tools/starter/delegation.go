@@ -44,6 +44,11 @@ func (s *Setup) WebLabel() string {
 	return "www"
 }
 
+// HasBareDomain reports whether the zone's own name follows www. A single server's sample is not ready for visitors.
+func (s *Setup) HasBareDomain() bool {
+	return len(s.Servers) > 0 && s.WebLabel() == "www" && !s.IsSubdomain()
+}
+
 // WebName returns the steered name in full, without the final dot.
 func (s *Setup) WebName() string { return strings.TrimPrefix(s.WebLabel()+"."+s.Zone, "@.") }
 

@@ -12,6 +12,7 @@ import (
 	"geodns/internal/change/zonedir"
 	"geodns/internal/config"
 	"geodns/internal/dns/wire"
+	"geodns/internal/dns/zone"
 	"geodns/internal/dns/zonefile"
 )
 
@@ -62,7 +63,7 @@ func (s *Setup) FindZones() error {
 			return err
 		}
 	}
-	return cmp.Or(s.refuseLimited(), s.refuseSigned(), s.refuseLeftOut(), s.refuseMissingFile())
+	return cmp.Or(s.refuseUnlikeBIND(), s.refuseSigned(), s.refuseLeftOut(), s.refuseMissingFile())
 }
 
 // ListUnserved says which files look like zones, but will not be served.
@@ -136,7 +137,7 @@ func (s *Setup) ListOtherNameServers() (others []string) {
 	_, served := s.listReadable()
 	zones := indexOf(served)
 	for _, z := range served {
-		for _, host := range nsHosts(z) {
+		for _, host := range listRealServers(z) {
 			addresses := addressesOf(zones.findZone(host), host)
 			isNamed := addresses == nil && slices.ContainsFunc(s.Servers, func(x Server) bool { return s.fullName(x) == hostName(host) })
 			if !isNamed && !hasServerAddress(addresses, s.Servers) {
@@ -151,8 +152,8 @@ func (s *Setup) ListOtherNameServers() (others []string) {
 func (s *Setup) FindOldServer() string {
 	_, served := s.listReadable()
 	for _, z := range served {
-		hosts := nsHosts(z)
-		if hosts == nil {
+		hosts := listRealServers(z)
+		if len(hosts) == 0 {
 			continue
 		}
 		if addresses := addressesOf(indexOf(served).findZone(hosts[0]), hosts[0]); addresses != nil {
@@ -161,6 +162,11 @@ func (s *Setup) FindOldServer() string {
 		return hostName(hosts[0])
 	}
 	return "SERVER"
+}
+
+// listRealServers returns the hosts of a zone's NS records, except for the one of BIND's stock zones.
+func listRealServers(z *zone.Zone) [][]byte {
+	return slices.DeleteFunc(nsHosts(z), func(host []byte) bool { return hostName(host) == "localhost" })
 }
 
 func (s *Setup) apex() wire.Domain { return zonefile.Apex(s.Zone + ".") }

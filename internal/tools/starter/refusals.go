@@ -1,6 +1,7 @@
 package starter
 
 import (
+	"cmp"
 	"fmt"
 	"io/fs"
 	"path/filepath"
@@ -97,18 +98,31 @@ func (s *Setup) refuseMissingFile() error {
 	return nil
 }
 
-// refuseLimited returns an error if a configuration of BIND in Dir keeps one of the zones from the public, or signs it.
-// geodns does not read that configuration, so it would give the zone to everyone, and without signatures.
-func (s *Setup) refuseLimited() error {
-	needs := bind.FindNeeds(findBINDConfiguration(s.Dir))
+// refuseUnlikeBIND returns an error if a configuration of BIND in Dir says more about a zone than its file does.
+// A server does not read that configuration.
+func (s *Setup) refuseUnlikeBIND() error {
+	byZone := map[wire.Domain]string{}
+	isServed := map[string]bool{}
 	for _, r := range s.existing {
-		zone := hostName([]byte(r.Apex))
-		if at, isPrivate := needs.Private[r.Apex]; isPrivate {
+		byZone[r.Apex] = r.File
+		isServed[filepath.Base(r.File)] = true
+	}
+	for _, d := range bind.ListDeclarations(findBINDConfiguration(s.Dir)) {
+		zone := hostName([]byte(d.Zone))
+		file := byZone[d.Zone]
+		switch {
+		case file == "" && !isServed[d.File]: // the zone's file is not here
+		case d.IsInView:
+			return fmt.Errorf("%s has %s in a view that is not for everyone, so nothing was written; separate the views with %s", d.Limit, zone, useImport)
+		case d.Limit != nil:
 			return fmt.Errorf("%s limits who may query %s, but geodns would serve %s to everyone, so nothing was written; "+
-				"move the zone's file out of this directory, or keep such limits with %s", at, zone, r.File, useImport)
-		}
-		if at, isSigned := needs.Signed[r.Apex]; isSigned {
-			return refuseWithoutKeys(fmt.Sprintf("%s has BIND sign %s", at, zone))
+				"move the zone's file out of this directory, or keep such limits with %s", d.Limit, zone, cmp.Or(file, d.File), useImport)
+		case d.IsSigned:
+			return refuseWithoutKeys(fmt.Sprintf("%s has BIND sign %s", d.At, zone), "turn that off")
+		case file == "":
+			return fmt.Errorf("%s serves %s from %s, but geodns would take that file for another zone, so nothing was written; "+
+				"rename the file to %s, or if several zones share it, make that a symbolic link to it",
+				d.At, zone, d.File, zonedir.FileName(zone))
 		}
 	}
 	return nil
@@ -118,15 +132,15 @@ func (s *Setup) refuseLimited() error {
 func (s *Setup) refuseSigned() error {
 	for _, r := range s.existing {
 		if signed := r.File + ".signed"; !osfile.IsAbsent(signed) {
-			return refuseWithoutKeys(signed + " shows that " + hostName([]byte(r.Apex)) + " is signed")
+			return refuseWithoutKeys(signed+" shows that "+hostName([]byte(r.Apex))+" is signed", "delete that file")
 		}
 	}
 	return nil
 }
 
-func refuseWithoutKeys(evidence string) error {
+func refuseWithoutKeys(evidence, unsign string) error {
 	return fmt.Errorf("%s, and resolvers would reject the domain without its keys, so nothing was written; "+
-		"keep the keys with %s, or remove that file if the registrar has no DS record", evidence, useImport)
+		"keep the keys with %s, or %s if the registrar has no DS record", evidence, useImport, unsign)
 }
 
 func findBINDConfiguration(dir string) (files []string) {

@@ -153,11 +153,11 @@ func TestInitLeavesNoZoneOut(t *testing.T) {
 		term.Refuses("start; "+change+"; commit; "+initPair, message)
 		term.Expect("git status -s", "")
 	}
-	// Each remedy works, and a backup and BIND's stock files need none.
+	// Each remedy works, and a backup, a template and BIND's stock files need none.
 	const found = "; " + initPair + "| grep -o '^found [0-9]* zones'"
 	term.Expect("start; zone zones/club.db; sed -i '1i $ORIGIN club.example.' zones/club.db"+found, "found 3 zones")
 	term.Expect("start; zone zones/club.db.old"+found, "found 2 zones")
-	term.Expect("start; zone zones/db.empty; zone zones/db.local; zone zones/named.empty"+found, "found 2 zones")
+	term.Expect("start; zone zones/db.template; for f in db.{0,127,255,empty,local} named.empty; do zone $f; done"+found, "found 2 zones")
 
 	term.Expect("start; "+initPair+"> ../steps; commit; zone zones/db.late.example; "+initWeb+"| grep -c 'db.late.example is ignored'", "1")
 	term.Refuses("geodns init late.example 192.0.2.10", "move it to zones/late.example.zone")
@@ -182,11 +182,12 @@ func TestInitKeepsPrivateZonesPrivate(t *testing.T) {
 	for _, conf := range []string{
 		strings.Replace(shop, "%s", "allow-query { 10.0.0.0/8; };", 1),
 		`acl office { 10.0.0.0/8; }; options { allow-query { office; }; }; ` + closed,
-		`view in { match-clients { localnets; }; ` + open + ` };`,
 	} {
 		term.Refuses("start; echo '"+conf+"' > named.conf.local; "+initPair, "named.conf.local:1 limits who may query shop.example")
 		term.Expect("git status -s", "?? named.conf.local")
 	}
+	term.Refuses("start; echo 'view in { match-clients { localnets; }; "+open+" };' > named.conf; "+initPair,
+		"named.conf:1 has shop.example in a view that is not for everyone, so nothing was written; [^;]*import bind")
 	// The advised import keeps the zone private, and so must the next step.
 	term.Expect("start; echo '"+strings.Replace(shop, "%s", "allow-query { 10.0.0.0/8; };", 1)+"' > zones/named.conf; "+
 		"geodns import bind zones/named.conf --out ../new > ../steps; rm -r zones; cp -r ../new/* .; "+
@@ -195,11 +196,25 @@ func TestInitKeepsPrivateZonesPrivate(t *testing.T) {
 	term.Expect("start; echo 'options { allow-query { none; }; }; "+open+"' > named.conf; "+initPair+"| grep -c ^Added", "2")
 }
 
+// named.conf says which zone a file is, so a file's name must not say otherwise.
+func TestInitFollowsNamedConf(t *testing.T) {
+	term := withExistingZones(t)
+	const defineList = `list() { printf 'zone "%s" { type master; file "/etc/bind/%s"; %s };\n' "$@" >> named.conf; }; start; `
+	term.Refuses(defineList+"list twin.example shop.example.zone; "+initPair, "named.conf:1 serves twin.example from shop.example.zone")
+	term.Expect("ln -s shop.example.zone zones/twin.example.zone; "+initPair+"| grep -o '^found [0-9]* zones'", "found 3 zones")
+	term.Refuses("start; zone zones/db.2.0.192; list 2.0.192.in-addr.arpa db.2.0.192; "+initPair, "serves 2.0.192.in-addr.arpa from db.2.0.192")
+
+	// The stock zones of a resolver are neither private, nor a sign of other name servers. A zone without a file here is not missed.
+	term.Expect(`start; printf '%s\n' '$TTL 60' '@ SOA localhost. root 1 2 3 4 5' '@ NS localhost.' > zones/db.0
+		list 0.in-addr.arpa db.0 'allow-query { localhost; };'; list office.example db.office ''; `+initPair+"| grep -o 'localhost\\|diff @.*'",
+		"diff @192.0.2.53")
+}
+
 // Without its keys, resolvers would reject the domain.
 func TestInitRefusesZonesThatBINDSigns(t *testing.T) {
 	term := withExistingZones(t)
 	const shop = `zone "shop.example" { type master; file "shop.example.zone"; };`
-	term.Refuses("echo 'options { dnssec-policy default; }; "+shop+"' > named.conf; "+initPair, "named.conf:1 has BIND sign shop.example")
+	term.Refuses("echo 'options { dnssec-policy default; }; "+shop+"' > named.conf; "+initPair, "named.conf:1 has BIND sign shop.example.*turn that off")
 	term.Refuses("start; touch zones/shop.example.zone.signed; "+initPair, "zones/shop.example.zone.signed shows that shop.example is signed")
 	term.Expect("start; echo 'options { dnssec-policy none; }; "+shop+"' > named.conf; "+initPair+"| grep -c ^Added", "2")
 }

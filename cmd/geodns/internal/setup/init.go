@@ -30,8 +30,8 @@ each name that has exactly those addresses, and for each MX set whose hosts are 
 It prints what it has added, and the lines that it leaves to you. It changes no existing line,
 so you can run it again after an edit. See docs/setup.md.
 
-If ZONE (default: example.org) has no file, init writes one, in which www and the bare domain
-point to the healthy web servers among the addresses (default: this machine).
+If ZONE (default: example.org) has no file, init writes one, in which www points to the
+healthy web servers among the addresses (default: this machine). In a fleet, so does the bare domain.
 
 With --git and --server, init writes into your git clone: the current directory, or --dir.
 The files are for servers that have the package, and this repository as /etc/geodns. It

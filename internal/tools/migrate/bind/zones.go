@@ -46,9 +46,11 @@ func (z *zone) source() string {
 var stockName = regexp.MustCompile(`^(localhost(\.localdomain)?|(0|127|255|(1\.)?0\.0\.127)\.in-addr\.arpa|[01]?(\.?0){31}\.ip6\.arpa)$`)
 
 // stock reports whether the zone is one that distributions ship. Their permissions do not matter.
-func (z *zone) stock() bool {
+func (z *zone) stock() bool { return isStock(z.name(), z.statement) }
+
+func isStock(name string, z *statement) bool {
 	file := filepath.Base(z.get("file").word(1))
-	return stockName.MatchString(z.name()) || file == "db.empty" || file == "named.empty"
+	return stockName.MatchString(name) || file == "db.empty" || file == "named.empty"
 }
 
 // zoneReader imports the zones.
