@@ -204,9 +204,11 @@ func (x *Member) Step() int {
 }
 
 // IsInActiveStep reports whether the active step of a failover has the record. Several steps can have it.
-func (x *Member) IsInActiveStep() bool {
-	active := x.rule.active(x.in)
-	return active >= 0 && x.index >= 0 && x.isIn(x.rule.steps[active])
+func (x *Member) IsInActiveStep() bool { return x.IsInStep(x.rule.active(x.in)) }
+
+// IsInStep reports whether the failover step with that index has the record.
+func (x *Member) IsInStep(step int) bool {
+	return step >= 0 && x.index >= 0 && x.isIn(x.rule.steps[step])
 }
 
 func (x *Member) isIn(s step) bool {

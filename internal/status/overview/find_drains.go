@@ -82,9 +82,6 @@ func examineDrain(s *survey, f *finding, d *control.Drain) {
 // describeLocalDrain replaces the parts of describeDrain's advice that assume a drain for all servers.
 func describeLocalDrain(s *survey, x *control.Incident, d *control.Drain, state *drainState) {
 	x.Detail += " The drain is local, so the other name servers do not have it."
-	if dead := namesOf(state.nodes, (*node).deadNames); len(dead) > 0 && allAre(dead, s.drains.staysDespiteLocalDrain) {
-		x.Advice[0] = users("No.", clause(dead, "stays", "stay")+" at the active choice, because a local drain moves no sticky failover.")
-	}
 	for i := range x.Advice {
 		if a := &x.Advice[i]; a.Question == control.SwitchOffQuestion {
 			a.Short, a.Long = describeSwitchOff(s, d, &drainState{exposure: state.exposure, obstacle: onlyOnThisServer})

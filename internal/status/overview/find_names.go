@@ -18,7 +18,6 @@ func findDeadNames(s *survey, why loss) []finding {
 	names := where(s.names, func(n *name) bool { return n.loss() == why && n.inputs.ActiveStep(n.rule).Alarm.IsZero() })
 	names = slices.DeleteFunc(names, s.isEmpty)
 	names = slices.DeleteFunc(names, (*name).isDrilled)
-	names = slices.DeleteFunc(names, s.drains.staysDespiteLocalDrain)
 	ids := s.ids.identifyLosses(names)
 	groups := groupBy(names, func(n *name) string { return cmp.Or(ids[n], kindNameDown) })
 	return lists.Map(groups, func(group []*name) finding {

@@ -85,7 +85,7 @@ func isFailedOver(n *name) bool { return movedByItself(n) && !n.inputs.ActiveSte
 // mayReturn reports whether a failover could return to a preferred step that is known to work.
 func mayReturn(n *name) bool {
 	isUnknown := func(x *node) bool { return x.Health == control.HealthUnknown && x.unknown }
-	return isFailedOver(n) && !n.dead() && !n.atBestStep() && !slices.ContainsFunc(n.nodes, isUnknown)
+	return isFailedOver(n) && !n.dead() && n.hasEarlierStepUp() && !slices.ContainsFunc(n.nodes, isUnknown)
 }
 
 // switchingTime is how long a failover that switches by itself may need for that. After it, a person should look.

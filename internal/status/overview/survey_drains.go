@@ -9,7 +9,6 @@ import (
 	"geodns/internal/base/lists"
 	"geodns/internal/control"
 	"geodns/internal/health"
-	"geodns/internal/steer"
 )
 
 // drainList knows the drains, and what they cover.
@@ -91,20 +90,6 @@ func (dl *drainList) preferShared(d *control.Drain) *control.Drain {
 		}
 	}
 	return d
-}
-
-// staysDespiteLocalDrain reports whether a shared failover keeps a working choice that only local drains have taken out.
-func (dl *drainList) staysDespiteLocalDrain(n *name) bool {
-	worksAtActiveStep := func(x steer.Member) bool {
-		return x.IsInActiveStep() && x.Drainer() == steer.DrainedByCommand && x.Health() != steer.Down
-	}
-	if !isStuck(n) || !slices.ContainsFunc(n.inputs.Members(n.rule, n.census.Type), worksAtActiveStep) {
-		return false
-	}
-	return !slices.ContainsFunc(dl.list, func(d control.Drain) bool {
-		hasNode := slices.ContainsFunc(n.nodes, func(x *node) bool { return x.coveredBy(&d) })
-		return d.Active && !d.Local && n.coveredBy(&d) && hasNode
-	})
 }
 
 // mayBeUnavailable reports whether what a drain names may be in a zone that is not being served.

@@ -20,6 +20,9 @@ func describeDrain(s *survey, x *control.Incident, d *control.Drain, state *drai
 	if at := s.siteNamed(d.Name, d.Zone); at != nil && len(at.movedTo) > 0 {
 		affected.Long = sentences("They are served from "+join(at.movedTo)+".", loads(at.movedTo))
 	}
+	if staying := where(namesUsing(nodes), func(n *name) bool { return n.census.ServesDespiteDrain }); d.Local && len(staying) > 0 {
+		affected = users("No.", clause(staying, "stays", "stay")+" at the active choice, because a local drain moves no sticky failover.")
+	}
 	if keepsHosts(nodes) {
 		affected = users("Possibly.", "Some clients are still sent there.")
 	}

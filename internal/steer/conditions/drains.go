@@ -243,8 +243,7 @@ func (k *SnapshotKeeper) Drain(o DrainOrder) (out Drained, err error) {
 func (n *change) prepareJudgement(d *health.Drain) *change {
 	others := n.local
 	if !d.StaysHere() && !d.Waits() {
-		// A Local drain of the same thing would hide what d does to the other servers.
-		others = slices.DeleteFunc(slices.Clone(others), func(x health.Drain) bool { return x.Local && x.Name == d.Name })
+		others = others.Without(n.listHiding(d.Name))
 	}
 	if !d.From.After(n.clock) && len(others) == len(n.local) {
 		return n
@@ -304,6 +303,10 @@ func (k *SnapshotKeeper) UndrainAs(by Caller, zone, name string, dryRun bool, ow
 		n.hide(out.Drains, zone, by.Absence)
 		n.setDrains(list)
 		out.Effects = effects(before, n.snapshot())
+		isForAll := !k.followsAnother() && len(out.Drains.WithoutLocal()) > 0
+		if hiding := n.listHiding(name); isForAll && len(hiding) > 0 {
+			out.Effects = k.judgeUndrain(list.Without(hiding), hiding)
+		}
 		if dryRun {
 			return false
 		}
@@ -317,6 +320,15 @@ func (k *SnapshotKeeper) UndrainAs(by Caller, zone, name string, dryRun bool, ow
 		out.Unstored = k.stored(true) // if this fails, a restart restores the drain
 	}
 	return out, err
+}
+
+// judgeUndrain returns the effects on the other servers if only the drains in list remain. k.mu is held.
+func (k *SnapshotKeeper) judgeUndrain(list, hiding health.Drains) []Effect {
+	then := k.begin()
+	then.setDrains(then.local.Without(hiding))
+	before := then.snapshot()
+	then.setDrains(list)
+	return effects(before, then.snapshot())
 }
 
 // unitName normalises a site or node name to a lower-case label or a canonical address.

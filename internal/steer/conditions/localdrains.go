@@ -75,6 +75,9 @@ func (n *change) advance(r *steer.Rule, in *steer.Inputs, was *steer.RuleState) 
 	deciding := *in
 	deciding.LiveProgram = n.forDecisions(in.LiveProgram, r)
 	state, now, again := r.Next(&deciding, was, n.now)
+	if now != nil && r.Shared() {
+		now.DrainedLocally = n.isDrainedLocally(in, r, int(now.Active)-1)
+	}
 	if deciding.LiveProgram == in.LiveProgram || now == nil || state.Serves().Held {
 		return state, now, again
 	}
@@ -87,6 +90,21 @@ func (n *change) advance(r *steer.Rule, in *steer.Inputs, was *steer.RuleState) 
 		now.Forced = true
 	}
 	return state, now, again
+}
+
+// isDrainedLocally reports whether a failover's step has drained records, and would have none without the Local drains.
+func (n *change) isDrainedLocally(in *steer.Inputs, r *steer.Rule, step int) bool {
+	shared := &steer.Inputs{LiveProgram: n.withoutLocal(in.LiveProgram), Verdicts: in.Verdicts}
+	if shared.LiveProgram == in.LiveProgram {
+		return false
+	}
+	isDrained := func(x steer.Member) bool { return x.IsInStep(step) && x.Drainer() != steer.NotDrained }
+	return slices.ContainsFunc(in.AllMembers(r), isDrained) && !slices.ContainsFunc(shared.AllMembers(r), isDrained)
+}
+
+// listHiding returns the Local drains of a site or node. They hide what a command for all servers does to the others.
+func (n *change) listHiding(name string) health.Drains {
+	return slices.DeleteFunc(slices.Clone(n.local), func(d health.Drain) bool { return !d.Local || d.Name != name })
 }
 
 // IgnoreLocalDrains returns the state of a steered name as the other members have it. owner is relative to the apex.

@@ -98,6 +98,9 @@ type Census struct {
 	LostFamily bool
 	// Writer is set if only the writable node is returned (role=writable).
 	Writer bool
+	// ServesDespiteDrain is set if clients get the working records of a failover's active step, which only local drains
+	// have taken out. Such drains move no shared failover, so the clients get the same answer from every server.
+	ServesDespiteDrain bool
 	// Unfiltered is set if all records are returned, available or not, because the zone is signed.
 	Unfiltered bool
 	// Kept lists the MX or SRV hosts that are down or drained, but stay in the answer because some clients have no better one.
@@ -175,6 +178,7 @@ func CensusOf(b *steer.LiveProgram, r *steer.Rule, v *health.Verdicts, c *steer.
 			one.noteKept(r, members, trace.Candidates)
 		} else {
 			one.Writer = r.Traits().Writer
+			one.ServesDespiteDrain = res.Stage == steer.AsIfUndrained && b.IsDrainedLocally(r) && givesWorkingActiveStep(members, &res)
 			one.Step = one.countStep(m, r, members, &res)
 			one.LostFamily = res.Stage == steer.OtherFamily && servingStepHas(m, r, t, c)
 		}
@@ -182,6 +186,18 @@ func CensusOf(b *steer.LiveProgram, r *steer.Rule, v *health.Verdicts, c *steer.
 		list = append(list, one)
 	}
 	return list
+}
+
+// givesWorkingActiveStep reports whether an answer comes from a failover's active step, and no record of that step is down.
+// An answer with drained records ignores their health.
+func givesWorkingActiveStep(members []steer.Member, res *steer.Result) bool {
+	if slices.ContainsFunc(members, func(x steer.Member) bool { return x.IsInActiveStep() && x.Health() == steer.Down }) {
+		return false
+	}
+	if res.Pick != nil {
+		members = pick(members, res.Pick)
+	}
+	return !slices.ContainsFunc(members, func(x steer.Member) bool { return !x.IsInActiveStep() })
 }
 
 // answerServes reports whether an answer has a record that still gives right replies.

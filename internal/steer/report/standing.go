@@ -22,6 +22,8 @@ func (c *Census) Judge(x *steer.Member) (standing steer.Standing, live bool) {
 // Dead reports whether the name has no usable record, at least for the clients of an only=yes.
 func (c *Census) Dead() bool {
 	switch {
+	case c.ServesDespiteDrain:
+		return false
 	case c.Writer && c.Stage == steer.AsIfUndrained:
 		return false // a drained writer serves until another takes over
 	case c.Writer && c.Stage == steer.AsIfLive && c.unknown+c.Drained == c.All:
