@@ -112,7 +112,7 @@ func promotionText(w *term.Printer, stderr io.Writer, p *control.Promotion) {
 	if len(p.Unheard) > 0 && p.Kind == "takeover" {
 		line("not heard: %s; a server that returns saves its unreplicated changes in a file", strings.Join(p.Unheard, ", "))
 	} else if len(p.Unheard) > 0 {
-		line("not heard: %s; a server gets the zones when it joins, unless its geodns already has newer ones", strings.Join(p.Unheard, ", "))
+		w.Printf("%s will get the zones after joining; a server whose geodns has newer zones keeps them\n", humanize.Join(p.Unheard, "and"))
 	}
 	for _, c := range term.FirstOf(p.Taken, humanize.MaxListed) {
 		w.Printf("  %s: the newest copy, serial %d, comes from %s\n", c.Zone, c.Serial, c.From)
