@@ -63,7 +63,7 @@ func (s *Setup) FindZones() error {
 			return err
 		}
 	}
-	return cmp.Or(s.refuseUnlikeBIND(), s.refuseSigned(), s.refuseLeftOut(), s.refuseMissingFile())
+	return cmp.Or(s.refuseSigned(), s.refuseUnlikeBIND(), s.refuseLeftOut(), s.refuseMissingFile())
 }
 
 // ListUnserved says which files look like zones, but will not be served.

@@ -38,13 +38,21 @@ func listHolders(served []*zone.Zone, members []Server) []*zone.Zone {
 	holders := index{}
 	for _, z := range served {
 		for _, host := range nsHosts(z) {
-			if holder := zones.findZone(host); hasServerAddress(addressesOf(holder, host), members) {
+			holder := zones.findZone(host)
+			if holder != nil && (hasServerAddress(addressesOf(holder, host), members) || isBehindNAT(holder, host, members)) {
 				holders[holder.Domain()] = holder
 			}
 		}
 	}
 	return lists.Filter(served, func(z *zone.Zone) bool {
 		return holders[z.Domain()] != nil && holders.findZone(wire.Parent(z.Apex())) == nil
+	})
+}
+
+// isBehindNAT reports whether a host has the name of a member whose private address cannot stand in the zone.
+func isBehindNAT(z *zone.Zone, host []byte, members []Server) bool {
+	return slices.ContainsFunc(members, func(m Server) bool {
+		return m.Address.Addr().IsPrivate() && (m.Name == hostName(host) || m.Name == relativeName(z, host))
 	})
 }
 

@@ -28,7 +28,9 @@ func (s *Setup) refuseLeftOut() error {
 	var reasons []string
 	for _, claim := range zonedir.ListClaims(s.Dir, nil) {
 		file := filepath.Join(s.Dir, claim.Name)
+		isLink := func(r zonedir.Result) bool { return r.File != file && realPath(r.File) == realPath(file) }
 		switch chosen := s.findFile(claim.Zone); {
+		case claim.Zone == "" && slices.ContainsFunc(s.existing, isLink): // the links say which zones share it
 		case claim.Zone == "":
 			reasons = append(reasons, file+" does not say which zone it is; begin it with the line $ORIGIN DOMAIN. with the final dot")
 		case chosen != "" && realPath(chosen) != realPath(file):
@@ -101,31 +103,47 @@ func (s *Setup) refuseMissingFile() error {
 // refuseUnlikeBIND returns an error if a configuration of BIND in Dir says more about a zone than its file does.
 // A server does not read that configuration.
 func (s *Setup) refuseUnlikeBIND() error {
-	byZone := map[wire.Domain]string{}
-	isServed := map[string]bool{}
+	files := listFilesByName(s.Dir)
+	results := map[wire.Domain]zonedir.Result{}
 	for _, r := range s.existing {
-		byZone[r.Apex] = r.File
-		isServed[filepath.Base(r.File)] = true
+		results[r.Apex] = r
 	}
-	for _, d := range bind.ListDeclarations(findBINDConfiguration(s.Dir)) {
-		zone := hostName([]byte(d.Zone))
-		file := byZone[d.Zone]
-		switch {
-		case file == "" && !isServed[d.File]: // the zone's file is not here
-		case d.IsInView:
-			return fmt.Errorf("%s has %s in a view that is not for everyone, so nothing was written; separate the views with %s", d.Limit, zone, useImport)
-		case d.Limit != nil:
-			return fmt.Errorf("%s limits who may query %s, but geodns would serve %s to everyone, so nothing was written; "+
-				"move the zone's file out of this directory, or keep such limits with %s", d.Limit, zone, cmp.Or(file, d.File), useImport)
-		case d.IsSigned:
-			return refuseWithoutKeys(fmt.Sprintf("%s has BIND sign %s", d.At, zone), "turn that off")
-		case file == "":
-			return fmt.Errorf("%s serves %s from %s, but geodns would take that file for another zone, so nothing was written; "+
-				"rename the file to %s, or if several zones share it, make that a symbolic link to it",
-				d.At, zone, d.File, zonedir.FileName(zone))
+	for _, d := range bind.ListDeclarations(listBINDConfiguration(files)) {
+		if err := compareDeclaration(d, results[d.Zone], files[d.File]); err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+// compareDeclaration returns an error unless geodns would serve a zone as BIND does. r is zero if geodns would not serve it.
+// namesakes are the files with the declared name.
+func compareDeclaration(d bind.Declaration, r zonedir.Result, namesakes []string) error {
+	zone := hostName([]byte(d.Zone))
+	isRead := func(file string) bool {
+		return slices.ContainsFunc(append([]string{r.File}, r.Stats.Files...), func(read string) bool { return realPath(read) == realPath(file) })
+	}
+	isHere := r.File != "" || namesakes != nil
+	switch {
+	case !isHere && (d.Limit != nil || d.File == ""):
+		return nil // a private zone or a secondary's copy stays with BIND
+	case !isHere:
+		return fmt.Errorf("%s serves %s from %s, which is not here, so nothing was written; "+
+			"copy that file here, or delete the zone's statement if you no longer need it, or use %s", d.At, zone, d.File, useImport)
+	case d.IsInView:
+		return fmt.Errorf("%s has %s in a view that is not for everyone, so nothing was written; separate the views with %s", d.Limit, zone, useImport)
+	case d.Limit != nil:
+		return fmt.Errorf("%s limits who may query %s, but geodns would serve %s to everyone, so nothing was written; "+
+			"move the zone's file out of this directory, or keep such limits with %s", d.Limit, zone, cmp.Or(r.File, d.File), useImport)
+	case d.IsSigned:
+		return refuseWithoutKeys(fmt.Sprintf("%s has BIND sign %s", d.At, zone), "turn that off")
+	case namesakes == nil, r.File != "" && slices.ContainsFunc(namesakes, isRead):
+		return nil
+	case r.File != "":
+		return fmt.Errorf("%s serves %s from %s, but geodns would serve %s, so nothing was written; replace that file with BIND's", d.At, zone, d.File, r.File)
+	}
+	return fmt.Errorf("%s serves %s from %s, but geodns cannot tell that from the file, so nothing was written; "+
+		"rename it to %s, or if several zones share it, give each a symbolic link with such a name", d.At, zone, d.File, zonedir.FileName(zone))
 }
 
 // refuseSigned returns an error if a zone file has a signed copy beside it, as BIND and its tools write it.
@@ -143,16 +161,29 @@ func refuseWithoutKeys(evidence, unsign string) error {
 		"keep the keys with %s, or %s if the registrar has no DS record", evidence, useImport, unsign)
 }
 
-func findBINDConfiguration(dir string) (files []string) {
+// listFilesByName returns the paths of the files below dir, by their last part.
+func listFilesByName(dir string) map[string][]string {
+	files := map[string][]string{}
 	_ = filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error { // an unreadable folder counts as empty
 		switch {
 		case err != nil:
 		case e.IsDir() && e.Name() == ".git":
 			return fs.SkipDir
-		case !e.IsDir() && strings.HasPrefix(e.Name(), "named.") && strings.Contains(e.Name(), ".conf"):
-			files = append(files, path)
+		case !e.IsDir():
+			files[e.Name()] = append(files[e.Name()], path)
 		}
 		return nil
 	})
 	return files
+}
+
+// listBINDConfiguration returns named.conf and the parts into which distributions split it.
+func listBINDConfiguration(files map[string][]string) (list []string) {
+	for name, paths := range files {
+		if strings.HasPrefix(name, "named.") && strings.Contains(name, ".conf") {
+			list = append(list, paths...)
+		}
+	}
+	slices.Sort(list)
+	return list
 }

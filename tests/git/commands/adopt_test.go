@@ -203,10 +203,15 @@ func TestInitFollowsNamedConf(t *testing.T) {
 	term.Refuses(defineList+"list twin.example shop.example.zone; "+initPair, "named.conf:1 serves twin.example from shop.example.zone")
 	term.Expect("ln -s shop.example.zone zones/twin.example.zone; "+initPair+"| grep -o '^found [0-9]* zones'", "found 3 zones")
 	term.Refuses("start; zone zones/db.2.0.192; list 2.0.192.in-addr.arpa db.2.0.192; "+initPair, "serves 2.0.192.in-addr.arpa from db.2.0.192")
+	term.Refuses("start; list dyn.example db.dyn.example; "+initPair, "serves dyn.example from db.dyn.example, which is not here")
+	term.Refuses("start; cp zones/shop.example.zone{,.new}; list shop.example shop.example.zone.new; "+initPair, "from shop.example.zone.new, but")
+	term.Refuses("start; zone zones/db.parked; list a.example db.parked '' b.example db.parked; "+initPair, "symbolic link")
+	term.Expect("for n in a b; do ln -s db.parked zones/$n.example.zone; done; "+initPair+"| grep -o '^found [0-9]* zones'", "found 4 zones")
+	term.Expect("start; echo 'x A y' >> zones/shop.example.zone; list shop.example shop.example.zone; "+initPair+"| grep -c 'have errors'", "1")
 
-	// The stock zones of a resolver are neither private, nor a sign of other name servers. A zone without a file here is not missed.
+	// The stock zones of a resolver are neither private, nor a sign of other name servers. A private zone may be elsewhere.
 	term.Expect(`start; printf '%s\n' '$TTL 60' '@ SOA localhost. root 1 2 3 4 5' '@ NS localhost.' > zones/db.0
-		list 0.in-addr.arpa db.0 'allow-query { localhost; };'; list office.example db.office ''; `+initPair+"| grep -o 'localhost\\|diff @.*'",
+		list 0.in-addr.arpa db.0 'allow-query { localhost; };'; list office.example db.office 'allow-query { localnets; };'; `+initPair+"| grep -o 'localhost\\|diff @.*'",
 		"diff @192.0.2.53")
 }
 

@@ -131,6 +131,9 @@ func TestInitFindsTheMainDomain(t *testing.T) {
 	term.Expect("git clean -qf; git checkout -q zones; add a.example '@ MX 10 www' 'www A 203.0.113.7'; "+
 		"geodns init new.example --main A.example. | grep 'servers:\\|registrar'",
 		"web servers: those of a.example\nmail servers: those of a.example\nfor the registrar: ns.provider.example")
+	// Behind a NAT, the zone has other addresses than the configuration.
+	term.Expect("git clean -qf; sed -i 's/address: [0-9]*\\./address: 10./' geodns.yaml; geodns init new.example | grep registrar",
+		"for the registrar: ns1.example.org, ns2.example.org")
 	term.Refuses("geodns init other.example --main b.example", "--main b.example is none of your zones")
-	term.Refuses("geodns init a.example 203.0.113.7 --main example.org", "--main is only for a new domain")
+	term.Refuses("geodns init example.org 203.0.113.7 --main example.org", "--main is only for a new domain")
 }

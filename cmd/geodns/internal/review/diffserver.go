@@ -193,7 +193,7 @@ func (w *diffPrinter) printServerDiff(d *live.Diff, hasExport bool) error {
 	w.Printf("Compared %s in %s with %s: those in %s, and common ones such as %s.\n", humanize.Count(d.Server.Names, "name"),
 		humanize.Count(len(d.Server.Zones), "zone"), w.escape(d.Server.Address.String()), sources, w.escape("_dmarc"))
 	w.Printf("geodns cannot see the server's other names%s.\n", advice)
-	w.Printf("TTLs, steering records, and each zone's own SOA, NS and DNSSEC records are not compared.\n")
+	w.Printf("TTLs, steering records, signatures, and each zone's own SOA and NS records are not compared.\n")
 	if !w.markdown {
 		w.Printf("%s\n", summary)
 	}

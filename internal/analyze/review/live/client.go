@@ -82,11 +82,11 @@ func (c *client) close() {
 	}
 }
 
-// askKeys returns the server's DNSKEY records for a zone. A server that fails this query fails the others too, which is reported.
-func (c *client) askKeys(ctx context.Context, apex string) []wire.RR {
+// askKeys returns the server's DNSKEY records for a zone.
+func (c *client) askKeys(ctx context.Context, apex string) ([]wire.RR, error) {
 	r := reply{types: []wire.Type{wire.TypeDNSKEY}}
-	_ = c.lines[0].fillReply(ctx, []byte(apex), apex, &r)
-	return ofType(r.records, wire.TypeDNSKEY)
+	err := c.lines[0].fillReply(ctx, []byte(apex), apex, &r)
+	return ofType(r.records, wire.TypeDNSKEY), err
 }
 
 // checkAuthority returns an error unless the server answers for the names of a zone. The server need not have

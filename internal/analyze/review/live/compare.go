@@ -36,6 +36,20 @@ type comparison struct {
 	lostKeys []wire.RR
 }
 
+// compareKeys reports whether the server signs the zone. That is a difference only if geodns is known not to.
+func (c *comparison) compareKeys(ctx context.Context, server *client) (isSigned bool) {
+	apex := string(c.zone.Apex())
+	keys, err := server.askKeys(ctx, apex)
+	switch {
+	case !c.IsUnsigned(wire.NameString(c.zone.Apex())):
+	case err != nil:
+		c.diff.Gaps.Add(humanize.Skipped, "cannot compare %s, %v; try again, or specify another of the zone's servers", nameText(apex), err)
+	default:
+		c.lostKeys = keys
+	}
+	return len(keys) > 0
+}
+
 // report adds the zone's results to c.diff.
 func (c *comparison) report(ctx context.Context) {
 	apex := wire.NameString(c.zone.Apex())

@@ -94,11 +94,8 @@ func Compare(ctx context.Context, o Options) (*Diff, error) {
 		}
 		// Unlike the file, the served zone has the addresses of its ALIAS records.
 		c := comparison{Options: &o, diff: d, zone: o.Files.ZoneOf(apex).Zone, exported: exported}
-		if keys := server.askKeys(ctx, apex); len(keys) > 0 && !file.Signed() {
+		if !file.Signed() && c.compareKeys(ctx, server) {
 			signed = append(signed, nameText(apex))
-			if o.IsUnsigned(wire.NameString(file.Apex())) {
-				c.lostKeys = keys
-			}
 		}
 		c.askServer(ctx, server)
 		c.undoProxy()
