@@ -10,6 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+	"weak"
 
 	"geodns/internal/base/due"
 	"geodns/internal/base/humanize"
@@ -31,7 +32,7 @@ import (
 var (
 	// topicSerials has the zones' names as its keys.
 	topicSerials = fleet.Topic[sharedSerial]{Name: "serials", Encode: sharedSerial.encode, Decode: decodeSerial}
-	// topicDrains has the keys of overview.DrainReports and OutageReports.
+	// topicDrains has the keys of overview.DrainFindings.Reports and OutageReports.
 	topicDrains = fleet.Topic[overview.DrainReport]{Name: "drains"}
 )
 
@@ -58,7 +59,7 @@ const (
 	shareEvery       = 2 * time.Second
 	// pauseFactor keeps the reports of a server with very many zones to a fraction of one CPU.
 	pauseFactor = 10
-	// restFactor is the same for what lasts: outages, which a large cluster has at all times, and unchanged drains.
+	// restFactor is the same for what lasts: outages, which a large cluster has at all times, and zones that keep arriving.
 	restFactor = 100
 	// maxPause and maxRest together renew the reports before they expire.
 	maxPause = 20 * time.Second
@@ -130,7 +131,7 @@ func (rp *fleetReporter) FleetSummary() fleet.Summary {
 // reportToFleet shares this server's drains, outages and serials until ctx is done.
 func (rp *fleetReporter) reportToFleet(ctx context.Context) {
 	var nextOutages time.Time
-	var drains drainPace
+	var drains drainWatch
 	for pause := time.Duration(0); due.Rest(ctx, pause); {
 		start := time.Now()
 		rp.geographyID.Store(new(rp.Geography.Identity()))
@@ -138,10 +139,15 @@ func (rp *fleetReporter) reportToFleet(ctx context.Context) {
 		rp.routing.shareRoute()
 		in := sync.OnceValue(rp.surveyor.briefInput) // it visits all zones
 		reports := map[string]overview.DrainReport{}
-		snap := rp.Snapshot.Load()
-		if drains.isDue(start, snap, rp.sumSerials(snap.Zones).digest) && rp.hasActiveDrain(start) {
-			reports = overview.DrainReports(in())
-			drains.note(snap, reports, in().Now, time.Since(start))
+		survey := func() overview.DrainFindings {
+			if !rp.hasActiveDrain() {
+				return overview.DrainFindings{}
+			}
+			return overview.SurveyDrains(in())
+		}
+		isCurrent := drains.update(rp.readDrainInputs(), rp.sumSerials(rp.Snapshot.Load().Zones).digest, survey)
+		if isCurrent && !drains.findings.IsEmpty() {
+			reports = drains.findings.Reports(time.Now(), rp.Settings.OwnAddresses())
 		}
 		if now := time.Now(); !now.Before(nextOutages) && rp.holdsAnyDown() {
 			maps.Copy(reports, overview.OutageReports(in()))
@@ -149,14 +155,24 @@ func (rp *fleetReporter) reportToFleet(ctx context.Context) {
 		}
 		pause = min(maxPause, max(shareEvery, pauseFactor*time.Since(start)))
 		for key, r := range reports {
-			r.NextMillis = (pause + max(0, time.Until(nextOutages), time.Until(drains.renewal))).Milliseconds()
+			r.NextMillis = (pause + max(0, time.Until(nextOutages), time.Until(drains.deadline))).Milliseconds()
 			reports[key] = r
 		}
 		shareDrains(rp.Fleet, reports)
 	}
 }
 
-func (rp *fleetReporter) hasActiveDrain(now time.Time) bool {
+// readDrainInputs must be called before the survey reads anything, so that no change is missed.
+func (rp *fleetReporter) readDrainInputs() drainInputs {
+	snap := rp.Snapshot.Load()
+	return drainInputs{
+		zones: weak.Make(snap.Zones), verdicts: weak.Make(snap.Verdicts),
+		drainsChanged: rp.Conditions.DrainsChanged(), seenElsewhere: rp.meter.CacheTracker.CountSeen(),
+	}
+}
+
+func (rp *fleetReporter) hasActiveDrain() bool {
+	now := time.Now()
 	return slices.ContainsFunc(slices.Concat(rp.Conditions.Drains()), func(d health.Drain) bool { return d.Active(now) })
 }
 

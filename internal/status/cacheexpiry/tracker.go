@@ -136,6 +136,7 @@ type Tracker struct {
 
 	past map[Key]Offer
 	open map[Key]bool // the keys of past whose offers are Open
+	seen uint64       // see CountSeen
 	// kept is the length of past after the last call of forget, which was at forgot.
 	kept   int
 	forgot time.Time
@@ -432,6 +433,14 @@ func (tr *Tracker) Seen(o Offer) {
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
 	tr.withdraw(o, time.Now())
+	tr.seen++
+}
+
+// CountSeen returns the number of calls of Seen. Only those and new Snapshots add offers.
+func (tr *Tracker) CountSeen() uint64 {
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+	return tr.seen
 }
 
 // Offers returns the current and past offers, and the time from which they are known.

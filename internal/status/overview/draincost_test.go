@@ -41,7 +41,7 @@ www._steer TXT "v=steer2; check=none"
 			budget float64
 		}{
 			{"the log", func() { new(Routine).Observe(*in) }, 65},
-			{"the fleet", func() { DrainReports(in) }, 30},
+			{"the fleet", func() { SurveyDrains(in) }, 30},
 		} {
 			if n := testing.AllocsPerRun(2, x.survey) / zones; n > x.budget {
 				t.Errorf("a survey for %s makes %.0f allocations per zone, want at most %v", x.reader, n, x.budget)

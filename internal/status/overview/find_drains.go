@@ -159,7 +159,7 @@ func findObstacle(s *survey, d *control.Drain, e *exposure, inFleet bool) obstac
 		return othersInDoubt
 	case e.spareExpires.After(s.Now):
 		return stillCached
-	case s.tracer.unrecorded(d):
+	case s.tracer.unrecordedUntil(d).After(s.Now):
 		return notOnRecord
 	case len(e.plain) > 0:
 		return usedUnsteered

@@ -3,6 +3,7 @@ package overview
 import (
 	"maps"
 	"net/netip"
+	"reflect"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -28,7 +29,7 @@ func inFleet(before func(*Input), change func(*control.FleetServer, *DrainReport
 			f.Heard, f.Sites, f.Servers[1].Serials = 1, 1, control.SerialsUnknown
 		}
 		in.Status.Fleet, in.Reports = f, map[string]map[string]DrainReport{}
-		own := DrainReports(in)
+		own := reportDrains(in)
 		maps.Copy(own, OutageReports(in))
 		for key := range own {
 			if !r.At.IsZero() {
@@ -117,10 +118,40 @@ func fleetScenes(ns2 string, secondary func(*Input)) []scene {
 	return list
 }
 
+func reportDrains(in *Input) map[string]DrainReport {
+	return new(SurveyDrains(in)).Reports(in.Now, in.Own)
+}
+
+// Regression: all zones were surveyed every few seconds for as long as a drain lasted.
+func TestDrainFindingsLast(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		in := scene{drained: "lon", after: time.Minute}.input(t)
+		findings := SurveyDrains(in)
+		if findings.Provisional {
+			t.Error("the findings are provisional a minute into a drain")
+		}
+		time.Sleep(time.Hour)
+		in.Now = time.Now()
+		if got, want := findings.Reports(in.Now, in.Own), reportDrains(in); !reflect.DeepEqual(got, want) {
+			t.Errorf("an hour later, the reports are %+v, but a new survey gives %+v", got, want)
+		}
+	})
+	for title, sc := range map[string]scene{
+		"a secondary may still lack the drain": {drained: "lon"},
+		"a name has no live node":              {drained: "lon", down: "10.0.2.", after: time.Hour},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			if !SurveyDrains(sc.input(t)).Provisional {
+				t.Errorf("the findings are final, although %s", title)
+			}
+		})
+	}
+}
+
 func TestDrainReports(t *testing.T) {
 	report := func(sc scene) (key string, r DrainReport) {
 		synctest.Test(t, func(t *testing.T) {
-			for key, r = range DrainReports(sc.input(t)) {
+			for key, r = range reportDrains(sc.input(t)) {
 			}
 		})
 		return key, r

@@ -70,7 +70,7 @@ func OutageReports(in *Input) map[string]DrainReport {
 		reports[outageKey(all)] = DrainReport{
 			Needed:       len(e.unchecked) > 0 || len(namesOf(down, (*node).deadNames)) > 0,
 			CachedMillis: e.expires.Sub(s.Now).Milliseconds(),
-			Serves:       first(s.poll.ownNameServers(e.zones), maxServes),
+			Serves:       first(where(s.poll.listNameServers(e.zones), s.Own), maxServes),
 			Lagging:      e.lagging,
 			NodesDown:    nodesDown,
 		}
@@ -97,23 +97,62 @@ func OutageReports(in *Input) map[string]DrainReport {
 	return reports
 }
 
-// DrainReports returns this server's reports on the active drains, by key. It sends no queries.
-func DrainReports(in *Input) map[string]DrainReport {
-	s, reports := localSurvey(in), map[string]DrainReport{}
+// DrainFindings is what this server can prove about its own answers during the active drains. Unless it is Provisional,
+// it holds until the zones, the verdicts, the drains or the record of answers change.
+type DrainFindings struct {
+	// Provisional is set while a secondary may give old answers, or probe results decide whether drained nodes are needed.
+	Provisional bool
+	byKey       map[string]drainFinding
+}
+
+// drainFinding is a DrainReport that depends on neither the time nor this server's addresses.
+type drainFinding struct {
+	needed          bool
+	cachedUntil     time.Time
+	unrecordedUntil time.Time
+	nameServers     []netip.Addr
+	local           string
+}
+
+// SurveyDrains examines the active drains. It sends no queries.
+func SurveyDrains(in *Input) DrainFindings {
+	s := localSurvey(in)
+	all := DrainFindings{byKey: map[string]drainFinding{}}
 	for _, d := range first(where(s.drains.list, func(d control.Drain) bool { return d.Active && d.Owner == "" }), maxIncidents) {
 		nodes, sites := s.drains.drained(&d)
 		e := s.tracer.ownExposure(nodes, sites...)
-		r := DrainReport{
-			Needed:       len(e.steered) > 0 || len(namesOf(nodes, (*node).deadNames)) > 0,
-			CachedMillis: due.Later(e.spareExpires, d.From).Sub(s.Now).Milliseconds(),
-			Unrecorded:   s.tracer.unrecorded(&d), Serves: first(s.poll.ownNameServers(e.zones), maxServes),
+		f := drainFinding{
+			needed:          len(e.steered) > 0 || len(namesOf(nodes, (*node).deadNames)) > 0,
+			cachedUntil:     due.Later(e.spareExpires, d.From),
+			unrecordedUntil: s.tracer.unrecordedUntil(&d),
+			nameServers:     s.poll.listNameServers(e.zones),
 		}
 		if !d.Primary && !d.Waiting && slices.ContainsFunc(nodes, (*node).inCopy) {
-			r.Local = d.Name
+			f.local = d.Name
 		}
 		key := drainKey(&d, nodes)
-		r.Local = cmp.Or(r.Local, reports[key].Local) // the primary's drain may have begun in the same second
-		reports[key] = r
+		f.local = cmp.Or(f.local, all.byKey[key].local) // the primary's drain may have begun in the same second
+		all.byKey[key] = f
+		// Whether a dead name is broken, and so needs no node, can change while its verdicts stay.
+		all.Provisional = all.Provisional || e.open || usedBy(nodes, (*name).dead)
+	}
+	return all
+}
+
+// IsEmpty reports whether there is no drain to report on.
+func (all *DrainFindings) IsEmpty() bool { return len(all.byKey) == 0 }
+
+// Reports returns the report on each drain, by key. own is as Input.Own.
+func (all *DrainFindings) Reports(now time.Time, own func(netip.Addr) bool) map[string]DrainReport {
+	reports := map[string]DrainReport{}
+	for key, f := range all.byKey {
+		reports[key] = DrainReport{
+			Needed:       f.needed,
+			CachedMillis: f.cachedUntil.Sub(now).Milliseconds(),
+			Unrecorded:   f.unrecordedUntil.After(now),
+			Serves:       first(where(f.nameServers, own), maxServes),
+			Local:        f.local,
+		}
 	}
 	return reports
 }

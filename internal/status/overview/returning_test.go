@@ -140,7 +140,7 @@ func TestFailureAfterAProvenDrain(t *testing.T) {
 		outages := in.Reports
 		in.Reports = map[string]map[string]DrainReport{}
 		for _, reports := range outages {
-			for key := range DrainReports(in) {
+			for key := range reportDrains(in) {
 				in.Reports[key] = reports
 			}
 		}

@@ -31,19 +31,19 @@ type serverPoll struct {
 	assumedOff []netip.AddrPort // the name servers that survey.without has left out
 }
 
-// ownNameServers returns this server's addresses among those of the zones' NS records.
-func (sp *serverPoll) ownNameServers(zones map[string]bool) (own []netip.Addr) {
+// listNameServers returns the addresses of the zones' NS records.
+func (sp *serverPoll) listNameServers(zones map[string]bool) (list []netip.Addr) {
 	for zone := range zones {
 		if z := sp.byName[zone]; z != nil {
 			set, _ := z.Zone.ApexNode().Set(wire.TypeNS)
 			for host := range wire.Records(set.Records) {
 				addrs, _ := sp.Snapshot.Addresses(wire.AppendLower(nil, host))
-				own = append(own, where(addrs, sp.Own)...)
+				list = append(list, addrs...)
 			}
 		}
 	}
-	slices.SortFunc(own, netip.Addr.Compare)
-	return slices.Compact(own)
+	slices.SortFunc(list, netip.Addr.Compare)
+	return slices.Compact(list)
 }
 
 // addReports adds the other servers' reports with a key to e, and postpones expires to theirs.

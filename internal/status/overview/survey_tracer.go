@@ -55,6 +55,8 @@ type exposure struct {
 	doubts doubts
 	// lagging is set if a secondary that still responds may lack the latest changes.
 	lagging bool
+	// open is set while a secondary may still give an answer that this server has withdrawn, so spareExpires may grow.
+	open bool
 	// unmonitored lists the name servers that are not monitored.
 	unmonitored []string
 	zones       map[string]bool // the zones that use the nodes, or did
@@ -165,6 +167,7 @@ func (tr *tracer) addOffer(e *exposure, o *cacheexpiry.Offer) {
 	switch {
 	case !o.Left.IsZero():
 		e.spareExpires = due.Later(e.spareExpires, o.Expires)
+		e.open = e.open || o.Open
 		if compareCached(o, &e.lastCached) > 0 {
 			e.lastCached = *o
 		}
@@ -231,9 +234,13 @@ func (tr *tracer) unusedStandby(n *node, o *cacheexpiry.Offer) bool {
 	})
 }
 
-// unrecorded reports whether a drain outlived the record of answers, as after a lost store.
-func (tr *tracer) unrecorded(d *control.Drain) bool {
-	return tr.knownSince.Sub(d.From) > time.Second && tr.Now.Sub(d.From) < 24*time.Hour
+// unrecordedUntil returns until when it matters that a drain outlived the record of answers, as after a lost store.
+// It returns zero if the record covers the drain.
+func (tr *tracer) unrecordedUntil(d *control.Drain) time.Time {
+	if tr.knownSince.Sub(d.From) <= time.Second {
+		return time.Time{}
+	}
+	return d.From.Add(24 * time.Hour)
 }
 
 // retired reports whether it is known that nothing that a drain covered is back in service, as after a rename. c may be nil.

@@ -111,6 +111,13 @@ func (k *SnapshotKeeper) Drains() (local, foreign health.Drains) {
 	return slices.Clone(k.local), k.foreign(time.Now())
 }
 
+// DrainsChanged returns when a drain was last set, started or ended.
+func (k *SnapshotKeeper) DrainsChanged() time.Time {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.at
+}
+
 // LocalDrains is like Drains, without the cost of listing the transferred ones.
 func (k *SnapshotKeeper) LocalDrains() health.Drains {
 	k.mu.Lock()
