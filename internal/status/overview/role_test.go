@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"geodns/internal/base/problem"
@@ -57,6 +58,20 @@ func TestRole(t *testing.T) {
 		if got := o.NameServers.Details[0]; !strings.HasPrefix(got, "Primary: "+c.role.Primary) {
 			t.Errorf("%s: the page says %q", c.name, got)
 		}
+	}
+}
+
+// A script that waits for the nodes must go on, but whoever reads its output must not switch the primary off.
+func TestWaitNamesThePrimaryInTheSite(t *testing.T) {
+	for primary, want := range map[string]string{"ns1": "Yes, but only its nodes. The primary, ns1, is in this site", "ns2": ""} {
+		synctest.Test(t, func(t *testing.T) {
+			in := scene{drained: "lon", after: time.Hour}.input(t)
+			in.Status.Role = roleOf(primary, primary, "KKK")
+			got := SwitchOff(in, "", "lon")
+			if condition, _, _ := strings.Cut(got.Condition, ":"); !got.Safe || condition != want {
+				t.Errorf("with the primary %s, got %+v, want it safe on the condition %q", primary, got, want)
+			}
+		})
 	}
 }
 

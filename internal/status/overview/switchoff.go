@@ -63,5 +63,9 @@ func switchOff(s *survey, zone, name string) control.SwitchOff {
 		}
 		out.Why = cmp.Or(out.Condition, out.Why) // a yes for one zone must not hide the condition of another
 	}
+	if notes := roleWarnings(s, &all[0]); out.Safe && notes != nil {
+		out.Why = sentences("Yes, but only its nodes.", sentences(notes...), "For the nodes: "+out.Why)
+		out.Condition = out.Why
+	}
 	return out
 }
