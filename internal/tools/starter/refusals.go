@@ -109,7 +109,7 @@ func (s *Setup) refuseUnlikeBIND() error {
 		results[r.Apex] = r
 	}
 	for _, d := range bind.ListDeclarations(listBINDConfiguration(files)) {
-		if err := compareDeclaration(d, results[d.Zone], files[d.File]); err != nil {
+		if err := s.compareDeclaration(d, results[d.Zone], files[d.File]); err != nil {
 			return err
 		}
 	}
@@ -118,15 +118,18 @@ func (s *Setup) refuseUnlikeBIND() error {
 
 // compareDeclaration returns an error unless geodns would serve a zone as BIND does. r is zero if geodns would not serve it.
 // namesakes are the files with the declared name.
-func compareDeclaration(d bind.Declaration, r zonedir.Result, namesakes []string) error {
+func (s *Setup) compareDeclaration(d bind.Declaration, r zonedir.Result, namesakes []string) error {
 	zone := hostName([]byte(d.Zone))
 	isRead := func(file string) bool {
 		return slices.ContainsFunc(append([]string{r.File}, r.Stats.Files...), func(read string) bool { return realPath(read) == realPath(file) })
 	}
 	isHere := r.File != "" || namesakes != nil
 	switch {
-	case !isHere && (d.Limit != nil || d.File == ""):
-		return nil // a private zone or a secondary's copy stays with BIND
+	case !isHere && d.Limit != nil:
+		return nil // a private zone stays with BIND
+	case !isHere && d.IsSecondary:
+		return fmt.Errorf("%s makes BIND a secondary for %s, which geodns would not be, so nothing was written; "+
+			"delete the zone's statement if you no longer need it, or use %s", d.At, zone, useImport)
 	case !isHere:
 		return fmt.Errorf("%s serves %s from %s, which is not here, so nothing was written; "+
 			"copy that file here, or delete the zone's statement if you no longer need it, or use %s", d.At, zone, d.File, useImport)
@@ -142,8 +145,8 @@ func compareDeclaration(d bind.Declaration, r zonedir.Result, namesakes []string
 	case r.File != "":
 		return fmt.Errorf("%s serves %s from %s, but geodns would serve %s, so nothing was written; replace that file with BIND's", d.At, zone, d.File, r.File)
 	}
-	return fmt.Errorf("%s serves %s from %s, but geodns cannot tell that from the file, so nothing was written; "+
-		"rename it to %s, or if several zones share it, give each a symbolic link with such a name", d.At, zone, d.File, zonedir.FileName(zone))
+	return fmt.Errorf("%s serves %s from %s, but geodns would not, so nothing was written; "+
+		"move it to %s, or if several zones share it, give each a symbolic link with such a name", d.At, zone, d.File, s.fileFor(d.Zone))
 }
 
 // refuseSigned returns an error if a zone file has a signed copy beside it, as BIND and its tools write it.

@@ -206,7 +206,10 @@ func TestInitFollowsNamedConf(t *testing.T) {
 	term.Refuses("start; list dyn.example db.dyn.example; "+initPair, "serves dyn.example from db.dyn.example, which is not here")
 	term.Refuses("start; cp zones/shop.example.zone{,.new}; list shop.example shop.example.zone.new; "+initPair, "from shop.example.zone.new, but")
 	term.Refuses("start; zone zones/db.parked; list a.example db.parked '' b.example db.parked; "+initPair, "symbolic link")
-	term.Expect("for n in a b; do ln -s db.parked zones/$n.example.zone; done; "+initPair+"| grep -o '^found [0-9]* zones'", "found 4 zones")
+	term.Expect("for n in a b; do ln -s db.parked zones/$n.example.zone; done; "+initPair+"| grep -o '^found [0-9]* zones\\|parked'", "found 4 zones")
+	term.Refuses("start; zone db.top.example; list top.example db.top.example; "+initPair, "move it to zones/top.example.zone")
+	term.Refuses(`start; echo 'zone "copy.example" { type slave; };' > named.conf; `+initPair, "named.conf:1 makes BIND a secondary for copy.example")
+	term.Expect("sed -i s/copy/shop/ named.conf; "+initPair+"| grep -c ^Added", "2")
 	term.Expect("start; echo 'x A y' >> zones/shop.example.zone; list shop.example shop.example.zone; "+initPair+"| grep -c 'have errors'", "1")
 
 	// The stock zones of a resolver are neither private, nor a sign of other name servers. A private zone may be elsewhere.

@@ -13,8 +13,9 @@ import (
 type Declaration struct {
 	At   migrate.Pos
 	Zone wire.Domain
-	// File is the last part of the file's path. It is "" for a zone that is not a primary's.
-	File string
+	// File is the last part of the file's path. It is "" for a secondary zone.
+	File        string
+	IsSecondary bool
 	// Limit is the place of the statement that keeps the zone from the public, or nil.
 	Limit *migrate.Pos
 	// IsInView is true if only some clients reach the zone's view. Another view may have a public version.
@@ -23,7 +24,7 @@ type Declaration struct {
 	IsSigned bool
 }
 
-// ListDeclarations returns all but the stock zones.
+// ListDeclarations returns the primary and secondary zones, except for the stock ones.
 // It reads the files as one configuration, because a repository may lack the file that includes them.
 // It skips a file that BIND could not read either, such as a template.
 func ListDeclarations(files []string) (list []Declaration) {
@@ -52,8 +53,13 @@ func ListDeclarations(files []string) (list []Declaration) {
 			settings := scope{z, view, top.get("options")}
 			d := Declaration{At: z.at, Zone: wire.Domain(apex), IsInView: viewLimit != nil, IsSigned: isSignedByBIND(z, settings)}
 			d.Limit = cmp.Or(viewLimit, findLimit(settings.get("allow-query"), lists.everyone), findLimit(settings.get("allow-query-on"), lists.public))
-			if kind := z.get("type").value(); kind == "primary" || kind == "master" {
+			switch z.get("type").value() {
+			case "primary", "master":
 				d.File = filepath.Base(z.get("file").word(1))
+			case "secondary", "slave":
+				d.IsSecondary = true
+			default:
+				continue
 			}
 			list = append(list, d)
 		}
