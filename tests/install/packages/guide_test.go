@@ -143,7 +143,7 @@ func (r *reader) act(act string, step *guideStep) (done bool) {
 		r.inOfficeNetwork("nft", londonCutOff)
 		r.running = []int{1, 2}
 		r.awaitMessages("started ended started")
-		r.servers[0].expect("geodns status --short || true", `\AThis name server is cut off`)
+		r.servers[0].expect("geodns status --short || true", `\Ans1 hears no name server at another site, so it may be cut off`)
 	case "London returns":
 		r.inOfficeNetwork("nft", "delete table inet outage")
 		r.running = []int{0, 1, 2}
