@@ -41,7 +41,7 @@ func (c *comparison) compareKeys(ctx context.Context, server *client) (isSigned 
 	apex := string(c.zone.Apex())
 	keys, err := server.askKeys(ctx, apex)
 	switch {
-	case !c.IsUnsigned(wire.NameString(c.zone.Apex())):
+	case c.IsUnsigned == nil, !c.IsUnsigned(wire.NameString(c.zone.Apex())):
 	case err != nil:
 		c.diff.Gaps.Add(humanize.Skipped, "cannot compare %s, %v; try again, or specify another of the zone's servers", nameText(apex), err)
 	default:

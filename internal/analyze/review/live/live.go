@@ -53,7 +53,7 @@ type Options struct {
 	MaxSize int64
 	// Progress, if not nil, is called after each name, by one goroutine at a time. Answers can raise the total.
 	Progress func(zone string, asked, total int)
-	// IsUnsigned reports whether a configuration is known, and does not sign a zone.
+	// IsUnsigned, if not nil, reports whether a configuration is known, and does not sign a zone.
 	IsUnsigned func(zone string) bool
 	// LookUp returns the addresses of an ALIAS target outside the files.
 	LookUp func(ctx context.Context, host string) ([]netip.Addr, error)
