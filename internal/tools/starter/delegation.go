@@ -44,9 +44,9 @@ func (s *Setup) WebLabel() string {
 	return "www"
 }
 
-// HasBareDomain reports whether the zone's own name follows www. A single server's sample is not ready for visitors.
+// HasBareDomain reports whether the zone's own name follows www. The first zone is a sample that the operator completes.
 func (s *Setup) HasBareDomain() bool {
-	return len(s.Servers) > 0 && s.WebLabel() == "www" && !s.IsSubdomain()
+	return s.isFurther && s.WebLabel() == "www" && !s.IsSubdomain()
 }
 
 // WebName returns the steered name in full, without the final dot.

@@ -48,6 +48,7 @@ type Alias struct {
 
 // AddDomain creates the files of a further zone for the fleet that c describes. ReadConfigured must have read its zones.
 func (s *Setup) AddDomain(c *config.Config) (d Domain, err error) {
+	s.isFurther = true
 	s.settings = c.SettingsOf(s.Zone + ".")
 	if err := RefuseJoined(c.Zones); err != nil {
 		return d, err

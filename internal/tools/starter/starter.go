@@ -79,6 +79,7 @@ type Setup struct {
 	includers map[string][]*zone.Zone // the fleet's zones, by the files that they include
 	broken    []zonedir.Result        // the fleet's zone files that have errors
 
+	isFurther    bool        // the zone is added to a fleet that exists
 	servesParent bool        // the fleet has a zone above this one
 	zones        string      // the directory of the zone files, if it is not the default
 	settings     config.Zone // what an existing configuration says about the zone

@@ -81,7 +81,7 @@ func TestInitCloneHidesCredentials(t *testing.T) {
 func TestInitDomain(t *testing.T) {
 	term := inClone(t)
 	const records = "grep -h ' NS \\|ALIAS\\| A ' "
-	term.Expect(initClone+thirdSite+"> /dev/null; sed -i /^ns3/d';/NS  ns3/d' zones/*.zone", "")
+	term.Expect(initClone+thirdSite+"> /dev/null; sed -i /^ns3/d';/NS  ns3/d' zones/*.zone; echo '@ A 192.0.2.10' >> zones/example.org.zone", "")
 	term.Expect("geodns init a.example 203.0.113.10 > /dev/null && "+records+"zones/a.example.zone",
 		"@ NS ns1.example.org.\n@ NS ns2.example.org.\nwww 30 A 203.0.113.10\n@ 30 ALIAS www")
 	term.Expect("geodns init shop.example --dnssec > /dev/null && "+records+"zones/shop.example.zone",
@@ -101,7 +101,7 @@ func TestInitDomain(t *testing.T) {
 	// Without --git, the configuration has braces, and names each signed zone.
 	term.Expect("git clean -qfdx; geodns init --dir . --dnssec --server ns.shop.example=192.0.2.53@fra --server ns2=192.0.2.54@dub > /dev/null", "")
 	term.Expect("sed -i 's/$/\\r/' geodns.yaml; geodns init shop.example > /dev/null && "+records+"zones/shop.example.zone | sort; "+signed,
-		"@ 30 ALIAS example.org.\n@ NS ns\n@ NS ns2.example.org.\nns A 192.0.2.53\nwww 30 ALIAS www.example.org.\nzones/example.org.zone\nzones/shop.example.zone")
+		"@ NS ns\n@ NS ns2.example.org.\nns A 192.0.2.53\nwww 30 ALIAS www.example.org.\nzones/example.org.zone\nzones/shop.example.zone")
 }
 
 // TestDomains follows docs/guide/domains.md on two servers, with a signed and an unsigned domain.

@@ -31,7 +31,7 @@ It prints what it has added, and the lines that it leaves to you. It changes no 
 so you can run it again after an edit. See docs/setup.md.
 
 If ZONE (default: example.org) has no file, init writes one, in which www points to the
-healthy web servers among the addresses (default: this machine). In a fleet, so does the bare domain.
+healthy web servers among the addresses (default: this machine).
 
 With --git and --server, init writes into your git clone: the current directory, or --dir.
 The files are for servers that have the package, and this repository as /etc/geodns. It
